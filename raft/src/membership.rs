@@ -15,7 +15,6 @@
 //! acknowledgements make a majority. Removed members do no harm: they do not start elections once they know that their
 //! removal is committed. Until then pre-votes and the followers of the leader stop them (4.2.3). A removed leader keeps
 //! leading, without counting itself, until the others hold the change (4.2.2). Then it asks one of them to take over.
-//! itself, until the others hold the change (4.2.2), and then asks one of them to take over.
 
 use crate::progress::{Progress, ProgressState};
 use crate::quorum::Quorum;

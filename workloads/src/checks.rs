@@ -20,7 +20,7 @@ impl Workload {
         let with_snapshots = |model| level.implies(Consistency::SnapshotIsolation).then_some(model);
         let fencing = guarantees.is_fenced.then_some(Model::Fencing);
         let mut models = match self {
-            Self::Register => vec![Model::Register],
+            Self::Register | Self::Delete => vec![Model::Register],
             Self::Append => vec![Model::ListAppend],
             Self::Set => vec![Model::Set],
             Self::Counter => vec![Model::Counter],

@@ -83,6 +83,10 @@ workloads! {
     Set = "set",
         "adds to sets, reads of whole sets; checks linearizability, finds lost elements",
         ElementGenerator::sets;
+    /// Like [`Workload::Register`], with deletes, null and text values.
+    Delete = "delete",
+        "like register, with deletes, null and text values; finds deleted keys that come back",
+        RegisterGenerator::with_deletes;
     /// Increments and reads of several counters.
     Counter = "counter",
         "increments and reads of counters; checks linearizability, finds lost and duplicated increments",
@@ -151,7 +155,7 @@ fn names() -> String {
 
 impl Workload {
     /// The workloads for key-value stores.
-    pub const KEY_VALUE: &[Self] = &[Self::Register, Self::Append, Self::Set];
+    pub const KEY_VALUE: &[Self] = &[Self::Register, Self::Append, Self::Set, Self::Delete];
     /// The workloads for stores with such objects. None of the built-in systems has them.
     pub const OBJECTS: &[Self] = &[Self::Counter, Self::Queue, Self::Watch];
     /// The workloads for lock services.

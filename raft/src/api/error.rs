@@ -102,6 +102,8 @@ error_codes! {
     NotOwner = 421, Temporary;
     /// The shard is on its way to another group.
     ShardMoving = 503, Temporary;
+    /// A transaction has locked the key.
+    KeyLocked = 503, Temporary;
     /// The outcome is unknown: the node stopped or lost track of the request.
     OutcomeUnknown = 500, Unknown;
 }

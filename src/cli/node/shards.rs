@@ -4,14 +4,14 @@ use std::process::ExitCode;
 use std::str::FromStr;
 
 use clap::Args;
-use rashomon_raft::Compaction;
 use rashomon_systems::node::RaftNodeOptions;
 use rashomon_systems::shards::Bug;
 use rashomon_systems::shards::serve::{ShardNodeOptions, serve};
+use rashomon_systems::txn::Bank;
 
 use super::super::Failure;
-use super::run_server;
-use super::server_args::{ServerArgs, without_gaps};
+use super::server_args::without_gaps;
+use super::{MemberArgs, run_server};
 
 const SHARDS_EXAMPLE: &str = "\
 Three nodes by hand, each in a terminal of its own:
@@ -25,6 +25,7 @@ Three nodes by hand, each in a terminal of its own:
 Then, in a fourth (a node that can't answer returns 421 and names another one):
 
   curl -s -X PUT localhost:8001/v1/kv/greeting -d '{\"value\":\"hello\"}'
+  curl -s localhost:8001/v1/transactions -d '{\"ops\":[[\"r\",\"greeting\",null],[\"w\",\"x\",1]]}'
   curl -s localhost:8001/v1/shards
   curl -s -X POST localhost:8001/v1/groups -d '{\"leave\":2}'
 
@@ -34,19 +35,16 @@ docs/SHARDS.md describes every path and every error. RASHOMON_LOG=debug tells mo
 #[command(after_help = SHARDS_EXAMPLE)]
 pub(super) struct ShardsArgs {
     #[command(flatten)]
-    server: ServerArgs,
+    member: MemberArgs,
     /// Number of shards; the same for every node, and never changed
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..))]
     shards: u16,
     /// Let the next group leave or return when no shard has moved for this long, in milliseconds (0 = never)
     #[arg(long, value_name = "MS", default_value_t = 0)]
     churn_ms: u64,
-    /// Number of log entries between snapshots
-    #[arg(long, value_name = "N", default_value_t = Compaction::default().threshold_entries)]
-    snapshot_entries: u64,
-    /// Number of log entries to keep before a snapshot, for slow followers
-    #[arg(long, value_name = "N", default_value_t = Compaction::default().trailing_entries)]
-    trailing_entries: u64,
+    /// Start with the accounts a1 to a5, each with a balance of 100
+    #[arg(long)]
+    bank: bool,
     /// Serve reads from the leader's lease: faster, but requires accurate clocks
     #[arg(long)]
     lease_reads: bool,
@@ -57,11 +55,10 @@ pub(super) struct ShardsArgs {
 
 /// Runs a node until it is stopped.
 pub(super) fn run(args: ShardsArgs) -> Result<ExitCode, Failure> {
-    let ShardsArgs { server, shards, churn_ms, snapshot_entries, trailing_entries, lease_reads, bug } = args;
-    let (member, listeners) = server.options("shards").map_err(Failure::Input)?;
+    let ShardsArgs { member, shards, churn_ms, bank, lease_reads, bug } = args;
+    let (member, listeners) = super::member(member, "shards").map_err(Failure::Input)?;
     without_gaps(&member.peers).map_err(Failure::Input)?;
-    let compaction = Compaction { threshold_entries: snapshot_entries, trailing_entries, ..Compaction::default() };
-    let member = RaftNodeOptions { compaction, lease_reads, ..member };
-    let options = ShardNodeOptions { member, shards, churn_ms, bug };
+    let member = RaftNodeOptions { lease_reads, ..member };
+    let options = ShardNodeOptions { member, shards, churn_ms, bank: bank.then(Bank::default), bug };
     run_server(listeners, async |listeners, stop| serve(&options, listeners, stop).await)
 }

@@ -158,6 +158,11 @@ pub struct Kv {
 }
 
 impl Kv {
+    /// All objects.
+    pub(crate) fn objects(&self) -> &BTreeMap<Key, Object> {
+        &self.objects
+    }
+
     fn write(&mut self, key: Key, value: Value) {
         match value {
             Value::Nil => {

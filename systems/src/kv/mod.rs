@@ -26,6 +26,7 @@ pub use client::{Client, ClientOptions};
 pub use fast_paxos::OnFastPaxos;
 pub use machine::{Answer, Command, Kv, Object, ObjectKind, Query};
 pub use members::raft_config;
+pub(crate) use membership::RaftMembership;
 pub use paxos::OnPaxos;
 pub use protocol::Protocol;
 pub use raft::OnRaft;

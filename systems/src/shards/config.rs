@@ -6,9 +6,11 @@ use rashomon_raft::server::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::Bug;
+use crate::txn::{Bank, TxnLimits};
+use rashomon_raft::session::SessionOptions;
 
 /// The number of nodes in a group, if there are as many.
-const REPLICAS: u16 = 3;
+const REPLICAS: usize = 3;
 
 /// A shard, from 0.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -29,12 +31,23 @@ pub struct GroupId(pub u16);
 impl GroupId {
     /// All nodes, which replicate the directory. They own no shards.
     pub const DIRECTORY: Self = Self(0);
+    /// All nodes, which replicate the decisions on transactions. They own no shards.
+    pub const COORDINATORS: Self = Self(u16::MAX);
+
+    /// The nodes that should form this group, if the cluster consists of these sorted `nodes`: the first three from the
+    /// number of the group on. So a node that joins or leaves changes at most one member of a group.
+    pub fn members(self, nodes: &[NodeId]) -> impl Iterator<Item = NodeId> {
+        let count = if self == Self::DIRECTORY || self == Self::COORDINATORS { nodes.len() } else { REPLICAS };
+        let (before, after) = nodes.split_at(nodes.partition_point(|node| node.0 < self.0));
+        after.iter().chain(before).take(count).copied()
+    }
 }
 
 impl fmt::Display for GroupId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Self::DIRECTORY => f.write_str("the directory"),
+            Self::COORDINATORS => f.write_str("the coordinators"),
             Self(number) => write!(f, "group {number}"),
         }
     }
@@ -44,7 +57,7 @@ impl fmt::Display for GroupId {
 /// so on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Groups {
-    /// The number of nodes.
+    /// The number of nodes, including those that have left or may join.
     pub nodes: u16,
 }
 
@@ -53,24 +66,12 @@ impl Groups {
     pub fn all(self) -> impl Iterator<Item = GroupId> {
         (1..=self.nodes.max(2)).map(GroupId)
     }
-
-    /// The nodes of a group.
-    #[must_use]
-    pub fn members(self, group: GroupId) -> Vec<NodeId> {
-        match group {
-            GroupId::DIRECTORY => (1..=self.nodes).map(NodeId).collect(),
-            GroupId(number) => {
-                let member = |place| NodeId((number - 1 + place) % self.nodes + 1);
-                (0..REPLICAS.min(self.nodes)).map(member).collect()
-            }
-        }
-    }
 }
 
 /// The configuration of a node. All nodes need the same settings, except for `raft.id` and `raft.seed`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Config {
-    /// The settings of all groups; the initial voters are not used.
+    /// The settings of all groups. The initial voters are the nodes of a new cluster.
     pub raft: rashomon_raft::Config,
     /// The groups.
     pub groups: Groups,
@@ -80,11 +81,31 @@ pub struct Config {
     pub max_sessions: usize,
     /// If no shard has moved for this long, the next group leaves or returns; 0 for never.
     pub churn_us: u64,
+    /// The limits of transactions.
+    pub txn_limits: TxnLimits,
+    /// The accounts that a new cluster starts with.
+    pub bank: Option<Bank>,
     /// The planted bug, if any.
     pub bug: Option<Bug>,
 }
 
 impl Config {
+    /// The default settings.
+    #[must_use]
+    pub fn new(raft: rashomon_raft::Config, groups: Groups, shards: u16) -> Self {
+        let max_sessions = SessionOptions::default().max_sessions;
+        Self {
+            raft,
+            groups,
+            shards,
+            max_sessions,
+            churn_us: 0,
+            txn_limits: TxnLimits::default(),
+            bank: None,
+            bug: None,
+        }
+    }
+
     pub(super) fn has(&self, bug: Bug) -> bool {
         self.bug == Some(bug)
     }

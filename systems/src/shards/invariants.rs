@@ -2,15 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rashomon_raft::Invariants;
-use rashomon_raft::server::{NodeId, Write};
+use rashomon_raft::server::{Micros, NodeId, Write};
+use rashomon_raft::{Invariants, Raft};
+use rashomon_simulation::Running;
 
 use super::shared_log::SharedLog;
-use super::{Config, Directory, GroupId, Message, ShardId, ShardNode, Store};
+use super::{Config, Directory, GroupId, Message, ShardId, ShardNode, Shards, Store};
+use crate::txn::Decisions;
 
 /// Checks a cluster while it runs.
 pub struct ShardInvariants {
     directory: Invariants<Directory>,
+    coordinators: Invariants<Decisions>,
     groups: BTreeMap<GroupId, Invariants<Store>>,
     /// The shards that each group owns after this entry of its log. The latest entry that any node has applied counts.
     owned: BTreeMap<GroupId, (u64, BTreeSet<ShardId>)>,
@@ -25,33 +28,25 @@ impl ShardInvariants {
         let of_group = |group| (group, Invariants::new(nodes, Store::new(config, group)));
         Self {
             directory: Invariants::new(nodes, Directory::new(groups, config.shards)),
+            coordinators: Invariants::new(nodes, Decisions::new(config.txn_limits.decisions)),
             groups: groups.all().map(of_group).collect(),
             owned: BTreeMap::new(),
             two_owners: None,
         }
     }
 
-    /// A node has recovered from its disk.
-    pub fn recovered(&mut self, node: NodeId, server: &ShardNode) {
-        self.directory.recovered(node, server.directory());
-        for (group, raft) in server.groups() {
-            self.groups.entry(*group).and_modify(|invariants| invariants.recovered(node, raft));
-        }
+    fn of(&mut self, group: GroupId) -> &mut Invariants<Store> {
+        self.groups.get_mut(&group).expect("all nodes have the same groups")
     }
 
-    /// A node was stepped and flushed.
-    pub fn stepped(&mut self, node: NodeId, server: &ShardNode) {
-        self.directory.stepped(node, server.directory());
-        for (group, raft) in server.groups() {
-            self.groups.entry(*group).and_modify(|invariants| invariants.stepped(node, raft));
-            let (applied_index, owned) = self.owned.entry(*group).or_default();
-            if raft.applied_index() > *applied_index {
-                *applied_index = raft.applied_index();
-                let now: BTreeSet<ShardId> = raft.machine().owned().collect();
-                if now != *owned {
-                    *owned = now;
-                    self.check_owners(*group);
-                }
+    fn stepped_in(&mut self, group: GroupId, node: NodeId, raft: &Raft<Store>) {
+        self.of(group).stepped(node, raft);
+        let (applied_index, owned) = self.owned.entry(group).or_default();
+        if raft.applied_index() > *applied_index {
+            *applied_index = raft.applied_index();
+            if !raft.machine().owned().eq(owned.iter().copied()) {
+                *owned = raft.machine().owned().collect();
+                self.check_owners(group);
             }
         }
     }
@@ -64,55 +59,70 @@ impl ShardInvariants {
             self.two_owners.get_or_insert(format!("{shard} is owned by {group} and by {other}"));
         }
     }
+}
 
-    /// A node has sent a message.
-    pub fn sent(&mut self, from: NodeId, to: NodeId, message: &Message) {
-        match message {
-            Message::Raft { group: GroupId::DIRECTORY, message } => self.directory.sent(from, to, message),
-            Message::Raft { group, message } => {
-                self.groups.entry(*group).and_modify(|invariants| invariants.sent(from, to, message));
+impl rashomon_simulation::Invariants<Shards> for ShardInvariants {
+    fn recovered(&mut self, _now: Micros, node: NodeId, server: &ShardNode) {
+        self.directory.recovered(node, &server.directory);
+        self.coordinators.recovered(node, server.coordinator.raft());
+        self.groups.iter_mut().for_each(|(group, invariants)| invariants.recovered(node, &server.groups[group]));
+    }
+
+    fn stepped(&mut self, _now: Micros, node: NodeId, server: &ShardNode) {
+        for group in &server.flushed {
+            match *group {
+                GroupId::DIRECTORY => self.directory.stepped(node, &server.directory),
+                GroupId::COORDINATORS => self.coordinators.stepped(node, server.coordinator.raft()),
+                group => self.stepped_in(group, node, &server.groups[&group]),
             }
-            Message::Fetch { .. } | Message::Content { .. } | Message::Arrived { .. } => {}
         }
     }
 
-    /// A write of a node is durable.
-    pub fn durable(&mut self, node: NodeId, write: &Write) {
+    fn sent(&mut self, _now: Micros, from: NodeId, to: NodeId, message: &Message) {
+        let Message::Raft { group, message } = message else { return };
+        match *group {
+            GroupId::DIRECTORY => self.directory.sent(from, to, message),
+            GroupId::COORDINATORS => self.coordinators.sent(from, to, message),
+            group => self.of(group).sent(from, to, message),
+        }
+    }
+
+    fn durable(&mut self, node: NodeId, write: &Write) {
         for (group, write) in SharedLog::parts(write) {
             match group {
                 GroupId::DIRECTORY => self.directory.durable(node, &write),
-                group => {
-                    self.groups.entry(group).and_modify(|invariants| invariants.durable(node, &write));
-                }
+                GroupId::COORDINATORS => self.coordinators.durable(node, &write),
+                group => self.of(group).durable(node, &write),
             }
         }
     }
 
-    /// A node has crashed.
-    pub fn crashed(&mut self, node: NodeId) {
+    fn crashed(&mut self, node: NodeId) {
         self.directory.crashed(node);
+        self.coordinators.crashed(node);
         self.groups.values_mut().for_each(|invariants| invariants.crashed(node));
     }
 
-    /// Long after the last fault, all members of a group must have the same state.
-    pub fn converged(&mut self, running: &BTreeMap<NodeId, &ShardNode>) {
-        self.directory.converged(running.iter().map(|(node, server)| (*node, server.directory())));
+    fn converged(&mut self, running: &Running<'_, Shards>) {
+        let Some(nodes) = running.values().next().map(|server| server.nodes()) else { return };
+        let of = |group: GroupId| group.members(nodes).filter_map(|node| Some((node, *running.get(&node)?)));
+        self.directory.converged(of(GroupId::DIRECTORY).map(|(node, server)| (node, &server.directory)));
+        self.coordinators.converged(of(GroupId::COORDINATORS).map(|(node, server)| (node, server.coordinator.raft())));
         for (group, invariants) in &mut self.groups {
-            let members = running.iter().filter_map(|(node, server)| Some((*node, server.groups().get(group)?)));
-            invariants.converged(members);
+            invariants.converged(of(*group).map(|(node, server)| (node, &server.groups[group])));
         }
     }
 
-    /// The first violation: its name, and what happened.
-    #[must_use]
-    pub fn violation(&self) -> Option<(String, String)> {
-        let named = |group: GroupId, broken: &rashomon_raft::Violation| {
-            (broken.name().to_owned(), format!("{group}: {broken}"))
-        };
+    fn violation(&self) -> Option<(String, String)> {
+        let shared =
+            [(GroupId::DIRECTORY, self.directory.violation()), (GroupId::COORDINATORS, self.coordinators.violation())];
+        let mut all =
+            shared.into_iter().chain(self.groups.iter().map(|(group, invariants)| (*group, invariants.violation())));
         let two_owners = self.two_owners.as_ref().map(|text| ("two-owners".to_owned(), text.clone()));
-        let in_directory = self.directory.violation().map(|broken| named(GroupId::DIRECTORY, broken));
-        let mut in_groups =
-            self.groups.iter().filter_map(|(group, invariants)| Some(named(*group, invariants.violation()?)));
-        two_owners.or(in_directory).or_else(|| in_groups.next())
+        two_owners.or_else(|| {
+            all.find_map(|(group, broken)| {
+                broken.map(|broken| (broken.name().to_owned(), format!("{group}: {broken}")))
+            })
+        })
     }
 }

@@ -10,11 +10,12 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use rashomon_raft::Raft;
-use rashomon_raft::server::{Input, Micros, NodeId, Output, RequestId};
+use rashomon_raft::server::{Input, Micros, NodeId, RequestId};
 
 use super::directory::{self, Assignment};
-use super::store::{self, State};
-use super::{Bug, GroupId, Message, ShardId, ShardNode};
+use super::shard::State;
+use super::store;
+use super::{Bug, GroupId, Message, Move, ShardId, ShardNode};
 
 /// SH-03: after this many unanswered requests a group takes over without the old owner.
 const PATIENCE: u32 = 3;
@@ -98,13 +99,13 @@ impl ShardNode {
             }
             Task::Fetch { shard, epoch, from, to } => {
                 // Only the leader of the old owner answers.
-                for node in self.config.groups.members(from) {
-                    self.tell(node, Message::Fetch { shard, epoch, from, to });
+                for node in self.possible_leaders(from) {
+                    self.send_move(node, Move::Fetch { shard, epoch, from, to });
                 }
             }
             Task::Report { shard, epoch } => {
                 if let Some(leader) = self.directory.leader() {
-                    self.tell(leader, Message::Arrived { shard, epoch });
+                    self.send_move(leader, Move::Arrived { shard, epoch });
                 }
             }
             Task::Discard { shard, epoch, group } => {
@@ -113,29 +114,28 @@ impl ShardNode {
         }
     }
 
-    pub(super) fn receive_of_migration(&mut self, from: NodeId, message: Message) {
+    pub(super) fn receive_of_migration(&mut self, from: NodeId, message: Move) {
         let led = |group| self.groups.get(&group).filter(|raft| raft.is_leader()).map(Raft::machine);
         match message {
-            Message::Fetch { shard, epoch, from: group, to } => {
+            Move::Fetch { shard, epoch, from: group, to } => {
                 // Without a store here, another node leads the group, and gets the same message.
                 let Some(store) = led(group) else { return };
                 match store.released(shard, epoch) {
-                    Some(content) => self.tell(from, Message::Content { shard, epoch, to, content }),
+                    Some(content) => self.send_move(from, Move::Content { shard, epoch, to, content }),
                     None => {
                         let release = store::Command::Release { shard, epoch }.encode();
                         self.propose_step(Step { log: group, shard: Some(shard), asker: Some((from, to)) }, release);
                     }
                 }
             }
-            Message::Content { shard, epoch, to, content } => {
+            Move::Content { shard, epoch, to, content } => {
                 if led(to).is_some_and(|store| store.lacks(shard, epoch)) {
                     self.propose(to, shard, &store::Command::Install { shard, epoch, content });
                 }
             }
-            Message::Arrived { shard, epoch } => {
+            Move::Arrived { shard, epoch } => {
                 self.change_directory(Some(shard), directory::Command::Arrived { shard, epoch });
             }
-            Message::Raft { .. } => {}
         }
     }
 
@@ -144,7 +144,7 @@ impl ShardNode {
         if let Some((node, to)) = self.closed_own(id)
             && let rashomon_raft::Response::Answer(store::Answer::Released { shard, epoch, content }) = response
         {
-            self.tell(node, Message::Content { shard, epoch, to, content });
+            self.send_move(node, Move::Content { shard, epoch, to, content });
         }
     }
 
@@ -199,19 +199,14 @@ impl ShardNode {
         }
     }
 
-    /// Sends a message, also to this node itself. It only relies on what is committed.
-    fn tell(&mut self, to: NodeId, message: Message) {
-        if to == self.config.raft.id {
-            self.receive(to, message);
-        } else {
-            self.outputs.push(Output::SendNow { to, message });
-        }
+    fn send_move(&mut self, to: NodeId, message: Move) {
+        self.send(to, Message::Move(message));
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use rashomon_raft::server::{Recovered, Server, WriteId};
+    use rashomon_raft::server::{Output, Recovered, Server, WriteId};
 
     use super::*;
     use crate::shards::{Config, Groups, Request};
@@ -227,8 +222,8 @@ mod tests {
     impl Alone {
         fn new() -> Self {
             let groups = Groups { nodes: 1 };
-            let raft = rashomon_raft::Config::new(NodeId(1), groups.members(GroupId::DIRECTORY));
-            let config = Config { raft, groups, shards: 1, max_sessions: 10, churn_us: 0, bug: None };
+            let raft = rashomon_raft::Config::new(NodeId(1), (1..=groups.nodes).map(NodeId));
+            let config = Config::new(raft, groups, 1);
             let node = ShardNode::recover(config, Recovered::default()).unwrap();
             Self { node, now: Micros(0), written: None }
         }

@@ -12,7 +12,7 @@
 //! 1. The directory assigns the shard to a new owner, with the next epoch.
 //! 2. The leader of the new owner sees this in its copy of the directory, and asks the old owner for the shard.
 //! 3. The leader of the old owner writes a `Release` to the log of its group. From this entry on, the old owner refuses
-//!    all requests for the shard. The response contains everything that the shard stores, including the sessions of its clients.
+//!    all requests for the shard. The response contains everything that the shard stores, including sessions and locks.
 //! 4. The leader of the new owner writes this to the log of its own group, as an `Install`. From this entry on, the new
 //!    owner serves the shard.
 //! 5. The new owner reports to the directory that the shard has arrived. Then the old owner deletes its copy.
@@ -25,33 +25,46 @@
 //! A group decides in its state machine whether it owns a shard, not when a request arrives (`store.rs`). The log of the old
 //! owner has no command after the release, the log of the new owner has none before the installation, and the second
 //! contains the result of the first.
+//!
+//! # Transactions and nodes
+//!
+//! Transactions use the replicated two-phase commit of [`crate::txn`]. Its participants are shards, not nodes
+//! (`participant.rs`), and its messages follow them (`transactions.rs`). If a node joins or leaves the directory, the groups
+//! replace their members (`members.rs`).
 
 mod bug;
 mod client;
 mod config;
 mod directory;
 mod invariants;
+mod members;
+mod message;
 mod migration;
 mod node;
+mod participant;
 mod requests;
 mod ring;
 mod routes;
 #[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "real sockets, disks and clocks")]
 pub mod serve;
+mod shard;
 mod shared_log;
 mod simulated;
 mod store;
 mod system;
 #[cfg(test)]
 mod tests;
+mod transactions;
+mod workload_client;
 
 pub use bug::{Bug, LEFT_OUT};
 pub use client::{ShardClient, ShardClientOptions};
 pub use config::{Config, GroupId, Groups, ShardId};
 pub use directory::{Assignment, Directory};
 pub use invariants::ShardInvariants;
+pub use message::{Message, Move};
 pub use node::ShardNode;
-pub use requests::{Message, Request, Response};
+pub use requests::{Request, Response};
 pub use ring::{Ring, shard_of};
 pub use routes::ShardApi;
 pub use store::Store;

@@ -1,29 +1,53 @@
-//! A node: a member of the directory and of several groups, as one server without I/O.
+//! A node: a member of the directory, of the coordinators and of several groups, as one server without I/O.
 
 use std::collections::BTreeMap;
 
 use rashomon_raft::server::{Input, Micros, NodeId, Output, Recovered, RequestId, Server, Status};
-use rashomon_raft::{Member, Raft, RecoverError};
+use rashomon_raft::{Change, Member, Raft, RecoverError};
 
+use super::members::Members;
 use super::migration::Migration;
 use super::shared_log::SharedLog;
-use super::{Config, Directory, GroupId, Message, Request, Response, Store, directory, store};
+use super::transactions::{self, Transactions};
+use super::{Config, Directory, GroupId, Message, Request, Response, ShardId, Store, directory, store};
+use crate::txn::{self, Replicated};
 
 /// This bit marks requests of the node itself. A driver never counts this far.
 const OWN: u64 = 1 << 63;
+
+/// What a node asks of a group that it leads.
+#[derive(Clone, Copy)]
+pub(super) enum Order {
+    Change(Change),
+    Transfer(NodeId),
+}
+
+impl<Q> From<Order> for rashomon_raft::Request<Q> {
+    fn from(order: Order) -> Self {
+        match order {
+            Order::Change(change) => Self::ChangeMembership(change),
+            Order::Transfer(to) => Self::TransferLeadership { to },
+        }
+    }
+}
 
 /// One node. See the [module](super).
 pub struct ShardNode {
     pub(super) config: Config,
     pub(super) now: Micros,
     pub(super) directory: Raft<Directory>,
-    /// The groups to which the node belongs.
+    pub(super) coordinator: Replicated,
+    /// All groups. In those to which it does not belong, the node waits to be added.
     pub(super) groups: BTreeMap<GroupId, Raft<Store>>,
     log: SharedLog,
     pub(super) migration: Migration,
     own_requests: u64,
-    /// Whether the node has made a request of its own since the last flush.
-    has_proposed: bool,
+    pub(super) members: Members,
+    pub(super) transactions: Transactions,
+    /// The groups that got an input since their last flush.
+    stepped: Vec<GroupId>,
+    /// The groups that took part in the last batch. Observers can skip the others.
+    pub(super) flushed: Vec<GroupId>,
     pub(super) redirects: usize,
     pub(super) outputs: Vec<Output<Message, Response>>,
 }
@@ -35,75 +59,66 @@ impl ShardNode {
     /// [`RecoverError`] if the settings are invalid, or the disk does not hold what a node of this version wrote.
     pub fn recover(config: Config, recovered: Recovered) -> Result<Self, RecoverError> {
         let log = SharedLog::recover(recovered)?;
-        let id = config.raft.id;
         let raft_config = |group: GroupId| rashomon_raft::Config {
-            initial_voters: config.groups.members(group),
+            initial_voters: group.members(&config.raft.initial_voters).collect(),
             seed: config.raft.seed.wrapping_add(group.0.into()),
             ..config.raft.clone()
         };
         let directory = Directory::new(config.groups, config.shards);
         let directory = Raft::recover(raft_config(GroupId::DIRECTORY), directory, log.of(GroupId::DIRECTORY))?;
-        let own_groups = config.groups.all().filter(|group| config.groups.members(*group).contains(&id));
-        let groups = own_groups.map(|group| {
+        let coordinator =
+            transactions::coordinator(&config, raft_config(GroupId::COORDINATORS), log.of(GroupId::COORDINATORS))?;
+        let groups = config.groups.all().map(|group| {
             let raft = Raft::recover(raft_config(group), Store::new(&config, group), log.of(group))?;
             Ok((group, raft))
         });
         Ok(Self {
             groups: groups.collect::<Result<_, RecoverError>>()?,
             directory,
+            coordinator,
             config,
             now: Micros::default(),
             log,
             migration: Migration::default(),
             own_requests: 0,
-            has_proposed: false,
+            members: Members::default(),
+            transactions: Transactions::default(),
+            stepped: Vec::new(),
+            flushed: Vec::new(),
             redirects: 0,
             outputs: Vec::new(),
         })
     }
 
-    /// This node's member of the directory.
-    #[must_use]
-    pub fn directory(&self) -> &Raft<Directory> {
-        &self.directory
-    }
-
-    /// This node's members of the groups.
-    #[must_use]
-    pub fn groups(&self) -> &BTreeMap<GroupId, Raft<Store>> {
-        &self.groups
-    }
-
     /// All members of this node, that of the directory first.
-    pub fn members(&self) -> impl Iterator<Item = (GroupId, &dyn Member)> {
+    pub(super) fn rafts(&self) -> impl Iterator<Item = (GroupId, &dyn Member)> {
         let groups = self.groups.iter().map(|(group, raft)| (*group, raft as &dyn Member));
-        std::iter::once((GroupId::DIRECTORY, &self.directory as &dyn Member)).chain(groups)
-    }
-
-    pub(super) fn led_groups(&self) -> Vec<GroupId> {
-        self.groups.iter().filter(|(_, raft)| raft.is_leader()).map(|(group, _)| *group).collect()
+        [(GroupId::DIRECTORY, &self.directory as &dyn Member), (GroupId::COORDINATORS, self.coordinator.raft())]
+            .into_iter()
+            .chain(groups)
     }
 
     pub(super) fn own_request(&mut self) -> RequestId {
         self.own_requests += 1;
-        self.has_proposed = true;
         RequestId(OWN | self.own_requests)
     }
 
     pub(super) fn step_group(
         &mut self,
         group: GroupId,
-        input: Input<rashomon_raft::Message, rashomon_raft::Request<(super::ShardId, crate::kv::Query)>>,
+        input: Input<rashomon_raft::Message, rashomon_raft::Request<(ShardId, crate::kv::Query)>>,
     ) {
         let Some(raft) = self.groups.get_mut(&group) else { return };
         let mut outputs = Vec::new();
         raft.step(self.now, input, &mut outputs);
+        self.needs_flush(group);
         self.pass_on_of_group(group, outputs);
     }
 
     pub(super) fn step_directory(&mut self, input: Input<rashomon_raft::Message, rashomon_raft::Request<()>>) {
         let mut outputs = Vec::new();
         self.directory.step(self.now, input, &mut outputs);
+        self.needs_flush(GroupId::DIRECTORY);
         self.pass_on_of_directory(outputs);
     }
 
@@ -111,17 +126,66 @@ impl ShardNode {
         self.step_directory(Input::Request { id, request });
     }
 
-    fn flush_members(&mut self) {
+    pub(super) fn step_coordinator(&mut self, input: Input<txn::Message, txn::Request>) {
         let mut outputs = Vec::new();
-        self.directory.flush(self.now, &mut outputs);
-        self.pass_on_of_directory(outputs);
-        for group in self.groups.keys().copied().collect::<Vec<_>>() {
-            let mut outputs = Vec::new();
-            if let Some(raft) = self.groups.get_mut(&group) {
-                raft.flush(self.now, &mut outputs);
-            }
-            self.pass_on_of_group(group, outputs);
+        self.coordinator.step(self.now, input, &mut outputs);
+        self.needs_flush(GroupId::COORDINATORS);
+        self.pass_on_of_coordinator(outputs);
+    }
+
+    pub(super) fn order(&mut self, group: GroupId, order: Order) {
+        if group == GroupId::COORDINATORS {
+            self.coordinator.administer(self.now, order.into());
+            self.needs_flush(group);
+        } else {
+            let id = self.own_request();
+            self.step_group(group, Input::Request { id, request: order.into() });
         }
+    }
+
+    fn needs_flush(&mut self, group: GroupId) {
+        if !self.stepped.contains(&group) {
+            self.stepped.push(group);
+        }
+    }
+
+    fn flush_members(&mut self) {
+        while let Some(group) = self.stepped.pop() {
+            self.flushed.push(group);
+            if let Some(raft) = self.groups.get_mut(&group) {
+                let mut outputs = Vec::new();
+                raft.flush(self.now, &mut outputs);
+                self.pass_on_of_group(group, outputs);
+            } else if group == GroupId::DIRECTORY {
+                let mut outputs = Vec::new();
+                self.directory.flush(self.now, &mut outputs);
+                self.pass_on_of_directory(outputs);
+            } else {
+                let mut outputs = Vec::new();
+                self.coordinator.flush(self.now, &mut outputs);
+                self.pass_on_of_coordinator(outputs);
+            }
+        }
+    }
+
+    fn pass_on_of_coordinator(&mut self, outputs: Vec<Output<txn::Message, txn::Response>>) {
+        use txn::Message::{Commit, Raft};
+        let (mut of_raft, mut to_shards) = (Vec::new(), Vec::new());
+        for output in outputs {
+            match output {
+                Output::Persist { id, write } => of_raft.push(Output::Persist { id, write }),
+                Output::Send { to, message: Raft(message) } => of_raft.push(Output::Send { to, message }),
+                Output::SendNow { to, message: Raft(message) } => of_raft.push(Output::SendNow { to, message }),
+                Output::Send { to, message: Commit(message) } | Output::SendNow { to, message: Commit(message) } => {
+                    to_shards.push((to, message))
+                }
+                Output::Reply { id, response } | Output::ReplyNow { id, response } => {
+                    self.reply(id, Response::Txn(response))
+                }
+            }
+        }
+        self.pass_on::<()>(GroupId::COORDINATORS, of_raft);
+        to_shards.into_iter().for_each(|(to, message)| self.send_to_shard(ShardId::at(to), &message));
     }
 
     fn pass_on_of_directory(
@@ -146,6 +210,7 @@ impl ShardNode {
         for (id, response) in self.pass_on(group, outputs) {
             let response = match response {
                 response if id.0 & OWN != 0 => {
+                    self.answered_step(id, &response);
                     self.answered_own(id, response);
                     continue;
                 }
@@ -154,8 +219,14 @@ impl ShardNode {
                     self.refused_by(group, id, shard);
                     continue;
                 }
+                Answer(store::Answer::Locked) => {
+                    self.reply(id, Response::Locked);
+                    continue;
+                }
                 // Only requests of the node itself get these answers.
-                Answer(store::Answer::Released { .. } | store::Answer::Done) | Unknown => Unknown,
+                Answer(store::Answer::Released { .. } | store::Answer::Txn(_) | store::Answer::Done) | Unknown => {
+                    Unknown
+                }
                 Refused(refusal) => Refused(refusal),
                 Transferred => Transferred,
                 Changed => Changed,
@@ -185,19 +256,39 @@ impl ShardNode {
         responses
     }
 
-    pub(super) fn receive(&mut self, from: NodeId, message: Message) {
+    /// Sends a message, also to this node itself. It only relies on what is committed.
+    pub(super) fn send(&mut self, to: NodeId, message: Message) {
+        if to == self.config.raft.id {
+            self.receive(to, message);
+        } else {
+            self.outputs.push(Output::SendNow { to, message });
+        }
+    }
+
+    fn receive(&mut self, from: NodeId, message: Message) {
         match message {
             Message::Raft { group: GroupId::DIRECTORY, message } => {
                 self.step_directory(Input::Message { from, message })
             }
+            Message::Raft { group: GroupId::COORDINATORS, message } => {
+                self.step_coordinator(Input::Message { from, message: txn::Message::Raft(message) });
+            }
             Message::Raft { group, message } => self.step_group(group, Input::Message { from, message }),
-            other => self.receive_of_migration(from, other),
+            Message::Move(message) => self.receive_of_migration(from, message),
+            Message::ToShard { shard, message } => self.propose_to_shard(shard, message),
+            Message::ToCoordinator { shard, message } => {
+                self.step_coordinator(Input::Message { from: shard.address(), message: txn::Message::Commit(message) });
+            }
+            Message::Nodes(nodes) => self.learn_nodes(nodes),
         }
     }
 
     fn tick(&mut self) {
         if self.directory.deadline() <= self.now {
             self.step_directory(Input::Tick);
+        }
+        if self.coordinator.deadline() <= self.now {
+            self.step_coordinator(Input::Tick);
         }
         let is_due = |(_, raft): &(&GroupId, &Raft<Store>)| raft.deadline() <= self.now;
         for group in self.groups.iter().filter(is_due).map(|(group, _)| *group).collect::<Vec<_>>() {
@@ -227,6 +318,7 @@ impl Server for ShardNode {
                 for (group, id) in self.log.on_durable(id) {
                     match group {
                         GroupId::DIRECTORY => self.step_directory(Input::Persisted(id)),
+                        GroupId::COORDINATORS => self.step_coordinator(Input::Persisted(id)),
                         group => self.step_group(group, Input::Persisted(id)),
                     }
                 }
@@ -237,12 +329,14 @@ impl Server for ShardNode {
 
     fn flush(&mut self, now: Micros, outputs: &mut Vec<Output<Message, Response>>) {
         self.now = now;
+        self.flushed.clear();
+        self.replace_members();
+        self.inquire();
         loop {
-            self.has_proposed = false;
             self.flush_members();
             self.migrate();
             // What was proposed meanwhile is sent with this batch.
-            if !self.has_proposed {
+            if self.stepped.is_empty() {
                 break;
             }
         }
@@ -250,14 +344,15 @@ impl Server for ShardNode {
     }
 
     fn deadline(&self) -> Micros {
-        let members = self.groups.values().map(Raft::deadline).chain([self.directory.deadline()]);
+        let members =
+            self.groups.values().map(Raft::deadline).chain([self.directory.deadline(), self.coordinator.deadline()]);
         members.min().unwrap_or_default().min(self.migration_deadline())
     }
 
     /// The status in the directory. A node that knows no leader in one of its groups is not ready.
     fn status(&self) -> Status {
         let status = Server::status(&self.directory);
-        match self.groups.values().all(|raft| raft.leader().is_some()) {
+        match self.rafts().all(|(group, raft)| raft.leader().is_some() || !self.belongs_to(group)) {
             true => status,
             false => Status { role: "candidate".into(), leader: None, ..status },
         }

@@ -2,54 +2,15 @@
 
 use bytes::Bytes;
 use rashomon_history::Key;
-use rashomon_raft::server::{Input, NodeId, Output, RequestId};
-use serde::{Deserialize, Serialize};
+use rashomon_raft::Change;
+use rashomon_raft::server::{Input, NodeId, Output, RequestId, Status};
 
 use super::directory::{self, Assignment};
+use super::node::Order;
 use super::store::{self, Store};
 use super::{Bug, GroupId, ShardId, ShardNode, shard_of};
 use crate::kv::{self, KvResponse};
-
-/// A message between nodes.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum Message {
-    /// Within a group.
-    Raft {
-        /// The group.
-        group: GroupId,
-        /// The message.
-        message: rashomon_raft::Message,
-    },
-    /// Asks the old owner of a shard to release it.
-    Fetch {
-        /// The shard.
-        shard: ShardId,
-        /// The epoch of the move.
-        epoch: u64,
-        /// The old owner.
-        from: GroupId,
-        /// The new owner.
-        to: GroupId,
-    },
-    /// The response: the content of the shard.
-    Content {
-        /// The shard.
-        shard: ShardId,
-        /// The epoch of the move.
-        epoch: u64,
-        /// The new owner.
-        to: GroupId,
-        /// Everything that the shard stores.
-        content: Bytes,
-    },
-    /// Reports to the directory that the new owner has the shard.
-    Arrived {
-        /// The shard.
-        shard: ShardId,
-        /// The epoch of the move.
-        epoch: u64,
-    },
-}
+use crate::txn;
 
 /// A client's request.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -68,6 +29,12 @@ pub enum Request {
         /// The query.
         query: kv::Query,
     },
+    /// A transaction, or a read of the decisions.
+    Txn(txn::Request),
+    /// Changes the nodes of the cluster.
+    ChangeNodes(Change),
+    /// Reads the status of this node in each of its groups.
+    Groups,
     /// Reads the directory.
     Directory,
     /// Changes the groups that own shards.
@@ -93,6 +60,12 @@ pub enum Response {
     },
     /// The shard is on its way to another group. The request certainly did not happen.
     Moving(ShardId),
+    /// A transaction has locked the key. The request certainly did not happen.
+    Locked,
+    /// The coordinator has answered, or refused.
+    Txn(txn::Response),
+    /// The status of this node in each of its groups.
+    Groups(Vec<(GroupId, Status)>),
     /// The directory has answered, or refused.
     Directory(rashomon_raft::Response<directory::Answer>),
 }
@@ -102,21 +75,31 @@ impl ShardNode {
         match request {
             Request::Command { key, command } => {
                 let shard = self.shard_of(&key);
-                let command = store::Command::Client { shard, command }.encode();
+                let command = store::Command::Client { shard, key, command }.encode();
                 self.ask_owner(id, shard, Store::serves, rashomon_raft::Request::Command(command));
             }
             Request::Query { key, query } => {
                 let shard = self.shard_of(&key);
                 self.ask_owner(id, shard, Store::reads, rashomon_raft::Request::Query((shard, query)));
             }
+            Request::Txn(txn::Request::Decisions) => {
+                self.reply(id, Response::Txn(txn::Response::Decisions(self.decisions())))
+            }
+            Request::Txn(request) => self.step_coordinator(Input::Request { id, request }),
+            Request::ChangeNodes(change) => self.ask_directory(id, Order::Change(change).into()),
+            Request::Groups => {
+                let own = self.rafts().filter(|(_, raft)| raft.configuration().contains(self.config.raft.id));
+                let statuses = own.map(|(group, raft)| (group, raft.status())).collect();
+                self.reply(id, Response::Groups(statuses));
+            }
             Request::Directory => self.ask_directory(id, rashomon_raft::Request::Query(())),
             Request::ChangeGroups(change) => self.ask_directory(id, rashomon_raft::Request::Command(change.encode())),
             Request::TransferLeadership { to } => {
-                let is_member = |group: &GroupId| self.config.groups.members(*group).contains(&to);
-                for group in self.led_groups().into_iter().filter(is_member).collect::<Vec<_>>() {
-                    let own = self.own_request();
-                    let request = rashomon_raft::Request::TransferLeadership { to };
-                    self.step_group(group, Input::Request { id: own, request });
+                let led = self.rafts().filter(|(group, raft)| *group != GroupId::DIRECTORY && raft.is_leader());
+                let shared =
+                    led.map(|(group, _)| group).filter(|group| group.members(self.nodes()).any(|node| node == to));
+                for group in shared.collect::<Vec<_>>() {
+                    self.order(group, Order::Transfer(to));
                 }
                 self.ask_directory(id, rashomon_raft::Request::TransferLeadership { to });
             }
@@ -139,7 +122,7 @@ impl ShardNode {
         request: rashomon_raft::Request<(ShardId, kv::Query)>,
     ) {
         let group = self.probable_owner(shard, serves);
-        if self.groups.contains_key(&group) {
+        if self.belongs_to(group) || self.groups[&group].is_leader() {
             self.step_group(group, Input::Request { id, request });
         } else {
             self.redirect(id, group);
@@ -150,12 +133,12 @@ impl ShardNode {
     fn probable_owner(&self, shard: ShardId, serves: fn(&Store, ShardId) -> bool) -> GroupId {
         let Assignment { owner, from, .. } = self.directory.machine().get(shard);
         let Some(from) = from else { return owner };
-        let serves = |group| self.groups.get(&group).map(|raft| serves(raft.machine(), shard));
+        let serves = |group| self.belongs_to(group).then(|| serves(self.groups[&group].machine(), shard));
         match (serves(owner), serves(from)) {
             (Some(true), _) | (_, Some(false)) => owner,
             (_, Some(true)) => from,
             // Only the leader of the new owner knows whether the shard has arrived.
-            (Some(false), None) if !self.led_groups().contains(&owner) => owner,
+            (Some(false), None) if !self.groups[&owner].is_leader() => owner,
             (_, None) => from,
         }
     }
@@ -163,7 +146,7 @@ impl ShardNode {
     /// Names one of the nodes of the owner: another one each time, because some may be down.
     fn redirect(&mut self, id: RequestId, owner: GroupId) {
         self.redirects += 1;
-        let nodes = self.config.groups.members(owner);
+        let nodes: Vec<NodeId> = owner.members(self.nodes()).collect();
         let node = nodes[self.redirects % nodes.len()];
         self.reply(id, Response::NotOwner { owner, node });
     }

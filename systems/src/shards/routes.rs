@@ -14,11 +14,13 @@ use super::directory::{Answer, Command};
 use super::{GroupId, Request, Response};
 use crate::bodies::DoneBody;
 use crate::kv::KvApi;
+use crate::txn::TxnApi;
 
 /// The routes of the sharded store.
 #[derive(Clone, Debug, Default)]
 pub struct ShardApi {
     kv: KvApi,
+    txn: TxnApi,
     client_addresses: BTreeMap<NodeId, String>,
 }
 
@@ -33,7 +35,11 @@ impl ShardApi {
     /// `client_addresses` holds the known client address of each node.
     #[must_use]
     pub fn new(client_addresses: BTreeMap<NodeId, String>) -> Self {
-        Self { kv: KvApi { raft: RaftRoutes::new(client_addresses.clone()) }, client_addresses }
+        Self {
+            kv: KvApi { raft: RaftRoutes::new(client_addresses.clone()) },
+            txn: TxnApi::new(client_addresses.clone()),
+            client_addresses,
+        }
     }
 
     /// `rest` is the path after `/v1/kv/`. All but the last action are those of the key-value store.
@@ -65,6 +71,13 @@ impl Api for ShardApi {
             return self.object_request(request, rest);
         }
         match (path, request.method) {
+            ("/v1/transactions" | "/v1/decisions", _) => self.txn.route(request).map(Request::Txn),
+            ("/v1/members" | "/v1/transfer-leadership", _) => match self.kv.route(request)? {
+                rashomon_raft::Request::ChangeMembership(change) => Ok(Request::ChangeNodes(change)),
+                rashomon_raft::Request::TransferLeadership { to } => Ok(Request::TransferLeadership { to }),
+                rashomon_raft::Request::Command(_) | rashomon_raft::Request::Query(_) => Err(not_found(path)),
+            },
+            ("/v1/groups", Method::Get) => Ok(Request::Groups),
             ("/v1/shards", Method::Get) => Ok(Request::Directory),
             ("/v1/groups", Method::Post) => {
                 let body = parse_body(&request.body, r#"{"join":2} or {"leave":2}"#)?;
@@ -74,7 +87,7 @@ impl Api for ShardApi {
                 }))
             }
             ("/v1/shards", method) => Err(method_not_allowed(path, method, "GET")),
-            ("/v1/groups", method) => Err(method_not_allowed(path, method, "POST")),
+            ("/v1/groups", method) => Err(method_not_allowed(path, method, "GET or POST")),
             _ => Err(not_found(path)),
         }
     }
@@ -86,6 +99,15 @@ impl Api for ShardApi {
                 let message = format!("the shard of this key belongs to {owner}; {node} is one of its nodes");
                 let (leader, leader_address) = (Some(node.to_string()), self.client_addresses.get(&node).cloned());
                 ErrorBody { leader, leader_address, ..ErrorBody::new(ErrorCode::NotOwner, message) }.into_response()
+            }
+            Response::Txn(response) => self.txn.respond(response),
+            Response::Locked => {
+                ErrorBody::new(ErrorCode::KeyLocked, "a transaction has locked this key; ask again soon")
+                    .into_response()
+            }
+            Response::Groups(statuses) => {
+                let named = statuses.into_iter().map(|(group, status)| (group.to_string(), status));
+                HttpResponse::ok(&named.collect::<BTreeMap<_, _>>())
             }
             Response::Moving(shard) => {
                 let message = format!("{shard} is on its way to another group; ask again soon");
@@ -108,7 +130,7 @@ impl Api for ShardApi {
 fn not_found(path: &str) -> HttpResponse {
     let message = format!(
         "no path {path}; there are /v1/kv/KEY, /v1/kv/KEY/cas, /v1/kv/KEY/append, /v1/kv/KEY/add, /v1/kv/KEY/sessions, \
-         /v1/shards, /v1/groups and /v1/status"
+         /v1/transactions, /v1/decisions, /v1/shards, /v1/groups, /v1/members, /v1/transfer-leadership and /v1/status"
     );
     ErrorBody::new(ErrorCode::NotFound, message).into_response()
 }
@@ -139,7 +161,10 @@ mod tests {
         assert_eq!(route(Method::Post, "/v1/groups", r#"{"leave":"n2"}"#), Err(400));
         assert_eq!(route(Method::Post, "/v1/kv/", ""), Err(400));
         assert_eq!(route(Method::Get, "/v1/kv/a/sessions", ""), Err(405));
-        assert_eq!(route(Method::Post, "/v1/members", r#"{"remove":2}"#), Err(404));
+        assert_eq!(
+            route(Method::Post, "/v1/members", r#"{"remove":2}"#),
+            Ok(Request::ChangeNodes(rashomon_raft::Change::Remove(NodeId(2))))
+        );
     }
 
     #[test]

@@ -3,11 +3,11 @@
 use std::future::Future;
 use std::time::Instant;
 
-use rashomon_raft::session::SessionOptions;
 use rashomon_raft::wal::WalOptions;
 
 use super::{Bug, Config, Groups, ShardApi, ShardNode};
 use crate::node::{Listeners, Node, NodeError, RaftNodeOptions, open_log};
+use crate::txn::Bank;
 
 /// The options of a node.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -18,6 +18,8 @@ pub struct ShardNodeOptions {
     pub shards: u16,
     /// If no shard has moved for this long, the next group leaves or returns; 0 for never.
     pub churn_ms: u64,
+    /// The accounts that a new cluster starts with.
+    pub bank: Option<Bank>,
     /// The planted bug, if any.
     pub bug: Option<Bug>,
 }
@@ -31,17 +33,21 @@ pub async fn serve(
     listeners: Listeners,
     stop: impl Future<Output = ()>,
 ) -> Result<(), NodeError> {
-    let ShardNodeOptions { member, shards, churn_ms, bug } = options;
+    let ShardNodeOptions { member, shards, churn_ms, bank, bug } = options;
+    let groups = Groups { nodes: u16::try_from(member.peers.len()).unwrap_or(u16::MAX) };
     let config = Config {
-        raft: member.config(),
-        groups: Groups { nodes: u16::try_from(member.peers.len()).unwrap_or(u16::MAX) },
-        shards: *shards,
-        max_sessions: SessionOptions::default().max_sessions,
         churn_us: churn_ms.saturating_mul(1000),
+        bank: *bank,
         bug: *bug,
+        ..Config::new(member.config(), groups, *shards)
     };
     config.raft.check()?;
-    let membership = member.membership();
+    // These settings determine where the data is. As part of the name, they are compared with the peers and the data folder.
+    let accounts = if bank.is_some() { ", bank" } else { "" };
+    let voters: Vec<String> = config.raft.initial_voters.iter().map(|node| node.0.to_string()).collect();
+    let cluster =
+        format!("{} ({shards} shards, {} peers, voters {}{accounts})", member.cluster, groups.nodes, voters.join(","));
+    let membership = RaftNodeOptions { cluster, ..member.clone() }.membership();
     let (log, recovered) = open_log(&member.data, &membership, WalOptions::default())?;
     let began = Instant::now();
     let server = ShardNode::recover(config, recovered)?;

@@ -6,23 +6,27 @@ use rashomon_harness::{
     Plan, RandomContext, Settings, Simulated, SimulationLimits, Simulator, SystemError, parse_duration,
 };
 use rashomon_raft::client_machine::ClientMachine;
-use rashomon_raft::server::{Micros, NodeId, Recovered, Write};
-use rashomon_raft::{Member, RecoverError};
+use rashomon_raft::server::{NodeId, Recovered};
+use rashomon_raft::{Change, Member, RecoverError};
 use rashomon_simulation::world::Build;
-use rashomon_simulation::{Invariants, Running, SimulatedSystem, run_simulated};
+use rashomon_simulation::{Running, SimulatedSystem, run_simulated, settled_members};
+use rashomon_workloads::Workload;
 
+use super::members::next_changes;
 use super::system::shards;
+use super::workload_client::WorkloadClient;
 use super::{
-    Config, GroupId, Groups, Message, Request, Response, ShardApi, ShardClient, ShardClientOptions, ShardInvariants,
-    ShardNode, Shards,
+    Config, GroupId, Groups, Message, Request, Response, ShardApi, ShardClientOptions, ShardInvariants, ShardNode,
+    Shards,
 };
 use crate::kv::{ClientOptions, keeps_terms, raft_config, random_raft_settings};
+use crate::txn::{Bank, TxnLimits};
 
 /// A client that starts with the node `home`.
 pub(super) fn client(plan: &Plan, home: NodeId, sessions: bool) -> Box<dyn ClientMachine> {
     let Config { shards, bug, .. } = config(plan);
     let kv = ClientOptions { home, nodes: plan.nodes, sessions };
-    Box::new(ShardClient::new(ShardClientOptions { kv, shards, bug }))
+    Box::new(WorkloadClient::new(ShardClientOptions { kv, shards, bug }))
 }
 
 /// The configuration of all nodes, except for their IDs.
@@ -34,6 +38,8 @@ fn config(plan: &Plan) -> Config {
         shards: shards(&plan.settings).unwrap_or(1),
         max_sessions: plan.simulation.clone().unwrap_or_default().raft.max_sessions,
         churn_us: u64::try_from(churn.as_micros()).unwrap_or(u64::MAX),
+        txn_limits: TxnLimits::default(),
+        bank: (plan.workload == Workload::Bank).then(Bank::default),
         bug: plan.bug.as_ref().and_then(|bug| bug.parse().ok()),
     }
 }
@@ -81,13 +87,34 @@ impl Build for Nodes {
     }
 }
 
-/// The members of each group on these nodes.
-fn members<'a>(nodes: impl IntoIterator<Item = &'a ShardNode>) -> BTreeMap<GroupId, Vec<&'a dyn Member>> {
+/// The members of each group on these servers, if the cluster consists of `nodes`.
+fn members<'a>(
+    servers: impl IntoIterator<Item = &'a ShardNode>,
+    nodes: &[NodeId],
+) -> BTreeMap<GroupId, Vec<&'a dyn Member>> {
     let mut groups: BTreeMap<GroupId, Vec<&dyn Member>> = BTreeMap::new();
-    for (group, member) in nodes.into_iter().flat_map(ShardNode::members) {
-        groups.entry(group).or_default().push(member);
+    for server in servers {
+        for (group, member) in server.rafts() {
+            let belongs = group.members(nodes).any(|node| node == server.config.raft.id);
+            groups.entry(group).or_default().extend(belongs.then_some(member));
+        }
     }
     groups
+}
+
+fn is_majority_running(voters: &[NodeId], running: &Running<'_, Shards>) -> bool {
+    2 * voters.iter().filter(|voter| running.contains_key(voter)).count() > voters.len()
+}
+
+/// A transaction that has not ended, in words.
+fn open_transaction(server: &ShardNode) -> Option<String> {
+    let in_shard = server
+        .open_transactions()
+        .first()
+        .map(|(shard, txn, _)| format!("transaction {txn} still holds or wants locks of {shard}"));
+    in_shard.or_else(|| {
+        server.coordinator.is_busy().then(|| format!("{} has not decided a transaction", server.config.raft.id))
+    })
 }
 
 impl SimulatedSystem for Shards {
@@ -114,11 +141,15 @@ impl SimulatedSystem for Shards {
 
     /// The member of the directory, to which all nodes belong.
     fn member(server: &ShardNode) -> Option<&dyn Member> {
-        Some(server.directory())
+        Some(&server.directory)
     }
 
     fn leads(server: &ShardNode) -> Option<u64> {
         Self::member(server).filter(|member| member.is_leader()).map(Member::term)
+    }
+
+    fn change_members(change: Change) -> Option<Request> {
+        Some(Request::ChangeNodes(change))
     }
 
     fn transfer_leadership(to: NodeId) -> Option<Request> {
@@ -133,16 +164,20 @@ impl SimulatedSystem for Shards {
         matches!(response, Response::Directory(rashomon_raft::Response::Answer(_)))
     }
 
-    /// The leader of the directory, if every group has a leader among these nodes that all of its members follow.
+    /// The leader of the directory, if every group has replaced its members as far as possible, and they follow one of them.
     fn settled(nodes: &BTreeSet<NodeId>, running: &Running<'_, Self>) -> Option<NodeId> {
-        let servers = nodes.iter().map(|node| running.get(node).copied()).collect::<Option<Vec<_>>>()?;
-        let groups = members(servers);
-        let leaders = groups.values().map(|members| {
-            let leader = members.first()?.leader()?;
-            let follow = members.iter().all(|member| member.leader() == Some(leader));
-            (follow && members.iter().any(|member| member.is_leader())).then_some(leader)
-        });
-        leaders.collect::<Option<Vec<_>>>()?.first().copied()
+        let leader = settled_members::<Self>(nodes, running)?;
+        let cluster = running[&leader].directory.configuration().voters();
+        let is_settled = |(group, members): (GroupId, Vec<&dyn Member>)| {
+            let Some(leader) = members.iter().find(|member| member.is_leader()) else { return false };
+            let voters = leader.configuration().voters();
+            let changes = next_changes(leader.configuration(), &group.members(cluster).collect::<Vec<_>>());
+            let has_to_wait = |change: &Change| matches!(change, Change::Promote(node) if !running.contains_key(node));
+            members.iter().all(|member| member.leader() == leader.leader())
+                && is_majority_running(voters, running)
+                && (group == GroupId::DIRECTORY || changes.iter().all(has_to_wait))
+        };
+        members(nodes.iter().map(|node| running[node]), cluster).into_iter().all(is_settled).then_some(leader)
     }
 
     /// Every group can do without one node, if it has three.
@@ -151,23 +186,34 @@ impl SimulatedSystem for Shards {
         (up.iter().copied().collect(), (most + up.len()).saturating_sub(plan.nodes.into()))
     }
 
-    fn can_work(plan: &Plan, running: &Running<'_, Self>) -> bool {
-        let groups = Groups { nodes: plan.nodes };
-        groups.all().chain([GroupId::DIRECTORY]).all(|group| {
-            let members = groups.members(group);
-            2 * members.iter().filter(|member| running.contains_key(member)).count() > members.len()
-        })
+    fn can_work(_plan: &Plan, running: &Running<'_, Self>) -> bool {
+        let can_work = |server: &&ShardNode| {
+            server.rafts().all(|(group, member)| {
+                let wanted: Vec<NodeId> = group.members(server.nodes()).collect();
+                is_majority_running(member.configuration().voters(), running) && is_majority_running(&wanted, running)
+            })
+        };
+        !running.is_empty() && running.values().all(can_work)
+    }
+
+    /// The last reads list the transactions that are not decided. Some of them may be on their way with a shard.
+    fn is_quiet(running: &Running<'_, Self>) -> bool {
+        running
+            .values()
+            .all(|server| open_transaction(server).is_none() && server.directory.machine().moving().is_none())
     }
 
     fn unfinished(running: &Running<'_, Self>) -> Option<String> {
-        for (group, members) in members(running.values().copied()) {
+        for (group, members) in members(running.values().copied(), running.values().next()?.nodes()) {
             let applied: BTreeSet<u64> = members.iter().map(|member| member.applied_index()).collect();
             if applied.len() > 1 {
                 return Some(format!("some members of {group} are still behind: they have applied {applied:?}"));
             }
         }
-        let moving = running.values().find_map(|server| server.directory().machine().moving())?;
-        Some(format!("{moving} is still on its way"))
+        let moving = running.values().find_map(|server| server.directory.machine().moving());
+        moving
+            .map(|shard| format!("{shard} is still on its way"))
+            .or_else(|| running.values().find_map(|server| open_transaction(server)))
     }
 
     fn keeps_terms(plan: &Plan) -> bool {
@@ -175,45 +221,6 @@ impl SimulatedSystem for Shards {
     }
 
     fn describe(message: &Message) -> (&'static str, String, String) {
-        let all = || format!("{message:?}");
-        match message {
-            Message::Raft { group, message } => {
-                let (kind, label, all) = message.describe();
-                (kind, format!("{label} ({group})"), all)
-            }
-            Message::Fetch { shard, epoch, to, .. } => ("fetch", format!("{shard} to {to}, epoch {epoch}"), all()),
-            Message::Content { shard, epoch, .. } => ("content", format!("{shard}, epoch {epoch}"), all()),
-            Message::Arrived { shard, epoch } => ("arrived", format!("{shard} has arrived, epoch {epoch}"), all()),
-        }
-    }
-}
-
-impl Invariants<Shards> for ShardInvariants {
-    fn recovered(&mut self, _now: Micros, node: NodeId, server: &ShardNode) {
-        Self::recovered(self, node, server);
-    }
-
-    fn stepped(&mut self, _now: Micros, node: NodeId, server: &ShardNode) {
-        Self::stepped(self, node, server);
-    }
-
-    fn sent(&mut self, _now: Micros, from: NodeId, to: NodeId, message: &Message) {
-        Self::sent(self, from, to, message);
-    }
-
-    fn durable(&mut self, node: NodeId, write: &Write) {
-        Self::durable(self, node, write);
-    }
-
-    fn crashed(&mut self, node: NodeId) {
-        Self::crashed(self, node);
-    }
-
-    fn converged(&mut self, running: &Running<'_, Shards>) {
-        Self::converged(self, running);
-    }
-
-    fn violation(&self) -> Option<(String, String)> {
-        Self::violation(self)
+        message.describe()
     }
 }

@@ -1,12 +1,16 @@
 //! What a group replicates: the shards that it owns, or has owned.
 
 use bytes::Bytes;
+use rashomon_history::Key;
 use rashomon_raft::session::{SessionAnswer, SessionOptions, SessionRefusal};
 use rashomon_raft::{RestoreError, StateMachine};
 use serde::{Deserialize, Serialize};
 
-use super::{Bug, Config, Directory, GroupId, ShardId};
-use crate::kv::{self, SessionKv, session_kv};
+use super::participant::Participant;
+use super::shard::{Shard, State};
+use super::{Bug, Config, Directory, GroupId, ShardId, shard_of};
+use crate::kv;
+use crate::txn::{Mode, TxnMessage};
 
 /// A command in the log of a group.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -15,8 +19,17 @@ pub(super) enum Command {
     Client {
         /// The shard.
         shard: ShardId,
+        /// The key that the command changes.
+        key: Key,
         /// A session command of the key-value store.
         command: Bytes,
+    },
+    /// A step of a transaction.
+    Txn {
+        /// The shard.
+        shard: ShardId,
+        /// The message of the coordinator.
+        message: TxnMessage,
     },
     /// The shard moves to another group: from now on this one refuses all requests for it.
     Release {
@@ -50,6 +63,10 @@ pub enum Answer {
     Kv(SessionAnswer<kv::Answer>),
     /// This group does not own the shard. Nothing was changed.
     NotOwner(ShardId),
+    /// A transaction has locked the key. Nothing was changed.
+    Locked,
+    /// The messages of a shard to the coordinator.
+    Txn(Vec<TxnMessage>),
     /// The group has released the shard in this or an earlier entry.
     Released {
         /// The shard.
@@ -63,36 +80,11 @@ pub enum Answer {
     Done,
 }
 
-/// What a group has to do with a shard.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum State {
-    /// It does not have the shard.
-    Absent,
-    /// It owns the shard.
-    Owned,
-    /// It has released the shard, and keeps a copy until the new owner has it.
-    Released,
-}
-
-/// One shard.
-#[derive(Clone, Debug)]
-pub struct Shard {
-    /// Whether the group owns it.
-    pub state: State,
-    /// The epoch of the last move in which the group took part.
-    pub epoch: u64,
-    /// The number of commands so far, in all groups. Sessions need numbers that never repeat, but the logs of two groups
-    /// have the same ones.
-    commands: u64,
-    /// The objects of the shard and the sessions of its clients.
-    store: SessionKv,
-}
-
 /// The state machine of a group.
 #[derive(Clone, Debug)]
 pub struct Store {
     shards: Vec<Shard>,
-    max_sessions: usize,
+    sessions: SessionOptions,
     bug: Option<Bug>,
 }
 
@@ -100,19 +92,21 @@ impl Store {
     /// The first shards of a group, all of them empty.
     #[must_use]
     pub fn new(config: &Config, group: GroupId) -> Self {
-        let mut store = Self { shards: Vec::new(), max_sessions: config.max_sessions, bug: config.bug };
+        let sessions = SessionOptions { max_sessions: config.max_sessions, bug: None };
         let first = Directory::new(config.groups, config.shards);
-        store.shards = first.shards().map(|(_, assignment)| store.first_shard(assignment.owner == group)).collect();
-        store
-    }
-
-    fn first_shard(&self, is_owned: bool) -> Shard {
-        let (state, epoch) = if is_owned { (State::Owned, 1) } else { (State::Absent, 0) };
-        Shard { state, epoch, commands: 0, store: self.empty() }
-    }
-
-    fn empty(&self) -> SessionKv {
-        session_kv(SessionOptions { max_sessions: self.max_sessions, bug: None })
+        let shards = first.shards().map(|(id, assignment)| {
+            if assignment.owner != group {
+                return Shard::empty(State::Absent, 0, sessions);
+            }
+            let mut shard = Shard::empty(State::Owned, 1, sessions);
+            if let Some(bank) = config.bank {
+                for key in bank.keys().filter(|key| shard_of(key.as_str(), config.shards) == id) {
+                    shard.write(&kv::Command::Write { key, value: bank.balance.into() });
+                }
+            }
+            shard
+        });
+        Self { shards: shards.collect(), sessions, bug: config.bug }
     }
 
     fn has(&self, bug: Bug) -> bool {
@@ -158,15 +152,13 @@ impl Store {
         self.get(shard).is_some_and(|held| held.epoch < epoch || held.epoch == epoch && self.has(Bug::SH08))
     }
 
-    fn apply_of_client(&mut self, shard: ShardId, command: &[u8]) -> Answer {
-        let is_served = self.serves(shard);
-        match self.shards.get_mut(usize::from(shard.0)).filter(|_| is_served) {
-            Some(held) => {
-                held.commands += 1;
-                Answer::Kv(held.store.apply(held.commands, command))
-            }
-            None => Answer::NotOwner(shard),
-        }
+    /// The transactions of the shards that the group owns.
+    pub(super) fn participants(&self) -> impl Iterator<Item = (ShardId, &Participant)> {
+        self.owned().map(|shard| (shard, &self.shards[usize::from(shard.0)].participant))
+    }
+
+    fn change(&mut self, shard: ShardId, change: impl FnOnce(&mut Shard) -> Answer) -> Answer {
+        if self.serves(shard) { change(&mut self.shards[usize::from(shard.0)]) } else { Answer::NotOwner(shard) }
     }
 
     /// The response to a repeated release is the same. A request of an earlier epoch is late: the shard has returned since.
@@ -180,7 +172,7 @@ impl Store {
         }
         let Some(content) = self.released(shard, epoch) else { return Answer::NotOwner(shard) };
         if self.has(Bug::SH07) {
-            self.shards[usize::from(shard.0)].store = self.empty();
+            self.shards[usize::from(shard.0)] = Shard::empty(State::Released, epoch, self.sessions);
         }
         Answer::Released { shard, epoch, content }
     }
@@ -190,41 +182,36 @@ impl Store {
         if self.lacks(shard, epoch) {
             // RS-07 forgets the responses of all sessions when a state is restored.
             let bug = self.has(Bug::SH05).then_some(rashomon_raft::Bug::RS07);
-            let store = session_kv(SessionOptions { max_sessions: self.max_sessions, bug });
-            self.shards[usize::from(shard.0)] = Shard::restore(State::Owned, epoch, content, store)?;
+            let mut arrived =
+                Shard::empty(State::Owned, epoch, SessionOptions { bug, ..self.sessions }).with_content(content)?;
+            let held = &mut self.shards[usize::from(shard.0)];
+            match self.bug {
+                Some(Bug::SH06) => arrived.merge(held),
+                Some(Bug::SH12) => arrived.participant = Participant::default(),
+                _ => {}
+            }
+            *held = arrived;
         }
         Ok(())
     }
 
     fn discard(&mut self, shard: ShardId, epoch: u64) {
-        let empty = self.empty();
         if let Some(held) = self.shards.get_mut(usize::from(shard.0))
             && (held.state, held.epoch) == (State::Released, epoch)
         {
-            *held = Shard { state: State::Absent, epoch, commands: 0, store: empty };
+            match self.bug {
+                Some(Bug::SH06) => held.state = State::Absent,
+                _ => *held = Shard::empty(State::Absent, epoch, self.sessions),
+            }
         }
     }
 }
 
-impl Shard {
-    /// Everything that another group needs to continue with the shard.
-    pub(super) fn content(&self) -> Bytes {
-        encode(&(self.commands, self.store.snapshot()))
-    }
-
-    /// `store` must be empty.
-    fn restore(state: State, epoch: u64, content: &[u8], mut store: SessionKv) -> Result<Self, RestoreError> {
-        let (commands, snapshot): (u64, Bytes) = decode(content)?;
-        store.restore(&snapshot)?;
-        Ok(Self { state, epoch, commands, store })
-    }
-}
-
-fn encode(value: &impl Serialize) -> Bytes {
+pub(super) fn encode(value: &impl Serialize) -> Bytes {
     postcard::to_stdvec(value).expect("numbers and bytes encode in memory").into()
 }
 
-fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, RestoreError> {
+pub(super) fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, RestoreError> {
     postcard::from_bytes(bytes).map_err(|error| RestoreError { reason: format!("the shards: {error}") })
 }
 
@@ -241,7 +228,17 @@ impl StateMachine for Store {
     fn apply(&mut self, _index: u64, command: &[u8]) -> Answer {
         let malformed = Answer::Kv(SessionAnswer::Refused(SessionRefusal::Malformed));
         match postcard::from_bytes(command) {
-            Ok(Command::Client { shard, command }) => self.apply_of_client(shard, &command),
+            Ok(Command::Client { shard, key, command }) => self.change(shard, |held| {
+                if held.participant.locks.blocks(&key, Mode::Exclusive) {
+                    Answer::Locked
+                } else {
+                    Answer::Kv(held.apply(&command))
+                }
+            }),
+            Ok(Command::Txn { shard, message }) => {
+                let bug = self.bug;
+                self.change(shard, |held| Answer::Txn(held.participate(message, bug)))
+            }
             Ok(Command::Release { shard, epoch }) => self.release(shard, epoch),
             Ok(Command::Install { shard, epoch, content }) => {
                 self.install(shard, epoch, &content).map_or(malformed, |()| Answer::Done)
@@ -255,8 +252,11 @@ impl StateMachine for Store {
     }
 
     fn query(&self, (shard, query): &(ShardId, kv::Query)) -> Answer {
+        let kv::Query::Read { key } = query;
         match self.get(*shard).filter(|_| self.reads(*shard)) {
-            Some(held) => Answer::Kv(held.store.query(query)),
+            // Also before the vote: other shards may have voted read-only, and so have fixed the place of the writer in the order.
+            Some(held) if held.participant.locks.blocks(key, Mode::Shared) => Answer::Locked,
+            Some(held) => Answer::Kv(held.query(query)),
             None => Answer::NotOwner(*shard),
         }
     }
@@ -267,8 +267,9 @@ impl StateMachine for Store {
 
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), RestoreError> {
         let shards: Vec<(State, u64, Bytes)> = decode(snapshot)?;
-        let restored =
-            shards.into_iter().map(|(state, epoch, content)| Shard::restore(state, epoch, &content, self.empty()));
+        let restored = shards
+            .into_iter()
+            .map(|(state, epoch, content)| Shard::empty(state, epoch, self.sessions).with_content(&content));
         self.shards = restored.collect::<Result<_, _>>()?;
         Ok(())
     }

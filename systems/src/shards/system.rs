@@ -1,11 +1,14 @@
 //! The sharded store as a system under test.
 
+use std::net::SocketAddr;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use rashomon_harness::{
-    Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, Plan, Setting, SettingKind, Settings,
-    Simulator, System, SystemError, parse_duration,
+    Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, Membership, Plan, Setting, SettingKind,
+    Settings, Simulator, Sizes, System, SystemError, parse_duration,
 };
+use rashomon_history::{Call, Returned};
 use rashomon_nemesis::FaultKind;
 use rashomon_raft::server::NodeId;
 use rashomon_raft::{BugDescription, LeftOut};
@@ -15,8 +18,9 @@ use rashomon_workloads::{Role, Workload};
 use super::{Bug, LEFT_OUT, simulated};
 use crate::faults_except;
 use crate::http_client::{HttpClient, StatusClient};
-use crate::kv::{raft_args, raft_settings};
+use crate::kv::{RaftMembership, raft_args, raft_settings};
 use crate::node::{CLIENT_PORT, node_command};
+use crate::txn::Transactions;
 
 /// The default number of shards.
 const SHARDS: u16 = 16;
@@ -36,11 +40,12 @@ impl System for Shards {
     }
 
     fn about(&self) -> &str {
-        "a key-value store in shards that move between Raft groups while clients use them"
+        "a key-value store with transactions, in shards that move between Raft groups while clients use them"
     }
 
     fn workloads(&self) -> &[Workload] {
-        Workload::KEY_VALUE
+        static ALL: LazyLock<Vec<Workload>> = LazyLock::new(|| [Workload::KEY_VALUE, Workload::TRANSACTIONS].concat());
+        &ALL
     }
 
     fn settings(&self) -> Vec<Setting> {
@@ -58,7 +63,8 @@ impl System for Shards {
         let settings = &cluster.plan.settings;
         let churn = parse_duration(settings.get("churn").unwrap_or_default())?;
         let shards = format!("--shards={}", shards(settings)?);
-        let args = [vec![shards, format!("--churn-ms={}", churn.as_millis())], raft_args(settings)].concat();
+        let mut args = [vec![shards, format!("--churn-ms={}", churn.as_millis())], raft_args(settings)].concat();
+        args.extend((cluster.plan.workload == Workload::Bank).then(|| "--bank".into()));
         let args: Vec<&str> = std::iter::once("shards").chain(args.iter().map(String::as_str)).collect();
         node_command(cluster, host, cluster.plan.nodes, &args)
     }
@@ -76,8 +82,28 @@ impl System for Shards {
         Ok(Box::new(StatusClient::new(config.nodes[config.home])?))
     }
 
+    fn membership(&self, nodes: &Arc<[SocketAddr]>) -> Result<Option<Box<dyn Membership>>, SystemError> {
+        Ok(Some(Box::new(RaftMembership::new(nodes)?)))
+    }
+
+    fn sizes(&self, workload: Workload, _settings: &Settings) -> Sizes {
+        if Workload::TRANSACTIONS.contains(&workload) {
+            Sizes { rate: 200, ..Sizes::default() }
+        } else {
+            Sizes::default()
+        }
+    }
+
+    fn unfinished_work(&self) -> Option<Call> {
+        Transactions.unfinished_work()
+    }
+
+    fn is_finished(&self, answer: &Returned) -> bool {
+        Transactions.is_finished(answer)
+    }
+
     fn faults(&self, _workload: Workload, environment: Environment) -> Vec<FaultKind> {
-        faults_except(&[FaultKind::Membership, FaultKind::Client], environment)
+        faults_except(&[FaultKind::Client], environment)
     }
 
     fn layout(&self, plan: &Plan) -> Layout {

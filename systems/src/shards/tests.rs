@@ -17,8 +17,8 @@ const SHARD: ShardId = ShardId(0);
 /// The groups of a cluster with one shard: its first owner, and the other one.
 fn two_groups() -> (Store, Store) {
     let groups = Groups { nodes: 2 };
-    let raft = rashomon_raft::Config::new(NodeId(1), groups.members(GroupId::DIRECTORY));
-    let config = Config { raft, groups, shards: 1, max_sessions: 10, churn_us: 0, bug: None };
+    let raft = rashomon_raft::Config::new(NodeId(1), (1..=groups.nodes).map(NodeId));
+    let config = Config::new(raft, groups, 1);
     let (one, two) = (Store::new(&config, GroupId(1)), Store::new(&config, GroupId(2)));
     if one.serves(SHARD) { (one, two) } else { (two, one) }
 }
@@ -28,7 +28,7 @@ fn apply(store: &mut Store, command: &Command) -> Answer {
 }
 
 fn ask(store: &mut Store, command: Bytes) -> Answer {
-    apply(store, &Command::Client { shard: SHARD, command })
+    apply(store, &Command::Client { shard: SHARD, key: "a".into(), command })
 }
 
 fn once(store: &mut Store, command: &kv::Command) -> Answer {

@@ -35,7 +35,7 @@ pub(super) struct Commit {
 
 /// The decisions.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Decisions {
+pub(crate) struct Decisions {
     pub(super) ledger: Ledger,
     pub(super) unended: BTreeMap<TxnId, Commit>,
     /// The number of applied commits.
@@ -45,7 +45,7 @@ pub(super) struct Decisions {
 
 impl Decisions {
     /// No decisions yet. Remembers up to `most` of them.
-    pub(super) fn new(most: usize) -> Self {
+    pub(crate) fn new(most: usize) -> Self {
         Self { most, ..Self::default() }
     }
 

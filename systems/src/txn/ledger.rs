@@ -8,7 +8,7 @@ use super::{Decision, TxnId};
 
 /// The decisions on the latest transactions.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Ledger {
+pub(crate) struct Ledger {
     decisions: BTreeMap<TxnId, Decision>,
     /// Decisions on this transaction and older ones may have been forgotten.
     floor: TxnId,
@@ -16,7 +16,7 @@ pub(super) struct Ledger {
 
 impl Ledger {
     /// Records a decision. Forgets the oldest ones if there are more than `most`.
-    pub(super) fn note(&mut self, txn: TxnId, decision: Decision, most: usize) {
+    pub(crate) fn note(&mut self, txn: TxnId, decision: Decision, most: usize) {
         self.decisions.insert(txn, decision);
         while self.decisions.len() > most {
             if let Some((oldest, _)) = self.decisions.pop_first() {
@@ -25,16 +25,16 @@ impl Ledger {
         }
     }
 
-    pub(super) fn get(&self, txn: TxnId) -> Option<Decision> {
+    pub(crate) fn get(&self, txn: TxnId) -> Option<Decision> {
         self.decisions.get(&txn).copied()
     }
 
     /// Whether a decision on it may have been forgotten.
-    pub(super) fn may_have_forgotten(&self, txn: TxnId) -> bool {
+    pub(crate) fn may_have_forgotten(&self, txn: TxnId) -> bool {
         txn <= self.floor && !self.decisions.contains_key(&txn)
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (TxnId, Decision)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (TxnId, Decision)> {
         self.decisions.iter().map(|(txn, decision)| (*txn, *decision))
     }
 }

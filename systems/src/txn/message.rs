@@ -135,6 +135,26 @@ pub enum TxnMessage {
     },
 }
 
+impl TxnMessage {
+    /// The transaction that the message is about.
+    #[must_use]
+    pub fn txn(&self) -> TxnId {
+        match self {
+            Self::Execute { txn, .. }
+            | Self::Executed { txn, .. }
+            | Self::Refused { txn, .. }
+            | Self::Prepare { txn, .. }
+            | Self::Voted { txn, .. }
+            | Self::PreCommit { txn, .. }
+            | Self::Decide { txn, .. }
+            | Self::State { txn, .. }
+            | Self::PreCommitted { txn }
+            | Self::Acknowledge { txn }
+            | Self::Inquire { txn } => *txn,
+        }
+    }
+}
+
 /// A client's request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Request {

@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::coordinator::{Coordinator, Want};
+use super::coordinator::{Coordinator, Placement, Want};
 use super::decisions::{Answer, Command, Decisions};
 use super::ledger::Ledger;
 use super::outbox::encode;
@@ -32,7 +32,7 @@ enum Waiting {
 }
 
 /// A member of a group of coordinators. See the [module](self).
-pub(super) struct Replicated {
+pub(crate) struct Replicated {
     core: Coordinator,
     raft: Raft<Decisions>,
     /// By the ID of the Raft request.
@@ -52,7 +52,7 @@ impl Replicated {
     ///
     /// # Errors
     /// [`RecoverError`] if the log was not written by such a member of this version.
-    pub(super) fn recover(config: Config, recovered: Recovered) -> Result<Self, RecoverError> {
+    pub(crate) fn recover(config: Config, recovered: Recovered) -> Result<Self, RecoverError> {
         let raft_config = rashomon_raft::Config {
             timing: config.raft_timing,
             seed: config.seed,
@@ -63,9 +63,21 @@ impl Replicated {
             },
             ..rashomon_raft::Config::new(config.id, config.coordinators.iter().copied())
         };
+        Self::recover_with(config, raft_config, Config::shard_of, recovered)
+    }
+
+    /// The same for a system that places keys and configures Raft itself.
+    pub(crate) fn recover_with(
+        config: Config,
+        raft_config: rashomon_raft::Config,
+        placement: Placement,
+        recovered: Recovered,
+    ) -> Result<Self, RecoverError> {
         let raft = Raft::recover(raft_config, Decisions::new(config.limits.decisions), recovered)?;
+        let mut core = Coordinator::new(config, 0, Ledger::default());
+        core.placement = placement;
         Ok(Self {
-            core: Coordinator::new(config, 0, Ledger::default()),
+            core,
             raft,
             waiting: BTreeMap::new(),
             last_request: 0,
@@ -77,7 +89,7 @@ impl Replicated {
         })
     }
 
-    pub(super) fn step(
+    pub(crate) fn step(
         &mut self,
         now: Micros,
         input: Input<Message, Request>,
@@ -106,7 +118,18 @@ impl Replicated {
         self.settle(outputs);
     }
 
-    pub(super) fn flush(&mut self, now: Micros, outputs: &mut Vec<Output<Message, Response>>) {
+    /// Asks Raft to change the members or the leader of the group. The next flush has the outputs; there is no response.
+    pub(crate) fn administer(&mut self, now: Micros, request: rashomon_raft::Request<()>) {
+        self.last_request += 1;
+        self.raft.step(now, Input::Request { id: RequestId(self.last_request), request }, &mut self.raft_outputs);
+    }
+
+    /// Whether this member has a transaction without a decision.
+    pub(crate) fn is_busy(&self) -> bool {
+        !self.core.open.is_empty()
+    }
+
+    pub(crate) fn flush(&mut self, now: Micros, outputs: &mut Vec<Output<Message, Response>>) {
         self.core.now = now;
         self.raft.flush(now, &mut self.raft_outputs);
         self.settle(outputs);
@@ -242,23 +265,23 @@ impl Replicated {
         }
     }
 
-    pub(super) fn deadline(&self) -> Micros {
+    pub(crate) fn deadline(&self) -> Micros {
         self.raft.deadline().min(self.core.timers.next())
     }
 
-    fn decisions(&self) -> Vec<(TxnId, &'static str)> {
+    pub(crate) fn decisions(&self) -> Vec<(TxnId, &'static str)> {
         self.raft.machine().ledger.iter().map(|(txn, decision)| (txn, decision.name())).collect()
     }
 
-    pub(super) fn facts(&self) -> &[Fact] {
+    pub(crate) fn facts(&self) -> &[Fact] {
         self.core.facts.all()
     }
 
-    pub(super) fn raft(&self) -> &Raft<Decisions> {
+    pub(crate) fn raft(&self) -> &Raft<Decisions> {
         &self.raft
     }
 
-    pub(super) fn status(&self) -> Status {
+    pub(crate) fn status(&self) -> Status {
         self.raft.status()
     }
 }

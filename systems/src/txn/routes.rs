@@ -90,7 +90,7 @@ impl Api for TxnApi {
                 ErrorBody::new(ErrorCode::TxnTooLarge, message).into_response()
             }
             Response::Unknown => {
-                let message = "this coordinator lost its office before it learned the decision; it may be a commit";
+                let message = "this coordinator lost the leadership before it learned the decision; it may be a commit";
                 ErrorBody::new(ErrorCode::OutcomeUnknown, message).into_response()
             }
             Response::Decisions(decisions) => {

@@ -146,7 +146,7 @@ impl SimulatedSystem for Transactions {
     }
 }
 
-fn describe(message: &TxnMessage) -> (&'static str, String, String) {
+pub(crate) fn describe(message: &TxnMessage) -> (&'static str, String, String) {
     let all = format!("{message:?}");
     let (kind, label) = match message {
         TxnMessage::Execute { txn, .. } => ("execute", format!("execute {txn}")),

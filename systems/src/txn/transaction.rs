@@ -188,7 +188,7 @@ impl fmt::Display for AbortReason {
             Self::WrongKind => "the object is of another kind",
             Self::Timeout => "a shard did not answer, or a lock was not free, in time",
             Self::Lost => "a shard has lost the transaction before it voted",
-            Self::Deposed => "the coordinator lost its office before it decided",
+            Self::Deposed => "the coordinator lost the leadership before it decided",
             Self::TakenOver => "another coordinator has aborted it",
         })
     }

@@ -67,7 +67,8 @@ fn values_are_unique_for_each_key() {
         let mut seen = BTreeSet::new();
         for call in calls(*workload, 3, 5000) {
             for write in written(&call) {
-                assert!(seen.insert(write.clone()), "{workload} wrote {write:?} twice");
+                let may_repeat = *workload == Workload::Delete && write.1 == Value::Nil;
+                assert!(seen.insert(write.clone()) || may_repeat, "{workload} wrote {write:?} twice");
             }
         }
         let writes_nothing = [Workload::Semaphore, Workload::Bank, Workload::Counter].contains(workload);
@@ -82,6 +83,7 @@ fn workloads_generate_all_their_calls_and_only_read_at_the_end() {
         (Workload::Register, &["cas", "read", "write"][..]),
         (Workload::Append, &["append", "read"]),
         (Workload::Set, &["add", "read"]),
+        (Workload::Delete, &["cas", "delete", "read", "write"]),
         (Workload::Counter, &["increment", "read"]),
         (Workload::Queue, &["dequeue", "enqueue"]),
         (Workload::Watch, &["assign", "poll", "send"]),

@@ -27,7 +27,7 @@ impl Description {
                 Workload::AppendTxn | Workload::RwTxn | Workload::WriteSkew | Workload::LongFork => {
                     ("txn", http.txn.is_some())
                 }
-                Workload::Commit | Workload::Watch => {
+                Workload::Commit | Workload::Watch | Workload::Delete => {
                     return Err(format!("the workload {workload} is not possible with the protocol \"http\""));
                 }
             };

@@ -10,10 +10,13 @@ found_within! { Shards;
     sh03: SH03 in 20 from 2;
     sh04: SH04 in 20 from 1;
     sh05: SH05 in 200 from 54;
+    sh06: SH06 in 200 from 1;
     sh07: SH07 in 20 from 2;
     sh08: SH08 in 20 from 4;
     sh09: SH09 in 50 from 13;
     sh10: SH10 in 20 from 1;
+    sh12: SH12 in 50 from 1;
+    sh13: SH13 in 50 from 1;
     sh14: SH14 in 20 from 3;
 }
 

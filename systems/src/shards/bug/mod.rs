@@ -5,6 +5,7 @@
 mod left_out;
 mod moves;
 mod owners;
+mod transactions;
 
 use rashomon_raft::planted_bugs;
 
@@ -12,5 +13,6 @@ pub use left_out::LEFT_OUT;
 
 planted_bugs! {
     owners { SH01 SH02 SH03 SH04 SH10 }
-    moves { SH05 SH07 SH08 SH09 SH14 }
+    moves { SH05 SH06 SH07 SH08 SH09 SH14 }
+    transactions { SH12 SH13 }
 }

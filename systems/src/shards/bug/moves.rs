@@ -11,6 +11,14 @@ pub(super) const SH05: BugDescription = BugDescription {
     found_by: "sessions that retry after the shard has moved; lost responses",
 };
 
+pub(super) const SH06: BugDescription = BugDescription {
+    id: "SH-06",
+    wrong: "a shard that returns to a group is merged into the old copy there, so deleted keys come back",
+    switched_off: &[],
+    breaks: &[Linearizability],
+    found_by: "deletes; shards that move away and back",
+};
+
 pub(super) const SH07: BugDescription = BugDescription {
     id: "SH-07",
     wrong: "the old owner deletes a shard when it sends it, not when the new owner has it",

@@ -14,6 +14,7 @@ mod vote;
 
 use std::collections::BTreeMap;
 
+use rashomon_history::Key;
 use rashomon_random::Rng;
 
 use open::Unended;
@@ -41,9 +42,13 @@ pub(super) enum Want {
     Resolve { txn: TxnId, asker: NodeId },
 }
 
+/// Returns the participant that stores a key.
+pub(super) type Placement = fn(&Config, &Key) -> NodeId;
+
 /// The logic of a coordinator. See the [module](self).
 pub(super) struct Coordinator {
     pub(super) config: Config,
+    pub(super) placement: Placement,
     rng: Rng,
     pub(super) now: Micros,
     /// The number of this life, or this term.
@@ -62,6 +67,7 @@ pub(super) struct Coordinator {
 impl Coordinator {
     pub(super) fn new(config: Config, epoch: u64, ledger: Ledger) -> Self {
         Self {
+            placement: Config::shard_of,
             rng: Rng::from_seed(config.seed),
             now: Micros::default(),
             epoch,
@@ -106,7 +112,7 @@ impl Coordinator {
         }
         let txn = TxnId(self.moment());
         let deadline = self.now.after(self.config.timing.execute_us);
-        self.open.insert(txn, Open::new(request, ops, |op| self.config.shard_of(op.key()), deadline));
+        self.open.insert(txn, Open::new(request, ops, |op| (self.placement)(&self.config, op.key()), deadline));
         self.ask_again(txn);
     }
 

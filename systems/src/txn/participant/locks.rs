@@ -7,12 +7,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_history::Key;
+use serde::{Deserialize, Serialize};
 
 use super::super::TxnId;
 
 /// The mode of a lock.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(in super::super) enum Mode {
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub(crate) enum Mode {
     Shared,
     Exclusive,
 }
@@ -23,7 +24,7 @@ impl Mode {
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Lock {
     holders: Vec<(TxnId, Mode)>,
     /// The oldest first.
@@ -71,8 +72,8 @@ impl Lock {
 }
 
 /// All locks of a shard.
-#[derive(Default)]
-pub(in super::super) struct LockTable {
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct LockTable {
     locks: BTreeMap<Key, Lock>,
     /// What each transaction holds or waits for.
     by_txn: BTreeMap<TxnId, BTreeSet<Key>>,
@@ -81,12 +82,12 @@ pub(in super::super) struct LockTable {
 }
 
 impl LockTable {
-    pub(super) fn new(careless_upgrades: bool) -> Self {
+    pub(crate) fn new(careless_upgrades: bool) -> Self {
         Self { careless_upgrades, ..Self::default() }
     }
 
     /// Acquires a lock, or adds the transaction to the queue and returns the conflicting transactions.
-    pub(super) fn acquire(&mut self, txn: TxnId, key: &Key, mode: Mode) -> Result<(), Vec<TxnId>> {
+    pub(crate) fn acquire(&mut self, txn: TxnId, key: &Key, mode: Mode) -> Result<(), Vec<TxnId>> {
         if !self.locks.contains_key(key) {
             self.locks.insert(key.clone(), Lock::default());
         }
@@ -109,13 +110,13 @@ impl LockTable {
     }
 
     /// Restores an exclusive lock after a crash.
-    pub(super) fn restore(&mut self, txn: TxnId, key: &Key) {
+    pub(crate) fn restore(&mut self, txn: TxnId, key: &Key) {
         self.locks.entry(key.clone()).or_default().grant(txn, Mode::Exclusive);
         self.by_txn.entry(txn).or_default().insert(key.clone());
     }
 
     /// Releases everything that a transaction holds or waits for. Returns the transactions that can continue.
-    pub(super) fn release(&mut self, txn: TxnId) -> Vec<TxnId> {
+    pub(crate) fn release(&mut self, txn: TxnId) -> Vec<TxnId> {
         let mut next = Vec::new();
         for key in self.by_txn.remove(&txn).into_iter().flatten() {
             let Some(lock) = self.locks.get_mut(&key) else { continue };
@@ -133,18 +134,23 @@ impl LockTable {
     }
 
     /// Whether a transaction holds this lock.
-    pub(in super::super) fn holds(&self, txn: TxnId, key: &Key, mode: Mode) -> bool {
+    pub(crate) fn holds(&self, txn: TxnId, key: &Key, mode: Mode) -> bool {
         self.locks.get(key).is_some_and(|lock| lock.holds(txn, mode))
     }
 
+    /// Whether a transaction holds this lock in a mode that conflicts with `mode`.
+    pub(crate) fn blocks(&self, key: &Key, mode: Mode) -> bool {
+        self.locks.get(key).is_some_and(|lock| lock.holders.iter().any(|(_, held)| held.conflicts(mode)))
+    }
+
     /// The transaction that holds this lock exclusively.
-    pub(super) fn writer(&self, key: &Key) -> Option<TxnId> {
+    pub(crate) fn writer(&self, key: &Key) -> Option<TxnId> {
         let holders = &self.locks.get(key)?.holders;
         holders.iter().find(|(_, mode)| *mode == Mode::Exclusive).map(|(txn, _)| *txn)
     }
 
     /// The transactions that hold locks or wait for them.
-    pub(in super::super) fn users(&self) -> impl Iterator<Item = TxnId> {
+    pub(crate) fn users(&self) -> impl Iterator<Item = TxnId> {
         self.by_txn.keys().copied()
     }
 }

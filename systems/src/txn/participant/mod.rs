@@ -17,8 +17,7 @@ use std::collections::BTreeMap;
 use rashomon_history::Key;
 use rashomon_random::Rng;
 
-pub(super) use locks::LockTable;
-use locks::Mode;
+pub(crate) use locks::{LockTable, Mode};
 pub(super) use record::Promise;
 use record::{Record, State};
 use store::Store;

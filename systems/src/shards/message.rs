@@ -1,0 +1,93 @@
+//! The messages between nodes.
+
+use bytes::Bytes;
+use rashomon_raft::server::NodeId;
+use serde::{Deserialize, Serialize};
+
+use super::{GroupId, ShardId};
+use crate::txn::{self, TxnMessage};
+
+/// A message between nodes.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Message {
+    /// Within a group.
+    Raft {
+        /// The group.
+        group: GroupId,
+        /// The message.
+        message: rashomon_raft::Message,
+    },
+    /// A step of the move of a shard.
+    Move(Move),
+    /// From the coordinator to a participant of a transaction.
+    ToShard {
+        /// The participant.
+        shard: ShardId,
+        /// The message.
+        message: TxnMessage,
+    },
+    /// From a participant of a transaction to the coordinator.
+    ToCoordinator {
+        /// The participant.
+        shard: ShardId,
+        /// The message.
+        message: TxnMessage,
+    },
+    /// The nodes of the cluster, for a node that is not one of them.
+    Nodes(Vec<NodeId>),
+}
+
+/// A message about the move of a shard.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Move {
+    /// Asks the old owner of a shard to release it.
+    Fetch {
+        /// The shard.
+        shard: ShardId,
+        /// The epoch of the move.
+        epoch: u64,
+        /// The old owner.
+        from: GroupId,
+        /// The new owner.
+        to: GroupId,
+    },
+    /// The response: the content of the shard.
+    Content {
+        /// The shard.
+        shard: ShardId,
+        /// The epoch of the move.
+        epoch: u64,
+        /// The new owner.
+        to: GroupId,
+        /// Everything that the shard stores.
+        content: Bytes,
+    },
+    /// Reports to the directory that the new owner has the shard.
+    Arrived {
+        /// The shard.
+        shard: ShardId,
+        /// The epoch of the move.
+        epoch: u64,
+    },
+}
+
+impl Message {
+    /// The message in one word, in a few words, and in full.
+    pub(super) fn describe(&self) -> (&'static str, String, String) {
+        let (kind, label) = match self {
+            Self::Raft { group, message } => {
+                let (kind, label, _) = message.describe();
+                (kind, format!("{label} ({group})"))
+            }
+            Self::ToShard { shard, message } | Self::ToCoordinator { shard, message } => {
+                let (kind, label, _) = txn::describe(message);
+                (kind, format!("{label} ({shard})"))
+            }
+            Self::Move(Move::Fetch { shard, epoch, to, .. }) => ("fetch", format!("{shard} to {to}, epoch {epoch}")),
+            Self::Move(Move::Content { shard, epoch, .. }) => ("content", format!("{shard}, epoch {epoch}")),
+            Self::Move(Move::Arrived { shard, epoch }) => ("arrived", format!("{shard} has arrived, epoch {epoch}")),
+            Self::Nodes(nodes) => ("nodes", format!("{} nodes are left", nodes.len())),
+        };
+        (kind, label, format!("{self:?}"))
+    }
+}

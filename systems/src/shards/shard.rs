@@ -1,0 +1,89 @@
+//! One shard: everything that moves from group to group.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use rashomon_history::Key;
+use rashomon_raft::api::SessionUse;
+use rashomon_raft::session::{SessionAnswer, SessionOptions};
+use rashomon_raft::{RestoreError, StateMachine};
+use serde::{Deserialize, Serialize};
+
+use super::participant::Participant;
+use super::store::{decode, encode};
+use crate::kv::{self, SessionKv, session_kv};
+
+/// What a group has to do with a shard.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum State {
+    /// It does not have the shard.
+    Absent,
+    /// It owns the shard.
+    Owned,
+    /// It has released the shard, and keeps a copy until the new owner has it.
+    Released,
+}
+
+/// One shard.
+#[derive(Clone, Debug)]
+pub struct Shard {
+    /// Whether the group owns it.
+    pub state: State,
+    /// The epoch of the last move in which the group took part.
+    pub epoch: u64,
+    /// The number of commands so far, in all groups.
+    commands: u64,
+    /// The objects of the shard and the sessions of its clients.
+    store: SessionKv,
+    pub(super) participant: Participant,
+}
+
+impl Shard {
+    pub(super) fn empty(state: State, epoch: u64, sessions: SessionOptions) -> Self {
+        Self { state, epoch, commands: 0, store: session_kv(sessions), participant: Participant::default() }
+    }
+
+    /// Sessions and stamps need numbers that never repeat, but the logs of two groups have the same indexes.
+    pub(super) fn next_number(&mut self) -> u64 {
+        self.commands += 1;
+        self.commands
+    }
+
+    /// Applies a session command.
+    pub(super) fn apply(&mut self, command: &[u8]) -> SessionAnswer<kv::Answer> {
+        let number = self.next_number();
+        self.store.apply(number, command)
+    }
+
+    pub(super) fn write(&mut self, command: &kv::Command) {
+        self.apply(&SessionUse::wrap(None, &command.encode()));
+    }
+
+    pub(super) fn query(&self, query: &kv::Query) -> SessionAnswer<kv::Answer> {
+        self.store.query(query)
+    }
+
+    pub(super) fn objects(&self) -> &BTreeMap<Key, kv::Object> {
+        self.store.machine().objects()
+    }
+
+    /// Everything that another group needs to continue with the shard.
+    pub(super) fn content(&self) -> Bytes {
+        encode(&(self.commands, self.store.snapshot(), &self.participant))
+    }
+
+    pub(super) fn with_content(mut self, content: &[u8]) -> Result<Self, RestoreError> {
+        let (commands, snapshot, participant): (u64, &[u8], Participant) = decode(content)?;
+        self.store.restore(snapshot)?;
+        Ok(Self { commands, participant, ..self })
+    }
+
+    /// SH-06: keeps the registers that only an older copy has.
+    pub(super) fn merge(&mut self, older: &Self) {
+        for (key, object) in older.objects() {
+            if let (kv::Object::Register(value), None) = (object, self.objects().get(key)) {
+                self.write(&kv::Command::Write { key: key.clone(), value: value.clone() });
+            }
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! The client of a test run: sends each call to the shard of its key, or to the coordinator of transactions.
+//!
+//! A transaction with one step goes directly to its shard. That is faster, and it lets the checker see whether requests for
+//! single keys respect the locks of transactions.
+
+use rashomon_history::{Call, MicroOp, Outcome, Returned, Seen};
+use rashomon_raft::api::{HttpResponse, TransportError};
+use rashomon_raft::client_machine::{ClientMachine, Next};
+use rashomon_raft::server::{Micros, NodeId};
+
+use super::{ShardClient, ShardClientOptions};
+use crate::txn::{Bank, DECISIONS, TxnClient, TxnClientOptions};
+
+/// One client. See the [module](self).
+pub(super) struct WorkloadClient {
+    keys: ShardClient,
+    transactions: TxnClient,
+    route: Route,
+}
+
+/// Where the current call went.
+enum Route {
+    Key,
+    /// To the shard of the only step of a transaction.
+    Step(MicroOp),
+    Coordinator,
+}
+
+impl WorkloadClient {
+    pub(super) fn new(options: ShardClientOptions) -> Self {
+        let (home, coordinators) = (options.kv.home, (1..=options.kv.nodes).map(NodeId).collect());
+        let transactions = TxnClient::new(TxnClientOptions { home, coordinators, bank: Bank::default(), bug: None });
+        Self { keys: ShardClient::new(options), transactions, route: Route::Key }
+    }
+
+    fn client(&mut self) -> &mut dyn ClientMachine {
+        match self.route {
+            Route::Key | Route::Step(_) => &mut self.keys,
+            Route::Coordinator => &mut self.transactions,
+        }
+    }
+
+    /// Both clients count their attempts from 1. One gets the even IDs, the other the odd ones.
+    fn parity(&self) -> u64 {
+        matches!(self.route, Route::Coordinator).into()
+    }
+
+    fn translate(&self, mut next: Next) -> Next {
+        match (&mut next, &self.route) {
+            (Next::Ask { attempt, .. }, _) => *attempt = 2 * *attempt + self.parity(),
+            (Next::Done { outcome: Outcome::Ok(returned), .. }, Route::Step(step)) => {
+                let step = match (step.clone(), returned.clone()) {
+                    (MicroOp::Read { key, .. }, Returned::Value(value)) => {
+                        MicroOp::Read { key, seen: Some(Seen::Value(value)) }
+                    }
+                    (MicroOp::Read { key, .. }, Returned::List(list)) => {
+                        MicroOp::Read { key, seen: Some(Seen::List(list)) }
+                    }
+                    (write, _) => write,
+                };
+                *returned = Returned::Txn(vec![step]);
+            }
+            (Next::Done { .. } | Next::Wait { .. }, _) => {}
+        }
+        next
+    }
+}
+
+impl ClientMachine for WorkloadClient {
+    fn home(&self) -> NodeId {
+        self.keys.home()
+    }
+
+    fn begin(&mut self, now: Micros, call: &Call, deadline: Micros) -> Next {
+        self.route = match call {
+            Call::Txn { ops } if ops.len() == 1 => Route::Step(ops[0].clone()),
+            Call::Txn { .. } | Call::Transfer { .. } => Route::Coordinator,
+            // The empty key stands for all accounts of the bank.
+            Call::Read { key } if ["", DECISIONS].contains(&key.as_str()) => Route::Coordinator,
+            _ => Route::Key,
+        };
+        let step = match &self.route {
+            Route::Step(step) => Some(match step.clone() {
+                MicroOp::Read { key, .. } => Call::Read { key },
+                MicroOp::Write { key, value } => Call::Write { key, value },
+                MicroOp::Append { key, value } => Call::Append { key, value },
+            }),
+            Route::Key | Route::Coordinator => None,
+        };
+        let next = self.client().begin(now, step.as_ref().unwrap_or(call), deadline);
+        self.translate(next)
+    }
+
+    fn answered(&mut self, now: Micros, attempt: u64, result: Result<HttpResponse, TransportError>) -> Option<Next> {
+        if attempt % 2 != self.parity() {
+            return None;
+        }
+        let next = self.client().answered(now, attempt / 2, result)?;
+        Some(self.translate(next))
+    }
+
+    fn time(&mut self, now: Micros) -> Option<Next> {
+        let next = self.client().time(now)?;
+        Some(self.translate(next))
+    }
+}
