@@ -184,7 +184,17 @@ fn clients_do_not_notice_that_shards_move_unless_a_bug_is_planted() {
     let wrong = simulated(&["shards", "--bug", "SH-02", "--count", "50"], "invalid", 1);
     assert!(wrong.answer.stdout.contains("--bug SH-02"), "{}", wrong.answer.stdout);
     if can_build_sandboxes() {
-        let run = Run::new(&["shards", "--nemesis", "kill", "--set", "churn=200ms", "--time-limit", "8s"]);
+        let run = Run::new(&[
+            "shards",
+            "--workload",
+            "append-txn",
+            "--nemesis",
+            "kill,membership",
+            "--set",
+            "churn=200ms",
+            "--time-limit",
+            "8s",
+        ]);
         run.expect_verdict("valid", 0);
     }
 }

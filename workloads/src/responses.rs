@@ -19,7 +19,7 @@ impl Workload {
         let (is_usable, expected) = match call {
             Call::Read { key } if [COPY, DECISIONS].contains(&key.as_str()) => (true, ""),
             Call::Read { .. } => match self {
-                Self::Register  | Self::Delete | Self::RwTxn | Self::WriteSkew | Self::LongFork => {
+                Self::Register | Self::Delete | Self::RwTxn | Self::WriteSkew | Self::LongFork => {
                     (matches!(returned, Returned::Value(_)), "a single value")
                 }
                 Self::Append | Self::Set | Self::AppendTxn | Self::Commit | Self::LockSet => {

@@ -25,9 +25,10 @@ impl ShardInvariants {
     #[must_use]
     pub fn new(config: &Config) -> Self {
         let (groups, nodes) = (config.groups, config.groups.nodes);
-        let of_group = |group| (group, Invariants::new(nodes, Store::new(config, group)));
+        let first = Directory::new(groups, config.shards);
+        let of_group = |group| (group, Invariants::new(nodes, Store::new(config, &first, group)));
         Self {
-            directory: Invariants::new(nodes, Directory::new(groups, config.shards)),
+            directory: Invariants::new(nodes, first.clone()),
             coordinators: Invariants::new(nodes, Decisions::new(config.txn_limits.decisions)),
             groups: groups.all().map(of_group).collect(),
             owned: BTreeMap::new(),

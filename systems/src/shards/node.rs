@@ -64,12 +64,12 @@ impl ShardNode {
             seed: config.raft.seed.wrapping_add(group.0.into()),
             ..config.raft.clone()
         };
-        let directory = Directory::new(config.groups, config.shards);
-        let directory = Raft::recover(raft_config(GroupId::DIRECTORY), directory, log.of(GroupId::DIRECTORY))?;
+        let first = Directory::new(config.groups, config.shards);
+        let directory = Raft::recover(raft_config(GroupId::DIRECTORY), first.clone(), log.of(GroupId::DIRECTORY))?;
         let coordinator =
             transactions::coordinator(&config, raft_config(GroupId::COORDINATORS), log.of(GroupId::COORDINATORS))?;
         let groups = config.groups.all().map(|group| {
-            let raft = Raft::recover(raft_config(group), Store::new(&config, group), log.of(group))?;
+            let raft = Raft::recover(raft_config(group), Store::new(&config, &first, group), log.of(group))?;
             Ok((group, raft))
         });
         Ok(Self {

@@ -89,11 +89,10 @@ pub struct Store {
 }
 
 impl Store {
-    /// The first shards of a group, all of them empty.
+    /// The shards of a group in a new cluster, whose directory is `first`.
     #[must_use]
-    pub fn new(config: &Config, group: GroupId) -> Self {
+    pub fn new(config: &Config, first: &Directory, group: GroupId) -> Self {
         let sessions = SessionOptions { max_sessions: config.max_sessions, bug: None };
-        let first = Directory::new(config.groups, config.shards);
         let shards = first.shards().map(|(id, assignment)| {
             if assignment.owner != group {
                 return Shard::empty(State::Absent, 0, sessions);

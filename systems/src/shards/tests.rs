@@ -1,16 +1,18 @@
-//! Tests of moves, of the store and of the client, each without the others.
+//! Tests of moves, of transactions, of the store and of the client, each without the others.
 
 use bytes::Bytes;
 use rashomon_history::{Call, Outcome, Returned, Value};
-use rashomon_raft::StateMachine;
 use rashomon_raft::api::{Api, HttpRequest, HttpResponse, SessionUse, TransportError};
 use rashomon_raft::client_machine::{ClientMachine, Next};
 use rashomon_raft::server::{Micros, NodeId};
 use rashomon_raft::session::{self, SessionAnswer, SessionId};
+use rashomon_raft::{Change, Configuration, StateMachine};
 
+use super::members::next_changes;
 use super::store::{Answer, Command};
 use super::{Config, GroupId, Groups, Response, ShardApi, ShardClient, ShardClientOptions, ShardId, Store};
 use crate::kv::{self, ClientOptions, Object};
+use crate::txn::{AbortReason, Decision, Op, Timestamp, TxnId, TxnMessage, Vote};
 
 const SHARD: ShardId = ShardId(0);
 
@@ -19,7 +21,8 @@ fn two_groups() -> (Store, Store) {
     let groups = Groups { nodes: 2 };
     let raft = rashomon_raft::Config::new(NodeId(1), (1..=groups.nodes).map(NodeId));
     let config = Config::new(raft, groups, 1);
-    let (one, two) = (Store::new(&config, GroupId(1)), Store::new(&config, GroupId(2)));
+    let first = super::Directory::new(groups, 1);
+    let (one, two) = (Store::new(&config, &first, GroupId(1)), Store::new(&config, &first, GroupId(2)));
     if one.serves(SHARD) { (one, two) } else { (two, one) }
 }
 
@@ -176,4 +179,71 @@ fn a_lost_response_is_no_refusal() {
     let (mut client, next) = writing_client();
     let lost = client.answered(Micros(10), asked(&next).2, Err(TransportError::Broken("reset".into())));
     assert!(matches!(lost, Some(Next::Done { outcome: Outcome::Info(_), .. })), "{lost:?}");
+}
+
+fn txn(count: u64) -> TxnId {
+    TxnId(Timestamp { epoch: 1, count })
+}
+
+fn step(store: &mut Store, message: TxnMessage) -> Vec<TxnMessage> {
+    let Answer::Txn(replies) = apply(store, &Command::Txn { shard: SHARD, message }) else { panic!("not the owner") };
+    replies
+}
+
+fn execute(count: u64) -> TxnMessage {
+    TxnMessage::Execute { txn: txn(count), ops: vec![Op::Add { key: "a".into(), by: 5 }] }
+}
+
+/// The request for a vote on the execution that these replies end with.
+fn prepare(replies: &[TxnMessage]) -> TxnMessage {
+    let Some(TxnMessage::Executed { txn, stamp, .. }) = replies.last() else { panic!("{replies:?}") };
+    TxnMessage::Prepare { txn: *txn, stamp: *stamp, participants: Vec::new() }
+}
+
+fn commit(count: u64) -> TxnMessage {
+    TxnMessage::Decide { txn: txn(count), decision: Decision::Commit { at: txn(count).0 } }
+}
+
+#[test]
+fn a_shard_votes_in_one_group_and_commits_in_another() {
+    let (mut old, mut new) = two_groups();
+    let vote = prepare(&step(&mut old, execute(2)));
+    assert_eq!(read(&old, "a"), Answer::Locked);
+    assert_eq!(step(&mut old, vote), [TxnMessage::Voted { txn: txn(2), vote: Vote::Yes }]);
+    assert_eq!(step(&mut old, execute(1)), [], "even an older transaction waits for a vote");
+    carry(&mut old, &mut new, 2);
+    assert_eq!(once(&mut new, &kv::Command::Delete { key: "a".into() }), Answer::Locked);
+    let vote = prepare(&step(&mut new, commit(2)));
+    step(&mut new, vote);
+    step(&mut new, commit(1));
+    assert_eq!(read(&new, "a"), object(Some(Object::Register(10.into()))));
+}
+
+#[test]
+fn late_messages_do_not_commit_a_transaction_again() {
+    let (mut store, _) = two_groups();
+    let vote = prepare(&step(&mut store, execute(1)));
+    for message in [vote.clone(), commit(1), execute(1), vote, commit(1)] {
+        step(&mut store, message);
+    }
+    assert_eq!(read(&store, "a"), object(Some(Object::Register(5.into()))));
+}
+
+#[test]
+fn an_older_transaction_takes_the_locks_of_one_without_a_vote() {
+    let (mut store, _) = two_groups();
+    let vote = prepare(&step(&mut store, execute(2)));
+    assert_eq!(step(&mut store, execute(1))[0], TxnMessage::Refused { txn: txn(2), reason: AbortReason::Wounded });
+    assert_eq!(step(&mut store, vote), [TxnMessage::Voted { txn: txn(2), vote: Vote::No(AbortReason::Lost) }]);
+}
+
+#[test]
+fn a_node_leaves_its_group_after_its_replacement_can_vote() {
+    let wanted: Vec<NodeId> = GroupId(1).members(&[1, 3, 4, 5].map(NodeId)).collect();
+    let mut members = Configuration::new([1, 2, 3].map(NodeId));
+    for change in [Change::AddLearner(NodeId(4)), Change::Promote(NodeId(4)), Change::Remove(NodeId(2))] {
+        assert_eq!(next_changes(&members, &wanted), [change]);
+        members = members.after(change).unwrap();
+    }
+    assert_eq!(next_changes(&members, &wanted), []);
 }
