@@ -125,7 +125,7 @@ impl NodeProbe {
             None => true,
         };
         let Some(leader) = &mut self.leader else {
-            return Some(NodeStatus { role: Role::Standalone, term: 0, leader: None, is_ready });
+            return Some(NodeStatus { commit_index: 0, role: Role::Standalone, term: 0, leader: None, is_ready });
         };
         let answer = leader.ask(&self.http).await.unwrap_or(Json::Null);
         let leader = leader_of(&answer, &self.nodes, self.home);
@@ -142,7 +142,7 @@ impl NodeProbe {
             Leader::Other => (Role::Follower, None),
             Leader::None => (Role::Candidate, None),
         };
-        Some(NodeStatus { role, term: self.leads_since.unwrap_or_default(), leader, is_ready })
+        Some(NodeStatus { commit_index: 0, role, term: self.leads_since.unwrap_or_default(), leader, is_ready })
     }
 }
 

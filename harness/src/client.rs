@@ -61,6 +61,8 @@ pub struct NodeStatus {
     pub role: NodeRole,
     /// A number that grows with every change of leader; 0 if there is none.
     pub term: u64,
+    /// The last entry of its log that the node knows to be committed; 0 if it does not report that.
+    pub commit_index: u64,
     /// The leader according to this node, as an index into [`ClientConfig::nodes`].
     pub leader: Option<usize>,
     /// Whether the node serves requests. A cluster is ready when all nodes are, and those that follow a leader follow the

@@ -22,6 +22,7 @@ mod similar;
 mod simulation;
 mod simulation_settings;
 mod system;
+mod tunable;
 
 pub use access::{Access, AccessError, Login, http_client};
 pub use check_result::CheckResult;
@@ -42,5 +43,6 @@ pub use script::{FinalRead, Script, ScriptedClient, ScriptedOperation};
 pub use settings::{Setting, SettingError, SettingKind, Settings};
 pub use similar::similar;
 pub use simulation::{Check, Lifecycle, RandomContext, Simulated, SimulationLimits, Simulator, Violation};
-pub use simulation_settings::{DiskOptions, NetworkOptions, RaftSettings, Simulation, Traffic};
-pub use system::{RunResult, System, SystemError, SystemRef};
+pub use simulation_settings::{DiskOptions, NetworkOptions, RaftSettings, Simulation, Traffic, Trigger};
+pub use system::{RunResult, StoppedNode, System, SystemError, SystemRef};
+pub use tunable::Tunable;

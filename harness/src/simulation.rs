@@ -1,5 +1,7 @@
 //! The interface of simulated systems, and the results of simulated runs.
 
+use std::collections::BTreeSet;
+
 use rashomon_history::{Call, Recording};
 use rashomon_nemesis::{FaultKind, Summary};
 use rashomon_raft::server::Micros;
@@ -7,7 +9,7 @@ use rashomon_random::Rng;
 use rashomon_report::Leadership;
 use rashomon_report::lamport::Lamport;
 
-use crate::{Plan, RaftSettings, Settings, SystemError};
+use crate::{Plan, RaftSettings, Settings, SystemError, Tunable};
 
 /// A system that can run in the simulation.
 pub trait Simulator: Send + Sync {
@@ -31,6 +33,21 @@ pub trait Simulator: Send + Sync {
     /// Chooses settings at random, except for those that the user has chosen.
     fn random_settings(&self, context: &RandomContext<'_>) -> Settings {
         context.chosen.clone()
+    }
+
+    /// The limits, sizes and intervals that the swarm may change.
+    fn tunables(&self) -> Vec<Tunable> {
+        Vec::new()
+    }
+
+    /// The calls of the workloads, as named in histories. A swarm lists those that never had some outcome.
+    fn calls(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+
+    /// The error codes for well-formed requests. A swarm lists those that never occurred.
+    fn errors(&self) -> Vec<&'static str> {
+        Vec::new()
     }
 
     /// The limits for a random run with these settings, because the system does not promise to survive more.
@@ -101,6 +118,8 @@ pub struct Simulated {
     pub faults: Summary,
     /// The first violation that clients can't see.
     pub violation: Option<Violation>,
+    /// The error codes in all responses.
+    pub errors: BTreeSet<String>,
     /// How long the run took in simulated time.
     pub lasted: Micros,
 }
@@ -131,13 +150,17 @@ pub struct Violation {
     pub at: Micros,
 }
 
-/// The checks of a simulated run, besides that of the history.
+/// The checks of a run, besides that of the history.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Check {
     /// Properties that must hold inside the servers at every moment.
     Invariants,
     /// What must happen after the faults.
     Liveness,
+    /// The responses to a client that uses the whole API.
+    Api,
+    /// What real servers have on their disks after the run.
+    StoredData,
 }
 
 impl Check {
@@ -147,6 +170,8 @@ impl Check {
         match self {
             Self::Invariants => "invariants",
             Self::Liveness => "liveness",
+            Self::Api => "api",
+            Self::StoredData => "stored data",
         }
     }
 
@@ -156,6 +181,8 @@ impl Check {
         match self {
             Self::Invariants => "checked after every step of every server",
             Self::Liveness => "checked after all faults have ended",
+            Self::Api => "responses compared with a model of the API",
+            Self::StoredData => "logs and snapshots of all nodes compared after the run",
         }
     }
 }

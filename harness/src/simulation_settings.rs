@@ -1,7 +1,9 @@
 //! The settings of simulated runs: network, disks, consensus and load.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
+use rashomon_nemesis::FaultKind;
 use rashomon_raft::session::SessionOptions;
 use rashomon_raft::{Limits, Timing};
 use serde::{Deserialize, Serialize};
@@ -21,6 +23,28 @@ pub struct Simulation {
     /// Whether the liveness phase starts with the nodes that know the least about committed entries: a majority in
     /// which very few nodes can be elected.
     pub worst_majority: bool,
+    /// The [tunables](crate::Tunable) that differ from their defaults.
+    pub tuning: BTreeMap<String, u64>,
+    /// Faults besides those of the schedule, ordered by time.
+    pub triggers: Vec<Trigger>,
+    /// Additional time that a node needs for a batch of inputs. Inputs that arrive meanwhile form the next batch.
+    pub batch_us: u64,
+}
+
+/// A fault that waits until a server does something rare, and hits that server or the receiver of its message.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Trigger {
+    /// When it starts to wait, from the start of the clients.
+    pub at_ms: u64,
+    /// One of [`Trigger::KINDS`].
+    pub kind: FaultKind,
+    /// How long the fault lasts.
+    pub duration_us: u64,
+}
+
+impl Trigger {
+    /// The kinds of faults that can wait for a moment.
+    pub const KINDS: [FaultKind; 4] = [FaultKind::Partition, FaultKind::Kill, FaultKind::Pause, FaultKind::Power];
 }
 
 /// The network between simulated nodes, without faults.
@@ -39,6 +63,10 @@ pub struct NetworkOptions {
     pub loss_ppm: u32,
     /// How many of a million messages arrive twice.
     pub duplicate_ppm: u32,
+    /// How many of a million messages arrive again, up to `straggler_max_us` later.
+    pub echo_ppm: u32,
+    /// How many of a million messages on a cut link arrive when the partition ends, often a term too late.
+    pub held_ppm: u32,
     /// Whether messages from one node to another arrive in the order in which they were sent, as on one connection.
     pub in_order: bool,
     /// Whether messages that were sent before a link was cut still arrive, as from a queue behind the cut.
@@ -65,6 +93,8 @@ impl Default for NetworkOptions {
             straggler_max_us: 0,
             loss_ppm: 0,
             duplicate_ppm: 0,
+            echo_ppm: 0,
+            held_ppm: 0,
             in_order: true,
             sent_passes_cut: false,
             wake_us: 0,
@@ -146,6 +176,8 @@ pub struct Traffic {
     pub transfer_every_us: u64,
     /// Clients send requests only at multiples of this time, all at once; with 0 each at its own time.
     pub burst_every_us: u64,
+    /// Average time between two requests of the client that uses the whole API; 0 if there is no such client.
+    pub explore_every_us: u64,
 }
 
 impl Simulation {
@@ -159,7 +191,9 @@ impl Simulation {
         let order = if in_order { "in order" } else { "in any order" };
         let RaftSettings { heartbeat_us, election_min_us, election_max_us, pre_vote, check_quorum, .. } = self.raft;
         let switch = |on: bool| if on { "with" } else { "without" };
+        let tuning: Vec<String> = self.tuning.iter().map(|(name, value)| format!("{name} {value}")).collect();
         vec![
+            ("limits", if tuning.is_empty() { "default".into() } else { tuning.join(", ") }),
             (
                 "network",
                 format!(

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::net::SocketAddr;
 use std::ops::Deref;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,11 +20,22 @@ use serde_json::Value;
 
 use crate::{
     Client, ClientConfig, Cluster, Environment, Future, HealthProbe, Host, Layout, Lifecycle, Membership, NodeRole,
-    NodeStatus, Plan, Setting, Settings, SetupCommand, Simulator, Sizes, has_leases,
+    NodeStatus, Plan, Setting, Settings, SetupCommand, Simulator, Sizes, Violation, has_leases,
 };
 
 /// Why a system can't do something, in a sentence that says what to do.
 pub type SystemError = Box<dyn std::error::Error + Send + Sync>;
+
+/// A node after a run.
+#[derive(Clone, Debug)]
+pub struct StoppedNode {
+    /// The node.
+    pub node: NodeId,
+    /// Its data folder.
+    pub data: PathBuf,
+    /// The last [`NodeStatus::commit_index`] of the recovered cluster; 0 if it is unknown.
+    pub commit_index: u64,
+}
 
 /// A system under test: how to start its nodes, what its clients can do, and what it guarantees.
 ///
@@ -201,6 +213,11 @@ pub trait System: fmt::Debug + Send + Sync {
         None
     }
 
+    /// Checks the data of all nodes after a run in the sandbox; `None` if the system can't read it.
+    fn check_stored(&self, _plan: &Plan, _nodes: &[StoppedNode]) -> Option<Result<(), Violation>> {
+        None
+    }
+
     /// Runs the system in the simulation; `None` if it can't be simulated.
     fn simulator(&self) -> Option<&dyn Simulator> {
         None
@@ -257,7 +274,7 @@ impl HealthProbe for Connects {
     fn status(&mut self) -> Future<'_, Option<NodeStatus>> {
         Box::pin(async {
             tokio::net::TcpStream::connect(self.0).await.ok()?;
-            Some(NodeStatus { role: NodeRole::Standalone, term: 0, leader: None, is_ready: true })
+            Some(NodeStatus { commit_index: 0, role: NodeRole::Standalone, term: 0, leader: None, is_ready: true })
         })
     }
 }

@@ -6,10 +6,10 @@ mod violation;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_raft::server::{NodeId, Write};
-use rashomon_raft::{Payload, Reference, StateMachine};
+use rashomon_raft::{Configuration, Payload, Reference, StateMachine, StoredLog};
 
 use crate::record::Record;
-use crate::{Ballot, Message, Paxos, Quorum, Role, Value, Vote};
+use crate::{Ballot, Message, Paxos, Role, Value, Vote};
 pub use violation::Violation;
 
 type Checked = Result<(), Violation>;
@@ -24,9 +24,12 @@ pub struct Invariants<M: StateMachine> {
     decided: Vec<(Value, NodeId)>,
     /// The members that have ever accepted a proposal for an open slot, and its value.
     accepted: BTreeMap<Proposal, (Value, BTreeSet<NodeId>)>,
-    quorum: Option<Quorum>,
+    /// The members that decide on the next slot.
+    configuration: Option<Configuration>,
     /// The greatest ballot that each member has promised to others, or accepted.
     promised: BTreeMap<NodeId, Ballot>,
+    /// By member and slot: the ballot of its last durable vote, and whether the leader proposed the value.
+    voted: BTreeMap<(NodeId, u64), (Ballot, bool)>,
     /// The decisions of each member were compared up to here.
     compared: BTreeMap<NodeId, u64>,
     reference: Reference<M>,
@@ -42,8 +45,9 @@ impl<M: StateMachine> Invariants<M> {
             members,
             decided: Vec::new(),
             accepted: BTreeMap::new(),
-            quorum: None,
+            configuration: None,
             promised: BTreeMap::new(),
+            voted: BTreeMap::new(),
             compared: BTreeMap::new(),
             reference: Reference::new(reference),
             violation: None,
@@ -58,8 +62,8 @@ impl<M: StateMachine> Invariants<M> {
 
     /// A member has recovered from its disk.
     pub fn recovered(&mut self, node: NodeId, paxos: &Paxos<M>) {
-        let initial = || Quorum::of(&paxos.config.initial_configuration(), None);
-        self.quorum.get_or_insert_with(initial);
+        self.configuration.get_or_insert_with(|| paxos.config.initial_configuration());
+        self.note(|this| this.check_kept(node, paxos));
         self.compared.remove(&node);
         // A vote can survive a crash although its write was not reported as durable. Opening the log has synced it.
         for (slot, vote) in paxos.acceptor.votes() {
@@ -136,6 +140,20 @@ impl<M: StateMachine> Invariants<M> {
         }
     }
 
+    /// Promises, and votes for open slots, survive a crash.
+    fn check_kept(&self, node: NodeId, paxos: &Paxos<M>) -> Checked {
+        if let Some(&ballot) = self.promised.get(&node).filter(|ballot| **ballot > paxos.acceptor.promised()) {
+            return Err(Violation::DurableKept { node, ballot, slot: None });
+        }
+        let open = self.voted.range((node, paxos.learner.decided() + 1)..=(node, u64::MAX));
+        for (&(_, slot), &(ballot, is_classic)) in open {
+            if paxos.acceptor.vote(slot).is_none_or(|vote| (vote.ballot, !vote.fast) < (ballot, is_classic)) {
+                return Err(Violation::DurableKept { node, ballot, slot: Some(slot) });
+            }
+        }
+        Ok(())
+    }
+
     /// An acceptor keeps its promises.
     fn check_promise(&mut self, node: NodeId, accepted: Ballot, slot: u64, is_news: bool) -> Checked {
         let promised = self.promised.entry(node).or_insert(Ballot::NONE);
@@ -151,6 +169,7 @@ impl<M: StateMachine> Invariants<M> {
         if slot <= self.decided.len() as u64 {
             return Ok(());
         }
+        self.voted.insert((node, slot), (ballot, !fast));
         let mut own = self.accepted.range((slot, ballot, false, 0)..=(slot, ballot, false, u64::MAX));
         if !fast && own.any(|(_, (accepted, _))| *accepted != value) {
             return Err(Violation::OneValue { node, ballot, slot });
@@ -181,10 +200,11 @@ impl<M: StateMachine> Invariants<M> {
     /// A value is decided when a quorum has durably accepted it in one ballot.
     fn take_decision(&mut self, node: NodeId, slot: u64, value: Option<&Value>) -> Checked {
         let from = |slot: u64| (slot, Ballot::NONE, false, 0);
-        let is_chosen = |fast: bool, by: &BTreeSet<NodeId>| match &self.quorum {
-            Some(quorum) if fast => quorum.reached_fast(|id| by.contains(&id)),
-            Some(quorum) => quorum.reached(|id| by.contains(&id)),
-            None => true,
+        let voters = self.configuration.as_ref().map_or(&[][..], Configuration::voters);
+        // Not with `Quorum`, which is under test: the voters outside of two fast quorums must be no majority.
+        let is_chosen = |fast: bool, by: &BTreeSet<NodeId>| {
+            let outside = voters.iter().filter(|voter| !by.contains(voter)).count();
+            if fast { 4 * outside <= voters.len() } else { 2 * outside < voters.len() }
         };
         let mut proposals = self.accepted.range(from(slot)..from(slot + 1));
         let chosen = proposals.find(|((_, _, fast, _), (accepted, by))| {
@@ -193,7 +213,7 @@ impl<M: StateMachine> Invariants<M> {
         let Some((_, (value, _))) = chosen else { return Err(Violation::Chosen { node, slot }) };
         let value = value.clone();
         if let Payload::Configuration(configuration) = &value.payload {
-            self.quorum = Some(Quorum::of(configuration, None));
+            self.configuration = Some(configuration.clone());
         }
         self.decided.push((value, node));
         self.accepted = self.accepted.split_off(&from(slot + 1));
@@ -202,9 +222,9 @@ impl<M: StateMachine> Invariants<M> {
 
     fn check_state(&mut self, node: NodeId, paxos: &Paxos<M>) -> Checked {
         let decided = |slot: u64| Some(&self.decided.get(usize::try_from(slot - 1).ok()?)?.0.payload);
-        match self.reference.agrees(decided, &paxos.machine, paxos.applied) {
-            true => Ok(()),
-            false => Err(Violation::SameState { node, applied: paxos.applied }),
+        match self.reference.difference(decided, &paxos.machine, paxos.applied) {
+            None => Ok(()),
+            Some(difference) => Err(Violation::SameState { node, applied: paxos.applied, difference }),
         }
     }
 }
@@ -219,5 +239,24 @@ fn check_leader<M: StateMachine>(node: NodeId, paxos: &Paxos<M>) -> Checked {
             Some(_) | None => Ok(()),
         },
         Role::Follower | Role::Canvassing(_) | Role::Candidate(_) => Ok(()),
+    }
+}
+
+impl<M: StateMachine> Paxos<M> {
+    /// The decisions of a member that was just recovered, and had reported this last decided slot before it stopped.
+    pub fn stored(&self, decided: u64) -> StoredLog<'_, M> {
+        let decisions = (self.applied + 1..=self.learner.decided()).map_while(|slot| self.learner.get(slot));
+        let commit_index = decided.max(self.learner.decided());
+        let may_change = self.acceptor.votes().any(|(_, vote)| matches!(vote.value.payload, Payload::Configuration(_)));
+        StoredLog {
+            node: self.config.id,
+            machine: &self.machine,
+            base: self.applied,
+            entries: decisions.map(|value| (0, &value.payload)).collect(),
+            last_index: self.acceptor.last_slot().max(self.learner.decided()),
+            commit_index,
+            term: 0,
+            voters: if self.configured_at < commit_index && !may_change { self.configuration.voters() } else { &[] },
+        }
     }
 }

@@ -81,12 +81,12 @@ use rashomon_random::Rng;
 pub use bug::{Bug, BugDescription, LEFT_OUT, LeftOut, Promise, Safeguard, UnknownBug};
 pub use config::{Compaction, Config, ConfigError, Limits, Timing};
 pub use configuration::{Change, Configuration};
-pub use invariants::{Fact, Invariants, Reference, Violation};
+pub use invariants::{Fact, Invariants, Reference, StoredLog, Violation};
 pub use log::{Entry, Payload, Position};
 pub use member::Member;
 pub use message::{Body, Message, SnapshotId};
 pub use record::RecoverError;
-pub use state_machine::{LocalInfo, Refusal, Request, Response, RestoreError, StateMachine};
+pub use state_machine::{LocalInfo, Refusal, Request, Response, RestoreError, StateMachine, first_difference};
 
 use log::Log;
 use outbox::{Disk, Outbox};

@@ -174,7 +174,7 @@ impl<M: StateMachine> Raft<M> {
 
     /// Whether no other member can have been elected (thesis 6.4.1). The lease starts when the heartbeat was sent: its
     /// receivers ignore candidates for longer than that.
-    fn has_lease(&self) -> bool {
+    pub(super) fn has_lease(&self) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         let timing = self.config.timing;
         let lease_us = if self.has(Bug::RR07) { timing.election_max_us } else { timing.lease_us };

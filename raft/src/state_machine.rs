@@ -1,5 +1,6 @@
 //! The replicated state machine above Raft, and the requests of its clients.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use bytes::Bytes;
@@ -30,6 +31,11 @@ pub trait StateMachine {
     /// [`RestoreError`] if the bytes are not a snapshot of this state machine. The state is unchanged then.
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), RestoreError>;
 
+    /// In what this state differs from the `expected` one, in a few words.
+    fn difference(&self, _expected: &Self) -> String {
+        "the snapshots differ".into()
+    }
+
     /// The remembered response to this command, if it was applied before. Only planted bugs call this, before the
     /// command is in the log. Correct code checks for duplicates in [`StateMachine::apply`].
     fn remembered(&self, _command: &[u8]) -> Option<Self::Answer> {
@@ -39,6 +45,20 @@ pub trait StateMachine {
     /// Passes on information that other replicas do not have. Only planted bugs do this, since all replicas must stay
     /// the same.
     fn receive_local(&mut self, _local: LocalInfo) {}
+}
+
+/// The first entry in which two maps differ, for [`StateMachine::difference`].
+pub fn first_difference<K: Ord + fmt::Debug, V: fmt::Debug>(
+    actual: &BTreeMap<K, V>,
+    expected: &BTreeMap<K, V>,
+) -> Option<String> {
+    actual.keys().chain(expected.keys()).find_map(|key| {
+        let [actual, expected] =
+            [actual, expected].map(|map| map.get(key).map_or("absent".into(), |value| format!("{value:?}")));
+        let common = actual.chars().zip(expected.chars()).take_while(|(one, other)| one == other).count();
+        let excerpt = |text: &str| text.chars().skip(common.saturating_sub(60)).take(120).collect::<String>();
+        (actual != expected).then(|| format!("{key:?} is `{}` instead of `{}`", excerpt(&actual), excerpt(&expected)))
+    })
 }
 
 /// Information that only one replica has.

@@ -15,6 +15,6 @@ pub mod world;
 pub use rashomon_raft::{api, client_machine, server};
 pub use run::run_simulated;
 pub use system::{
-    Invariants, MessageOf, NoInvariants, RequestOf, ResponseOf, Running, SimulatedSystem, is_majority_left,
+    Explorer, Invariants, MessageOf, NoInvariants, RequestOf, ResponseOf, Running, SimulatedSystem, is_majority_left,
     settled_members, unequal_members,
 };

@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_harness::{Plan, SharedState};
-use rashomon_raft::api::Api;
+use rashomon_raft::api::{Api, HttpRequest, HttpResponse};
 use rashomon_raft::client_machine::ClientMachine;
 use rashomon_raft::server::{Micros, NodeId, Server, Write};
 use rashomon_raft::wal::WalOptions;
 use rashomon_raft::{Change, Member};
+use rashomon_random::Rng;
 
 use crate::world::Build;
 
@@ -51,6 +52,11 @@ pub trait SimulatedSystem: Sized + 'static {
         Self::client(plan, home)
     }
 
+    /// A client for the parts of the API that no workload uses.
+    fn explorer(_plan: &Plan) -> Option<Box<dyn Explorer>> {
+        None
+    }
+
     /// How the log of a server is kept.
     fn log_options(_plan: &Plan) -> WalOptions {
         WalOptions::simulated()
@@ -79,6 +85,11 @@ pub trait SimulatedSystem: Sized + 'static {
 
     /// A request that is only answered if the system works, and the node to ask.
     fn probe(plan: &Plan, leader: NodeId) -> (NodeId, RequestOf<Self>);
+
+    /// A write that some node must accept after the final reads: a cluster may answer reads and refuse all writes.
+    fn write_probe() -> Option<RequestOf<Self>> {
+        None
+    }
 
     /// Whether a probe succeeded.
     fn is_answer(response: &ResponseOf<Self>) -> bool;
@@ -128,6 +139,18 @@ pub trait SimulatedSystem: Sized + 'static {
     }
 }
 
+/// A client that sends random requests from the whole API. It uses keys of its own, so it knows the correct responses.
+pub trait Explorer {
+    /// The next request. If [`Explorer::check`] was not called since the last one, the outcome of that is unknown.
+    fn request(&mut self, rng: &mut Rng) -> HttpRequest;
+
+    /// Checks the response to the last request.
+    ///
+    /// # Errors
+    /// What would be correct, as the rest of a sentence after "but".
+    fn check(&mut self, response: &HttpResponse) -> Result<(), String>;
+}
+
 /// Checks what no client can see. The simulation calls it at every step.
 pub trait Invariants<S: SimulatedSystem> {
     /// A server has started.
@@ -144,6 +167,10 @@ pub trait Invariants<S: SimulatedSystem> {
     fn converged(&mut self, running: &Running<'_, S>);
     /// The first violation: its name, and what happened.
     fn violation(&self) -> Option<(String, String)>;
+    /// Why there is no leader, if the messages show it.
+    fn why_no_leader(&self) -> Option<String> {
+        None
+    }
 }
 
 /// Nothing is checked inside the servers.

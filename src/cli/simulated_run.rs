@@ -83,7 +83,7 @@ pub(crate) fn run_many(
 /// Invalid takes precedence over unknown. The result is also unknown if the runs were stopped, if no operation
 /// succeeded, or if a kind of fault never took effect.
 fn verdict(choices: &Choices, report: &SwarmReport, is_stopped: bool) -> Verdict {
-    let [acknowledged, ..] = report.operations;
+    let [acknowledged, ..] = report.coverage.operations();
     let unconfirmed = choices
         .nemesis
         .iter()
@@ -107,7 +107,7 @@ fn progress_bar(count: u64) -> ProgressBar {
 }
 
 fn print_report(choices: &Choices, first_seed: u64, report: &SwarmReport) {
-    let [ok, fail, info] = report.operations;
+    let [ok, fail, info] = report.coverage.operations();
     let valid = report.runs - (report.violations.len() + report.unknown.len()) as u64;
     outln!(
         "{valid} valid, {} invalid, {} unknown of {} runs",
@@ -118,6 +118,10 @@ fn print_report(choices: &Choices, first_seed: u64, report: &SwarmReport) {
     outln!("seeds       from {first_seed}");
     outln!("operations  {ok} ok, {fail} fail, {info} info");
     outln!("faults      {}", report.faults);
+    let missing = choices.system.simulator().map(|simulator| report.coverage.missing(simulator)).unwrap_or_default();
+    if !missing.is_empty() {
+        outln!("never seen  {}", missing.join(", "));
+    }
     outln!("speed       {}", speed(report));
     for (seed, finding) in report.violations.iter().take(PRINTED_SEEDS) {
         outln!("seed {seed}: {finding}\n  {}", choices.simulation_command(*seed));
@@ -131,7 +135,7 @@ fn print_report(choices: &Choices, first_seed: u64, report: &SwarmReport) {
 #[expect(clippy::cast_precision_loss, reason = "for people")]
 fn speed(report: &SwarmReport) -> String {
     let seconds = report.seconds.max(1e-9);
-    let operations: u64 = report.operations.iter().sum();
+    let operations: u64 = report.coverage.operations().iter().sum();
     format!(
         "{:.1} runs/s, {:.0} simulated s/s, {:.1} k operations/s",
         report.runs as f64 / seconds,

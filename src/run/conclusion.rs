@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use rashomon_checker::Options;
-use rashomon_harness::{CheckResult, Environment, Lifecycle, Plan};
+use rashomon_harness::{CheckResult, Environment, Lifecycle, NodeStatus, Plan};
 use rashomon_history::{History, Operation, read_history};
 use rashomon_report::lamport::Lamport;
 use rashomon_report::{Leadership, ReportInput, Verdict, VerdictFile, render};
@@ -12,7 +12,7 @@ use rashomon_report::{Leadership, ReportInput, Verdict, VerdictFile, render};
 use super::client_guards::doubt_empty_reads;
 use super::judge::{Evidence, judge};
 use super::log_times::Logs;
-use super::{LOOK_EVERY, logs};
+use super::{LOOK_EVERY, logs, stored_data};
 use crate::clients::CLIENT_LOG;
 use crate::environment::{Place, RunningCluster};
 use crate::results::{RunFolder, write_file, write_json};
@@ -36,6 +36,8 @@ pub(super) struct Seen {
     pub(super) began: String,
     pub(super) lifecycle: Lifecycle,
     pub(super) leaders: Vec<Leadership>,
+    /// By node: its last status. Empty if the cluster did not recover.
+    pub(super) statuses: Vec<Option<NodeStatus>>,
     /// By process: the number of its client.
     pub(super) clients: Vec<u64>,
     pub(super) logs: Logs,
@@ -48,7 +50,8 @@ pub(super) fn conclude(plan: &Plan, folder: &RunFolder, place: &Place, seen: &Se
     let operations = history.operations();
     let mut results = check(plan, operations, CHECK_TIME)?;
     results.extend(logs::check(plan, folder));
-    let Seen { began, lifecycle, leaders, clients, logs, surroundings } = seen;
+    let Seen { began, lifecycle, leaders, statuses, clients, logs, surroundings } = seen;
+    results.extend(stored_data::check(plan, folder, statuses));
     let evidence = Evidence { plan, history: &history, operations, leaders, clients, lifecycle, violated: None, began };
     let mut verdict = judge(&evidence, results, Vec::new());
     verdict.log_lines = verdict.anomalies.first().map_or_else(Vec::new, |first| logs.around(first));

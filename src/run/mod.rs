@@ -16,6 +16,7 @@ mod recovery;
 mod set_up;
 mod simulated;
 mod stop;
+mod stored_data;
 mod watch_nodes;
 
 use std::sync::Arc;
@@ -91,6 +92,7 @@ async fn run_through(
     progress.phase("tear down");
     let Run { cluster, watch, log_watch, drive, .. } = run;
     let leaders = watch.leaders();
+    let statuses = if lifecycle.settled_after_ms.is_some() { watch.latest() } else { Vec::new() };
     drop(watch);
     let stopped = cluster.stop().context("stopping the servers").map(|exits| lifecycle.deaths = exits);
     let recorded = patiently(|| drive.recorder().flush()).context("recording the history");
@@ -104,6 +106,6 @@ async fn run_through(
         plan,
         folder,
         place,
-        &Seen { began, lifecycle, leaders, clients: drive.clients(), logs: log_watch.logs(), surroundings },
+        &Seen { began, lifecycle, leaders, statuses, clients: drive.clients(), logs: log_watch.logs(), surroundings },
     )
 }

@@ -41,7 +41,7 @@ impl Watch {
         Self { seen, tasks }
     }
 
-    fn latest(&self) -> Vec<Option<NodeStatus>> {
+    pub(crate) fn latest(&self) -> Vec<Option<NodeStatus>> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner).latest.clone()
     }
 

@@ -138,7 +138,13 @@ fn node_status(status: &Status) -> NodeStatus {
         (_, Some(_)) => NodeRole::Follower,
         (_, None) => NodeRole::Candidate,
     };
-    NodeStatus { role, term: status.term, leader: leader.map(|leader| usize::from(leader.0) - 1), is_ready: true }
+    NodeStatus {
+        role,
+        term: status.term,
+        commit_index: status.commit_index,
+        leader: leader.map(|leader| usize::from(leader.0) - 1),
+        is_ready: true,
+    }
 }
 
 /// Connections of one client: kept alive, straight to the node, and without retries.

@@ -17,6 +17,7 @@ pub mod node;
 #[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "real sockets and clocks")]
 pub mod router;
 pub mod shards;
+mod stored_data;
 pub mod txn;
 
 use std::net::SocketAddr;

@@ -95,6 +95,7 @@ impl NodeProbe {
             () => Role::Follower,
         };
         Some(NodeStatus {
+            commit_index: 0,
             role,
             term: status.raft_term.0,
             leader: self.members.get(&status.leader.0).copied(),

@@ -64,7 +64,7 @@ impl RedisProbe {
         let stands_alone = server.is_primary && server.copies == 0 && self.nodes.len() > 1;
         let role = if stands_alone { Role::Standalone } else { server.role() };
         let leader = if stands_alone { None } else { server.leader(self.node) };
-        NodeStatus { role, term: 0, leader, is_ready: server.is_primary || server.copies_its_primary }
+        NodeStatus { commit_index: 0, role, term: 0, leader, is_ready: server.is_primary || server.copies_its_primary }
     }
 
     /// Every primary of a cluster leads for a part of the keys, so there is no common leader.
@@ -75,7 +75,7 @@ impl RedisProbe {
         let serves = info.field("cluster_state")? == "ok" && info.number("cluster_slots_ok")? == 16384;
         let has_copy = if server.is_primary { server.copies > 0 } else { server.copies_its_primary };
         let term = info.number("cluster_current_epoch")?;
-        Some(NodeStatus { role: server.role(), term, leader: None, is_ready: serves && has_copy })
+        Some(NodeStatus { commit_index: 0, role: server.role(), term, leader: None, is_ready: serves && has_copy })
     }
 
     /// A primary is ready with all its replicas, a replica when it is in sync, and a sentinel when it knows all others.
@@ -93,7 +93,7 @@ impl RedisProbe {
                 .is_some_and(|leader| fields.get("ip").is_some_and(|ip| *ip == self.nodes[leader].ip().to_string()));
         let has_copies = if server.is_primary { server.copies == others } else { server.copies_its_primary };
         let (role, leader, term) = (server.role(), server.leader(self.node), number("config-epoch")?);
-        Some(NodeStatus { role, term, leader, is_ready: knows_all && agrees && has_copies })
+        Some(NodeStatus { commit_index: 0, role, term, leader, is_ready: knows_all && agrees && has_copies })
     }
 }
 

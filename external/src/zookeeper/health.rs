@@ -74,7 +74,7 @@ impl HealthProbe for NodeProbe {
 fn status_of(said: &str, node: usize) -> Option<NodeStatus> {
     let value = |name: &str| said.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
     if said.contains("not currently serving requests") {
-        return Some(NodeStatus { role: Role::Candidate, term: 0, leader: None, is_ready: false });
+        return Some(NodeStatus { commit_index: 0, role: Role::Candidate, term: 0, leader: None, is_ready: false });
     }
     let role = match value("Mode")? {
         "leader" => Role::Leader,
@@ -86,7 +86,7 @@ fn status_of(said: &str, node: usize) -> Option<NodeStatus> {
         Role::Leader | Role::Standalone => Some(node),
         Role::Coordinator | Role::Follower | Role::Candidate => None,
     };
-    Some(NodeStatus { role, term: transaction >> 32, leader, is_ready: true })
+    Some(NodeStatus { commit_index: 0, role, term: transaction >> 32, leader, is_ready: true })
 }
 
 #[cfg(test)]

@@ -62,10 +62,14 @@ impl CheckResult {
         let summary = violation.text.trim_end_matches('.').to_owned();
         let (at, kind) = (TimeNs(violation.at.0 * 1000), &violation.kind);
         let when = match violation.check {
-            Check::Invariants => "The servers are checked after every step, so clients may not have noticed it yet.",
-            Check::Liveness => "The servers had enough time to recover from all faults.",
+            Check::Invariants => {
+                format!(", at {at}. It was found inside the servers, which are checked after every step")
+            }
+            Check::Liveness => format!(", at {at}. The servers had enough time to recover from all faults"),
+            Check::Api => format!(", at {at}. The request came from an additional client, which is not in the history"),
+            Check::StoredData => ". It was found in the data folders of the nodes, which are kept".into(),
         };
-        let reason = format!("This breaks the rule {kind}, at {at}. {when}");
+        let reason = format!("This breaks the rule {kind}{when}.");
         Self {
             summary: summary.clone(),
             checker: from_outside(violation.check, Verdict::Invalid, reason.clone()),

@@ -60,6 +60,17 @@ pub enum Violation {
         node: NodeId,
         /// It has applied the slots up to here.
         applied: u64,
+        /// In what the state differs.
+        difference: String,
+    },
+    /// A member has forgotten a promise or a vote in a crash.
+    DurableKept {
+        /// The member.
+        node: NodeId,
+        /// The ballot.
+        ballot: Ballot,
+        /// The slot of the vote; `None` for a promise.
+        slot: Option<u64>,
     },
     /// Long after all faults, members have applied different numbers of slots.
     Convergence {
@@ -85,6 +96,7 @@ impl Violation {
             Self::PromiseKept { .. } => "promise-kept",
             Self::Prepared { .. } => "prepared",
             Self::SameState { .. } => "same-state",
+            Self::DurableKept { .. } => "durable-kept",
             Self::Convergence { .. } => "convergence",
         }
     }
@@ -115,8 +127,17 @@ impl fmt::Display for Violation {
                     "{leader} proposed a value for slot {slot} without a quorum of promises for its ballot {ballot}"
                 )
             }
-            Self::SameState { node, applied } => {
-                write!(f, "the state of {node} is not the result of the decided commands up to slot {applied}")
+            Self::DurableKept { node, ballot, slot: None } => {
+                write!(f, "{node} has forgotten in a crash that it had promised ballot {ballot}")
+            }
+            Self::DurableKept { node, ballot, slot: Some(slot) } => {
+                write!(f, "{node} has forgotten its vote for slot {slot} in ballot {ballot} in a crash")
+            }
+            Self::SameState { node, applied, difference } => {
+                write!(
+                    f,
+                    "the state of {node} is not the result of the decided commands up to slot {applied}: {difference}"
+                )
             }
             Self::Convergence { first, first_applied, second, second_applied } => write!(
                 f,

@@ -16,10 +16,13 @@
 //! The members' logs are mirrored as terms, and every entry is stored once in a ledger. So a step only costs as much as
 //! it changes: an entry is checked once when a log appends it and once when it is committed there.
 
+mod elections;
+mod explanation;
 mod ledger;
 mod member;
 mod membership;
 mod state;
+mod stored;
 #[cfg(test)]
 mod tests;
 mod violation;
@@ -28,9 +31,11 @@ use std::collections::BTreeMap;
 
 use crate::server::{NodeId, Write};
 use crate::{Body, Configuration, Message, Payload, Position, Raft, StateMachine};
+use elections::Elections;
 use ledger::Ledger;
 use member::Member;
 pub use state::Reference;
+pub use stored::StoredLog;
 pub use violation::{Fact, Violation};
 
 type Checked = Result<(), Violation>;
@@ -41,6 +46,7 @@ pub struct Invariants<M: StateMachine> {
     ledger: Ledger,
     reference: Reference<M>,
     leaders: BTreeMap<u64, NodeId>,
+    elections: Elections,
     /// The number of commits in terms before that of an existing leader.
     late_commits: u64,
     /// The configuration before the first entry.
@@ -60,6 +66,7 @@ impl<M: StateMachine> Invariants<M> {
             ledger: Ledger::default(),
             reference: Reference::new(reference),
             leaders: BTreeMap::new(),
+            elections: Elections::default(),
             late_commits: 0,
             first_configuration: None,
             configurations_differ: false,
@@ -106,6 +113,7 @@ impl<M: StateMachine> Invariants<M> {
 
     /// A member has sent a message.
     pub fn sent(&mut self, from: NodeId, to: NodeId, message: &Message) {
+        self.elections.sent(message);
         self.note(|this| this.check_message(from, to, message));
     }
 
@@ -154,11 +162,14 @@ impl<M: StateMachine> Invariants<M> {
         self.take_commits(node, raft)?;
         self.check_candidate(node, raft)?;
         self.check_leader(node, raft)?;
+        self.check_lease(node, raft)?;
         let applied_index = raft.applied_index;
         if self.reference.is_due(node, applied_index) {
             self.reference.next_turn(node, self.members.len());
-            if !self.reference.agrees(|index| self.ledger.committed(index), &raft.machine, applied_index) {
-                return Err(Violation::SameState { node, applied_index });
+            if let Some(difference) =
+                self.reference.difference(|index| self.ledger.committed(index), &raft.machine, applied_index)
+            {
+                return Err(Violation::SameState { node, applied_index, difference });
             }
         }
         Ok(())
@@ -352,8 +363,10 @@ impl<M: StateMachine> Invariants<M> {
             return Err(Violation::Convergence { first, first_applied, second, second_applied });
         }
         for (node, raft) in &members {
-            if !self.reference.agrees(|index| self.ledger.committed(index), &raft.machine, first_applied) {
-                return Err(Violation::SameState { node: *node, applied_index: first_applied });
+            if let Some(difference) =
+                self.reference.difference(|index| self.ledger.committed(index), &raft.machine, first_applied)
+            {
+                return Err(Violation::SameState { node: *node, applied_index: first_applied, difference });
             }
         }
         Ok(())

@@ -3,8 +3,10 @@
 use crate::server::NodeId;
 use crate::{Payload, StateMachine};
 
-/// The number of entries between two comparisons.
-const INTERVAL: u64 = 256;
+/// The number of entries between two comparisons. Small states are compared more often: a later write may hide a difference.
+const SHORTEST_INTERVAL: u64 = 8;
+const LONGEST_INTERVAL: u64 = 256;
+const BYTES_PER_ENTRY: u64 = 16;
 
 /// A reference state machine that applies every committed command once.
 ///
@@ -14,30 +16,33 @@ pub struct Reference<M> {
     machine: M,
     applied_index: u64,
     turn: NodeId,
+    interval: u64,
 }
 
 impl<M: StateMachine> Reference<M> {
     /// `machine` must be in its initial state.
     pub fn new(machine: M) -> Self {
-        Self { machine, applied_index: 0, turn: NodeId(1) }
+        Self { machine, applied_index: 0, turn: NodeId(1), interval: SHORTEST_INTERVAL }
     }
 
     /// Whether the state of this member is due for a comparison. A member that is down must not delay the others.
     pub fn is_due(&self, node: NodeId, applied_index: u64) -> bool {
-        let patience = if node == self.turn { INTERVAL } else { 4 * INTERVAL };
+        let patience = if node == self.turn { self.interval } else { 4 * self.interval };
         applied_index >= self.applied_index + patience
     }
 
-    /// Whether the machine has the correct state after `applied_index`; also true if that is unknown. `committed` returns the
+    /// In what the machine differs from the correct state after `applied_index`, if that is known. `committed` returns the
     /// committed entries.
-    pub fn agrees<'a>(
+    pub fn difference<'a>(
         &mut self,
         committed: impl Fn(u64) -> Option<&'a Payload>,
         machine: &M,
         applied_index: u64,
-    ) -> bool {
+    ) -> Option<String> {
         self.advance(committed, applied_index);
-        self.applied_index != applied_index || self.machine.snapshot() == machine.snapshot()
+        let expected = (self.applied_index == applied_index).then(|| self.machine.snapshot())?;
+        self.interval = (expected.len() as u64 / BYTES_PER_ENTRY).clamp(SHORTEST_INTERVAL, LONGEST_INTERVAL);
+        (expected != machine.snapshot()).then(|| machine.difference(&self.machine))
     }
 
     /// The next comparison is that of another member.

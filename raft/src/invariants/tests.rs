@@ -155,7 +155,7 @@ fn a_state_that_does_not_match_the_commands() {
         cluster.heartbeat(1);
     }
     match violation(&mut cluster) {
-        Violation::SameState { node, applied_index } => assert!(node == n(3) && applied_index < 1_500),
+        Violation::SameState { node, applied_index, .. } => assert!(node == n(3) && applied_index < 1_500),
         other => panic!("{other}"),
     }
 }

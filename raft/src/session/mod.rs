@@ -19,9 +19,9 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use memory::Memory;
 
-use crate::{Bug, LocalInfo, RestoreError, StateMachine};
+use crate::{Bug, LocalInfo, RestoreError, StateMachine, first_difference};
 
-/// The number of responses that one session may wait for.
+/// The default number of responses that one session may wait for.
 pub const MAX_AWAITED: usize = 256;
 
 /// The ID of a session: the log index at which it was opened.
@@ -81,7 +81,7 @@ pub enum SessionRefusal {
     /// The client no longer waits for this sequence number.
     #[error("the session no longer waits for this sequence number")]
     StaleSequence,
-    /// The client waits for [`MAX_AWAITED`] responses.
+    /// The client waits for [`SessionOptions::max_awaited`] responses.
     #[error("the session waits for too many answers; raise `awaiting`")]
     TooManyAwaited,
     /// The command in the log is invalid.
@@ -114,13 +114,15 @@ struct Session<A> {
 pub struct SessionOptions {
     /// The number of sessions that may be open.
     pub max_sessions: usize,
+    /// The number of responses that one session may wait for.
+    pub max_awaited: usize,
     /// The planted bug, if any.
     pub bug: Option<Bug>,
 }
 
 impl Default for SessionOptions {
     fn default() -> Self {
-        Self { max_sessions: 4096, bug: None }
+        Self { max_sessions: 4096, max_awaited: MAX_AWAITED, bug: None }
     }
 }
 
@@ -233,7 +235,7 @@ where
         if let Some(answer) = session.answers.get(&sequence).filter(|_| looks) {
             return Ok(answer.clone());
         }
-        if session.answers.len() >= MAX_AWAITED {
+        if session.answers.len() >= self.options.max_awaited {
             return Err(SessionRefusal::TooManyAwaited);
         }
         let answer = self.machine.apply(index, command);
@@ -290,6 +292,13 @@ where
             self.sessions.values_mut().for_each(|session| session.answers.clear());
         }
         Ok(())
+    }
+
+    fn difference(&self, expected: &Self) -> String {
+        let in_sessions = first_difference(&self.sessions, &expected.sessions);
+        in_sessions
+            .filter(|_| self.machine.snapshot() == expected.machine.snapshot())
+            .unwrap_or_else(|| self.machine.difference(&expected.machine))
     }
 
     fn remembered(&self, command: &[u8]) -> Option<Self::Answer> {

@@ -31,7 +31,7 @@ impl StateMachine for Sum {
 }
 
 fn sums(max_sessions: usize) -> Sessions<Sum> {
-    Sessions::new(Sum::default(), SessionOptions { max_sessions, bug: None })
+    Sessions::new(Sum::default(), SessionOptions { max_sessions, ..SessionOptions::default() })
 }
 
 fn open(machine: &mut Sessions<Sum>, index: u64) -> SessionId {

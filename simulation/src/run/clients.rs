@@ -1,6 +1,6 @@
 //! The clients of a simulated run: the same state machines, generators and rates as in real runs.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::marker::PhantomData;
 use std::sync::Arc;
 
@@ -36,6 +36,8 @@ pub(super) struct Shared<S: SimulatedSystem> {
     /// The client of each process, by the number of the process.
     pub(super) processes: Vec<u64>,
     pub(super) names: Vec<Arc<str>>,
+    /// The error codes in all responses.
+    pub(super) errors: BTreeSet<String>,
     /// What the state machines of the clients share.
     state: SharedState,
 }
@@ -47,8 +49,21 @@ impl<S: SimulatedSystem> Shared<S> {
             recording: Recording::default(),
             processes: Vec::new(),
             names: (0..=plan.nodes).map(|node| NodeId(node).to_string().into()).collect(),
+            errors: BTreeSet::new(),
             state: SharedState::default(),
         }
+    }
+
+    /// The response as a client gets it.
+    pub(super) fn respond(&mut self, response: ResponseOf<S>) -> HttpResponse {
+        let response = self.api.respond(response);
+        if let Some(rest) = response.body.strip_prefix(br#"{"error":""#)
+            && let Some(code) = rest.split(|byte| *byte == b'"').next().map(String::from_utf8_lossy)
+            && !self.errors.contains(&*code)
+        {
+            self.errors.insert(code.into_owned());
+        }
+        response
     }
 
     fn fresh_process(&mut self, client: u64) -> ProcessId {
@@ -229,7 +244,7 @@ impl<S: SimulatedSystem> SimClient<S> {
             return Vec::new();
         };
         let result = match result {
-            Ok(response) => Ok(shared.api.respond(response)),
+            Ok(response) => Ok(shared.respond(response)),
             Err(Lost::Refused) => Err(TransportError::NotSent("connection refused".into())),
             Err(Lost::Broken) => Err(TransportError::Broken("connection reset".into())),
         };

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::world::Disturbance;
 use rashomon_history::FaultPhase;
 use rashomon_nemesis::{
-    ActiveFaults, DiskState, FaultCommand, FaultKind, Grudge, KindSummary, Node, PacketTrouble, Step, StepKind,
+    ActiveFaults, DiskState, Fault, FaultCommand, FaultKind, Grudge, KindSummary, Node, PacketTrouble, Step, StepKind,
     Summary, list_nodes,
 };
 use rashomon_raft::disk::{Crash, DiskFaults};
@@ -74,19 +74,23 @@ impl<S: SimulatedSystem> Run<'_, S> {
         let Some(step) = self.nemesis.steps.get(self.nemesis.next_step).copied() else { return };
         self.nemesis.next_step += 1;
         match step.kind {
-            StepKind::Begin => self.begin_fault(step.fault),
+            StepKind::Begin => {
+                if let Some(fault) = self.plan.schedule.fault(step.fault) {
+                    self.begin_fault(step.fault, fault, "");
+                }
+            }
             StepKind::End => self.end_fault(step.fault),
         }
         self.announce_step();
     }
 
-    fn begin_fault(&mut self, number: u64) {
-        let Some(fault) = self.plan.schedule.fault(number).cloned() else { return };
+    /// `remark` is added to the description in the history.
+    pub(super) fn begin_fault(&mut self, number: u64, fault: &Fault, remark: &str) {
         let leader = if fault.wants_leader() { self.leader() } else { None };
         self.react_to_fault(number, leader);
-        let begun = self.nemesis.active.begin(number, &fault, leader);
+        let begun = self.nemesis.active.begin(number, fault, leader);
         let now = time(self.now());
-        self.shared.recording.fault_begins(now, number, begun.kind.name(), begun.text, begun.targets);
+        self.shared.recording.fault_begins(now, number, begun.kind.name(), begun.text + remark, begun.targets);
         self.nemesis.summary.kinds.entry(begun.kind).or_default().injected += 1;
         let seen = begun.commands.and_then(|commands| {
             let seen = self.do_all(number, commands);
@@ -114,7 +118,7 @@ impl<S: SimulatedSystem> Run<'_, S> {
         self.note(number, kind, phase, detail);
     }
 
-    fn end_fault(&mut self, number: u64) {
+    pub(super) fn end_fault(&mut self, number: u64) {
         let Some(ended) = self.nemesis.active.end(number) else { return };
         self.give_up_removal(number);
         self.react_to_end(number);

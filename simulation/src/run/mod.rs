@@ -7,12 +7,16 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod clients;
+mod exploring;
+mod final_reads;
 mod injector;
+mod moments;
 mod operator;
 mod phases;
 mod settle;
 mod trace;
 mod transfers;
+mod triggers;
 mod watcher;
 
 use rashomon_harness::{Plan, Simulated};

@@ -1,24 +1,27 @@
 //! The phases of a simulated run.
 
 use std::collections::BTreeSet;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use crate::world::{Cluster, ClusterEvent};
+use crate::world::{Cluster, ClusterEvent, Token};
 use rashomon_history::{Call, Outcome};
 use rashomon_raft::Member;
 use rashomon_raft::server::{Micros, NodeId};
 use rashomon_workloads::{Asker, Generator};
 
 use super::clients::{ClientAction, Shared, SimClient, client_of};
+use super::exploring::Exploring;
 use super::injector::Nemesis;
 use super::operator::Operator;
-use super::settle::PROBE_TOKEN;
+use super::settle::READ_PROBE;
 use super::trace::Trace;
 use super::transfers::Transfers;
+use super::triggers::Triggers;
 use super::watcher::Watcher;
 use crate::system::{ResponseOf, SimulatedSystem};
 use rashomon_harness::Lifecycle;
 use rashomon_harness::Plan;
-use rashomon_harness::{Check, Simulated, Violation};
+use rashomon_harness::{Check, Simulated, Tunable, Violation};
 
 /// The time from the start of the servers to a leader that all of them know.
 const READY_DEADLINE_US: u64 = 15_000_000;
@@ -31,10 +34,12 @@ const FINAL_READ_PAUSE_US: u64 = 5_000;
 pub(super) const WAKE_NEMESIS: u64 = u64::MAX;
 pub(super) const WAKE_OPERATOR: u64 = u64::MAX - 1;
 pub(super) const WAKE_TRANSFERS: u64 = u64::MAX - 2;
+pub(super) const WAKE_TRIGGERS: u64 = u64::MAX - 3;
+pub(super) const WAKE_EXPLORER: u64 = u64::MAX - 4;
 
 /// What the clients do.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Phase {
+pub(super) enum Phase {
     /// They start no new operations.
     Quiet,
     /// They run the workload until this time.
@@ -50,19 +55,22 @@ pub(super) struct Run<'a, S: SimulatedSystem> {
     pub(super) nemesis: Nemesis,
     pub(super) operator: Operator,
     pub(super) transfers: Transfers,
+    pub(super) triggers: Triggers,
+    pub(super) exploring: Option<Exploring>,
     pub(super) shared: Shared<S>,
     pub(super) lifecycle: Lifecycle,
     pub(super) violation: Option<Violation>,
-    generator: Box<dyn Generator>,
+    pub(super) generator: Box<dyn Generator>,
     pub(super) clients: Vec<SimClient<S>>,
-    clients_began: Micros,
-    phase: Phase,
+    pub(super) clients_began: Micros,
+    pub(super) phase: Phase,
     /// The final reads of each reader.
-    final_reads: Vec<Vec<Call>>,
+    pub(super) final_reads: Vec<Vec<Call>>,
     /// How many of them each reader has made.
-    final_reads_made: Vec<usize>,
+    pub(super) final_reads_made: Vec<usize>,
     /// The response to the last probe, see [`super::settle`].
     pub(super) probe_answered: bool,
+    pub(super) probe_token: Token,
     /// The nodes that are already cut off when the liveness phase starts.
     pub(super) isolated: BTreeSet<NodeId>,
 }
@@ -70,10 +78,12 @@ pub(super) struct Run<'a, S: SimulatedSystem> {
 impl<'a, S: SimulatedSystem> Run<'a, S> {
     pub(super) fn new(plan: &'a Plan) -> Self {
         let simulation = plan.simulation.clone().unwrap_or_default();
-        let wal_options = S::log_options(plan);
+        let mut wal_options = S::log_options(plan);
+        wal_options.segment_bytes = Tunable::SEGMENT_BYTES.get(plan, wal_options.segment_bytes);
         let (network, disk) = (simulation.network, simulation.disk);
-        let cluster =
+        let mut cluster =
             Cluster::new(S::build(plan), Watcher::new(plan), plan.nodes, network, disk, wal_options, plan.seed);
+        cluster.slow_down(simulation.batch_us);
         let mut shared = Shared::new(plan);
         let client = |number| match &plan.script {
             Some(script) => SimClient::scripted(plan, script, number, &mut shared),
@@ -86,6 +96,8 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
             nemesis: Nemesis::new(plan),
             operator: Operator::new(plan),
             transfers: Transfers::new(plan),
+            triggers: Triggers::new(plan),
+            exploring: Exploring::new::<S>(plan),
             shared,
             lifecycle: Lifecycle::default(),
             violation: None,
@@ -96,6 +108,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
             final_reads: Vec::new(),
             final_reads_made: Vec::new(),
             probe_answered: false,
+            probe_token: READ_PROBE,
             isolated: BTreeSet::new(),
             plan,
         }
@@ -108,6 +121,19 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
     }
 
     pub(super) fn carry_out(mut self) -> Simulated {
+        // A panic of a server is a result, with a seed that repeats it.
+        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.run_phases())) {
+            let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+            self.violate(
+                Check::Invariants,
+                "panic",
+                format!("the simulated code panicked: {}", text.unwrap_or("no message")),
+            );
+        }
+        self.finish()
+    }
+
+    fn run_phases(&mut self) {
         if self.set_up() {
             self.drive();
             self.settle();
@@ -116,8 +142,8 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
                 self.make_final_reads(is_last);
             }
             self.converge();
+            self.demand_write();
         }
-        self.finish()
     }
 
     pub(super) fn now(&self) -> Micros {
@@ -144,7 +170,8 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
         }
         let ready = self.go_on_until(READY_DEADLINE_US, |run| run.settled_leader(&run.cluster.up()).is_some());
         if !ready {
-            self.violate(Check::Liveness, "no-leader", "no leader was elected although there were no faults".into());
+            let text = format!("no leader was elected although there were no faults{}", self.why_no_leader());
+            self.violate(Check::Liveness, "no-leader", text);
         }
         ready
     }
@@ -162,6 +189,8 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
         self.begin_schedule();
         self.begin_operating();
         self.begin_transfers();
+        self.begin_triggers();
+        self.explore();
         self.go_on(until);
         self.phase = Phase::Quiet;
         self.end_faults();
@@ -169,57 +198,6 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
         // Each client finishes its last operation.
         let patience_us = self.plan.operation_deadline_ms * 1000;
         self.go_on_until(patience_us, |run| run.clients.iter().all(SimClient::is_idle));
-    }
-
-    /// One client per running member makes the final reads of the workload.
-    fn make_final_reads(&mut self, is_last: bool) {
-        if self.is_over() || self.lifecycle.majority_lost {
-            return;
-        }
-        let first_reader = self.clients.len();
-        self.final_reads.clear();
-        self.final_reads_made.clear();
-        for (home, reads) in self.plan_final_reads(is_last) {
-            let number = u64::try_from(self.clients.len()).unwrap_or(u64::MAX);
-            let mut reader = SimClient::reader(self.plan, number, home, &mut self.shared);
-            reader.next_call = self.now();
-            self.clients.push(reader);
-            self.final_reads.push(reads);
-            self.final_reads_made.push(0);
-        }
-        self.phase = Phase::FinalReads { first_reader };
-        (first_reader..self.clients.len()).for_each(|number| self.set_alarm(number));
-        let wanted: usize = self.final_reads.iter().map(Vec::len).sum();
-        let deadline_us = self.liveness_bound_us() + wanted as u64 * 100_000;
-        self.go_on_until(deadline_us, |run| run.final_reads_made.iter().sum::<usize>() == wanted);
-        self.phase = Phase::Quiet;
-        let made: usize = self.final_reads_made.iter().sum();
-        let (made_before, wanted_before) = self.lifecycle.final_reads;
-        self.lifecycle.final_reads = (made_before + made as u64, wanted_before + wanted as u64);
-        if made < wanted && !self.is_over() {
-            let text = format!("only {made} of {wanted} final reads succeeded");
-            self.violate(Check::Liveness, "no-answer", text);
-        }
-    }
-
-    /// The final reads at each running member.
-    fn plan_final_reads(&self, is_last: bool) -> Vec<(NodeId, Vec<Call>)> {
-        let is_due = |read: &Call| self.plan.is_read_last(read) == is_last;
-        let reads_at = |home: NodeId| -> Vec<Call> {
-            let mut reads = match &self.plan.script {
-                None => self.generator.final_reads(),
-                Some(script) => {
-                    let here = script.final_reads.iter().filter(|read| read.node == home.0);
-                    here.map(|read| read.call.clone()).collect()
-                }
-            };
-            reads.retain(is_due);
-            reads
-        };
-        let members = self.wanted_nodes();
-        let homes = self.plan.system.layout(self.plan).homes.into_iter().filter(|home| members.contains(home));
-        let reads = homes.map(|home| (home, reads_at(home)));
-        reads.filter(|(_, reads)| !reads.is_empty()).collect()
     }
 
     fn finish(mut self) -> Simulated {
@@ -233,6 +211,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
             final_reads: self.generator.final_reads(),
             recording: self.shared.recording,
             processes: self.shared.processes,
+            errors: self.shared.errors,
             lifecycle: self.lifecycle,
             faults: self.nemesis.summary(),
             violation: self.violation,
@@ -269,6 +248,8 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
             ClusterEvent::Wake(WAKE_NEMESIS) => self.follow_schedule(),
             ClusterEvent::Wake(WAKE_OPERATOR) => self.operate(),
             ClusterEvent::Wake(WAKE_TRANSFERS) => self.make_moves(),
+            ClusterEvent::Wake(WAKE_TRIGGERS) => self.follow_triggers(),
+            ClusterEvent::Wake(WAKE_EXPLORER) => self.explore(),
             ClusterEvent::Wake(number) => self.woken(usize::try_from(number).unwrap_or(usize::MAX)),
             ClusterEvent::Answered { token, result } => match self.clients.get_mut(client_of(token)) {
                 Some(client) if client.is_paused => client.waiting.push((token, result)),
@@ -276,12 +257,20 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
                     let actions = client.answered(self.cluster.now(), token, result, &mut self.shared);
                     self.carry_out_actions(client_of(token), actions);
                 }
-                None if token == PROBE_TOKEN => {
+                None if token == self.probe_token => {
                     self.probe_answered |= result.is_ok_and(|response| S::is_answer(&response))
                 }
-                None => {}
+                None => {
+                    if let Ok(response) = result {
+                        let response = self.shared.respond(response);
+                        self.explored(token, &response);
+                    }
+                }
             },
-            ClusterEvent::Noticed => self.on_election(),
+            ClusterEvent::Noticed => {
+                self.on_election();
+                self.follow_triggers();
+            }
             ClusterEvent::Storm => {
                 let text = "the servers exchanged hundreds of thousands of messages without any progress";
                 self.violate(Check::Liveness, "message-storm", text.into());

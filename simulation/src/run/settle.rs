@@ -14,7 +14,7 @@ use rashomon_raft::server::{Micros, NodeId, Server};
 use rashomon_random::Rng;
 
 use super::phases::{LOOK_EVERY_US, Run};
-use crate::system::{Running, SimulatedSystem};
+use crate::system::{Invariants, Running, SimulatedSystem};
 use rashomon_harness::Check;
 use rashomon_harness::Simulation;
 
@@ -27,7 +27,8 @@ const CATCH_UP_US: u64 = 20_000_000;
 const BACKLOG_ROUND_TRIPS: u64 = 2;
 /// How long to wait for a probe before it is sent again.
 const PROBE_US: u64 = 500_000;
-pub(super) const PROBE_TOKEN: Token = Token(u64::MAX);
+pub(super) const READ_PROBE: Token = Token(u64::MAX);
+const WRITE_PROBE: Token = Token(u64::MAX - 3);
 
 impl<S: SimulatedSystem> Run<'_, S> {
     fn simulation(&self) -> Simulation {
@@ -42,14 +43,15 @@ impl<S: SimulatedSystem> Run<'_, S> {
     /// The time to replicate the commands that clients sent faster than messages can transport them: with one entry per
     /// message and one message in flight, each entry takes a round trip.
     fn backlog_us(&self) -> u64 {
-        let Simulation { network, disk, raft, .. } = self.simulation();
+        let Simulation { network, disk, raft, batch_us, .. } = self.simulation();
         let statuses = self.cluster.nodes().filter_map(|node| Some(self.member(node)?.status()));
         let (last, committed) = statuses.fold((0, 0), |(last, committed), status| {
             (status.last_index.max(last), status.commit_index.max(committed))
         });
-        let round_trip_us = 2 * u64::from(network.latency_min_us + network.latency_extra_us)
+        let round_trip_us = 3 * batch_us
+            + 2 * u64::from(network.latency_min_us + network.latency_extra_us)
             + u64::from(disk.sync_min_us + disk.sync_extra_us);
-        let at_a_time = (raft.append_entries * raft.inflight_appends).max(1) as u64;
+        let at_a_time = raft.inflight_appends.max(1) as u64;
         BACKLOG_ROUND_TRIPS * round_trip_us * (last.saturating_sub(committed) / at_a_time)
     }
 
@@ -72,6 +74,8 @@ impl<S: SimulatedSystem> Run<'_, S> {
         let calm = NetworkOptions {
             loss_ppm: 0,
             duplicate_ppm: 0,
+            echo_ppm: 0,
+            held_ppm: 0,
             straggler_ppm: 0,
             sent_passes_cut: false,
             client_straggler_ppm: 0,
@@ -231,7 +235,7 @@ impl<S: SimulatedSystem> Run<'_, S> {
 
     fn probe(&mut self, leader: NodeId) {
         let (node, request) = S::probe(self.plan, leader);
-        self.cluster.ask(node, PROBE_TOKEN, request);
+        self.cluster.ask(node, READ_PROBE, request);
     }
 
     fn no_answer(&mut self, nodes: &BTreeSet<NodeId>, who: &str, bound_us: u64) {
@@ -248,11 +252,41 @@ impl<S: SimulatedSystem> Run<'_, S> {
             }
             Some(_) => ("no-answer", "had a leader, but it did not answer"),
         };
+        let why = if kind == "no-leader" { self.why_no_leader() } else { String::new() };
         let text = format!(
-            "{seconds} s after the last fault, {who} could reach each other and {what}: {}",
+            "{seconds} s after the last fault, {who} could reach each other and {what}{why}: {}",
             self.describe_nodes(nodes)
         );
         self.violate(Check::Liveness, kind, text);
+    }
+
+    /// The cause and its time, as the rest of a sentence.
+    pub(super) fn why_no_leader(&self) -> String {
+        let watcher = self.cluster.observer();
+        let why = watcher.inner.why_no_leader().map(|why| format!(", because {why}"));
+        let last = watcher.leaders.last().map(|last| {
+            format!(" (the last leader was {}, elected at {} in term {})", last.node, last.time_ns, last.term)
+        });
+        why.unwrap_or_default() + &last.unwrap_or_default()
+    }
+
+    /// The last step of a run, since a write could repair what the other checks look for.
+    pub(super) fn demand_write(&mut self) {
+        let Some(write) = S::write_probe().filter(|_| !self.lifecycle.majority_lost) else { return };
+        (self.probe_token, self.probe_answered) = (WRITE_PROBE, false);
+        let (bound_us, nodes) = (self.liveness_bound_us(), self.wanted_nodes());
+        for _ in 0..bound_us / PROBE_US {
+            nodes.iter().for_each(|node| self.cluster.ask(*node, WRITE_PROBE, write.clone()));
+            if self.go_on_until(PROBE_US, |run| run.probe_answered) || self.is_over() || !self.can_work() {
+                return;
+            }
+        }
+        let text = format!(
+            "the cluster answers reads, but accepted no write for {} s without faults: {}",
+            bound_us / 1_000_000,
+            self.describe_nodes(&nodes)
+        );
+        self.violate(Check::Liveness, "no-write", text);
     }
 
     fn compare_states(&mut self) {

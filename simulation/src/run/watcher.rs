@@ -5,6 +5,7 @@ use rashomon_raft::server::{Micros, NodeId, Write, WriteId};
 use rashomon_report::Leadership;
 
 use super::clients::time;
+use super::moments::{Event, Moments};
 use super::trace::Trace;
 use crate::system::{Invariants, MessageOf, Running, SimulatedSystem};
 use rashomon_harness::Plan;
@@ -17,7 +18,8 @@ pub(super) struct Watcher<S: SimulatedSystem> {
     /// The newly elected leader, if the operator must know it at once.
     pub(super) elected: Option<NodeId>,
     pub(super) tells_of_elections: bool,
-    inner: S::Invariants,
+    pub(super) moments: Moments,
+    pub(super) inner: S::Invariants,
     /// The messages, if they are recorded.
     pub(super) trace: Option<Trace>,
     violation: Option<Violation>,
@@ -29,6 +31,7 @@ impl<S: SimulatedSystem> Watcher<S> {
             leaders: Vec::new(),
             elected: None,
             tells_of_elections: false,
+            moments: Moments::new(plan.seed),
             inner: S::invariants(plan),
             trace: None,
             violation: None,
@@ -69,6 +72,7 @@ impl<S: SimulatedSystem> Observer<S::Server> for Watcher<S> {
         if let Some(trace) = &mut self.trace {
             trace.recovered::<S>(now, node, server);
         }
+        self.moments.offer(node, node, &Event::Start, || "started".into());
         self.inner.recovered(now, node, server);
         self.take_over(now);
     }
@@ -86,6 +90,7 @@ impl<S: SimulatedSystem> Observer<S::Server> for Watcher<S> {
         if let Some(trace) = &mut self.trace {
             trace.sent(now, from, to, S::describe(message));
         }
+        self.moments.offer(from, to, message, || format!("sent `{}` to {to}", S::describe(message).1));
         self.inner.sent(now, from, to, message);
         self.take_over(now);
     }
@@ -96,7 +101,17 @@ impl<S: SimulatedSystem> Observer<S::Server> for Watcher<S> {
         }
     }
 
+    fn writes(&mut self, node: NodeId, write: &Write) {
+        match write {
+            Write::Append(_) => self.moments.offer(node, node, &Event::Append, || "began a write".into()),
+            Write::Checkpoint { .. } => {
+                self.moments.offer(node, node, &Event::Checkpoint, || "began a checkpoint".into())
+            }
+        }
+    }
+
     fn durable(&mut self, node: NodeId, _id: WriteId, write: &Write) {
+        self.moments.offer(node, node, &Event::Durable, || "synced its disk".into());
         self.inner.durable(node, write);
     }
 
@@ -108,6 +123,6 @@ impl<S: SimulatedSystem> Observer<S::Server> for Watcher<S> {
     }
 
     fn has_noticed(&mut self) -> bool {
-        self.elected.is_some()
+        self.elected.is_some() || self.moments.chosen.is_some()
     }
 }

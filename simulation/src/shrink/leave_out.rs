@@ -10,7 +10,7 @@ use crate::shrink::ddmin::{FirstFailing, ddmin};
 use crate::shrink::search::Search;
 use crate::shrink::smaller_plan::{renumber_paused, scripted, until, without_node};
 use rashomon_harness::Plan;
-use rashomon_harness::{FinalRead, Script, ScriptedClient, ScriptedOperation};
+use rashomon_harness::{FinalRead, Script, ScriptedClient, ScriptedOperation, Simulation};
 
 /// Long enough for a cluster to recover.
 const SETTLE_MS: u64 = 1_500;
@@ -191,6 +191,11 @@ pub(super) fn joined_clients(plan: &mut Plan, search: &Search<'_>) {
 pub(super) fn faults(plan: &mut Plan, search: &Search<'_>) {
     let faults = plan.schedule.entries.clone();
     part(plan, search, faults, |plan, entries| Plan { schedule: Schedule { entries }, ..plan.clone() });
+    let simulation = plan.simulation.clone().unwrap_or_default();
+    part(plan, search, simulation.triggers.clone(), |plan, triggers| Plan {
+        simulation: Some(Simulation { triggers, ..simulation.clone() }),
+        ..plan.clone()
+    });
 }
 
 /// Removes operations.

@@ -64,7 +64,7 @@ pub struct Size {
     pub clients: usize,
     /// Operations, including the final reads.
     pub operations: usize,
-    /// Faults of the schedule.
+    /// Faults of the schedule, and those that wait for a moment.
     pub faults: usize,
     /// Servers.
     pub nodes: u16,
@@ -87,7 +87,8 @@ impl Size {
             clients = script.clients.len() + readers.len();
             operations = script.operations.len() + script.final_reads.len();
         }
-        let (faults, nodes, time_ms) = (plan.schedule.entries.len(), plan.nodes, plan.time_limit_ms);
+        let triggers = plan.simulation.as_ref().map_or(0, |simulation| simulation.triggers.len());
+        let (faults, nodes, time_ms) = (plan.schedule.entries.len() + triggers, plan.nodes, plan.time_limit_ms);
         Self { clients, operations, faults, nodes, time_ms }
     }
 }

@@ -9,7 +9,11 @@ use rashomon_harness::{Plan, RaftSettings, Simulation, Traffic};
 const OFTEN_PPM: u32 = 50_000;
 
 /// Each of these functions simplifies a plan.
-const SIMPLIFICATIONS: [fn(&mut Plan, &mut Simulation); 15] = [
+const SIMPLIFICATIONS: [fn(&mut Plan, &mut Simulation); 21] = [
+    |_, simulation| simulation.triggers.clear(),
+    |_, simulation| simulation.tuning.clear(),
+    |_, simulation| simulation.batch_us = 0,
+    |_, simulation| simulation.traffic.explore_every_us = 0,
     |_, simulation| simulation.network = NetworkOptions::default(),
     |_, simulation| simulation.raft = RaftSettings::default(),
     |_, simulation| simulation.disk = DiskOptions::default(),
@@ -21,6 +25,8 @@ const SIMPLIFICATIONS: [fn(&mut Plan, &mut Simulation); 15] = [
     |_, simulation| simulation.network.loss_ppm = 0,
     |_, simulation| simulation.network.duplicate_ppm = 0,
     |_, simulation| (simulation.network.straggler_ppm, simulation.network.straggler_max_us) = (0, 0),
+    |_, simulation| simulation.network.echo_ppm = 0,
+    |_, simulation| simulation.network.held_ppm = 0,
     |_, simulation| simulation.network.in_order = true,
     |_, simulation| simulation.network.latency_extra_us = 0,
     |_, simulation| simulation.disk.sync_extra_us = 0,
@@ -31,6 +37,9 @@ const SIMPLIFICATIONS: [fn(&mut Plan, &mut Simulation); 15] = [
 /// can be left out without changing the rest.
 pub(super) fn simplify(plan: &mut Plan, search: &Search<'_>) {
     SIMPLIFICATIONS.into_iter().for_each(|simpler| attempt(plan, search, simpler));
+    for name in plan.simulation.clone().unwrap_or_default().tuning.keys() {
+        attempt(plan, search, |_, simulation| simulation.tuning.retain(|other, _| other != name));
+    }
     for setting in plan.system.settings() {
         attempt(plan, search, |plan, _| plan.settings.set(&setting.name, &setting.default));
     }

@@ -18,6 +18,7 @@ pub(super) fn scripted(plan: &Plan, change: impl FnOnce(&mut Script)) -> Plan {
 pub fn until(plan: &Plan, until_ms: u64) -> Plan {
     let mut plan = scripted(plan, |script| script.operations.retain(|operation| operation.at_us < until_ms * 1000));
     plan.schedule.entries.retain(|fault| fault.at_ms < until_ms);
+    plan.simulation.iter_mut().for_each(|simulation| simulation.triggers.retain(|trigger| trigger.at_ms < until_ms));
     plan.time_limit_ms = until_ms;
     plan
 }
@@ -33,6 +34,9 @@ pub fn moved(plan: &Plan, new_ms: impl Fn(u64) -> u64) -> Plan {
         let end_ms = new_ms(fault.end_ms());
         fault.at_ms = new_ms(fault.at_ms);
         fault.duration_ms = end_ms.saturating_sub(fault.at_ms).max(1);
+    }
+    for trigger in plan.simulation.iter_mut().flat_map(|simulation| &mut simulation.triggers) {
+        trigger.at_ms = new_ms(trigger.at_ms);
     }
     plan.time_limit_ms = new_ms(plan.time_limit_ms).max(1);
     plan

@@ -23,7 +23,8 @@ pub(super) fn scale(plan: &mut Plan, search: &Search<'_>) {
 fn moments_ms(plan: &Plan) -> Vec<u64> {
     let operations = plan.script.iter().flat_map(|script| &script.operations).map(|operation| operation.at_us / 1000);
     let faults = plan.schedule.entries.iter().flat_map(|fault| [fault.at_ms, fault.end_ms()]);
-    let moments: BTreeSet<u64> = operations.chain(faults).chain([0, plan.time_limit_ms]).collect();
+    let triggers = plan.simulation.iter().flat_map(|simulation| &simulation.triggers).map(|trigger| trigger.at_ms);
+    let moments: BTreeSet<u64> = operations.chain(faults).chain(triggers).chain([0, plan.time_limit_ms]).collect();
     moments.into_iter().collect()
 }
 

@@ -3,10 +3,12 @@
 //! A swarm of small runs that differ in everything finds more than one long run (Groce and others, *Swarm Testing*, ISSTA
 //! 2012): a feature that is always on can hide as much as one that is always off.
 
+mod coverage;
 mod outcome;
 mod random_plan;
 mod runs;
 
+pub use coverage::Coverage;
 pub use outcome::{Finding, Found, Looked, look, look_traced};
 pub use random_plan::random_plan;
 pub use runs::{SwarmOptions, SwarmReport, all_cores, on_threads, run_all, seed_of};

@@ -6,6 +6,7 @@ mod faults;
 mod hardware;
 mod load;
 mod raft;
+mod tuning;
 
 use rashomon_harness::{
     Choices, Environment, NetworkOptions, PLAN_VERSION, Plan, PlanError, RaftSettings, RandomContext, Simulation,
@@ -13,10 +14,13 @@ use rashomon_harness::{
 use rashomon_nemesis::{FaultKind, Schedule, ScheduleOptions};
 use rashomon_random::Rng;
 
-use faults::{last_partition, random_aim, random_kinds, random_times};
-use hardware::{promptly_written, random_clients_network, random_disk, random_network, timely};
+use faults::{last_partition, random_aim, random_kinds, random_times, random_triggers};
+use hardware::{
+    promptly_written, random_batch, random_clients_network, random_disk, random_network, timely, with_late_messages,
+};
 use load::{Size, random_clients, random_deadline, random_traffic};
 use raft::random_raft;
+use tuning::random_tuning;
 
 /// Chooses the plan of a seed. The same seed and the same choices give the same plan; what the user chose changes nothing else
 /// but what does not fit with it.
@@ -57,7 +61,7 @@ pub fn random_plan(choices: &Choices, seed: u64) -> Result<Plan, PlanError> {
     let raft = RaftSettings { check_quorum: raft.check_quorum || leader_leases, ..raft };
     let nemesis = random_kinds(choices, workload, size.nodes, &limits, &mut stream("kinds"));
     let options = random_times(&size, nemesis.clone(), &raft, leader_leases, &limits, &mut stream("times"));
-    let traffic = random_traffic(&raft, &mut stream("traffic"));
+    let traffic = random_traffic(&size, &raft, &mut stream("traffic"));
     let clients =
         choices.clients.unwrap_or_else(|| random_clients(&size, &raft, &traffic, &mut stream("slow clients")));
     let options = choices.faults.apply(ScheduleOptions { clients, ..random_aim(options, &mut stream("aim")) });
@@ -65,6 +69,7 @@ pub fn random_plan(choices: &Choices, seed: u64) -> Result<Plan, PlanError> {
     let sent_passes_cut = stream("cuts").chance(50);
     let wake_us = (stream("wake").pick(&[0, 1, 3]) * raft.election_min_us) as u32;
     let network = NetworkOptions { sent_passes_cut, wake_us, ..random_network(&raft, &mut world) };
+    let network = with_late_messages(network, &mut stream("late messages"));
     let network = if limits.timely_messages { timely(network) } else { network };
     let network = random_clients_network(network, &raft, &mut stream("clients' network"));
     let network = if limits.timely_requests { promptly_written(network) } else { network };
@@ -77,6 +82,9 @@ pub fn random_plan(choices: &Choices, seed: u64) -> Result<Plan, PlanError> {
         schedule.entries.sort_by_key(|entry| entry.at_ms);
     }
     let deadline_ms = random_deadline(&network, &disk, &mut stream("deadline"));
+    let tuning = random_tuning(simulator, &mut stream("tuning"));
+    let triggers = random_triggers(choices, &size, &nemesis, &raft, &mut stream("triggers"));
+    let batch_us = random_batch(&network, &mut stream("batches"));
     Ok(Plan {
         plan_version: PLAN_VERSION,
         rashomon_version: env!("CARGO_PKG_VERSION").into(),
@@ -98,7 +106,7 @@ pub fn random_plan(choices: &Choices, seed: u64) -> Result<Plan, PlanError> {
         faults: choices.faults,
         schedule,
         script: None,
-        simulation: Some(Simulation { network, disk, raft, traffic, worst_majority }),
+        simulation: Some(Simulation { network, disk, raft, traffic, worst_majority, tuning, triggers, batch_us }),
         most_keys: None,
         command: Some(choices.simulation_command(seed)),
     })

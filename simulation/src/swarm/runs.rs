@@ -5,11 +5,10 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use anyhow::Result;
-use rashomon_harness::Choices;
-use rashomon_history::Outcome;
+use rashomon_harness::{Choices, Simulated};
 use rashomon_nemesis::Summary;
 
-use crate::swarm::{Finding, Found, look, random_plan};
+use crate::swarm::{Coverage, Finding, Found, look, random_plan};
 
 /// The options of a swarm.
 #[derive(Clone, Copy, Debug)]
@@ -31,8 +30,8 @@ pub struct SwarmReport {
     pub violations: Vec<(u64, Finding)>,
     /// Inconclusive runs by seed, with the reason.
     pub unknown: Vec<(u64, String)>,
-    /// The number of operations that ended with `ok`, `fail` and `info`.
-    pub operations: [u64; 3],
+    /// The calls, outcomes and errors that occurred.
+    pub coverage: Coverage,
     /// The simulated time of all runs.
     pub virtual_us: u64,
     /// Statistics about the faults.
@@ -44,11 +43,11 @@ pub struct SwarmReport {
 }
 
 impl SwarmReport {
-    fn add(&mut self, seed: u64, found: Found, other: &Self) {
+    fn add(&mut self, seed: u64, found: Found, run: &Simulated) {
         self.runs += 1;
-        self.virtual_us += other.virtual_us;
-        self.operations.iter_mut().zip(other.operations).for_each(|(sum, count)| *sum += count);
-        self.faults.add(&other.faults);
+        self.virtual_us += run.lasted.0;
+        self.coverage.add(run);
+        self.faults.add(&run.faults);
         match found {
             Found::Nothing => {}
             Found::Violation(finding) => self.violations.push((seed, finding)),
@@ -91,24 +90,9 @@ pub fn run_all(
             if looked.found != Found::Nothing && !options.keep_going {
                 end.fetch_min(number + 1, Ordering::Relaxed);
             }
-            let history = looked.simulated.recording.history();
-            let mut operations = [0; 3];
-            for operation in history.operations() {
-                operations[match operation.outcome {
-                    Outcome::Ok(_) => 0,
-                    Outcome::Fail(_) => 1,
-                    Outcome::Info(_) => 2,
-                }] += 1;
-            }
-            let one = SwarmReport {
-                operations,
-                virtual_us: looked.simulated.lasted.0,
-                faults: looked.simulated.faults.clone(),
-                ..SwarmReport::default()
-            };
             let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
             let (report, in_order) = &mut *state;
-            report.add(seed, looked.found, &one);
+            report.add(seed, looked.found, &looked.simulated);
             report.done_in_order = in_order.done(number);
             report.seconds = began.elapsed().as_secs_f64();
             progress(report);

@@ -12,7 +12,7 @@ use crate::world::clock::Clock;
 use crate::world::events::Events;
 use crate::world::host::{Delivery, Down, Host};
 use crate::world::network::Network;
-use crate::world::{Build, ClusterEvent, DiskOptions, Lost, NetworkOptions, Observer, RandomStreams, Token};
+use crate::world::{BATCH_US, Build, ClusterEvent, DiskOptions, Lost, NetworkOptions, Observer, RandomStreams, Token};
 use rashomon_raft::server::{Micros, NodeId, Output, Server};
 use rashomon_raft::wal::WalOptions;
 
@@ -21,6 +21,9 @@ const MOST_EVENTS: u64 = 300_000;
 
 /// The outputs of a server.
 type Outputs<S> = Vec<Output<<S as Server>::Message, <S as Server>::Response>>;
+
+/// Messages with their numbers.
+type Held<S> = Vec<(u64, <S as Server>::Message)>;
 
 /// A scheduled event.
 enum Event<S: Server> {
@@ -47,6 +50,9 @@ pub struct Cluster<B: Build, O: Observer<B::Server>> {
     wal_options: WalOptions,
     streams: RandomStreams,
     sent: u64,
+    /// By link: the messages that wait for the end of a partition.
+    held: BTreeMap<(NodeId, NodeId), Held<B::Server>>,
+    batch_us: u64,
     /// The number of processed events.
     taken: u64,
     /// Reused to avoid allocations.
@@ -77,9 +83,16 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
             wal_options,
             streams: RandomStreams { disk: Rng::stream(seed, "disk"), crash: Rng::stream(seed, "crash") },
             sent: 0,
+            held: BTreeMap::new(),
+            batch_us: BATCH_US,
             taken: 0,
             outputs: Vec::new(),
         }
+    }
+
+    /// Makes every batch of inputs take this much longer.
+    pub fn slow_down(&mut self, batch_us: u64) {
+        self.batch_us = BATCH_US.saturating_add(batch_us);
     }
 
     /// The world's time.

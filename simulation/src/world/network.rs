@@ -114,6 +114,15 @@ impl Network {
         self.links[self.place(from, to)].disturbance.cut
     }
 
+    /// Decides whether a message waits for the end of a partition.
+    pub(super) fn holds(&mut self, from: NodeId, to: NodeId) -> bool {
+        self.is_cut(from, to) && self.happens(self.options.held_ppm)
+    }
+
+    fn happens(&mut self, ppm: u32) -> bool {
+        ppm > 0 && self.rng.below(1_000_000) < ppm as usize
+    }
+
     /// Decides when a message that is sent now arrives.
     pub(super) fn send(&mut self, now: Micros, from: NodeId, to: NodeId) -> Arrivals {
         if self.is_asleep(now, from) || self.is_asleep(now, to) {
@@ -132,6 +141,10 @@ impl Network {
         }
         let twice = fate - lost < duplicate_ppm + self.options.duplicate_ppm;
         let double = twice.then(|| now.after(delay_us + 1 + self.latency_us()));
+        let double = double.or_else(|| {
+            let is_echoed = self.happens(self.options.echo_ppm);
+            is_echoed.then(|| now.after(delay_us + self.rng.between(0, self.options.straggler_max_us.into())))
+        });
         let link = &mut self.links[place];
         let mut first = now.after(delay_us);
         if self.options.in_order && delay_max_us == 0 {
@@ -168,7 +181,7 @@ impl Network {
     fn latency_us(&mut self) -> u64 {
         let NetworkOptions { latency_min_us, latency_extra_us, straggler_ppm, straggler_max_us, .. } = self.options;
         let usual = u64::from(latency_min_us) + self.rng.exponential(latency_extra_us.into());
-        if straggler_ppm > 0 && self.rng.below(1_000_000) < straggler_ppm as usize {
+        if self.happens(straggler_ppm) {
             return usual + self.rng.between(0, straggler_max_us.into());
         }
         usual

@@ -18,6 +18,9 @@ pub trait Observer<S: Server> {
     /// A message has arrived.
     fn arrived(&mut self, now: Micros, number: u64, to: NodeId);
 
+    /// A server has asked for a write.
+    fn writes(&mut self, _node: NodeId, _write: &Write) {}
+
     /// This write is on the disk and would survive a power loss, if the disk works correctly.
     fn durable(&mut self, node: NodeId, id: WriteId, write: &Write);
 
@@ -25,7 +28,7 @@ pub trait Observer<S: Server> {
     fn crashed(&mut self, now: Micros, node: NodeId);
 
     /// Called after every event. Returns whether the driver of the cluster must react to an observation, with a
-    /// [`ClusterEvent::Noticed`](crate::world::Happening::Noticed).
+    /// [`ClusterEvent::Noticed`](crate::world::ClusterEvent::Noticed).
     fn has_noticed(&mut self) -> bool {
         false
     }

@@ -8,7 +8,7 @@ use rashomon_history::{Key, Value};
 use serde::{Deserialize, Serialize};
 
 use super::stored;
-use rashomon_raft::{RestoreError, StateMachine};
+use rashomon_raft::{RestoreError, StateMachine, first_difference};
 
 /// A command that changes the store. Stored in the log in postcard's format.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -229,6 +229,10 @@ impl StateMachine for Kv {
         match query {
             Query::Read { key } => Answer::Object(self.objects.get(key).cloned()),
         }
+    }
+
+    fn difference(&self, expected: &Self) -> String {
+        first_difference(&self.objects, &expected.objects).unwrap_or_default()
     }
 
     fn snapshot(&self) -> Bytes {

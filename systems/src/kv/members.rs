@@ -1,12 +1,21 @@
 //! The members of a simulated cluster.
 
-use rashomon_harness::{Plan, RaftSettings};
+use rashomon_harness::{Plan, RaftSettings, Tunable};
 use rashomon_raft::server::{NodeId, Recovered};
 use rashomon_raft::session::SessionOptions;
 use rashomon_raft::{Bug, Compaction, Config, Limits, Timing};
 use rashomon_simulation::world::Build;
 
 use super::{Protocol, reads, session_kv};
+
+const APPEND_BYTES: Tunable = Tunable::new("append_bytes", &[1, 60, 400]);
+const OPEN_REQUESTS: Tunable = Tunable::new("open_requests", &[2, 4, 16]);
+const SNAPSHOT_BYTES: Tunable = Tunable::new("snapshot_bytes", &[150, 1_000, 5_000]);
+const LEASE_SIXTHS: Tunable = Tunable::new("lease_sixths", &[1, 3]);
+const MAX_AWAITED: Tunable = Tunable::new("max_awaited", &[1, 3, 8]);
+
+/// The tunables of consensus and of sessions.
+pub(crate) const TUNABLES: &[Tunable] = &[APPEND_BYTES, OPEN_REQUESTS, SNAPSHOT_BYTES, LEASE_SIXTHS, MAX_AWAITED];
 
 /// Builds the members of a simulated cluster.
 #[derive(Debug)]
@@ -20,8 +29,10 @@ fn raft_settings(plan: &Plan) -> RaftSettings {
     plan.simulation.as_ref().map(|simulation| simulation.raft).unwrap_or_default()
 }
 
-pub(super) fn max_sessions(plan: &Plan) -> usize {
-    raft_settings(plan).max_sessions
+/// The limits of sessions, without a planted bug.
+pub(crate) fn session_options(plan: &Plan) -> SessionOptions {
+    let max_awaited = MAX_AWAITED.get(plan, SessionOptions::default().max_awaited);
+    SessionOptions { max_sessions: raft_settings(plan).max_sessions, max_awaited, bug: None }
 }
 
 /// The planted bug, if it is one of Raft.
@@ -36,18 +47,23 @@ pub fn raft_config(plan: &Plan, members: u16) -> Config {
     let RaftSettings { heartbeat_us, election_min_us, election_max_us, .. } = settings;
     let snapshot_entries = plan.settings.parsed("snapshot_entries").unwrap_or(1000);
     Config {
-        // Five sixths, as in the default settings.
-        timing: Timing { heartbeat_us, election_min_us, election_max_us, lease_us: election_min_us / 6 * 5 },
+        timing: Timing {
+            heartbeat_us,
+            election_min_us,
+            election_max_us,
+            lease_us: election_min_us / 6 * LEASE_SIXTHS.get::<u64>(plan, 5),
+        },
         compaction: Compaction {
             threshold_entries: snapshot_entries,
             trailing_entries: settings.trailing_entries.min(snapshot_entries),
-            ..Compaction::default()
+            threshold_bytes: SNAPSHOT_BYTES.get(plan, Compaction::default().threshold_bytes),
         },
         limits: Limits {
             append_entries: settings.append_entries,
             inflight_appends: settings.inflight_appends,
             snapshot_chunk_bytes: settings.snapshot_chunk_bytes,
-            ..Limits::default()
+            append_bytes: APPEND_BYTES.get(plan, Limits::default().append_bytes),
+            open_requests: OPEN_REQUESTS.get(plan, Limits::default().open_requests),
         },
         lease_reads: plan.settings.is_on("lease_reads"),
         follower_reads: reads::at_followers(&plan.settings),
@@ -62,7 +78,7 @@ pub fn raft_config(plan: &Plan, members: u16) -> Config {
 impl<P: Protocol> Members<P> {
     pub(crate) fn new(plan: &Plan) -> Self {
         let bug = plan.bug.as_ref().and_then(|bug| bug.parse().ok());
-        let sessions = SessionOptions { max_sessions: max_sessions(plan), bug: raft_bug(plan) };
+        let sessions = SessionOptions { bug: raft_bug(plan), ..session_options(plan) };
         Self { config: raft_config(plan, plan.nodes), bug, sessions }
     }
 }

@@ -1,6 +1,7 @@
 //! A replicated key-value store: registers, lists and sets under keys. [`Protocol`] says what it needs of consensus.
 
 mod client;
+mod explorer;
 mod fast_paxos;
 mod machine;
 mod members;
@@ -23,16 +24,18 @@ mod system;
 mod world_tests;
 
 pub use client::{Client, ClientOptions};
+pub(crate) use explorer::KvExplorer;
 pub use fast_paxos::OnFastPaxos;
 pub use machine::{Answer, Command, Kv, Object, ObjectKind, Query};
 pub use members::raft_config;
+pub(crate) use members::{TUNABLES, session_options};
 pub(crate) use membership::RaftMembership;
 pub use paxos::OnPaxos;
 pub use protocol::Protocol;
 pub use raft::OnRaft;
 pub(crate) use raft::keeps_terms;
 pub use routes::KvApi;
-pub(crate) use simulated::random_raft_settings;
+pub(crate) use simulated::{CALLS, CONSENSUS_ERRORS, random_raft_settings};
 pub use system::Store;
 pub(crate) use system::{raft_args, raft_settings};
 

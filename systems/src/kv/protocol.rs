@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use rashomon_harness::Plan;
 use rashomon_raft::server::{Recovered, Server};
-use rashomon_raft::{BugDescription, Config, LeftOut, Member, RecoverError};
+use rashomon_raft::{BugDescription, Config, LeftOut, Member, RecoverError, StoredLog};
 use rashomon_simulation::Invariants;
 
 use super::{KvRequest, KvResponse, SessionKv, Store};
@@ -39,6 +39,9 @@ pub trait Protocol: Copy + fmt::Debug + Default + Send + Sync + 'static {
 
     /// The invariants of a cluster of n1 to `nodes`. `reference` is the correct state machine.
     fn invariants(nodes: u16, reference: SessionKv) -> Self::Invariants;
+
+    /// The log of a member that was just recovered.
+    fn stored(server: &Self::Server, commit_index: u64) -> StoredLog<'_, SessionKv>;
 
     /// Whether a node that reaches no majority must stay in its term.
     fn keeps_terms(plan: &Plan) -> bool;

@@ -2,7 +2,9 @@
 
 use rashomon_harness::Plan;
 use rashomon_raft::server::{Micros, NodeId, Recovered, Write};
-use rashomon_raft::{Bug, BugDescription, Config, LEFT_OUT, LeftOut, Message, Raft, RecoverError, Safeguard};
+use rashomon_raft::{
+    Bug, BugDescription, Config, LEFT_OUT, LeftOut, Message, Raft, RecoverError, Safeguard, StoredLog,
+};
 use rashomon_simulation::{Invariants, Running};
 
 use super::members::raft_bug;
@@ -37,6 +39,10 @@ impl Protocol for OnRaft {
 
     fn keeps_terms(plan: &Plan) -> bool {
         keeps_terms(plan)
+    }
+
+    fn stored(server: &Self::Server, commit_index: u64) -> StoredLog<'_, SessionKv> {
+        server.stored(commit_index)
     }
 
     fn describe(message: &Message) -> (&'static str, String, String) {
@@ -83,6 +89,10 @@ impl Invariants<Store<OnRaft>> for rashomon_raft::Invariants<SessionKv> {
 
     fn converged(&mut self, running: &Running<'_, Store<OnRaft>>) {
         Self::converged(self, running.iter().map(|(node, server)| (*node, *server)));
+    }
+
+    fn why_no_leader(&self) -> Option<String> {
+        Self::why_no_leader(self)
     }
 
     fn violation(&self) -> Option<(String, String)> {

@@ -4,21 +4,44 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use rashomon_harness::{
-    Plan, RandomContext, Settings, SharedState, Simulated, SimulationLimits, Simulator, SystemError,
+    Plan, RandomContext, Settings, SharedState, Simulated, SimulationLimits, Simulator, SystemError, Tunable,
 };
 use rashomon_history::Key;
+use rashomon_raft::api::SessionUse;
 use rashomon_raft::client_machine::ClientMachine;
 use rashomon_raft::server::{NodeId, Server};
-use rashomon_raft::session::SessionOptions;
 use rashomon_raft::wal::WalOptions;
 use rashomon_raft::{Change, Member};
 use rashomon_simulation::{
-    Running, SimulatedSystem, is_majority_left, run_simulated, settled_members, unequal_members,
+    Explorer, Running, SimulatedSystem, is_majority_left, run_simulated, settled_members, unequal_members,
 };
 
-use super::members::{Members, max_sessions, raft_bug, raft_config};
-use super::{Client, ClientOptions, KvApi, KvRequest, KvResponse, Protocol, Query, Store, reads, session_kv};
+use super::members::{Members, TUNABLES, raft_bug, raft_config, session_options};
+use super::{
+    Client, ClientOptions, Command, KvApi, KvExplorer, KvRequest, KvResponse, Protocol, Query, Store, reads, session_kv,
+};
 use crate::balancer::Balancer;
+
+/// The calls of the store.
+pub(crate) const CALLS: &[&str] = &["read", "write", "cas", "append", "add", "delete"];
+
+/// The errors of every system with consensus and sessions.
+pub(crate) const CONSENSUS_ERRORS: &[&str] = &[
+    "not-leader",
+    "overloaded",
+    "transferring",
+    "superseded",
+    "transfer-failed",
+    "change-in-progress",
+    "leader-not-ready",
+    "change-impossible",
+    "learner-behind",
+    "outcome-unknown",
+    "unknown-session",
+    "stale-sequence",
+    "too-many-awaited",
+    "wrong-kind",
+];
 
 /// A client of the store. If the clients have a balancer, it is in their shared state.
 pub(super) fn client(plan: &Plan, home: NodeId, shared: Option<&SharedState>) -> Box<dyn ClientMachine> {
@@ -30,6 +53,18 @@ pub(super) fn client(plan: &Plan, home: NodeId, shared: Option<&SharedState>) ->
 }
 
 impl<P: Protocol> Simulator for Store<P> {
+    fn tunables(&self) -> Vec<Tunable> {
+        TUNABLES.into()
+    }
+
+    fn calls(&self) -> Vec<&'static str> {
+        CALLS.into()
+    }
+
+    fn errors(&self) -> Vec<&'static str> {
+        CONSENSUS_ERRORS.into()
+    }
+
     fn simulate(&self, plan: &Plan, traced: bool) -> Simulated {
         run_simulated::<Self>(plan, traced)
     }
@@ -79,8 +114,7 @@ impl<P: Protocol> SimulatedSystem for Store<P> {
     }
 
     fn invariants(plan: &Plan) -> Self::Invariants {
-        let sessions = SessionOptions { max_sessions: max_sessions(plan), bug: None };
-        P::invariants(plan.nodes, session_kv(sessions))
+        P::invariants(plan.nodes, session_kv(session_options(plan)))
     }
 
     fn client(plan: &Plan, home: NodeId) -> Box<dyn ClientMachine> {
@@ -99,6 +133,10 @@ impl<P: Protocol> SimulatedSystem for Store<P> {
         Some(server)
     }
 
+    fn explorer(plan: &Plan) -> Option<Box<dyn Explorer>> {
+        Some(Box::new(KvExplorer::new(session_options(plan), |_| "/v1/sessions".into())))
+    }
+
     fn leads(server: &P::Server) -> Option<u64> {
         server.is_leader().then(|| server.term())
     }
@@ -114,6 +152,10 @@ impl<P: Protocol> SimulatedSystem for Store<P> {
     /// A read of a key that no workload uses.
     fn probe(_plan: &Plan, leader: NodeId) -> (NodeId, KvRequest) {
         (leader, KvRequest::Query(Query::Read { key: Key::from("rashomon-probe") }))
+    }
+
+    fn write_probe() -> Option<KvRequest> {
+        Some(KvRequest::Command(SessionUse::wrap(None, &Command::Delete { key: "rashomon-probe".into() }.encode())))
     }
 
     fn is_answer(response: &KvResponse) -> bool {

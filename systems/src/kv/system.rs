@@ -6,19 +6,19 @@ use std::time::Duration;
 
 use rashomon_harness::{
     Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, Membership, Plan, Setting, SettingKind,
-    Settings, Simulator, System, SystemError,
+    Settings, Simulator, StoppedNode, System, SystemError, Violation,
 };
 use rashomon_nemesis::FaultKind;
 use rashomon_raft::server::NodeId;
-use rashomon_raft::{BugDescription, LeftOut};
+use rashomon_raft::{BugDescription, LeftOut, StoredLog};
 use rashomon_sandbox::NodeCommand;
 use rashomon_workloads::{Role, Workload};
 
 use super::membership::RaftMembership;
 use super::{Protocol, reads};
-use crate::faults_except;
 use crate::http_client::{HttpClient, StatusClient};
 use crate::node::{CLIENT_PORT, node_command};
+use crate::{faults_except, stored_data};
 
 /// The key-value store on a consensus protocol.
 #[derive(Clone, Copy, Debug, Default)]
@@ -108,6 +108,13 @@ impl<P: Protocol> System for Store<P> {
 
     fn has_custom_clients(&self) -> bool {
         false
+    }
+
+    fn check_stored(&self, plan: &Plan, nodes: &[StoppedNode]) -> Option<Result<(), Violation>> {
+        stored_data::check::<Self>(plan, nodes, |servers| {
+            let logs = servers.iter().map(|(server, committed)| P::stored(server, *committed));
+            StoredLog::compare(&logs.collect::<Vec<_>>())
+        })
     }
 
     fn simulator(&self) -> Option<&dyn Simulator> {

@@ -20,6 +20,8 @@ pub struct LockServers {
     pub resource: Option<NodeId>,
     /// Whether the resource checks fencing tokens.
     pub fencing: bool,
+    /// The number of records between two checkpoints of the resource.
+    pub checkpoint_records: usize,
 }
 
 impl Build for LockServers {
@@ -29,7 +31,10 @@ impl Build for LockServers {
         let bug = self.options.bug;
         if self.resource == Some(node) {
             let fencing = self.fencing && bug != Some(Bug::LK01);
-            let resource = Resource::recover(ResourceOptions { id: node, fencing, bug }, recovered);
+            let resource = Resource::recover(
+                ResourceOptions { id: node, fencing, checkpoint_records: self.checkpoint_records, bug },
+                recovered,
+            );
             return resource.map(|resource| LockNode::Resource(Box::new(resource))).map_err(|error| error.to_string());
         }
         // The random timeouts differ between members, and between restarts of a member.

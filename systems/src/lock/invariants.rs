@@ -2,13 +2,8 @@
 //!
 //! A simulation reports events to [`LockInvariants`] as it does to [`rashomon_raft::Invariants`], which are checked as
 //! well. Every committed entry is also applied to a separate state machine (with the planted bug of the members, so
-//! that the effects of the bug are found and not its presence). The changes by each entry must follow these rules:
-//!
-//! - tokens are unique and grow over all grants;
-//! - a hold only ends by a release of its session or with its session, and a release returns exactly what it names;
-//! - waiting sessions are granted locks in order;
-//! - a retry changes nothing;
-//! - a lease ends neither early in real time nor, as long as the service works, much too late.
+//! that the effects of the bug are found and not its presence). Its responses and its locks must be those of an
+//! independent model. A lease ends neither early in real time nor, as long as the service works, much too late.
 //!
 //! The state of every member is checked as well: no lock is held more often than it allows, holders and waiters have
 //! open sessions, and no waiter was already answered. The guarded resource, whose records are checked when they are
@@ -16,8 +11,8 @@
 
 mod guard;
 mod leases;
+mod model;
 mod rules;
-mod shape;
 
 use std::collections::BTreeMap;
 
@@ -26,21 +21,18 @@ use super::machine::{LockMachine, LockOptions};
 use super::server::LockNode;
 use guard::Guard;
 use leases::Leases;
+use model::Model;
 use rashomon_raft::server::{Micros, NodeId, Write, WriteId};
 use rashomon_raft::{Message, Payload, StateMachine};
 use rashomon_simulation::world::Observer;
 use rules::Broken;
-use shape::Shape;
 
 /// Checks a lock service while it runs. See the [module](self).
 pub struct LockInvariants {
-    raft: rashomon_raft::Invariants<LockMachine>,
+    pub(super) raft: rashomon_raft::Invariants<LockMachine>,
     replica: LockMachine,
-    /// The state after the last entry that changed more than the time.
-    shape: Shape,
+    model: Model,
     applied_index: u64,
-    highest_token: u64,
-    grants: u64,
     /// When each uncommitted entry was first proposed, by index.
     proposed_at: BTreeMap<u64, Micros>,
     /// The last known log length of each leader.
@@ -59,11 +51,9 @@ impl LockInvariants {
         let replica = LockMachine::new(options);
         Self {
             raft: rashomon_raft::Invariants::new(members, replica.clone()),
-            shape: Shape::of(&replica),
+            model: Model::default(),
             replica,
             applied_index: 0,
-            highest_token: 0,
-            grants: 0,
             proposed_at: BTreeMap::new(),
             lengths: BTreeMap::new(),
             looked_at: BTreeMap::new(),
@@ -82,7 +72,7 @@ impl LockInvariants {
     /// The number of grants.
     #[must_use]
     pub fn grants(&self) -> u64 {
-        self.grants
+        self.model.last_token
     }
 
     /// A server has recovered from its disk.
@@ -94,7 +84,11 @@ impl LockInvariants {
                 self.raft.recovered(node, member.raft());
                 self.look(now, node, server);
             }
-            LockNode::Resource(resource) => self.guard.came_up(node, resource.options().fencing),
+            LockNode::Resource(resource) => {
+                if let Err(broken) = self.guard.came_up(node, resource) {
+                    self.note(broken);
+                }
+            }
         }
     }
 
@@ -168,6 +162,12 @@ impl LockInvariants {
         if let Err(broken) = self.take_committed(now) {
             return self.note(broken);
         }
+        if let Some(request) = member.overdue() {
+            return self.note(Broken::new(
+                "answered",
+                format!("{node} knows the response to {request}, but lets the client wait"),
+            ));
+        }
         let applied_index = raft.applied_index();
         if self.looked_at.insert(node, applied_index) != Some(applied_index)
             && let Err(broken) = rules::state(raft.machine())
@@ -191,14 +191,12 @@ impl LockInvariants {
                 Payload::Configuration(_) => continue,
             };
             let Ok(entry) = postcard::from_bytes::<Entry>(bytes) else { continue };
-            self.replica.apply(index, bytes);
+            let answer = self.replica.apply(index, bytes);
             self.leases.applied(now, proposed_at, &entry.command, &self.replica)?;
             if self.replica.changed_at() == index {
-                let after = Shape::of(&self.replica);
-                self.grants += rules::change(&self.shape, &after, &entry.command, &mut self.highest_token)?;
                 rules::state(&self.replica)?;
-                self.shape = after;
             }
+            self.model.check(index, &entry, &answer, &self.replica)?;
         }
         Ok(())
     }

@@ -16,7 +16,7 @@ use super::bug::Bug;
 use super::command::{Action, Answer, Command, Entry, LockRefusal, LockView, Query, SessionView};
 use super::queue::{Lock, Waiter};
 use super::session::{Session, SessionId};
-use rashomon_raft::{RestoreError, StateMachine};
+use rashomon_raft::{RestoreError, StateMachine, first_difference};
 
 /// Options of the replicated state machine, the same on every replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -25,13 +25,15 @@ pub struct LockOptions {
     pub ttl_ms: u64,
     /// The number of sessions that may be open.
     pub max_sessions: usize,
+    /// The number of responses that one session may wait for.
+    pub max_awaited: usize,
     /// The planted bug, if any.
     pub bug: Option<Bug>,
 }
 
 impl Default for LockOptions {
     fn default() -> Self {
-        Self { ttl_ms: 10_000, max_sessions: 4096, bug: None }
+        Self { ttl_ms: 10_000, max_sessions: 4096, max_awaited: 256, bug: None }
     }
 }
 
@@ -127,11 +129,6 @@ impl LockMachine {
     /// The token of the next grant.
     pub(super) fn next_token(&self) -> u64 {
         self.state.last_token + 1
-    }
-
-    /// The commands whose responses are remembered.
-    pub(super) fn remembered_commands(&self) -> impl Iterator<Item = (SessionId, u64)> {
-        self.state.sessions.iter().flat_map(|(id, session)| session.remembered().map(|sequence| (*id, sequence)))
     }
 
     pub(super) fn locks(&self) -> &BTreeMap<Key, Lock> {
@@ -242,7 +239,7 @@ impl LockMachine {
             self.withdraw_forgotten(index, id, awaiting);
         }
         let session = self.state.sessions.get_mut(&id).expect("the session was just found");
-        match session.admit(sequence, awaiting)? {
+        match session.admit(sequence, awaiting, self.options.max_awaited)? {
             Some(answer) => {
                 self.count_twice(index, id, &action, &answer);
                 return Ok(answer);
@@ -288,6 +285,22 @@ impl StateMachine for LockMachine {
                 Err(refusal) => Answer::Refused(refusal),
             },
         }
+    }
+
+    fn difference(&self, expected: &Self) -> String {
+        let (own, expected) = (&self.state, &expected.state);
+        let counters = |state: &State| {
+            BTreeMap::from([
+                ("time", state.now_us),
+                ("last token", state.last_token),
+                ("last session", state.last_session),
+                ("last change", state.changed_at),
+            ])
+        };
+        first_difference(&own.locks, &expected.locks)
+            .or_else(|| first_difference(&own.sessions, &expected.sessions))
+            .or_else(|| first_difference(&counters(own), &counters(expected)))
+            .unwrap_or_default()
     }
 
     fn snapshot(&self) -> Bytes {

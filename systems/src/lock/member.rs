@@ -58,6 +58,11 @@ impl Member {
         &self.raft
     }
 
+    /// A request that should have been answered in the last flush, in words.
+    pub(super) fn overdue(&self) -> Option<String> {
+        self.waiting.overdue(self.raft.machine())
+    }
+
     fn has(&self, bug: Bug) -> bool {
         self.raft.machine().options().bug == Some(bug)
     }

@@ -28,6 +28,7 @@ mod build;
 pub mod client;
 mod clock;
 mod command;
+mod explorer;
 mod invariants;
 mod machine;
 mod member;

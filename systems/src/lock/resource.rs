@@ -17,8 +17,8 @@ pub use store::Content;
 pub(super) use store::{Accepted, accepted};
 use store::{Guarded, Record, Store};
 
-/// The number of records between two checkpoints.
-const CHECKPOINT_RECORDS: usize = 1_000;
+/// The default number of records between two checkpoints.
+pub(super) const CHECKPOINT_RECORDS: usize = 1_000;
 
 /// The options of the resource.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -27,6 +27,8 @@ pub struct ResourceOptions {
     pub id: NodeId,
     /// Whether it checks fencing tokens.
     pub fencing: bool,
+    /// The number of records between two checkpoints of the resource.
+    pub checkpoint_records: usize,
     /// The planted bug, if any.
     pub bug: Option<Bug>,
 }
@@ -149,7 +151,7 @@ impl Resource {
             let write = Write::Append(std::mem::take(&mut self.records));
             self.persist(write, outputs);
         }
-        if self.records_since_checkpoint >= CHECKPOINT_RECORDS {
+        if self.records_since_checkpoint >= self.options.checkpoint_records {
             self.records_since_checkpoint = 0;
             let snapshot = store::encode(&self.store);
             self.persist(Write::Checkpoint { snapshot, tail: Vec::new() }, outputs);
@@ -161,6 +163,11 @@ impl Resource {
     fn persist(&mut self, write: Write, outputs: &mut Vec<Output<Message, LockResponse>>) {
         self.last_write.0 += 1;
         outputs.push(Output::Persist { id: self.last_write, write });
+    }
+
+    /// The highest token that was used for a key.
+    pub(super) fn token(&self, key: &Key) -> u64 {
+        self.store.token(key)
     }
 
     pub(super) fn status(&self) -> Status {

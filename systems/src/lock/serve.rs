@@ -76,7 +76,10 @@ pub async fn serve_resource(
     let (log, recovered) = open_log(data, &membership, WalOptions::default())?;
     let began = Instant::now();
     let fencing = *fencing && *bug != Some(Bug::LK01);
-    let resource = Resource::recover(ResourceOptions { id: *id, fencing, bug: *bug }, recovered)?;
+    let resource = Resource::recover(
+        ResourceOptions { id: *id, fencing, checkpoint_records: super::resource::CHECKPOINT_RECORDS, bug: *bug },
+        recovered,
+    )?;
     let server = LockNode::Resource(Box::new(resource));
     tracing::info!(%id, cluster, fencing, "started the guarded resource");
     Node { server, api: LockApi::default(), membership, listeners, log, began }.run(stop).await

@@ -8,9 +8,6 @@ use serde::{Deserialize, Serialize};
 
 use super::command::{Answer, LockRefusal};
 
-/// The number of responses that one session may wait for.
-pub(super) const MAX_AWAITED: usize = 256;
-
 /// The ID of a session. IDs count from 1 and are never reused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -43,7 +40,7 @@ impl Session {
 
     /// Checks whether a command was applied before, as [`rashomon_raft::session::Sessions`] does. Returns `Ok(None)` if
     /// it must be applied now.
-    pub(super) fn admit(&mut self, sequence: u64, awaiting: u64) -> Result<Option<Answer>, LockRefusal> {
+    pub(super) fn admit(&mut self, sequence: u64, awaiting: u64, most: usize) -> Result<Option<Answer>, LockRefusal> {
         if awaiting > sequence {
             return Err(LockRefusal::Malformed);
         }
@@ -57,7 +54,7 @@ impl Session {
         if let Some(answer) = self.answers.get(&sequence) {
             return Ok(Some(answer.clone()));
         }
-        if self.answers.len() >= MAX_AWAITED {
+        if self.answers.len() >= most {
             return Err(LockRefusal::TooManyAwaited);
         }
         Ok(None)
@@ -71,11 +68,6 @@ impl Session {
     /// Whether the client no longer waits for some earlier responses if it waits from `awaiting` on.
     pub(super) fn forgets(&self, awaiting: u64) -> bool {
         awaiting > self.awaiting && self.answers.range(..awaiting).next().is_some()
-    }
-
-    /// The commands whose responses are remembered.
-    pub(super) fn remembered(&self) -> impl Iterator<Item = u64> {
-        self.answers.keys().copied()
     }
 
     /// Remembers the response to a command.

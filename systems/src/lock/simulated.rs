@@ -3,26 +3,57 @@
 use std::collections::BTreeSet;
 
 use rashomon_harness::{
-    LockSettings, Plan, RandomContext, Settings, Simulated, SimulationLimits, Simulator, SystemError,
+    LockSettings, Plan, RandomContext, Settings, Simulated, SimulationLimits, Simulator, SystemError, Tunable,
 };
 use rashomon_raft::client_machine::ClientMachine;
 use rashomon_raft::server::{Micros, NodeId, Write};
 use rashomon_raft::{Change, Member, Message, Response};
 use rashomon_simulation::{
-    Invariants, Running, SimulatedSystem, is_majority_left, run_simulated, settled_members, unequal_members,
+    Explorer, Invariants, Running, SimulatedSystem, is_majority_left, run_simulated, settled_members, unequal_members,
 };
 
+use super::explorer::LockExplorer;
+use super::resource;
 use super::system::{bug, client};
 use super::{
     Command, LockApi, LockInvariants, LockNode, LockOptions, LockRequest, LockResponse, LockServers, LockService,
 };
-use crate::kv::{keeps_terms, raft_config, random_raft_settings};
+use crate::kv::{CONSENSUS_ERRORS, TUNABLES, keeps_terms, raft_config, random_raft_settings, session_options};
+
+const MAX_SESSIONS: Tunable = Tunable::new("lock_sessions", &[4, 12]);
+const CHECKPOINT_RECORDS: Tunable = Tunable::new("checkpoint_records", &[1, 5, 40]);
 
 fn options(plan: &Plan) -> LockOptions {
-    LockOptions { ttl_ms: LockSettings::of(&plan.settings).ttl_ms, bug: bug(plan), ..LockOptions::default() }
+    LockOptions {
+        ttl_ms: LockSettings::of(&plan.settings).ttl_ms,
+        bug: bug(plan),
+        max_sessions: MAX_SESSIONS.get(plan, LockOptions::default().max_sessions),
+        max_awaited: session_options(plan).max_awaited,
+    }
 }
 
 impl Simulator for LockService {
+    fn tunables(&self) -> Vec<Tunable> {
+        [TUNABLES, &[MAX_SESSIONS, CHECKPOINT_RECORDS]].concat()
+    }
+
+    fn calls(&self) -> Vec<&'static str> {
+        vec!["open-session", "keep-alive", "acquire", "release", "read", "add"]
+    }
+
+    fn errors(&self) -> Vec<&'static str> {
+        let own = [
+            "session-expired",
+            "too-many-sessions",
+            "busy",
+            "timeout-waiting",
+            "not-held",
+            "too-many-permits",
+            "stale-token",
+        ];
+        [CONSENSUS_ERRORS, &own].concat()
+    }
+
     fn simulate(&self, plan: &Plan, traced: bool) -> Simulated {
         run_simulated::<Self>(plan, traced)
     }
@@ -77,6 +108,7 @@ impl SimulatedSystem for LockService {
             options: options(plan),
             resource: Some(NodeId(plan.nodes)),
             fencing: LockSettings::of(&plan.settings).fencing,
+            checkpoint_records: CHECKPOINT_RECORDS.get(plan, resource::CHECKPOINT_RECORDS),
         }
     }
 
@@ -94,6 +126,10 @@ impl SimulatedSystem for LockService {
 
     fn member(server: &LockNode) -> Option<&dyn Member> {
         server.member().map(|member| member.raft() as &dyn Member)
+    }
+
+    fn explorer(plan: &Plan) -> Option<Box<dyn Explorer>> {
+        Some(Box::new(LockExplorer::new(options(plan).ttl_ms)))
     }
 
     fn leads(server: &LockNode) -> Option<u64> {
@@ -169,6 +205,10 @@ impl Invariants<LockService> for LockInvariants {
 
     fn converged(&mut self, running: &Running<'_, LockService>) {
         Self::converged(self, running.iter().map(|(node, server)| (*node, *server)));
+    }
+
+    fn why_no_leader(&self) -> Option<String> {
+        self.raft.why_no_leader()
     }
 
     fn violation(&self) -> Option<(String, String)> {

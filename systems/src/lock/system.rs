@@ -2,20 +2,21 @@
 
 use rashomon_harness::{
     Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, LockSettings, Plan, Setting, SettingKind,
-    Settings, Simulator, Sizes, System, SystemError,
+    Settings, Simulator, Sizes, StoppedNode, System, SystemError, Violation,
 };
 use rashomon_nemesis::FaultKind;
 use rashomon_raft::BugDescription;
+use rashomon_raft::StoredLog;
 use rashomon_raft::client_machine::ClientMachine;
 use rashomon_raft::server::NodeId;
 use rashomon_sandbox::NodeCommand;
 use rashomon_workloads::{Parameters, SEMAPHORE_PERMITS, Workload};
 
 use super::{Bug, LockClient, LockClientOptions};
-use crate::faults_except;
 use crate::http_client::{HttpClient, StatusClient};
 use crate::kv::{raft_args, raft_settings};
 use crate::node::{CLIENT_PORT, node_command, resource_command};
+use crate::{faults_except, stored_data};
 
 /// A lock service on our own Raft, and a store that its locks guard on the last node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -108,6 +109,14 @@ impl System for LockService {
 
     fn has_custom_clients(&self) -> bool {
         false
+    }
+
+    fn check_stored(&self, plan: &Plan, nodes: &[StoppedNode]) -> Option<Result<(), Violation>> {
+        stored_data::check::<Self>(plan, nodes, |servers| {
+            let logs =
+                servers.iter().filter_map(|(server, committed)| Some(server.member()?.raft().stored(*committed)));
+            StoredLog::compare(&logs.collect::<Vec<_>>())
+        })
     }
 
     fn simulator(&self) -> Option<&dyn Simulator> {

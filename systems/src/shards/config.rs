@@ -77,8 +77,8 @@ pub struct Config {
     pub groups: Groups,
     /// The number of shards. It never changes, because it determines the shard of a key.
     pub shards: u16,
-    /// The number of sessions that may be open in each shard.
-    pub max_sessions: usize,
+    /// The limits of the sessions in each shard.
+    pub sessions: SessionOptions,
     /// If no shard has moved for this long, the next group leaves or returns; 0 for never.
     pub churn_us: u64,
     /// The limits of transactions.
@@ -93,17 +93,8 @@ impl Config {
     /// The default settings.
     #[must_use]
     pub fn new(raft: rashomon_raft::Config, groups: Groups, shards: u16) -> Self {
-        let max_sessions = SessionOptions::default().max_sessions;
-        Self {
-            raft,
-            groups,
-            shards,
-            max_sessions,
-            churn_us: 0,
-            txn_limits: TxnLimits::default(),
-            bank: None,
-            bug: None,
-        }
+        let sessions = SessionOptions::default();
+        Self { raft, groups, shards, sessions, churn_us: 0, txn_limits: TxnLimits::default(), bank: None, bug: None }
     }
 
     pub(super) fn has(&self, bug: Bug) -> bool {

@@ -114,6 +114,14 @@ impl rashomon_simulation::Invariants<Shards> for ShardInvariants {
         }
     }
 
+    fn why_no_leader(&self) -> Option<String> {
+        let in_groups = self
+            .groups
+            .iter()
+            .find_map(|(group, invariants)| Some(format!("in {group} {}", invariants.why_no_leader()?)));
+        self.directory.why_no_leader().or(in_groups)
+    }
+
     fn violation(&self) -> Option<(String, String)> {
         let shared =
             [(GroupId::DIRECTORY, self.directory.violation()), (GroupId::COORDINATORS, self.coordinators.violation())];

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_harness::{
-    Plan, RandomContext, Settings, Simulated, SimulationLimits, Simulator, SystemError, parse_duration,
+    Plan, RandomContext, Settings, Simulated, SimulationLimits, Simulator, SystemError, Tunable, parse_duration,
 };
 use rashomon_raft::client_machine::ClientMachine;
 use rashomon_raft::server::{NodeId, Recovered};
 use rashomon_raft::{Change, Member, RecoverError};
 use rashomon_simulation::world::Build;
-use rashomon_simulation::{Running, SimulatedSystem, run_simulated, settled_members};
+use rashomon_simulation::{Explorer, Running, SimulatedSystem, run_simulated, settled_members};
 use rashomon_workloads::Workload;
 
 use super::members::next_changes;
@@ -19,8 +19,11 @@ use super::{
     Config, GroupId, Groups, Message, Request, Response, ShardApi, ShardClientOptions, ShardInvariants, ShardNode,
     Shards,
 };
-use crate::kv::{ClientOptions, keeps_terms, raft_config, random_raft_settings};
-use crate::txn::{Bank, TxnLimits};
+use crate::kv::{
+    CALLS, CONSENSUS_ERRORS, ClientOptions, KvExplorer, TUNABLES, keeps_terms, raft_config, random_raft_settings,
+    session_options,
+};
+use crate::txn::{self, Bank, Isolation, Transactions, TxnExplorer, tuning};
 
 /// A client that starts with the node `home`.
 pub(super) fn client(plan: &Plan, home: NodeId, sessions: bool) -> Box<dyn ClientMachine> {
@@ -36,15 +39,27 @@ fn config(plan: &Plan) -> Config {
         raft: raft_config(plan, plan.nodes),
         groups: Groups { nodes: plan.nodes },
         shards: shards(&plan.settings).unwrap_or(1),
-        max_sessions: plan.simulation.clone().unwrap_or_default().raft.max_sessions,
+        sessions: session_options(plan),
         churn_us: u64::try_from(churn.as_micros()).unwrap_or(u64::MAX),
-        txn_limits: TxnLimits::default(),
+        txn_limits: tuning::limits(plan),
         bank: (plan.workload == Workload::Bank).then(Bank::default),
         bug: plan.bug.as_ref().and_then(|bug| bug.parse().ok()),
     }
 }
 
 impl Simulator for Shards {
+    fn tunables(&self) -> Vec<Tunable> {
+        [TUNABLES, &tuning::LIMITS].concat()
+    }
+
+    fn calls(&self) -> Vec<&'static str> {
+        [CALLS, &["txn", "transfer"]].concat()
+    }
+
+    fn errors(&self) -> Vec<&'static str> {
+        [CONSENSUS_ERRORS, &["not-owner", "shard-moving", "key-locked", "aborted", "txn-too-large"]].concat()
+    }
+
     fn simulate(&self, plan: &Plan, traced: bool) -> Simulated {
         run_simulated::<Self>(plan, traced)
     }
@@ -73,6 +88,7 @@ impl Simulator for Shards {
 }
 
 /// Builds the nodes of one run.
+#[derive(Debug)]
 pub struct Nodes(Config);
 
 impl Build for Nodes {
@@ -144,6 +160,13 @@ impl SimulatedSystem for Shards {
         Some(&server.directory)
     }
 
+    fn explorer(plan: &Plan) -> Option<Box<dyn Explorer>> {
+        Some(match Workload::TRANSACTIONS.contains(&plan.workload) {
+            true => Box::new(TxnExplorer::new(Isolation::Serializable, tuning::limits(plan).ops)),
+            false => Box::new(KvExplorer::new(session_options(plan), |key| format!("/v1/kv/{key}/sessions"))),
+        })
+    }
+
     fn leads(server: &ShardNode) -> Option<u64> {
         Self::member(server).filter(|member| member.is_leader()).map(Member::term)
     }
@@ -160,8 +183,15 @@ impl SimulatedSystem for Shards {
         (leader, Request::Directory)
     }
 
+    fn write_probe() -> Option<Request> {
+        Transactions::write_probe().map(Request::Txn)
+    }
+
     fn is_answer(response: &Response) -> bool {
-        matches!(response, Response::Directory(rashomon_raft::Response::Answer(_)))
+        matches!(
+            response,
+            Response::Directory(rashomon_raft::Response::Answer(_)) | Response::Txn(txn::Response::Committed { .. })
+        )
     }
 
     /// The leader of the directory, if every group has replaced its members as far as possible, and they follow one of them.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use rashomon_history::Key;
 use rashomon_raft::session::{SessionAnswer, SessionOptions, SessionRefusal};
-use rashomon_raft::{RestoreError, StateMachine};
+use rashomon_raft::{RestoreError, StateMachine, first_difference};
 use serde::{Deserialize, Serialize};
 
 use super::participant::Participant;
@@ -92,7 +92,7 @@ impl Store {
     /// The shards of a group in a new cluster, whose directory is `first`.
     #[must_use]
     pub fn new(config: &Config, first: &Directory, group: GroupId) -> Self {
-        let sessions = SessionOptions { max_sessions: config.max_sessions, bug: None };
+        let sessions = config.sessions;
         let shards = first.shards().map(|(id, assignment)| {
             if assignment.owner != group {
                 return Shard::empty(State::Absent, 0, sessions);
@@ -258,6 +258,11 @@ impl StateMachine for Store {
             Some(held) => Answer::Kv(held.query(query)),
             None => Answer::NotOwner(*shard),
         }
+    }
+
+    fn difference(&self, expected: &Self) -> String {
+        let [own, expected] = [self, expected].map(|store| (0..).map(ShardId).zip(&store.shards).collect());
+        first_difference(&own, &expected).unwrap_or_default()
     }
 
     fn snapshot(&self) -> Bytes {

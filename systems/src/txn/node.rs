@@ -3,9 +3,9 @@
 use super::coordinator::Single;
 use super::outbox::ForeignLog;
 use super::participant::{LockTable, Participant};
-use super::{Config, Fact, Message, Protocol, Replicated, Request, Response, TxnConfigError};
+use super::{Config, Decisions, Fact, Message, Protocol, Replicated, Request, Response, TxnConfigError};
 use rashomon_raft::server::{Input, Micros, NodeId, Output, Recovered, Server, Status};
-use rashomon_raft::{Member, RecoverError};
+use rashomon_raft::{Raft, RecoverError};
 
 /// Why a server can't start.
 #[derive(Debug, thiserror::Error)]
@@ -66,8 +66,7 @@ impl TxnNode {
     }
 
     /// The member of a Raft cluster, if this server is one.
-    #[must_use]
-    pub fn member(&self) -> Option<&dyn Member> {
+    pub(super) fn member(&self) -> Option<&Raft<Decisions>> {
         match &self.role {
             Role::Member(member) => Some(member.raft()),
             Role::Coordinator(_) | Role::Shard(_) => None,

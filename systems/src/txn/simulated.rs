@@ -2,22 +2,34 @@
 
 use std::collections::BTreeSet;
 
-use rashomon_harness::{Plan, RandomContext, Settings, Simulated, SimulationLimits, Simulator};
+use rashomon_harness::{Plan, RandomContext, Settings, Simulated, SimulationLimits, Simulator, Tunable};
 use rashomon_nemesis::FaultKind;
 use rashomon_raft::client_machine::ClientMachine;
 use rashomon_raft::server::{Micros, NodeId, Recovered, Server, Write, WriteId};
 use rashomon_simulation::world::{Build, Observer};
-use rashomon_simulation::{Invariants, Running, SimulatedSystem, run_simulated};
+use rashomon_simulation::{Explorer, Invariants, Running, SimulatedSystem, run_simulated};
 
 use super::invariants::{orphan_locks, undecided};
 use super::settings::{TxnSettings, client, config};
 use super::{
-    Config, Isolation, Message, Op, Protocol, Request, Response, Transactions, TxnApi, TxnInvariants, TxnMessage,
-    TxnNode,
+    Bank, Config, Isolation, Message, Op, Protocol, Request, Response, Transactions, TxnApi, TxnExplorer,
+    TxnInvariants, TxnMessage, TxnNode, tuning,
 };
 use crate::kv::raft_config;
 
 impl Simulator for Transactions {
+    fn tunables(&self) -> Vec<Tunable> {
+        [tuning::LIMITS, tuning::TIMING].concat()
+    }
+
+    fn calls(&self) -> Vec<&'static str> {
+        vec!["txn", "transfer", "read"]
+    }
+
+    fn errors(&self) -> Vec<&'static str> {
+        vec!["aborted", "txn-too-large", "not-leader", "overloaded", "outcome-unknown"]
+    }
+
     fn simulate(&self, plan: &Plan, traced: bool) -> Simulated {
         run_simulated::<Self>(plan, traced)
     }
@@ -50,6 +62,7 @@ impl Simulator for Transactions {
 }
 
 /// Builds the servers of one run.
+#[derive(Debug)]
 pub struct Servers(Config);
 
 impl Build for Servers {
@@ -72,7 +85,10 @@ impl SimulatedSystem for Transactions {
 
     fn build(plan: &Plan) -> Servers {
         let raft_timing = raft_config(plan, plan.nodes).timing;
-        Servers(Config { raft_timing, ..config(plan, NodeId(1)) })
+        let config = config(plan, NodeId(1));
+        // Three-phase commit relies on timeouts that are longer than any delay.
+        let timing = if config.protocol == Protocol::ThreePhase { config.timing } else { tuning::timing(plan) };
+        Servers(Config { raft_timing, timing, limits: tuning::limits(plan), ..config })
     }
 
     fn api() -> TxnApi {
@@ -87,6 +103,10 @@ impl SimulatedSystem for Transactions {
         client(plan, home)
     }
 
+    fn explorer(plan: &Plan) -> Option<Box<dyn Explorer>> {
+        Some(Box::new(TxnExplorer::new(TxnSettings::of(&plan.settings).isolation, tuning::limits(plan).ops)))
+    }
+
     fn leads(server: &TxnNode) -> Option<u64> {
         let status = server.status();
         matches!(status.role.as_str(), "coordinator" | "leader").then_some(status.term)
@@ -96,6 +116,10 @@ impl SimulatedSystem for Transactions {
     fn probe(plan: &Plan, leader: NodeId) -> (NodeId, Request) {
         let bank = config(plan, leader).bank;
         (leader, Request::Txn(bank.keys().map(|key| Op::Read { key }).collect()))
+    }
+
+    fn write_probe() -> Option<Request> {
+        Some(Request::Txn(Bank::default().keys().map(|key| Op::Add { key, by: 0 }).collect()))
     }
 
     fn is_answer(response: &Response) -> bool {

@@ -2,12 +2,12 @@
 
 use rashomon_harness::{
     Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, Plan, RunResult, Setting, Settings,
-    Simulator, Sizes, System, SystemError,
+    Simulator, Sizes, StoppedNode, System, SystemError, Violation,
 };
 use rashomon_history::{Call, Returned, Value};
 use rashomon_nemesis::FaultKind;
 use rashomon_raft::server::NodeId;
-use rashomon_raft::{BugDescription, LeftOut};
+use rashomon_raft::{BugDescription, LeftOut, StoredLog};
 use rashomon_report::Remark;
 use rashomon_sandbox::NodeCommand;
 use rashomon_workloads::{AskedConsistency, Parameters, Workload};
@@ -15,9 +15,9 @@ use rashomon_workloads::{AskedConsistency, Parameters, Workload};
 use super::client::DECISIONS;
 use super::settings::{TxnSettings, client};
 use super::{Bank, Bug, LEFT_OUT, remarks};
-use crate::faults_except;
 use crate::http_client::{HttpClient, StatusClient};
 use crate::node::{CLIENT_PORT, node_command};
+use crate::{faults_except, stored_data};
 
 /// Transactions over shards, with atomic commitment. The first node coordinates, or the first three.
 #[derive(Clone, Copy, Debug, Default)]
@@ -108,6 +108,13 @@ impl System for Transactions {
 
     fn has_custom_clients(&self) -> bool {
         false
+    }
+
+    fn check_stored(&self, plan: &Plan, nodes: &[StoppedNode]) -> Option<Result<(), Violation>> {
+        stored_data::check::<Self>(plan, nodes, |servers| {
+            let logs = servers.iter().filter_map(|(server, committed)| Some(server.member()?.stored(*committed)));
+            StoredLog::compare(&logs.collect::<Vec<_>>())
+        })
     }
 
     fn simulator(&self) -> Option<&dyn Simulator> {

@@ -4,7 +4,7 @@ use super::*;
 use crate::server::Micros;
 
 fn planted(bug: Bug, max_sessions: usize) -> Sessions<Sum> {
-    Sessions::new(Sum::default(), SessionOptions { max_sessions, bug: Some(bug) })
+    Sessions::new(Sum::default(), SessionOptions { max_sessions, bug: Some(bug), ..SessionOptions::default() })
 }
 
 fn sum(machine: &Sessions<Sum>) -> u64 {

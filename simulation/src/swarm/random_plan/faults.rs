@@ -8,7 +8,7 @@ use rashomon_nemesis::{
 use rashomon_random::Rng;
 
 use super::load::Size;
-use rashomon_harness::{Choices, RaftSettings, SimulationLimits};
+use rashomon_harness::{Choices, FaultSettings, RaftSettings, SimulationLimits, Trigger};
 use rashomon_workloads::Workload;
 
 /// A random subset of the kinds that are possible with this many nodes; sometimes only one, sometimes none.
@@ -96,4 +96,30 @@ pub(super) fn last_partition(size: &Size, raft: &RaftSettings, rng: &mut Rng) ->
     let grudge = Grudge::around(&nodes.into_iter().collect(), size.nodes, Direction::Both);
     let fault = Fault::Partition(Partition { shape: Shape::RandomHalves, cut: Cut::Grudge(grudge) });
     ScheduledFault { at_ms: size.time_limit_ms - duration_ms, duration_ms, fault }
+}
+
+/// Faults that wait for rare moments. Most are so short that messages from before are still on their way when they end. There are
+/// none if the user has chosen targets or times.
+pub(super) fn random_triggers(
+    choices: &Choices,
+    size: &Size,
+    kinds: &[FaultKind],
+    raft: &RaftSettings,
+    rng: &mut Rng,
+) -> Vec<Trigger> {
+    let kinds: Vec<FaultKind> = Trigger::KINDS.into_iter().filter(|kind| kinds.contains(kind)).collect();
+    if kinds.is_empty() || choices.faults != FaultSettings::default() {
+        return Vec::new();
+    }
+    let count = rng.pick(&[0, 0, 10, 40]);
+    let trigger = |_| {
+        let kind = rng.pick(&kinds);
+        let restarts = matches!(kind, FaultKind::Kill | FaultKind::Power);
+        let percent = rng.pick(if restarts { &[0, 1, 20, 200] } else { &[20, 100, 200, 400] });
+        let duration_us = rng.between(0, raft.election_max_us * percent / 100);
+        Trigger { at_ms: rng.between(0, size.time_limit_ms), kind, duration_us }
+    };
+    let mut triggers: Vec<Trigger> = (0..count).map(trigger).collect();
+    triggers.sort_by_key(|trigger| trigger.at_ms);
+    triggers
 }

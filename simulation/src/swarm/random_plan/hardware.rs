@@ -54,3 +54,14 @@ pub(super) fn random_disk(raft: &RaftSettings, rng: &mut Rng) -> DiskOptions {
     let sync_min_us = usual_us * rng.pick(&[1, 5, 9]) / 10;
     DiskOptions { sync_min_us: sync_min_us as u32, sync_extra_us: (usual_us - sync_min_us) as u32 }
 }
+
+/// In some runs, messages arrive after the election or the restart that made them obsolete.
+pub(super) fn with_late_messages(network: NetworkOptions, rng: &mut Rng) -> NetworkOptions {
+    let (echo_ppm, held_ppm) = (rng.pick(&[0, 0, 0, 0, 10_000, 100_000]), rng.pick(&[0, 0, 0, 200_000, 1_000_000]));
+    NetworkOptions { echo_ppm, held_ppm, ..network }
+}
+
+/// In some runs the nodes are so busy that they get many inputs at once.
+pub(super) fn random_batch(network: &NetworkOptions, rng: &mut Rng) -> u64 {
+    u64::from(network.latency_min_us + network.latency_extra_us) * rng.pick(&[0, 0, 0, 1])
+}

@@ -8,6 +8,8 @@ use rashomon_harness::{Choices, DiskOptions, NetworkOptions, RaftSettings, Traff
 
 /// The approximate number of operations per run: many short runs find more than a few long ones.
 pub(super) const MOST_CALLS: u64 = 2_000;
+/// The approximate number of requests of the client that uses the whole API.
+const EXPLORED_REQUESTS: u64 = 300;
 /// The number of clients per run, unless the user chooses more.
 const MOST_CLIENTS: u64 = 40;
 
@@ -43,12 +45,13 @@ impl Size {
 }
 
 /// Whether clients send bursts with long pauses, and whether the leadership is moved.
-pub(super) fn random_traffic(raft: &RaftSettings, rng: &mut Rng) -> Traffic {
+pub(super) fn random_traffic(size: &Size, raft: &RaftSettings, rng: &mut Rng) -> Traffic {
     let burst_every_us = rng.pick(&[1, 3, 10]) * raft.election_max_us;
     let transfer_every_us = rng.pick(&[2, 10, 40]) * raft.election_max_us;
     Traffic {
         burst_every_us: if rng.chance(20) { burst_every_us } else { 0 },
         transfer_every_us: if rng.chance(60) { transfer_every_us } else { 0 },
+        explore_every_us: if rng.chance(30) { size.time_limit_ms * 1000 / EXPLORED_REQUESTS } else { 0 },
     }
 }
 

@@ -89,6 +89,11 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
     /// Replaces the disturbance of a link.
     pub fn disturb(&mut self, from: NodeId, to: NodeId, disturbance: Disturbance) {
         self.network.disturb(from, to, disturbance);
+        if !disturbance.cut {
+            for (number, message) in self.held.remove(&(from, to)).into_iter().flatten() {
+                self.transmit(from, to, number, message);
+            }
+        }
     }
 
     /// Replaces the options of the network.

@@ -2,7 +2,7 @@
 
 use super::{Cluster, Event};
 use crate::world::host::Delivery;
-use crate::world::{BATCH_US, Build, Observer};
+use crate::world::{Build, Observer};
 use rashomon_raft::outlet::Effect;
 use rashomon_raft::server::{Input, Micros, NodeId, Server};
 
@@ -65,7 +65,7 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
         }
         life.server.flush(local, &mut outputs);
         host.inbox = inbox;
-        host.busy_until = now.after(BATCH_US);
+        host.busy_until = now.after(self.batch_us);
         self.observer.stepped(now, node, &life.server);
         for effect in released {
             self.carry_out(node, effect);
@@ -94,6 +94,7 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
                 }
             }
             Effect::Write { id, write } => {
+                self.observer.writes(node, &write);
                 let Ok(life) = &mut self.host_mut(node).life else { return };
                 life.writes.push((id, write));
                 if life.in_flight.is_empty() {
@@ -110,6 +111,14 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
         self.sent += 1;
         let number = self.sent;
         self.observer.sent(self.now, number, from, to, &message);
+        if self.network.holds(from, to) {
+            self.held.entry((from, to)).or_default().push((number, message));
+        } else {
+            self.transmit(from, to, number, message);
+        }
+    }
+
+    pub(super) fn transmit(&mut self, from: NodeId, to: NodeId, number: u64, message: <B::Server as Server>::Message) {
         let arrivals = self.network.send(self.now, from, to);
         if let Some(double) = arrivals.double {
             self.events.announce(double, Event::Arrive { from, to, number, message: message.clone() });

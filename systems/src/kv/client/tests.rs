@@ -335,7 +335,7 @@ fn ok_happened_once_fail_never_and_info_at_most_once() {
             rng: Rng::from_seed(seed),
             now: Micros(0),
             index: 0,
-            store: Sessions::new(Kv::default(), SessionOptions { max_sessions: 3, bug: None }),
+            store: Sessions::new(Kv::default(), SessionOptions { max_sessions: 3, ..SessionOptions::default() }),
             late: Vec::new(),
         };
         let mut clients: Vec<_> =

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rashomon_history::Key;
 
 use super::rules::Broken;
-use crate::lock::resource::{Accepted, accepted};
+use crate::lock::resource::{Accepted, Resource, accepted};
 use rashomon_raft::server::{NodeId, Write};
 
 /// Checks the records of the resource.
@@ -18,9 +18,17 @@ pub(super) struct Guard {
 }
 
 impl Guard {
-    pub(super) fn came_up(&mut self, node: NodeId, fencing: bool) {
+    /// The resource has started, and must know every token that was durable.
+    pub(super) fn came_up(&mut self, node: NodeId, resource: &Resource) -> Result<(), Broken> {
         self.resources.insert(node);
-        self.fencing = fencing;
+        self.fencing = resource.options().fencing;
+        match self.highest.iter().find(|(key, token)| resource.token(key) < **token) {
+            Some((key, token)) => Err(Broken::new(
+                "fencing-enforced",
+                format!("the store has forgotten token {token} of {key} in a crash"),
+            )),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn is_resource(&self, node: NodeId) -> bool {

@@ -64,6 +64,22 @@ impl Waiting {
         self.watches.remove(&id);
     }
 
+    /// A request that has no reason to wait, for the invariants.
+    pub(super) fn overdue(&self, machine: &LockMachine) -> Option<String> {
+        let is_decided = |(session, sequence): &&(SessionId, u64)| {
+            !matches!(machine.outcome(*session, *sequence), Some(Answer::Waiting { .. }))
+        };
+        let has_news = |watch: &&Watch| {
+            watch.is_confirmed && machine.locks().get(&watch.key).map_or(0, |lock| lock.version) != watch.after
+        };
+        let acquire = self
+            .acquires
+            .values()
+            .find(is_decided)
+            .map(|(session, sequence)| format!("acquire {sequence} of {session}"));
+        acquire.or_else(|| self.watches.values().find(has_news).map(|watch| format!("a watch of {}", watch.key)))
+    }
+
     /// When the next watch times out.
     pub(super) fn due(&self) -> Micros {
         self.watches.values().map(|watch| watch.until).min().unwrap_or(Micros(u64::MAX))

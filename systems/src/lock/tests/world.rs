@@ -79,7 +79,7 @@ impl World {
             seed,
             ..Config::new(NodeId(1), (1..=MEMBERS).map(NodeId))
         };
-        let servers = LockServers { config, options, resource: Some(RESOURCE), fencing };
+        let servers = LockServers { config, options, resource: Some(RESOURCE), fencing, checkpoint_records: 1_000 };
         let network = NetworkOptions {
             loss_ppm: if setting.faults { rng.below(20_000) as u32 } else { 0 },
             duplicate_ppm: if setting.faults { rng.below(20_000) as u32 } else { 0 },

@@ -1,0 +1,56 @@
+//! What elections must not do to a lease, and why they fail.
+
+use super::{Checked, Invariants, Violation};
+use crate::server::NodeId;
+use crate::{Body, Message, Raft, StateMachine};
+
+/// More requests than this without a yes are no accident.
+const MANY: u64 = 10;
+
+/// The requests since the last yes, and the term of the first one.
+#[derive(Default)]
+pub(super) struct Elections {
+    pre_votes: Option<(u64, u64)>,
+    votes: Option<(u64, u64)>,
+}
+
+impl Elections {
+    pub(super) fn sent(&mut self, Message { term, body }: &Message) {
+        match body {
+            Body::RequestPreVote { .. } => self.pre_votes.get_or_insert((0, *term)).0 += 1,
+            Body::RequestVote { .. } => self.votes.get_or_insert((0, *term)).0 += 1,
+            Body::PreVote { granted: true, .. } => self.pre_votes = None,
+            Body::Vote { granted: true } => self.votes = None,
+            // There is a leader, so the members are right to refuse.
+            Body::Heartbeat { .. } => *self = Self::default(),
+            _ => {}
+        }
+    }
+}
+
+impl<M: StateMachine> Invariants<M> {
+    /// Why no leader is elected, if the votes show it.
+    #[must_use]
+    pub fn why_no_leader(&self) -> Option<String> {
+        [("vote", self.elections.votes), ("pre-vote", self.elections.pre_votes)].into_iter().find_map(
+            |(what, asked)| {
+                let (requests, term) = asked.filter(|(requests, _)| *requests > MANY)?;
+                Some(format!("no member has granted a {what} since term {term}, in spite of {requests} requests"))
+            },
+        )
+    }
+
+    /// A leader that would answer a read from its lease must not have a successor that commits (thesis 6.4.1).
+    pub(super) fn check_lease(&self, leader: NodeId, raft: &Raft<M>) -> Checked {
+        let term = raft.hard.term;
+        let has_successor = || self.leaders.last_key_value().is_some_and(|(newest, _)| *newest > term);
+        if raft.has_lease()
+            && has_successor()
+            && raft.has_committed_in_its_term()
+            && let Some(at) = self.ledger.last_committed().filter(|at| at.term > term)
+        {
+            return Err(Violation::LeaseKept { leader, term, later: at.term });
+        }
+        Ok(())
+    }
+}

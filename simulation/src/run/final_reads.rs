@@ -1,0 +1,62 @@
+//! The final reads of a simulated run.
+
+use rashomon_harness::Check;
+use rashomon_history::Call;
+use rashomon_raft::server::NodeId;
+
+use super::clients::SimClient;
+use super::phases::{Phase, Run};
+use crate::system::SimulatedSystem;
+
+impl<S: SimulatedSystem> Run<'_, S> {
+    /// One client per running member makes the final reads of the workload.
+    pub(super) fn make_final_reads(&mut self, is_last: bool) {
+        if self.is_over() || self.lifecycle.majority_lost {
+            return;
+        }
+        let first_reader = self.clients.len();
+        self.final_reads.clear();
+        self.final_reads_made.clear();
+        for (home, reads) in self.plan_final_reads(is_last) {
+            let number = u64::try_from(self.clients.len()).unwrap_or(u64::MAX);
+            let mut reader = SimClient::reader(self.plan, number, home, &mut self.shared);
+            reader.next_call = self.now();
+            self.clients.push(reader);
+            self.final_reads.push(reads);
+            self.final_reads_made.push(0);
+        }
+        self.phase = Phase::FinalReads { first_reader };
+        (first_reader..self.clients.len()).for_each(|number| self.set_alarm(number));
+        let wanted: usize = self.final_reads.iter().map(Vec::len).sum();
+        let deadline_us = self.liveness_bound_us() + wanted as u64 * 100_000;
+        self.go_on_until(deadline_us, |run| run.final_reads_made.iter().sum::<usize>() == wanted);
+        self.phase = Phase::Quiet;
+        let made: usize = self.final_reads_made.iter().sum();
+        let (made_before, wanted_before) = self.lifecycle.final_reads;
+        self.lifecycle.final_reads = (made_before + made as u64, wanted_before + wanted as u64);
+        if made < wanted && !self.is_over() {
+            let text = format!("only {made} of {wanted} final reads succeeded");
+            self.violate(Check::Liveness, "no-answer", text);
+        }
+    }
+
+    /// The final reads at each running member.
+    fn plan_final_reads(&self, is_last: bool) -> Vec<(NodeId, Vec<Call>)> {
+        let is_due = |read: &Call| self.plan.is_read_last(read) == is_last;
+        let reads_at = |home: NodeId| -> Vec<Call> {
+            let mut reads = match &self.plan.script {
+                None => self.generator.final_reads(),
+                Some(script) => {
+                    let here = script.final_reads.iter().filter(|read| read.node == home.0);
+                    here.map(|read| read.call.clone()).collect()
+                }
+            };
+            reads.retain(is_due);
+            reads
+        };
+        let members = self.wanted_nodes();
+        let homes = self.plan.system.layout(self.plan).homes.into_iter().filter(|home| members.contains(home));
+        let reads = homes.map(|home| (home, reads_at(home)));
+        reads.filter(|(_, reads)| !reads.is_empty()).collect()
+    }
+}

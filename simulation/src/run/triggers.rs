@@ -1,0 +1,122 @@
+//! Injects the faults that wait for a [moment](super::moments).
+
+use std::collections::{BTreeSet, VecDeque};
+
+use rashomon_harness::{Plan, Trigger};
+use rashomon_nemesis::{Choice, Cut, Direction, Fault, FaultKind, Grudge, Node, Partition, Shape, Target};
+use rashomon_raft::server::{Micros, NodeId, Server};
+use rashomon_random::Rng;
+
+use super::moments::Moment;
+use super::phases::{Run, WAKE_TRIGGERS};
+use crate::system::SimulatedSystem;
+
+pub(super) struct Triggers {
+    waiting: VecDeque<Trigger>,
+    due: Vec<(Micros, Step)>,
+    /// Their numbers follow those of the schedule.
+    next_number: u64,
+    /// About how long it takes to deliver a message and to store it.
+    reaction_us: u64,
+    rng: Rng,
+}
+
+enum Step {
+    Begin { fault: Fault, after: String, duration_us: u64 },
+    End(u64),
+}
+
+impl Triggers {
+    pub(super) fn new(plan: &Plan) -> Self {
+        let simulation = plan.simulation.clone().unwrap_or_default();
+        let (network, disk) = (simulation.network, simulation.disk);
+        let parts = [network.latency_min_us, network.latency_extra_us, disk.sync_min_us, disk.sync_extra_us];
+        Self {
+            waiting: simulation.triggers.into(),
+            due: Vec::new(),
+            next_number: plan.schedule.entries.len() as u64,
+            reaction_us: parts.into_iter().map(u64::from).sum(),
+            rng: Rng::stream(plan.seed, "triggers"),
+        }
+    }
+}
+
+impl<S: SimulatedSystem> Run<'_, S> {
+    /// Begins and ends the faults that are due, and lets the next one wait for its moment.
+    pub(super) fn follow_triggers(&mut self) {
+        let moment = self.cluster.observer_mut().moments.chosen.take();
+        if !self.is_driving() {
+            return;
+        }
+        if let Some(moment) = moment {
+            self.aim(moment);
+        }
+        let now = self.now();
+        while let Some(place) = self.triggers.due.iter().position(|(at, _)| *at <= now) {
+            match self.triggers.due.remove(place).1 {
+                Step::End(number) => self.end_fault(number),
+                Step::Begin { fault, after, duration_us } => {
+                    let number = self.triggers.next_number;
+                    self.triggers.next_number += 1;
+                    self.begin_fault(number, &fault, &format!(", right after {after}"));
+                    self.plan_step(duration_us, Step::End(number));
+                }
+            }
+        }
+        let is_due = |trigger: &Trigger| trigger.at_ms <= now.since(self.clients_began) / 1000;
+        self.cluster.observer_mut().moments.is_wanted = self.triggers.waiting.front().is_some_and(is_due);
+    }
+
+    pub(super) fn begin_triggers(&mut self) {
+        for trigger in &self.triggers.waiting {
+            self.cluster.wake(self.clients_began.after(trigger.at_ms.saturating_mul(1000)), WAKE_TRIGGERS);
+        }
+    }
+
+    fn plan_step(&mut self, after_us: u64, step: Step) {
+        let at = self.now().after(after_us);
+        self.triggers.due.push((at, step));
+        self.cluster.wake(at, WAKE_TRIGGERS);
+    }
+
+    /// The fault hits the sender at once, or either side while the message has its effect.
+    fn aim(&mut self, moment: Moment) {
+        let Some(Trigger { kind, duration_us, .. }) = self.triggers.waiting.pop_front() else { return };
+        let Triggers { rng, reaction_us, .. } = &mut self.triggers;
+        let later_us = rng.between(0, 2 * *reaction_us);
+        let (victim, after_us) = rng.pick(&[(moment.node, 0), (moment.node, later_us), (moment.peer, later_us)]);
+        let target = match rng.chance(10) {
+            true => Target { choice: Choice::All, nodes: Node::all(self.plan.nodes).collect() },
+            false => Target { choice: Choice::One, nodes: [Node(victim.0)].into() },
+        };
+        let fault = match kind {
+            FaultKind::Kill => Fault::Kill(target),
+            FaultKind::Power => Fault::Power(target),
+            FaultKind::Pause => Fault::Pause(target),
+            FaultKind::Partition => {
+                Fault::Partition(Partition { shape: Shape::OneNode, cut: Cut::Grudge(self.cut_off(victim)) })
+            }
+            _ => return,
+        };
+        self.plan_step(after_us, Step::Begin { fault, after: moment.text, duration_us });
+    }
+
+    /// Cuts a node off from the nodes of its own consensus group, from those with other roles, from some nodes, or from all.
+    fn cut_off(&mut self, victim: NodeId) -> Grudge {
+        let group = self.cluster.server(victim).map(|server| server.status().voters).unwrap_or_default();
+        let (rng, alone) = (&mut self.triggers.rng, BTreeSet::from([Node(victim.0)]));
+        let others = Node::all(self.plan.nodes).filter(|node| node.0 != victim.0);
+        let others: BTreeSet<Node> = match rng.below(4) {
+            0 => others.filter(|node| group.contains(&node.to_string())).collect(),
+            1 => others.filter(|node| !group.contains(&node.to_string())).collect(),
+            2 => others.filter(|_| rng.chance(60)).collect(),
+            _ => BTreeSet::new(),
+        };
+        match others.is_empty() {
+            true => {
+                Grudge::around(&alone, self.plan.nodes, rng.pick(&[Direction::Both, Direction::Deaf, Direction::Mute]))
+            }
+            false => Grudge::between(&[alone, others]),
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! Uses the whole API of the lock service with a few sessions: several waits at once, more permits while holding some, releases of
+//! too many, retries, watches, and sessions that are closed or have expired.
+//!
+//! The correct responses depend on the time of the log, so the [model](super::invariants) checks them there. This client only
+//! checks what a member adds: responses to retries and to watches.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use rashomon_raft::api::{HttpRequest, HttpResponse, Method};
+use rashomon_random::Rng;
+use rashomon_simulation::Explorer;
+use serde_json::{Value, json};
+
+const SESSIONS: usize = 3;
+/// The permits of each lock.
+const SIZES: [u64; 3] = [1, 1, 3];
+
+/// See the [module](self).
+pub(super) struct LockExplorer {
+    ttl_ms: u64,
+    sessions: [Option<Session>; SESSIONS],
+    versions: [u64; SIZES.len()],
+    /// The last request, and the place of its session.
+    asked: (Asked, usize),
+}
+
+#[derive(Default)]
+struct Session {
+    id: u64,
+    awaiting: u64,
+    /// By sequence number: the request, and its final response.
+    commands: BTreeMap<u64, (HttpRequest, Option<Bytes>)>,
+}
+
+#[derive(Clone, Copy)]
+enum Asked {
+    Open,
+    Command(u64),
+    Watch(usize),
+    Other,
+}
+
+fn http(method: Method, path_and_query: String, body: Option<Value>) -> HttpRequest {
+    HttpRequest { method, path_and_query, body: body.map(|body| body.to_string().into()).unwrap_or_default() }
+}
+
+impl LockExplorer {
+    pub(super) fn new(ttl_ms: u64) -> Self {
+        Self { ttl_ms, sessions: Default::default(), versions: Default::default(), asked: (Asked::Other, 0) }
+    }
+}
+
+impl Session {
+    fn command(&mut self, rng: &mut Rng, lock: usize, ttl_ms: u64) -> (Asked, HttpRequest) {
+        let sequence = self.commands.len() as u64 + 1;
+        let earlier = sequence.saturating_sub(rng.between(1, 3));
+        if let Some((request, _)) = self.commands.get(&earlier).filter(|_| rng.chance(20)) {
+            return (Asked::Command(earlier), request.clone());
+        }
+        if rng.chance(30) {
+            self.awaiting = rng.between(self.awaiting, sequence);
+        }
+        let of = if rng.chance(5) { 2 } else { SIZES[lock] };
+        let (permits, wait_ms) = (rng.pick(&[1, 1, 1, 2, 2, 3, 4]), rng.pick(&[0, 1, ttl_ms / 4, 3 * ttl_ms]));
+        let (kind, action, body) = match (of, rng.chance(60)) {
+            (1, true) => ("locks", "acquire", json!({ "wait_ms": wait_ms })),
+            (1, false) => ("locks", "release", json!({ "permits": permits.min(2) })),
+            (_, true) => ("semaphores", "acquire", json!({ "permits": permits, "of": of, "wait_ms": wait_ms })),
+            (_, false) => ("semaphores", "release", json!({ "permits": permits })),
+        };
+        let Self { id, awaiting, .. } = self;
+        let path = format!("/v1/{kind}/explored-{lock}/{action}?session={id}&sequence={sequence}&awaiting={awaiting}");
+        let request = http(Method::Post, path, Some(body));
+        self.commands.insert(sequence, (request.clone(), None));
+        (Asked::Command(sequence), request)
+    }
+}
+
+impl Explorer for LockExplorer {
+    fn request(&mut self, rng: &mut Rng) -> HttpRequest {
+        let (place, lock) = (rng.below(SESSIONS), rng.below(SIZES.len()));
+        let other = |method, id, rest| (Asked::Other, http(method, format!("/v1/sessions/{id}{rest}"), None));
+        let (asked, request) = match (&mut self.sessions[place], rng.below(30)) {
+            (None, _) => {
+                let body = json!({ "ttl_ms": self.ttl_ms * rng.pick(&[2, 4, 5]) / 4 });
+                (Asked::Open, http(Method::Post, "/v1/sessions".into(), Some(body)))
+            }
+            (Some(session), 0) => other(Method::Delete, session.id, ""),
+            (Some(session), 1) => other(Method::Get, session.id, ""),
+            (Some(session), 2 | 3) => {
+                other(Method::Post, rng.pick(&[session.id, session.id, 0, 1 << 40]), "/keep-alive")
+            }
+            (Some(_), 4..=6) => {
+                let path = format!("/v1/locks/explored-{lock}/watch?after={}", self.versions[lock]);
+                (Asked::Watch(lock), http(Method::Get, path, None))
+            }
+            (Some(session), _) => session.command(rng, lock, self.ttl_ms),
+        };
+        self.asked = (asked, place);
+        request
+    }
+
+    fn check(&mut self, response: &HttpResponse) -> Result<(), String> {
+        let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
+        let session = &mut self.sessions[self.asked.1];
+        match (self.asked.0, body["error"].as_str()) {
+            (_, Some("session-expired")) => *session = None,
+            (Asked::Open, None) => *session = body["session"].as_u64().map(|id| Session { id, ..Session::default() }),
+            (Asked::Watch(lock), None) => {
+                let version = body["version"].as_u64().unwrap_or_default();
+                let known = std::mem::replace(&mut self.versions[lock], version);
+                if version == known || (1..known).contains(&version) {
+                    return Err("a watch must wait for a newer version".into());
+                }
+            }
+            (Asked::Command(sequence), None | Some("busy" | "timeout-waiting" | "not-held" | "too-many-permits")) => {
+                let Some((_, first)) = session.as_mut().and_then(|session| session.commands.get_mut(&sequence)) else {
+                    return Ok(());
+                };
+                let first = first.get_or_insert(response.body.clone());
+                if *first != response.body {
+                    return Err(format!("the first response to this command was {}", String::from_utf8_lossy(first)));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,237 @@
+//! The rules of `docs/LOCK-API.md` once more, as simple as possible and without any code of the state machine.
+//!
+//! Comparing replicas with each other can't find a mistake in the state machine: all of them make it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rashomon_history::Key;
+
+use super::rules::Broken;
+use crate::lock::command::{
+    Action, Answer, Command, Entry, HolderView, LockRefusal, LockView, Query, SessionView, WaiterView,
+};
+use crate::lock::{LockMachine, LockOptions, SessionId};
+use rashomon_raft::StateMachine;
+
+#[derive(Default)]
+pub(super) struct Model {
+    now_us: u64,
+    pub(super) last_token: u64,
+    last_session: u64,
+    sessions: BTreeMap<SessionId, Session>,
+    locks: BTreeMap<Key, Lock>,
+    /// The locks that the current entry has changed.
+    changed: BTreeSet<Key>,
+    /// The waits that it has ended, with their responses.
+    decided: Vec<(SessionId, u64, Answer)>,
+}
+
+#[derive(Default)]
+struct Session {
+    ttl_ms: u64,
+    renewed_us: u64,
+    awaiting: u64,
+    answers: BTreeMap<u64, Answer>,
+}
+
+impl Session {
+    /// The service adds 20%.
+    fn end_us(&self) -> u64 {
+        self.renewed_us + self.ttl_ms * 1200
+    }
+}
+
+#[derive(Default)]
+struct Lock {
+    of: u32,
+    holders: BTreeMap<SessionId, HolderView>,
+    queue: Vec<Wait>,
+}
+
+#[derive(Clone, Copy)]
+struct Wait {
+    session: SessionId,
+    sequence: u64,
+    permits: u32,
+    until_us: u64,
+}
+
+impl Lock {
+    fn held(&self, session: SessionId) -> u32 {
+        self.holders.get(&session).map_or(0, |holder| holder.permits)
+    }
+
+    fn grant(&mut self, Wait { session, permits, .. }: Wait, is_first: bool, last_token: &mut u64) -> Option<Answer> {
+        let in_use: u32 = self.holders.values().map(|holder| holder.permits).sum();
+        (self.of == 1 && self.held(session) > 0 || is_first && in_use + permits <= self.of).then(|| {
+            *last_token += u64::from(self.held(session) == 0);
+            let holder = self.holders.entry(session).or_insert(HolderView { session, token: *last_token, permits: 0 });
+            holder.permits += permits;
+            Answer::Granted { token: holder.token }
+        })
+    }
+
+    fn view(&self, version: u64) -> LockView {
+        let queue = self.queue.iter().map(|wait| WaiterView { session: wait.session, permits: wait.permits });
+        LockView { version, of: self.of, holders: self.holders.values().cloned().collect(), queue: queue.collect() }
+    }
+}
+
+impl Model {
+    /// Applies an entry, and compares the result with the `machine` that has applied it, too.
+    pub(super) fn check(
+        &mut self,
+        index: u64,
+        entry: &Entry,
+        answer: &Answer,
+        machine: &LockMachine,
+    ) -> Result<(), Broken> {
+        let same = |what: &dyn Fn() -> String, actual: &Answer, expected: &Answer| match actual == expected {
+            true => Ok(()),
+            false => Err(Broken::new(
+                "lock-rules",
+                format!("{} is {actual:?} instead of {expected:?}, after entry {index}: {:?}", what(), entry.command),
+            )),
+        };
+        self.now_us += entry.by_us;
+        self.sessions.retain(|_, session| session.end_us() > self.now_us);
+        self.settle();
+        let expected = self.apply(&entry.command, machine.options()).unwrap_or_else(Answer::Refused);
+        self.settle();
+        same(&|| "the response".into(), answer, &expected)?;
+        for key in std::mem::take(&mut self.changed) {
+            let expected = Answer::Lock(self.locks.get(&key).map(|lock| lock.view(index)).unwrap_or_default());
+            same(&|| format!("lock {key}"), &machine.query(&Query::Lock { key: key.clone() }), &expected)?;
+        }
+        for (session, sequence, expected) in self.decided.drain(..) {
+            if self.sessions.get(&session).is_some_and(|open| open.awaiting <= sequence) {
+                let actual = machine.outcome(session, sequence).unwrap_or(Answer::Waiting { session, sequence });
+                same(&|| format!("the response to acquire {sequence} of {session}"), &actual, &expected)?;
+            }
+        }
+        let only_one_has = machine.sessions().find(|session| !self.sessions.contains_key(session));
+        for session in only_one_has.into_iter().chain(entry.command.renews()) {
+            let expected = self.view(session).map_or_else(Answer::Refused, Answer::Session);
+            same(&|| session.to_string(), &machine.query(&Query::Session { session }), &expected)?;
+        }
+        Ok(())
+    }
+
+    fn view(&mut self, session: SessionId) -> Result<SessionView, LockRefusal> {
+        let remaining_ms = (self.session(session)?.end_us() - self.now_us) / 1000;
+        let uses = |lock: &Lock| lock.held(session) > 0 || lock.queue.iter().any(|wait| wait.session == session);
+        let locks = self.locks.iter().filter(|(_, lock)| uses(lock)).map(|(key, _)| key.clone()).collect();
+        Ok(SessionView { session, remaining_ms, locks })
+    }
+
+    fn session(&mut self, id: SessionId) -> Result<&mut Session, LockRefusal> {
+        let was_open = (1..=self.last_session).contains(&id.0);
+        self.sessions.get_mut(&id).ok_or(if was_open {
+            LockRefusal::SessionExpired
+        } else {
+            LockRefusal::UnknownSession
+        })
+    }
+
+    /// Removes holds and waits that are over, and grants what is free.
+    fn settle(&mut self) {
+        for (key, lock) in &mut self.locks {
+            let before = (lock.holders.len(), lock.queue.len());
+            lock.holders.retain(|session, _| self.sessions.contains_key(session));
+            lock.queue
+                .retain(|wait| self.sessions.get(&wait.session).is_some_and(|open| open.awaiting <= wait.sequence));
+            let late = lock.queue.extract_if(.., |wait| wait.until_us <= self.now_us);
+            self.decided.extend(late.map(|wait| (wait.session, wait.sequence, Answer::TimedOut)));
+            while let Some(&first) = lock.queue.first()
+                && let Some(answer) = lock.grant(first, true, &mut self.last_token)
+            {
+                lock.queue.remove(0);
+                self.decided.push((first.session, first.sequence, answer));
+            }
+            if before != (lock.holders.len(), lock.queue.len()) {
+                self.changed.insert(key.clone());
+            }
+        }
+        self.locks.retain(|_, lock| !lock.holders.is_empty());
+        for (session, sequence, answer) in &self.decided {
+            if let Some(known) = self.sessions.get_mut(session).and_then(|open| open.answers.get_mut(sequence)) {
+                *known = answer.clone();
+            }
+        }
+    }
+
+    fn apply(&mut self, command: &Command, options: LockOptions) -> Result<Answer, LockRefusal> {
+        if let Command::KeepAlive { session } | Command::InSession { session, .. } = command {
+            self.session(*session)?.renewed_us = self.now_us;
+        }
+        match *command {
+            Command::Advance | Command::Revoke { .. } | Command::RenewAll => Ok(Answer::Advanced),
+            Command::Open { .. } if self.sessions.len() == options.max_sessions => {
+                Err(LockRefusal::TooManySessions { most: options.max_sessions as u64 })
+            }
+            Command::Open { ttl_ms } => {
+                self.last_session += 1;
+                let (session, ttl_ms) = (SessionId(self.last_session), ttl_ms.unwrap_or(0).max(options.ttl_ms));
+                self.sessions.insert(session, Session { ttl_ms, renewed_us: self.now_us, ..Session::default() });
+                Ok(Answer::Opened { session, ttl_ms })
+            }
+            Command::KeepAlive { session } => Ok(Answer::Renewed { ttl_ms: self.session(session)?.ttl_ms }),
+            Command::Close { session } => {
+                self.session(session)?;
+                self.sessions.remove(&session);
+                Ok(Answer::Closed)
+            }
+            Command::InSession { session, sequence, awaiting, ref action } => {
+                let open = self.session(session)?;
+                open.awaiting = open.awaiting.max(awaiting);
+                open.answers.retain(|number, _| *number >= awaiting);
+                self.settle();
+                let open = self.session(session)?;
+                match open.answers.get(&sequence) {
+                    Some(first) => Ok(first.clone()),
+                    None if sequence < open.awaiting => Err(LockRefusal::StaleSequence),
+                    None if open.answers.len() == options.max_awaited => Err(LockRefusal::TooManyAwaited),
+                    None => {
+                        let answer = self.act(session, sequence, action).unwrap_or_else(Answer::Refused);
+                        self.session(session)?.answers.insert(sequence, answer.clone());
+                        Ok(answer)
+                    }
+                }
+            }
+        }
+    }
+
+    fn act(&mut self, session: SessionId, sequence: u64, action: &Action) -> Result<Answer, LockRefusal> {
+        let (Action::Acquire { key, .. } | Action::Release { key, .. }) = action;
+        let lock = self.locks.entry(key.clone()).or_default();
+        let held = lock.held(session);
+        let answer = match *action {
+            Action::Release { permits, .. } if permits > held => return Err(LockRefusal::NotHeld { held }),
+            Action::Release { permits, .. } => {
+                lock.holders.entry(session).and_modify(|holder| holder.permits -= permits);
+                lock.holders.retain(|_, holder| holder.permits > 0);
+                Answer::Released
+            }
+            Action::Acquire { of, .. } if ![0, of].contains(&lock.of) => {
+                return Err(LockRefusal::OtherSize { of: lock.of });
+            }
+            Action::Acquire { of, permits, .. } if of > 1 && held + permits > of => {
+                return Err(LockRefusal::TooManyPermits { most: of });
+            }
+            Action::Acquire { of, permits, wait_us, .. } => {
+                lock.of = of;
+                let wait = Wait { session, sequence, permits, until_us: self.now_us + wait_us };
+                match lock.grant(wait, lock.queue.is_empty(), &mut self.last_token) {
+                    Some(granted) => granted,
+                    None if wait_us == 0 => return Ok(Answer::Busy),
+                    None => {
+                        lock.queue.push(wait);
+                        Answer::Waiting { session, sequence }
+                    }
+                }
+            }
+        };
+        self.changed.insert(key.clone());
+        Ok(answer)
+    }
+}

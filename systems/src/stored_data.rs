@@ -1,0 +1,38 @@
+//! Recovers our servers from the data folders of a finished run, so that their logs can be compared.
+
+use rashomon_harness::{Check, Plan, StoppedNode, Violation};
+use rashomon_raft::server::Micros;
+use rashomon_raft::wal::{Log, WalError};
+use rashomon_simulation::SimulatedSystem;
+use rashomon_simulation::world::Build;
+
+/// The name of a rule, and how it was broken.
+pub(crate) type Compared = Result<(), (&'static str, String)>;
+
+/// `compare` gets each server with its last commit index. `None` if this machine can't read the folders.
+pub(crate) fn check<S: SimulatedSystem>(
+    plan: &Plan,
+    nodes: &[StoppedNode],
+    compare: impl FnOnce(&[(S::Server, u64)]) -> Compared,
+) -> Option<Result<(), Violation>> {
+    let violation =
+        |(kind, text): (&str, String)| Violation { check: Check::StoredData, kind: kind.into(), text, at: Micros(0) };
+    let (mut build, mut servers) = (S::build(plan), Vec::new());
+    for StoppedNode { node, data, commit_index } in nodes {
+        let server = match Log::reopen(&data.join("wal"), S::log_options(plan)) {
+            Ok((_, recovered)) => build.build(*node, 1, recovered),
+            Err(WalError::Corrupt { problem, .. }) => Err(problem),
+            Err(_) => return None,
+        };
+        match server {
+            Ok(server) => servers.push((server, *commit_index)),
+            Err(reason) => {
+                return Some(Err(violation((
+                    "recoverable",
+                    format!("{node} can't start from the data that it wrote: {reason}"),
+                ))));
+            }
+        }
+    }
+    Some(compare(&servers).map_err(violation))
+}
