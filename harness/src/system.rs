@@ -19,8 +19,8 @@ use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 use crate::{
-    Client, ClientConfig, Cluster, Environment, Future, HealthProbe, Host, Layout, Lifecycle, Membership, NodeRole,
-    NodeStatus, Plan, Setting, Settings, SetupCommand, Simulator, Sizes, Violation, has_leases,
+    CheckResult, Client, ClientConfig, Cluster, Environment, Future, HealthProbe, Host, Layout, Lifecycle, Membership,
+    NodeRole, NodeStatus, Plan, Setting, Settings, SetupCommand, Simulator, Sizes, has_leases,
 };
 
 /// Why a system can't do something, in a sentence that says what to do.
@@ -214,7 +214,7 @@ pub trait System: fmt::Debug + Send + Sync {
     }
 
     /// Checks the data of all nodes after a run in the sandbox; `None` if the system can't read it.
-    fn check_stored(&self, _plan: &Plan, _nodes: &[StoppedNode]) -> Option<Result<(), Violation>> {
+    fn check_stored(&self, _plan: &Plan, _nodes: &[StoppedNode]) -> Option<CheckResult> {
         None
     }
 

@@ -1,6 +1,7 @@
 //! The acceptor: what a member has promised and accepted.
 //!
-//! Its two rules make Paxos safe. Everything else only makes it live, or fast.
+//! Paxos is safe because of its two rules, the rule for proposers (`promises.rs`), and quorums that overlap (`quorum.rs`).
+//! `phases.rs` makes promises and votes durable, and sends the responses.
 
 use std::collections::BTreeMap;
 

@@ -57,7 +57,7 @@ enum Command {
     Check(check::CheckArgs),
     /// Repeat a run from its plan
     Replay(replay::ReplayArgs),
-    /// Find the smallest simulated run that fails in the same way
+    /// Find the smallest run that fails in the same way
     Shrink(shrink::ShrinkArgs),
     /// Compare systems, or runs: verdict, availability, throughput, latency
     Compare(compare::CompareArgs),

@@ -1,6 +1,6 @@
 //! Lets the system check what its nodes have stored.
 
-use rashomon_harness::{Check, CheckResult, Environment, NodeStatus, Plan, StoppedNode};
+use rashomon_harness::{CheckResult, Environment, NodeStatus, Plan, StoppedNode};
 use rashomon_raft::server::NodeId;
 
 use crate::results::RunFolder;
@@ -16,8 +16,5 @@ pub(super) fn check(plan: &Plan, folder: &RunFolder, statuses: &[Option<NodeStat
         commit_index: statuses.get(usize::from(node.0) - 1).copied().flatten().map_or(0, |status| status.commit_index),
     };
     let nodes: Vec<StoppedNode> = (1..=plan.nodes).map(NodeId).map(stopped).collect();
-    Some(match plan.system.check_stored(plan, &nodes)? {
-        Ok(()) => CheckResult::of_passed(Check::StoredData),
-        Err(violation) => CheckResult::of_violation(&violation),
-    })
+    plan.system.check_stored(plan, &nodes)
 }

@@ -1,6 +1,6 @@
 //! Recovers our servers from the data folders of a finished run, so that their logs can be compared.
 
-use rashomon_harness::{Check, Plan, StoppedNode, Violation};
+use rashomon_harness::{Check, CheckResult, Plan, StoppedNode, Violation};
 use rashomon_raft::server::Micros;
 use rashomon_raft::wal::{Log, WalError};
 use rashomon_simulation::SimulatedSystem;
@@ -14,9 +14,10 @@ pub(crate) fn check<S: SimulatedSystem>(
     plan: &Plan,
     nodes: &[StoppedNode],
     compare: impl FnOnce(&[(S::Server, u64)]) -> Compared,
-) -> Option<Result<(), Violation>> {
-    let violation =
-        |(kind, text): (&str, String)| Violation { check: Check::StoredData, kind: kind.into(), text, at: Micros(0) };
+) -> Option<CheckResult> {
+    let violation = |(kind, text): (&str, String)| {
+        CheckResult::of_violation(&Violation { check: Check::StoredData, kind: kind.into(), text, at: Micros(0) })
+    };
     let (mut build, mut servers) = (S::build(plan), Vec::new());
     for StoppedNode { node, data, commit_index } in nodes {
         let server = match Log::reopen(&data.join("wal"), S::log_options(plan)) {
@@ -27,12 +28,12 @@ pub(crate) fn check<S: SimulatedSystem>(
         match server {
             Ok(server) => servers.push((server, *commit_index)),
             Err(reason) => {
-                return Some(Err(violation((
+                return Some(violation((
                     "recoverable",
                     format!("{node} can't start from the data that it wrote: {reason}"),
-                ))));
+                )));
             }
         }
     }
-    Some(compare(&servers).map_err(violation))
+    Some(compare(&servers).map_or_else(violation, |()| CheckResult::of_passed(Check::StoredData)))
 }

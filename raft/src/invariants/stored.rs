@@ -106,7 +106,8 @@ impl<M: StateMachine + Clone> StoredLog<'_, M> {
         self.entries.get(usize::try_from(index - self.base - 1).ok()?).copied()
     }
 
-    fn state_at(&self, until: u64) -> Option<M> {
+    /// The state after an entry; `None` if the log is too short.
+    pub fn state_at(&self, until: u64) -> Option<M> {
         let mut machine = self.machine.clone();
         for index in self.base + 1..=until {
             if let (_, Payload::Command(command)) = self.get(index)? {

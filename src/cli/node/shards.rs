@@ -56,6 +56,11 @@ pub(super) struct ShardsArgs {
 /// Runs a node until it is stopped.
 pub(super) fn run(args: ShardsArgs) -> Result<ExitCode, Failure> {
     let ShardsArgs { member, shards, churn_ms, bank, lease_reads, bug } = args;
+    if member.join {
+        return Err(Failure::Input(anyhow::anyhow!(
+            "--join does not work for shards: start the new node with the same --voters as the others"
+        )));
+    }
     let (member, listeners) = super::member(member, "shards").map_err(Failure::Input)?;
     without_gaps(&member.peers).map_err(Failure::Input)?;
     let member = RaftNodeOptions { lease_reads, ..member };

@@ -35,7 +35,7 @@ pub use protocol::Protocol;
 pub use raft::OnRaft;
 pub(crate) use raft::keeps_terms;
 pub use routes::KvApi;
-pub(crate) use simulated::{CALLS, CONSENSUS_ERRORS, random_raft_settings};
+pub(crate) use simulated::{CALLS, CONSENSUS_ERRORS, MEMBERSHIP_ERRORS, random_raft_settings};
 pub use system::Store;
 pub(crate) use system::{raft_args, raft_settings};
 

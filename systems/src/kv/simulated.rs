@@ -32,16 +32,15 @@ pub(crate) const CONSENSUS_ERRORS: &[&str] = &[
     "transferring",
     "superseded",
     "transfer-failed",
-    "change-in-progress",
-    "leader-not-ready",
-    "change-impossible",
-    "learner-behind",
     "outcome-unknown",
     "unknown-session",
     "stale-sequence",
     "too-many-awaited",
     "wrong-kind",
 ];
+
+/// The errors of every system whose members change.
+pub(crate) const MEMBERSHIP_ERRORS: &[&str] = &["change-in-progress", "change-impossible", "learner-behind"];
 
 /// A client of the store. If the clients have a balancer, it is in their shared state.
 pub(super) fn client(plan: &Plan, home: NodeId, shared: Option<&SharedState>) -> Box<dyn ClientMachine> {
@@ -62,7 +61,7 @@ impl<P: Protocol> Simulator for Store<P> {
     }
 
     fn errors(&self) -> Vec<&'static str> {
-        CONSENSUS_ERRORS.into()
+        [CONSENSUS_ERRORS, MEMBERSHIP_ERRORS].concat()
     }
 
     fn simulate(&self, plan: &Plan, traced: bool) -> Simulated {

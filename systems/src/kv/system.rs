@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rashomon_harness::{
-    Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, Membership, Plan, Setting, SettingKind,
-    Settings, Simulator, StoppedNode, System, SystemError, Violation,
+    CheckResult, Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, Membership, Plan, Setting,
+    SettingKind, Settings, Simulator, StoppedNode, System, SystemError,
 };
 use rashomon_nemesis::FaultKind;
 use rashomon_raft::server::NodeId;
@@ -110,7 +110,7 @@ impl<P: Protocol> System for Store<P> {
         false
     }
 
-    fn check_stored(&self, plan: &Plan, nodes: &[StoppedNode]) -> Option<Result<(), Violation>> {
+    fn check_stored(&self, plan: &Plan, nodes: &[StoppedNode]) -> Option<CheckResult> {
         stored_data::check::<Self>(plan, nodes, |servers| {
             let logs = servers.iter().map(|(server, committed)| P::stored(server, *committed));
             StoredLog::compare(&logs.collect::<Vec<_>>())

@@ -1,8 +1,8 @@
 //! The lock service as a system under test.
 
 use rashomon_harness::{
-    Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, LockSettings, Plan, Setting, SettingKind,
-    Settings, Simulator, Sizes, StoppedNode, System, SystemError, Violation,
+    CheckResult, Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, LockSettings, Plan, Setting,
+    SettingKind, Settings, Simulator, Sizes, StoppedNode, System, SystemError,
 };
 use rashomon_nemesis::FaultKind;
 use rashomon_raft::BugDescription;
@@ -111,7 +111,7 @@ impl System for LockService {
         false
     }
 
-    fn check_stored(&self, plan: &Plan, nodes: &[StoppedNode]) -> Option<Result<(), Violation>> {
+    fn check_stored(&self, plan: &Plan, nodes: &[StoppedNode]) -> Option<CheckResult> {
         stored_data::check::<Self>(plan, nodes, |servers| {
             let logs =
                 servers.iter().filter_map(|(server, committed)| Some(server.member()?.raft().stored(*committed)));

@@ -51,6 +51,7 @@ mod shard;
 mod shared_log;
 mod simulated;
 mod store;
+mod stored;
 mod system;
 #[cfg(test)]
 mod tests;

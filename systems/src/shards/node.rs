@@ -223,6 +223,10 @@ impl ShardNode {
                     self.reply(id, Response::Locked);
                     continue;
                 }
+                Answer(store::Answer::Full) => {
+                    self.reply(id, Response::Full);
+                    continue;
+                }
                 // Only requests of the node itself get these answers.
                 Answer(store::Answer::Released { .. } | store::Answer::Txn(_) | store::Answer::Done) | Unknown => {
                     Unknown

@@ -12,7 +12,7 @@ use rashomon_history::Key;
 use serde::{Deserialize, Serialize};
 
 use super::Bug;
-use super::shard::Shard;
+use super::shard::{MOST_BYTES, Shard, encoded_bytes};
 use crate::kv;
 use crate::txn::{
     AbortReason, Decision, Effect, Elements, Ledger, LockTable, Mode, Object, Op, Stamp, TxnId, TxnMessage, Vote,
@@ -78,6 +78,7 @@ impl Shard {
     fn evaluate(&self, ops: &[Op]) -> Result<(Vec<Option<Object>>, Vec<kv::Command>), AbortReason> {
         let (mut reads, mut writes) = (Vec::new(), Vec::new());
         let mut seen: BTreeMap<&Key, Option<Object>> = BTreeMap::new();
+        let mut room = MOST_BYTES;
         for op in ops {
             let before = seen.remove(op.key()).map_or_else(|| self.object(op.key()), Ok)?;
             let after = match Effect::then(None, op, before.as_ref())? {
@@ -85,7 +86,10 @@ impl Shard {
                 None => before,
             };
             match (op.clone(), &after) {
-                (Op::Read { .. }, _) => reads.push(after.clone()),
+                (Op::Read { .. }, _) => {
+                    room = room.checked_sub(encoded_bytes(&after)).ok_or(AbortReason::TooLarge)?;
+                    reads.push(after.clone());
+                }
                 (Op::Append { key, value }, _) => writes.push(kv::Command::Append { key, value }),
                 (Op::Write { key, .. } | Op::Add { key, .. }, Some(Object::Register(value))) => {
                     writes.push(kv::Command::Write { key, value: value.clone() });
@@ -109,6 +113,10 @@ impl Shard {
 
 impl Turn<'_> {
     fn begin(&mut self, txn: TxnId, ops: Vec<Op>) {
+        let adds_data = ops.iter().any(Op::writes) && !self.shard.participant.open.contains_key(&txn);
+        if adds_data && !self.shard.reserve(encoded_bytes(&ops)) {
+            return self.refuse(txn, AbortReason::TooLarge);
+        }
         let stamp = Stamp { life: 0, count: self.shard.next_number() };
         self.shard.participant.open.entry(txn).or_insert(Part {
             ops,

@@ -62,6 +62,8 @@ pub enum Response {
     Moving(ShardId),
     /// A transaction has locked the key. The request certainly did not happen.
     Locked,
+    /// The shard has no room for the write. The request certainly did not happen.
+    Full,
     /// The coordinator has answered, or refused.
     Txn(txn::Response),
     /// The status of this node in each of its groups.
@@ -86,6 +88,10 @@ impl ShardNode {
                 self.reply(id, Response::Txn(txn::Response::Decisions(self.decisions())))
             }
             Request::Txn(request) => self.step_coordinator(Input::Request { id, request }),
+            Request::ChangeNodes(Change::AddLearner(node)) if !(1..=self.config.groups.nodes).contains(&node.0) => {
+                let answer = directory::Answer::Impossible("this node is not one of the peers");
+                self.reply(id, Response::Directory(rashomon_raft::Response::Answer(answer)));
+            }
             Request::ChangeNodes(change) => self.ask_directory(id, Order::Change(change).into()),
             Request::Groups => {
                 let own = self.rafts().filter(|(_, raft)| raft.configuration().contains(self.config.raft.id));
@@ -98,7 +104,7 @@ impl ShardNode {
                 let led = self.rafts().filter(|(group, raft)| *group != GroupId::DIRECTORY && raft.is_leader());
                 let shared =
                     led.map(|(group, _)| group).filter(|group| group.members(self.nodes()).any(|node| node == to));
-                for group in shared.collect::<Vec<_>>() {
+                for group in shared.filter(|_| self.directory.is_leader()).collect::<Vec<_>>() {
                     self.order(group, Order::Transfer(to));
                 }
                 self.ask_directory(id, rashomon_raft::Request::TransferLeadership { to });

@@ -105,6 +105,10 @@ impl Api for ShardApi {
                 ErrorBody::new(ErrorCode::KeyLocked, "a transaction has locked this key; ask again soon")
                     .into_response()
             }
+            Response::Full => {
+                ErrorBody::new(ErrorCode::TooLarge, "the shard of this key is full; delete some of its keys")
+                    .into_response()
+            }
             Response::Groups(statuses) => {
                 let named = statuses.into_iter().map(|(group, status)| (group.to_string(), status));
                 HttpResponse::ok(&named.collect::<BTreeMap<_, _>>())

@@ -13,6 +13,14 @@ use super::participant::Participant;
 use super::store::{decode, encode};
 use crate::kv::{self, SessionKv, session_kv};
 
+/// A shard moves in one message, which must be far below the limit of a connection.
+pub(super) const MOST_BYTES: usize = 8 << 20;
+
+/// The size of a value in a message.
+pub(super) fn encoded_bytes(value: &impl Serialize) -> usize {
+    postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default()).unwrap_or(MOST_BYTES)
+}
+
 /// What a group has to do with a shard.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum State {
@@ -33,6 +41,8 @@ pub struct Shard {
     pub epoch: u64,
     /// The number of commands so far, in all groups.
     commands: u64,
+    /// The size when it was last measured, plus that of all writes since.
+    bytes: usize,
     /// The objects of the shard and the sessions of its clients.
     store: SessionKv,
     pub(super) participant: Participant,
@@ -40,13 +50,22 @@ pub struct Shard {
 
 impl Shard {
     pub(super) fn empty(state: State, epoch: u64, sessions: SessionOptions) -> Self {
-        Self { state, epoch, commands: 0, store: session_kv(sessions), participant: Participant::default() }
+        Self { state, epoch, commands: 0, bytes: 0, store: session_kv(sessions), participant: Participant::default() }
     }
 
     /// Sessions and stamps need numbers that never repeat, but the logs of two groups have the same indexes.
     pub(super) fn next_number(&mut self) -> u64 {
         self.commands += 1;
         self.commands
+    }
+
+    /// Reserves room for a write. Returns whether there was enough.
+    pub(super) fn reserve(&mut self, bytes: usize) -> bool {
+        if self.bytes + bytes > MOST_BYTES {
+            self.bytes = self.content().len();
+        }
+        self.bytes += bytes;
+        self.bytes <= MOST_BYTES
     }
 
     /// Applies a session command.
@@ -69,13 +88,13 @@ impl Shard {
 
     /// Everything that another group needs to continue with the shard.
     pub(super) fn content(&self) -> Bytes {
-        encode(&(self.commands, self.store.snapshot(), &self.participant))
+        encode(&(self.commands, self.bytes, self.store.snapshot(), &self.participant))
     }
 
     pub(super) fn with_content(mut self, content: &[u8]) -> Result<Self, RestoreError> {
-        let (commands, snapshot, participant): (u64, &[u8], Participant) = decode(content)?;
+        let (commands, bytes, snapshot, participant): (u64, usize, &[u8], Participant) = decode(content)?;
         self.store.restore(snapshot)?;
-        Ok(Self { commands, participant, ..self })
+        Ok(Self { commands, bytes, participant, ..self })
     }
 
     /// SH-06: keeps the registers that only an older copy has.

@@ -20,8 +20,8 @@ use super::{
     Shards,
 };
 use crate::kv::{
-    CALLS, CONSENSUS_ERRORS, ClientOptions, KvExplorer, TUNABLES, keeps_terms, raft_config, random_raft_settings,
-    session_options,
+    CALLS, CONSENSUS_ERRORS, ClientOptions, KvExplorer, MEMBERSHIP_ERRORS, TUNABLES, keeps_terms, raft_config,
+    random_raft_settings, session_options,
 };
 use crate::txn::{self, Bank, Isolation, Transactions, TxnExplorer, tuning};
 
@@ -33,7 +33,7 @@ pub(super) fn client(plan: &Plan, home: NodeId, sessions: bool) -> Box<dyn Clien
 }
 
 /// The configuration of all nodes, except for their IDs.
-fn config(plan: &Plan) -> Config {
+pub(super) fn config(plan: &Plan) -> Config {
     let churn = plan.settings.get("churn").and_then(|churn| parse_duration(churn).ok()).unwrap_or_default();
     Config {
         raft: raft_config(plan, plan.nodes),
@@ -57,7 +57,8 @@ impl Simulator for Shards {
     }
 
     fn errors(&self) -> Vec<&'static str> {
-        [CONSENSUS_ERRORS, &["not-owner", "shard-moving", "key-locked", "aborted", "txn-too-large"]].concat()
+        [CONSENSUS_ERRORS, MEMBERSHIP_ERRORS, &["not-owner", "shard-moving", "key-locked", "aborted", "txn-too-large"]]
+            .concat()
     }
 
     fn simulate(&self, plan: &Plan, traced: bool) -> Simulated {

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rashomon_history::Key;
-use rashomon_raft::session::{SessionAnswer, SessionOptions, SessionRefusal};
+use rashomon_raft::session::{self, SessionAnswer, SessionOptions, SessionRefusal};
 use rashomon_raft::{RestoreError, StateMachine, first_difference};
 use serde::{Deserialize, Serialize};
 
@@ -65,6 +65,8 @@ pub enum Answer {
     NotOwner(ShardId),
     /// A transaction has locked the key. Nothing was changed.
     Locked,
+    /// The shard has no room for the write. Nothing was changed.
+    Full,
     /// The messages of a shard to the coordinator.
     Txn(Vec<TxnMessage>),
     /// The group has released the shard in this or an earlier entry.
@@ -206,6 +208,13 @@ impl Store {
     }
 }
 
+fn is_delete(command: &[u8]) -> bool {
+    let Ok(session::Command::Once { command } | session::Command::InSession { command, .. }) = decode(command) else {
+        return false;
+    };
+    matches!(decode(command), Ok(kv::Command::Delete { .. }))
+}
+
 pub(super) fn encode(value: &impl Serialize) -> Bytes {
     postcard::to_stdvec(value).expect("numbers and bytes encode in memory").into()
 }
@@ -230,6 +239,8 @@ impl StateMachine for Store {
             Ok(Command::Client { shard, key, command }) => self.change(shard, |held| {
                 if held.participant.locks.blocks(&key, Mode::Exclusive) {
                     Answer::Locked
+                } else if !held.reserve(command.len()) && !is_delete(&command) {
+                    Answer::Full
                 } else {
                     Answer::Kv(held.apply(&command))
                 }

@@ -5,22 +5,22 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use rashomon_harness::{
-    Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, Membership, Plan, Setting, SettingKind,
-    Settings, Simulator, Sizes, StoppedNode, System, SystemError, Violation, parse_duration,
+    CheckResult, Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, Membership, Plan, Setting,
+    SettingKind, Settings, Simulator, Sizes, StoppedNode, System, SystemError, parse_duration,
 };
 use rashomon_history::{Call, Returned};
 use rashomon_nemesis::FaultKind;
 use rashomon_raft::server::NodeId;
-use rashomon_raft::{BugDescription, LeftOut, StateMachine, StoredLog};
+use rashomon_raft::{BugDescription, LeftOut};
 use rashomon_sandbox::NodeCommand;
 use rashomon_workloads::{Role, Workload};
 
-use super::{Bug, GroupId, Groups, LEFT_OUT, simulated};
+use super::{Bug, LEFT_OUT, simulated};
+use crate::faults_except;
 use crate::http_client::{HttpClient, StatusClient};
 use crate::kv::{RaftMembership, raft_args, raft_settings};
 use crate::node::{CLIENT_PORT, node_command};
 use crate::txn::Transactions;
-use crate::{faults_except, stored_data};
 
 /// The default number of shards.
 const SHARDS: u16 = 16;
@@ -32,13 +32,6 @@ pub struct Shards;
 /// The number of shards.
 pub(super) fn shards(settings: &Settings) -> Result<u16, SystemError> {
     Ok(settings.parsed("shards").ok_or("the setting shards can't be above 65535")?)
-}
-
-fn compare_logs<'a, M: StateMachine + Clone + 'a>(
-    group: GroupId,
-    logs: impl Iterator<Item = StoredLog<'a, M>>,
-) -> stored_data::Compared {
-    StoredLog::compare(&logs.collect::<Vec<_>>()).map_err(|(rule, text)| (rule, format!("{group}: {text}")))
 }
 
 impl System for Shards {
@@ -126,16 +119,8 @@ impl System for Shards {
         false
     }
 
-    fn check_stored(&self, plan: &Plan, nodes: &[StoppedNode]) -> Option<Result<(), Violation>> {
-        stored_data::check::<Self>(plan, nodes, |servers| {
-            compare_logs(
-                GroupId::DIRECTORY,
-                servers.iter().map(|(server, committed)| server.directory.stored(*committed)),
-            )?;
-            compare_logs(GroupId::COORDINATORS, servers.iter().map(|(server, _)| server.coordinator.raft().stored(0)))?;
-            let logs = |group| servers.iter().map(move |(server, _)| server.groups[&group].stored(0));
-            Groups { nodes: plan.nodes }.all().try_for_each(|group| compare_logs(group, logs(group)))
-        })
+    fn check_stored(&self, plan: &Plan, nodes: &[StoppedNode]) -> Option<CheckResult> {
+        super::stored::check(plan, nodes)
     }
 
     fn simulator(&self) -> Option<&dyn Simulator> {

@@ -247,3 +247,17 @@ fn a_node_leaves_its_group_after_its_replacement_can_vote() {
     }
     assert_eq!(next_changes(&members, &wanted), []);
 }
+
+#[test]
+fn shards_and_reads_stay_small_enough_for_a_message() {
+    let (mut store, _) = two_groups();
+    let large = |key: &str| kv::Command::Write { key: key.into(), value: "x".repeat(3 << 20).into() };
+    for key in ["a", "a", "a", "b"] {
+        assert_ne!(once(&mut store, &large(key)), Answer::Full);
+    }
+    assert_eq!(once(&mut store, &large("c")), Answer::Full);
+    once(&mut store, &kv::Command::Delete { key: "b".into() });
+    assert_ne!(once(&mut store, &large("c")), Answer::Full);
+    let reads = TxnMessage::Execute { txn: txn(1), ops: vec![Op::Read { key: "a".into() }; 3] };
+    assert_eq!(step(&mut store, reads), [TxnMessage::Refused { txn: txn(1), reason: AbortReason::TooLarge }]);
+}

@@ -13,8 +13,9 @@ use super::participant::{Participant, Phase};
 use super::{Assignment, Config, Message, ShardId, ShardNode, shard_of, store};
 use crate::txn::{self, Decision, Protocol, Replicated, TxnId, TxnMessage, TxnTiming};
 
-/// A node with this many steps that are not committed starts no more transactions.
-const MOST_PROPOSED: usize = 128;
+/// No transaction starts on a shard that has this many, or on a node with this many uncommitted steps. Otherwise they could start
+/// faster than they end.
+const MOST_OPEN: usize = 128;
 
 /// What a node does for the transactions of the groups that it leads.
 #[derive(Debug, Default)]
@@ -82,11 +83,11 @@ impl ShardNode {
         let owner = self.groups.iter().find(|(_, raft)| raft.is_leader() && raft.machine().serves(shard));
         let Some((&group, raft)) = owner else { return };
         let (txn, proposed) = (message.txn(), &self.transactions.proposed);
-        let phase = raft.machine().get(shard).and_then(|held| Some(held.participant.open.get(&txn)?.phase));
+        let Some(open) = raft.machine().get(shard).map(|held| &held.participant.open) else { return };
+        let phase = open.get(&txn).map(|part| part.phase);
+        let has_room = proposed.len().max(open.len()) < MOST_OPEN.min(self.config.raft.limits.open_requests);
         let is_needed = match message {
-            TxnMessage::Execute { .. } => {
-                phase.map_or(proposed.len() < MOST_PROPOSED, |phase| phase == Phase::Executed)
-            }
+            TxnMessage::Execute { .. } => phase.map_or(has_room, |phase| phase == Phase::Executed),
             TxnMessage::Decide { decision: Decision::Abort, .. } => {
                 phase.is_some() || proposed.values().any(|step| (step.0, step.1) == (shard, txn))
             }

@@ -139,7 +139,9 @@ impl Effect {
                 let sum = sum.ok_or(AbortReason::InsufficientFunds)?;
                 Ok(Some(match earlier {
                     Some(Self::Replace(_)) => Self::Replace(Object::Register(Value::Int(sum))),
-                    Some(Self::Add(earlier)) => Self::Add(earlier + by),
+                    Some(Self::Add(earlier)) => {
+                        earlier.checked_add(*by).map_or(Self::Replace(Object::Register(Value::Int(sum))), Self::Add)
+                    }
                     None | Some(Self::Append(_)) => Self::Add(*by),
                 }))
             }
@@ -152,5 +154,18 @@ fn number(object: Option<&Object>) -> Result<i64, AbortReason> {
         None | Some(Object::Register(Value::Nil)) => Ok(0),
         Some(Object::Register(Value::Int(number))) => Ok(*number),
         Some(Object::Register(Value::Text(_)) | Object::List(_)) => Err(AbortReason::WrongKind),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn additions_may_exceed_the_largest_number_if_the_result_does_not() {
+        let register = |number: i64| Object::Register(number.into());
+        let add = Op::Add { key: "k".into(), by: i64::MAX };
+        let both = Effect::then(Some(Effect::Add(3)), &add, Some(&register(0))).unwrap().unwrap();
+        assert_eq!(both.apply(Some(register(-3))), register(i64::MAX));
     }
 }

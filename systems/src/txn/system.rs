@@ -1,8 +1,8 @@
 //! Transactions over shards as a system under test.
 
 use rashomon_harness::{
-    Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, Plan, RunResult, Setting, Settings,
-    Simulator, Sizes, StoppedNode, System, SystemError, Violation,
+    CheckResult, Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, Plan, RunResult, Setting,
+    Settings, Simulator, Sizes, StoppedNode, System, SystemError,
 };
 use rashomon_history::{Call, Returned, Value};
 use rashomon_nemesis::FaultKind;
@@ -110,7 +110,7 @@ impl System for Transactions {
         false
     }
 
-    fn check_stored(&self, plan: &Plan, nodes: &[StoppedNode]) -> Option<Result<(), Violation>> {
+    fn check_stored(&self, plan: &Plan, nodes: &[StoppedNode]) -> Option<CheckResult> {
         stored_data::check::<Self>(plan, nodes, |servers| {
             let logs = servers.iter().filter_map(|(server, committed)| Some(server.member()?.stored(*committed)));
             StoredLog::compare(&logs.collect::<Vec<_>>())

@@ -176,6 +176,8 @@ pub enum AbortReason {
     Deposed,
     /// Another member of the coordinator's group has aborted it.
     TakenOver,
+    /// It reads or writes more than a shard of the sharded store can hold.
+    TooLarge,
 }
 
 impl fmt::Display for AbortReason {
@@ -190,6 +192,7 @@ impl fmt::Display for AbortReason {
             Self::Lost => "a shard has lost the transaction before it voted",
             Self::Deposed => "the coordinator lost the leadership before it decided",
             Self::TakenOver => "another coordinator has aborted it",
+            Self::TooLarge => "it reads or writes more than a shard can hold",
         })
     }
 }
