@@ -93,6 +93,8 @@ pub(crate) fn run(args: &InitArgs) -> Result<ExitCode, Failure> {
     }
     let path = folder.join(&toml);
     outln!("\nRun the first test:\n\n  rashomon test {} --time-limit 10s", quote(&path.to_string_lossy()));
-    outln!("\nAdd `--set bug=stale-reads` to see a failure. Then change `command` in {toml} to start your own server.");
+    outln!(
+        "\nAdd `--set bug=lost-writes --nemesis kill` to see a failure. Then change `command` in {toml} to start your own server."
+    );
     Ok(ExitCode::SUCCESS)
 }
