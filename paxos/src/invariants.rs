@@ -22,6 +22,8 @@ pub struct Invariants<M: StateMachine> {
     members: u16,
     /// The decisions, and the member that first knew each of them.
     decided: Vec<(Value, NodeId)>,
+    /// The ballot in which each of them was chosen.
+    chosen_in: Vec<Ballot>,
     /// The members that have ever accepted a proposal for an open slot, and its value.
     accepted: BTreeMap<Proposal, (Value, BTreeSet<NodeId>)>,
     /// The members that decide on the next slot.
@@ -44,6 +46,7 @@ impl<M: StateMachine> Invariants<M> {
         Self {
             members,
             decided: Vec::new(),
+            chosen_in: Vec::new(),
             accepted: BTreeMap::new(),
             configuration: None,
             promised: BTreeMap::new(),
@@ -77,6 +80,7 @@ impl<M: StateMachine> Invariants<M> {
         self.note(|this| {
             this.take_decisions(node, paxos)?;
             check_leader(node, paxos)?;
+            this.check_count(node, paxos)?;
             let applied = paxos.applied;
             if this.reference.is_due(node, applied) {
                 this.reference.next_turn(node, this.members.into());
@@ -109,6 +113,11 @@ impl<M: StateMachine> Invariants<M> {
 
     /// A member has sent a message.
     pub fn sent(&mut self, from: NodeId, message: &Message) {
+        if let Message::Accept { ballot, first, values, .. } = message {
+            self.note(|this| {
+                (*first..).zip(values).try_for_each(|(slot, value)| this.check_proposal(from, *ballot, slot, value))
+            });
+        }
         if let Message::Promise { ballot, .. } = message {
             let promised = self.promised.entry(from).or_insert(Ballot::NONE);
             *promised = (*promised).max(*ballot);
@@ -152,6 +161,28 @@ impl<M: StateMachine> Invariants<M> {
             }
         }
         Ok(())
+    }
+
+    /// Once a value is chosen, every later ballot proposes it (*Paxos Made Simple*, P2b).
+    fn check_proposal(&self, leader: NodeId, ballot: Ballot, slot: u64, value: &Value) -> Checked {
+        let place = slot as usize - 1;
+        match self.decided.get(place) {
+            Some((chosen, _)) if self.chosen_in[place] < ballot && chosen != value => {
+                Err(Violation::ChosenKept { leader, ballot, slot })
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// For the next slot to be decided, a leader only counts acceptors that have durably accepted its proposal.
+    fn check_count(&self, leader: NodeId, paxos: &Paxos<M>) -> Checked {
+        let Role::Leader(role) = &paxos.role else { return Ok(()) };
+        let (slot, ballot) = (self.decided.len() as u64 + 1, role.promises.ballot);
+        let mut counted = role.open.get(&slot).into_iter().flat_map(|proposal| &proposal.accepted_by);
+        match counted.find(|node| self.voted.get(&(**node, slot)).is_none_or(|vote| *vote < (ballot, true))) {
+            Some(&node) => Err(Violation::Counted { leader, node, slot }),
+            None => Ok(()),
+        }
     }
 
     /// An acceptor keeps its promises.
@@ -210,7 +241,8 @@ impl<M: StateMachine> Invariants<M> {
         let chosen = proposals.find(|((_, _, fast, _), (accepted, by))| {
             value.is_none_or(|value| value == accepted) && is_chosen(*fast, by)
         });
-        let Some((_, (value, _))) = chosen else { return Err(Violation::Chosen { node, slot }) };
+        let Some(((_, ballot, ..), (value, _))) = chosen else { return Err(Violation::Chosen { node, slot }) };
+        self.chosen_in.push(*ballot);
         let value = value.clone();
         if let Payload::Configuration(configuration) = &value.payload {
             self.configuration = Some(configuration.clone());

@@ -229,6 +229,11 @@ impl<M: StateMachine> Raft<M> {
         self.log.last_index()
     }
 
+    /// The term of the entry at `index`, if it is in the log.
+    pub fn term_at(&self, index: u64) -> Option<u64> {
+        self.log.term_at(index)
+    }
+
     /// Whether this member considers itself the leader.
     pub fn is_leader(&self) -> bool {
         matches!(self.role, Role::Leader(_))

@@ -126,6 +126,11 @@ pub trait SimulatedSystem: Sized + 'static {
         (places.len() > 1).then(|| format!("some nodes are still behind: {}", states()))
     }
 
+    /// The data that a restart must not change when all writes are done, by key.
+    fn durable_data(_server: &Self::Server) -> BTreeMap<String, String> {
+        BTreeMap::new()
+    }
+
     /// Whether a node that reaches no majority must stay in its term.
     fn keeps_terms(plan: &Plan) -> bool {
         plan.simulation.as_ref().is_some_and(|simulation| simulation.raft.pre_vote)

@@ -7,6 +7,7 @@ mod packed;
 mod pasted;
 mod porcupine;
 mod porcupine_json;
+mod recorded;
 mod text;
 mod times;
 mod workloads;

@@ -151,3 +151,12 @@ fn at_most_a_minority_is_removed_and_added_last() {
     assert_eq!(cluster.end(2), "add n4");
     assert_eq!(cluster.end(0), "add n3");
 }
+
+#[test]
+fn servers_resume_when_no_pause_holds_them() {
+    let mut cluster = cluster(3);
+    assert_eq!(cluster.begin(Fault::Pause(at(&[1, 2]))), "pause n1, n2");
+    assert_eq!(cluster.begin(Fault::Pause(at(&[2, 3]))), "pause n3");
+    assert_eq!(cluster.end(0), "resume n1");
+    assert_eq!(cluster.end(1), "resume n2, n3");
+}

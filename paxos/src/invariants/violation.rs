@@ -63,6 +63,24 @@ pub enum Violation {
         /// In what the state differs.
         difference: String,
     },
+    /// A leader proposes another value than the one that an earlier ballot has chosen.
+    ChosenKept {
+        /// The leader.
+        leader: NodeId,
+        /// Its ballot.
+        ballot: Ballot,
+        /// The slot.
+        slot: u64,
+    },
+    /// A leader counts a vote that is not on the disk of the acceptor.
+    Counted {
+        /// The leader.
+        leader: NodeId,
+        /// The acceptor.
+        node: NodeId,
+        /// The slot.
+        slot: u64,
+    },
     /// A member has forgotten a promise or a vote in a crash.
     DurableKept {
         /// The member.
@@ -97,6 +115,8 @@ impl Violation {
             Self::Prepared { .. } => "prepared",
             Self::SameState { .. } => "same-state",
             Self::DurableKept { .. } => "durable-kept",
+            Self::ChosenKept { .. } => "chosen-kept",
+            Self::Counted { .. } => "votes-counted",
             Self::Convergence { .. } => "convergence",
         }
     }
@@ -132,6 +152,12 @@ impl fmt::Display for Violation {
             }
             Self::DurableKept { node, ballot, slot: Some(slot) } => {
                 write!(f, "{node} has forgotten its vote for slot {slot} in ballot {ballot} in a crash")
+            }
+            Self::ChosenKept { leader, ballot, slot } => {
+                write!(f, "{leader} proposes a new value for slot {slot} in ballot {ballot}, but another one is chosen")
+            }
+            Self::Counted { leader, node, slot } => {
+                write!(f, "{leader} counts a vote of {node} for slot {slot} that {node} has not stored")
             }
             Self::SameState { node, applied, difference } => {
                 write!(

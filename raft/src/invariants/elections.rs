@@ -40,6 +40,20 @@ impl<M: StateMachine> Invariants<M> {
         )
     }
 
+    /// A lease relies on followers that ignore candidates until it ends, even if they restart.
+    pub(super) fn check_silence(&mut self, node: NodeId, raft: &Raft<M>) -> Checked {
+        if !raft.config.lease_reads || !raft.started {
+            return Ok(());
+        }
+        let (member, term) = (self.member(node), raft.hard.term);
+        if raft.leader.is_some_and(|leader| leader != node) {
+            member.heard = raft.heard_at.map(|at| (term, at));
+        }
+        let has_promised =
+            member.heard.is_some_and(|(then, at)| then == term && raft.now.since(at) < raft.config.timing.lease_us);
+        if has_promised && !raft.has_recent_leader() { Err(Violation::LeasePromised { node, term }) } else { Ok(()) }
+    }
+
     /// A leader that would answer a read from its lease must not have a successor that commits (thesis 6.4.1).
     pub(super) fn check_lease(&self, leader: NodeId, raft: &Raft<M>) -> Checked {
         let term = raft.hard.term;

@@ -55,6 +55,9 @@ impl fmt::Display for Violation {
                 f,
                 "at index {index}, {first} committed an entry of term {first_term} and {second} one of term {second_term}"
             ),
+            Self::LeasePromised { node, term } => {
+                write!(f, "{node} would vote for a new leader, although the lease of term {term} relies on it")
+            }
             Self::LeaseKept { leader, term, later } => write!(
                 f,
                 "{leader} would answer reads from its lease of term {term}, but entries of term {later} are committed"

@@ -4,7 +4,7 @@ use serde::Deserialize;
 
 use super::{Checked, Fact, Violation};
 use crate::record::HardState;
-use crate::server::{NodeId, Write};
+use crate::server::{Micros, NodeId, Write};
 use crate::{Configuration, Position, Raft, StateMachine};
 
 /// The terms of a log's entries.
@@ -174,6 +174,8 @@ pub(super) struct Member {
     /// The candidate that it voted for in each term, in the order of terms.
     pub(super) votes: Vec<(u64, NodeId)>,
     pub(super) is_up: bool,
+    /// The term and the time in which it last heard from a leader, also in an earlier life.
+    pub(super) heard: Option<(u64, Micros)>,
     /// The configuration that it uses.
     pub(super) configuration: Configuration,
     /// The term in which it is a candidate.

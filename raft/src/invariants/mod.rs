@@ -139,6 +139,12 @@ impl<M: StateMachine> Invariants<M> {
         self.ledger.committed(index)
     }
 
+    /// The term of the committed entry at `index`, if known.
+    #[must_use]
+    pub fn committed_term(&self, index: u64) -> Option<u64> {
+        self.ledger.committed_term(index)
+    }
+
     fn note(&mut self, check: impl FnOnce(&mut Self) -> Checked) {
         if self.violation.is_none()
             && let Err(violation) = check(self)
@@ -163,6 +169,7 @@ impl<M: StateMachine> Invariants<M> {
         self.check_candidate(node, raft)?;
         self.check_leader(node, raft)?;
         self.check_lease(node, raft)?;
+        self.check_silence(node, raft)?;
         let applied_index = raft.applied_index;
         if self.reference.is_due(node, applied_index) {
             self.reference.next_turn(node, self.members.len());

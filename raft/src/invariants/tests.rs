@@ -1,5 +1,6 @@
 //! Each violation is reported under its own name. Random runs of the correct Raft are in `raft::tests::random`.
 
+mod boundaries;
 mod membership;
 
 use super::{Fact, Invariants, Violation};

@@ -146,6 +146,13 @@ pub enum Violation {
         /// In what the state differs.
         difference: String,
     },
+    /// A member would vote although the lease of its leader has not ended.
+    LeasePromised {
+        /// The member.
+        node: NodeId,
+        /// The term of the leader.
+        term: u64,
+    },
     /// A leader relies on its lease although a later one has committed entries.
     LeaseKept {
         /// The old leader.
@@ -305,7 +312,7 @@ impl Violation {
             Self::SnapshotConfiguration { .. } => "snapshot-configuration",
             Self::StateMachineSafety { .. } => "state-machine-safety",
             Self::SameState { .. } => "same-state",
-            Self::LeaseKept { .. } => "leader-lease",
+            Self::LeaseKept { .. } | Self::LeasePromised { .. } => "leader-lease",
             Self::MonotonicTerm { .. } => "monotonic-term",
             Self::MonotonicCommit { .. } => "monotonic-commit",
             Self::MonotonicApplied { .. } => "monotonic-applied",

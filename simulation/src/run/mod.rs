@@ -10,6 +10,7 @@ mod clients;
 mod exploring;
 mod final_reads;
 mod injector;
+mod last_checks;
 mod moments;
 mod operator;
 mod phases;

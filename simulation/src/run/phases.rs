@@ -143,6 +143,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
             }
             self.converge();
             self.demand_write();
+            self.restart_all();
         }
     }
 
@@ -168,7 +169,14 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
         for node in self.cluster.nodes() {
             self.cluster.start(node);
         }
-        let ready = self.go_on_until(READY_DEADLINE_US, |run| run.settled_leader(&run.cluster.up()).is_some());
+        let is_ready = |run: &Self| run.settled_leader(&run.cluster.up()).is_some();
+        // Liveness is only promised on a calm network.
+        let ready = self.go_on_until(READY_DEADLINE_US, is_ready) || {
+            self.calm_network();
+            let ready = self.go_on_until(self.liveness_bound_us(), is_ready);
+            self.cluster.set_network(self.simulation().network);
+            ready
+        };
         if !ready {
             let text = format!("no leader was elected although there were no faults{}", self.why_no_leader());
             self.violate(Check::Liveness, "no-leader", text);
@@ -264,6 +272,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
                     if let Ok(response) = result {
                         let response = self.shared.respond(response);
                         self.explored(token, &response);
+                        self.transferred(token, &response);
                     }
                 }
             },

@@ -26,12 +26,11 @@ const CATCH_UP_US: u64 = 20_000_000;
 /// The time for the entries of one round trip, since some take longer.
 const BACKLOG_ROUND_TRIPS: u64 = 2;
 /// How long to wait for a probe before it is sent again.
-const PROBE_US: u64 = 500_000;
+pub(super) const PROBE_US: u64 = 500_000;
 pub(super) const READ_PROBE: Token = Token(u64::MAX);
-const WRITE_PROBE: Token = Token(u64::MAX - 3);
 
 impl<S: SimulatedSystem> Run<'_, S> {
-    fn simulation(&self) -> Simulation {
+    pub(super) fn simulation(&self) -> Simulation {
         self.plan.simulation.clone().unwrap_or_default()
     }
 
@@ -71,18 +70,7 @@ impl<S: SimulatedSystem> Run<'_, S> {
         }
         self.choose_final_members();
         let began = self.now();
-        let calm = NetworkOptions {
-            loss_ppm: 0,
-            duplicate_ppm: 0,
-            echo_ppm: 0,
-            held_ppm: 0,
-            straggler_ppm: 0,
-            sent_passes_cut: false,
-            client_straggler_ppm: 0,
-            client_loss_ppm: 0,
-            ..self.simulation().network
-        };
-        self.cluster.set_network(calm);
+        self.calm_network();
         let up = self.cluster.up();
         let isolated = self.choose_isolated(&up);
         self.separate(&isolated, &up, true);
@@ -101,12 +89,28 @@ impl<S: SimulatedSystem> Run<'_, S> {
         self.note_settled(began);
     }
 
+    /// From now on no message is lost, repeated or delayed for long.
+    pub(super) fn calm_network(&mut self) {
+        let calm = NetworkOptions {
+            loss_ppm: 0,
+            duplicate_ppm: 0,
+            echo_ppm: 0,
+            held_ppm: 0,
+            straggler_ppm: 0,
+            sent_passes_cut: false,
+            client_straggler_ppm: 0,
+            client_loss_ppm: 0,
+            ..self.simulation().network
+        };
+        self.cluster.set_network(calm);
+    }
+
     /// The servers of these nodes.
     fn running(&self, nodes: &BTreeSet<NodeId>) -> Running<'_, S> {
         nodes.iter().filter_map(|node| Some((*node, self.cluster.server(*node)?))).collect()
     }
 
-    fn can_work(&self) -> bool {
+    pub(super) fn can_work(&self) -> bool {
         S::can_work(self.plan, &self.running(&self.cluster.up()))
     }
 
@@ -270,25 +274,6 @@ impl<S: SimulatedSystem> Run<'_, S> {
         why.unwrap_or_default() + &last.unwrap_or_default()
     }
 
-    /// The last step of a run, since a write could repair what the other checks look for.
-    pub(super) fn demand_write(&mut self) {
-        let Some(write) = S::write_probe().filter(|_| !self.lifecycle.majority_lost) else { return };
-        (self.probe_token, self.probe_answered) = (WRITE_PROBE, false);
-        let (bound_us, nodes) = (self.liveness_bound_us(), self.wanted_nodes());
-        for _ in 0..bound_us / PROBE_US {
-            nodes.iter().for_each(|node| self.cluster.ask(*node, WRITE_PROBE, write.clone()));
-            if self.go_on_until(PROBE_US, |run| run.probe_answered) || self.is_over() || !self.can_work() {
-                return;
-            }
-        }
-        let text = format!(
-            "the cluster answers reads, but accepted no write for {} s without faults: {}",
-            bound_us / 1_000_000,
-            self.describe_nodes(&nodes)
-        );
-        self.violate(Check::Liveness, "no-write", text);
-    }
-
     fn compare_states(&mut self) {
         let (now, wanted) = (self.now(), self.wanted_nodes());
         self.cluster.show(|watcher, running| {
@@ -299,7 +284,7 @@ impl<S: SimulatedSystem> Run<'_, S> {
     }
 
     /// How these members see their cluster.
-    fn describe_nodes(&self, nodes: &BTreeSet<NodeId>) -> String {
+    pub(super) fn describe_nodes(&self, nodes: &BTreeSet<NodeId>) -> String {
         let states = nodes.iter().filter_map(|node| Some(self.cluster.server(*node)?.status().to_string()));
         states.collect::<Vec<_>>().join("; ")
     }

@@ -8,10 +8,11 @@ use rashomon_random::Rng;
 
 use super::phases::{Run, WAKE_TRANSFERS};
 use crate::system::SimulatedSystem;
-use rashomon_harness::Plan;
+use rashomon_harness::{Check, Plan};
+use rashomon_raft::api::HttpResponse;
 
-/// The responses to transfers are ignored.
-const TRANSFER_TOKEN: Token = Token(u64::MAX - 2);
+/// Above the tokens of all clients and of the explorer.
+const FIRST_TOKEN: u64 = 3 << 62;
 /// How often a fault of the leader causes a transfer, before or after it starts, and how often its end causes a
 /// transfer back.
 const REACTION_PERCENT: u32 = 50;
@@ -27,6 +28,8 @@ pub(super) struct Transfers {
     due: Vec<(Micros, Move)>,
     /// The leaders at the start of the active faults, by fault.
     led: Vec<(u64, NodeId)>,
+    /// The requests so far: the old leader, its term, and the new one.
+    asked: Vec<(NodeId, u64, NodeId)>,
     rng: Rng,
 }
 
@@ -52,6 +55,7 @@ impl Transfers {
             handover_us: u64::from(6 * (latency_min_us + latency_extra_us) + 2 * (sync_min_us + sync_extra_us)),
             due: Vec::new(),
             led: Vec::new(),
+            asked: Vec::new(),
             rng: Rng::stream(plan.seed, "transfers"),
         }
     }
@@ -128,6 +132,20 @@ impl<S: SimulatedSystem> Run<'_, S> {
         }
     }
 
+    /// If this is the response to a transfer, and it reports success, the new leader must have led.
+    pub(super) fn transferred(&mut self, token: Token, response: &HttpResponse) {
+        let Some(&(from, term, to)) = self.transfers.asked.get(token.0.wrapping_sub(FIRST_TOKEN) as usize) else {
+            return;
+        };
+        if response.status == 200 && self.cluster.observer().led_in.get(&to).is_none_or(|last| *last < term) {
+            self.violate(
+                Check::Api,
+                "wrong-response",
+                format!("{from} reported that it has transferred the leadership to {to}, but {to} has not led since"),
+            );
+        }
+    }
+
     /// Asks a node that considers itself the leader for a transfer.
     fn move_leadership(&mut self, wanted: Move) {
         let back = match wanted {
@@ -143,7 +161,9 @@ impl<S: SimulatedSystem> Run<'_, S> {
         let others: Vec<NodeId> = self.cluster.nodes().filter(|node| *node != leader).collect();
         let to = back.unwrap_or_else(|| self.transfers.rng.pick(&others));
         if let Some(request) = S::transfer_leadership(to) {
-            self.cluster.ask(leader, TRANSFER_TOKEN, request);
+            self.cluster.ask(leader, Token(FIRST_TOKEN + self.transfers.asked.len() as u64), request);
+            let term = self.member(leader).map_or(0, |member| member.term());
+            self.transfers.asked.push((leader, term, to));
         }
     }
 }

@@ -79,12 +79,14 @@ impl<S: SimulatedSystem> Run<'_, S> {
         self.cluster.wake(at, WAKE_TRIGGERS);
     }
 
-    /// The fault hits the sender at once, or either side while the message has its effect.
+    /// The fault hits the sender at once, or the sender, the receiver or the leader while the message has its effect.
     fn aim(&mut self, moment: Moment) {
         let Some(Trigger { kind, duration_us, .. }) = self.triggers.waiting.pop_front() else { return };
+        let leader = self.leader().map_or(moment.node, |leader| NodeId(leader.0));
         let Triggers { rng, reaction_us, .. } = &mut self.triggers;
         let later_us = rng.between(0, 2 * *reaction_us);
-        let (victim, after_us) = rng.pick(&[(moment.node, 0), (moment.node, later_us), (moment.peer, later_us)]);
+        let (victim, after_us) =
+            rng.pick(&[(moment.node, 0), (moment.node, later_us), (moment.peer, later_us), (leader, later_us)]);
         let target = match rng.chance(10) {
             true => Target { choice: Choice::All, nodes: Node::all(self.plan.nodes).collect() },
             false => Target { choice: Choice::One, nodes: [Node(victim.0)].into() },

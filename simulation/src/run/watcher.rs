@@ -1,5 +1,7 @@
 //! Observes a simulated cluster: its leaders and its invariants.
 
+use std::collections::BTreeMap;
+
 use crate::world::Observer;
 use rashomon_raft::server::{Micros, NodeId, Write, WriteId};
 use rashomon_report::Leadership;
@@ -15,6 +17,8 @@ use rashomon_harness::{Check, Violation};
 pub(super) struct Watcher<S: SimulatedSystem> {
     /// The leaders, by time.
     pub(super) leaders: Vec<Leadership>,
+    /// The last term in which each node has led.
+    pub(super) led_in: BTreeMap<NodeId, u64>,
     /// The newly elected leader, if the operator must know it at once.
     pub(super) elected: Option<NodeId>,
     pub(super) tells_of_elections: bool,
@@ -29,6 +33,7 @@ impl<S: SimulatedSystem> Watcher<S> {
     pub(super) fn new(plan: &Plan) -> Self {
         Self {
             leaders: Vec::new(),
+            led_in: BTreeMap::new(),
             elected: None,
             tells_of_elections: false,
             moments: Moments::new(plan.seed),
@@ -50,8 +55,9 @@ impl<S: SimulatedSystem> Watcher<S> {
     }
 
     fn note_leader(&mut self, now: Micros, node: NodeId, server: &S::Server) {
-        let Some(member) = S::member(server) else { return };
-        if member.is_leader() && self.leaders.last().is_none_or(|last| last.term < member.term()) {
+        let Some(member) = S::member(server).filter(|member| member.is_leader()) else { return };
+        self.led_in.insert(node, member.term());
+        if self.leaders.last().is_none_or(|last| last.term < member.term()) {
             let leader = Leadership { time_ns: time(now), node: node.to_string(), term: member.term() };
             self.leaders.push(leader);
             self.elected = self.tells_of_elections.then_some(node);

@@ -125,6 +125,12 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
         host.life.is_ok() && !host.paused
     }
 
+    /// Whether a node runs and waits for no write.
+    #[must_use]
+    pub fn has_written_all(&self, node: NodeId) -> bool {
+        self.host(node).life.as_ref().is_ok_and(|life| life.writes.is_empty() && life.in_flight.is_empty())
+    }
+
     /// All nodes that run and are not paused.
     #[must_use]
     pub fn up(&self) -> BTreeSet<NodeId> {

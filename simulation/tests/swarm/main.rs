@@ -2,3 +2,4 @@
 
 mod detection;
 mod random_plans;
+mod tuning;

@@ -33,8 +33,8 @@ pub struct LockInvariants {
     replica: LockMachine,
     model: Model,
     applied_index: u64,
-    /// When each uncommitted entry was first proposed, by index.
-    proposed_at: BTreeMap<u64, Micros>,
+    /// When each uncommitted entry was first proposed, by index and term.
+    proposed_at: BTreeMap<(u64, Option<u64>), Micros>,
     /// The last known log length of each leader.
     lengths: BTreeMap<NodeId, u64>,
     /// The applied index of each member when its state was last checked.
@@ -154,7 +154,7 @@ impl LockInvariants {
             let last = raft.last_index();
             let known = self.lengths.insert(node, last).unwrap_or(raft.commit_index()).min(last);
             for index in known + 1..=last {
-                self.proposed_at.entry(index).or_insert(now);
+                self.proposed_at.entry((index, raft.term_at(index))).or_insert(now);
             }
         } else {
             self.lengths.remove(&node);
@@ -180,7 +180,7 @@ impl LockInvariants {
     fn take_committed(&mut self, now: Micros) -> Result<(), Broken> {
         while let Some(payload) = self.raft.committed(self.applied_index + 1) {
             let index = self.applied_index + 1;
-            let proposed_at = self.proposed_at.remove(&index).unwrap_or(now);
+            let proposed_at = self.proposed_at.remove(&(index, self.raft.committed_term(index))).unwrap_or(now);
             self.applied_index = index;
             let bytes = match payload {
                 Payload::Command(bytes) => bytes,

@@ -6,6 +6,8 @@
 
 mod store;
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use rashomon_history::Key;
 
@@ -168,6 +170,11 @@ impl Resource {
     /// The highest token that was used for a key.
     pub(super) fn token(&self, key: &Key) -> u64 {
         self.store.token(key)
+    }
+
+    /// Everything that is stored, in words, by key.
+    pub(super) fn data(&self) -> BTreeMap<String, String> {
+        self.store.data()
     }
 
     pub(super) fn status(&self) -> Status {

@@ -1,6 +1,6 @@
 //! The lock service in the simulation.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_harness::{
     LockSettings, Plan, RandomContext, Settings, Simulated, SimulationLimits, Simulator, SystemError, Tunable,
@@ -175,6 +175,10 @@ impl SimulatedSystem for LockService {
 
     fn keeps_terms(plan: &Plan) -> bool {
         keeps_terms(plan)
+    }
+
+    fn durable_data(server: &LockNode) -> BTreeMap<String, String> {
+        server.resource().map(|resource| resource.data()).unwrap_or_default()
     }
 
     fn describe(message: &Message) -> (&'static str, String, String) {

@@ -1,4 +1,4 @@
-//! What must hold inside the nodes: the properties of Raft in each group, and that no shard has two owners.
+//! What must hold inside the nodes: the properties of Raft in each group, no shard has two owners, and locks are respected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,9 +6,11 @@ use rashomon_raft::server::{Micros, NodeId, Write};
 use rashomon_raft::{Invariants, Raft};
 use rashomon_simulation::Running;
 
+use super::participant::Phase;
 use super::shared_log::SharedLog;
 use super::{Config, Directory, GroupId, Message, ShardId, ShardNode, Shards, Store};
-use crate::txn::Decisions;
+use crate::kv;
+use crate::txn::{Decisions, Stamp, TxnId};
 
 /// Checks a cluster while it runs.
 pub struct ShardInvariants {
@@ -17,7 +19,9 @@ pub struct ShardInvariants {
     groups: BTreeMap<GroupId, Invariants<Store>>,
     /// The shards that each group owns after this entry of its log. The latest entry that any node has applied counts.
     owned: BTreeMap<GroupId, (u64, BTreeSet<ShardId>)>,
-    two_owners: Option<String>,
+    /// The objects that each execution of a transaction has seen.
+    locked: BTreeMap<(ShardId, TxnId, Stamp), Vec<Option<kv::Object>>>,
+    violation: Option<(String, String)>,
 }
 
 impl ShardInvariants {
@@ -32,7 +36,8 @@ impl ShardInvariants {
             coordinators: Invariants::new(nodes, Decisions::new(config.txn_limits.decisions)),
             groups: groups.all().map(of_group).collect(),
             owned: BTreeMap::new(),
-            two_owners: None,
+            locked: BTreeMap::new(),
+            violation: None,
         }
     }
 
@@ -49,6 +54,25 @@ impl ShardInvariants {
                 *owned = raft.machine().owned().collect();
                 self.check_owners(group);
             }
+            self.check_locks(raft.machine());
+        }
+    }
+
+    /// Nothing changes the keys of a transaction between its execution and its end.
+    fn check_locks(&mut self, store: &Store) {
+        for (shard, held) in store.owned().filter_map(|shard| Some((shard, store.get(shard)?))) {
+            for (txn, part) in held.participant.open.iter().filter(|(_, part)| part.phase != Phase::Waiting) {
+                let first = || part.ops.iter().map(|op| held.objects().get(op.key()).cloned()).collect();
+                let seen = self.locked.entry((shard, *txn, part.stamp)).or_insert_with(first);
+                if let Some((op, _)) =
+                    part.ops.iter().zip(seen).find(|(op, seen)| held.objects().get(op.key()) != seen.as_ref())
+                {
+                    self.violation.get_or_insert((
+                        "strict-locking".into(),
+                        format!("{} was changed while transaction {txn} relied on its lock", op.key()),
+                    ));
+                }
+            }
         }
     }
 
@@ -57,7 +81,7 @@ impl ShardInvariants {
         let others = self.owned.iter().filter(|(other, _)| **other != group);
         let shared = others.filter_map(|(other, (_, shards))| Some((other, shards.intersection(owned).next()?)));
         for (other, shard) in shared {
-            self.two_owners.get_or_insert(format!("{shard} is owned by {group} and by {other}"));
+            self.violation.get_or_insert(("two-owners".into(), format!("{shard} is owned by {group} and by {other}")));
         }
     }
 }
@@ -127,8 +151,7 @@ impl rashomon_simulation::Invariants<Shards> for ShardInvariants {
             [(GroupId::DIRECTORY, self.directory.violation()), (GroupId::COORDINATORS, self.coordinators.violation())];
         let mut all =
             shared.into_iter().chain(self.groups.iter().map(|(group, invariants)| (*group, invariants.violation())));
-        let two_owners = self.two_owners.as_ref().map(|text| ("two-owners".to_owned(), text.clone()));
-        two_owners.or_else(|| {
+        self.violation.clone().or_else(|| {
             all.find_map(|(group, broken)| {
                 broken.map(|broken| (broken.name().to_owned(), format!("{group}: {broken}")))
             })

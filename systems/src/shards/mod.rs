@@ -36,6 +36,7 @@ mod bug;
 mod client;
 mod config;
 mod directory;
+mod explorer;
 mod invariants;
 mod members;
 mod message;

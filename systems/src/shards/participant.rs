@@ -32,9 +32,9 @@ pub(super) struct Participant {
 /// The steps of a transaction that concern one shard.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Part {
-    ops: Vec<Op>,
+    pub(super) ops: Vec<Op>,
     /// A late `Execute` starts the transaction again. The stamp keeps a late `Prepare` from confirming that.
-    stamp: Stamp,
+    pub(super) stamp: Stamp,
     pub(super) phase: Phase,
     writes: Vec<kv::Command>,
 }

@@ -12,6 +12,7 @@ use rashomon_simulation::world::Build;
 use rashomon_simulation::{Explorer, Running, SimulatedSystem, run_simulated, settled_members};
 use rashomon_workloads::Workload;
 
+use super::explorer::ShardExplorer;
 use super::members::next_changes;
 use super::system::shards;
 use super::workload_client::WorkloadClient;
@@ -25,6 +26,9 @@ use crate::kv::{
 };
 use crate::txn::{self, Bank, Isolation, Transactions, TxnExplorer, tuning};
 
+/// A transaction needs a request per shard and phase. With a lower limit, the final reads of all nodes starve each other.
+const FEWEST_TXN_REQUESTS: usize = 64;
+
 /// A client that starts with the node `home`.
 pub(super) fn client(plan: &Plan, home: NodeId, sessions: bool) -> Box<dyn ClientMachine> {
     let Config { shards, bug, .. } = config(plan);
@@ -35,8 +39,12 @@ pub(super) fn client(plan: &Plan, home: NodeId, sessions: bool) -> Box<dyn Clien
 /// The configuration of all nodes, except for their IDs.
 pub(super) fn config(plan: &Plan) -> Config {
     let churn = plan.settings.get("churn").and_then(|churn| parse_duration(churn).ok()).unwrap_or_default();
+    let mut raft = raft_config(plan, plan.nodes);
+    if Workload::TRANSACTIONS.contains(&plan.workload) {
+        raft.limits.open_requests = raft.limits.open_requests.max(FEWEST_TXN_REQUESTS);
+    }
     Config {
-        raft: raft_config(plan, plan.nodes),
+        raft,
         groups: Groups { nodes: plan.nodes },
         shards: shards(&plan.settings).unwrap_or(1),
         sessions: session_options(plan),
@@ -162,10 +170,11 @@ impl SimulatedSystem for Shards {
     }
 
     fn explorer(plan: &Plan) -> Option<Box<dyn Explorer>> {
-        Some(match Workload::TRANSACTIONS.contains(&plan.workload) {
+        let inner: Box<dyn Explorer> = match Workload::TRANSACTIONS.contains(&plan.workload) {
             true => Box::new(TxnExplorer::new(Isolation::Serializable, tuning::limits(plan).ops)),
             false => Box::new(KvExplorer::new(session_options(plan), |key| format!("/v1/kv/{key}/sessions"))),
-        })
+        };
+        Some(Box::new(ShardExplorer::new(inner, Groups { nodes: plan.nodes })))
     }
 
     fn leads(server: &ShardNode) -> Option<u64> {

@@ -27,6 +27,8 @@ pub struct Config {
     pub bank: Bank,
     /// The Raft timeouts of a group of coordinators.
     pub raft_timing: rashomon_raft::Timing,
+    /// Whether the leader of a group steps down if it hears from no majority.
+    pub check_quorum: bool,
     /// The seed of all random choices. Must differ between servers, and between restarts of a server.
     pub seed: u64,
     /// The planted bug, if any.
@@ -122,6 +124,7 @@ impl Config {
             limits: TxnLimits::default(),
             bank: Bank::default(),
             raft_timing: rashomon_raft::Timing::default(),
+            check_quorum: true,
             seed: 0,
             bug: None,
         }

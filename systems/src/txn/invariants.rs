@@ -14,131 +14,14 @@
 //!
 //! Only the first violation is kept; nothing is checked after it.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
+mod violation;
 
-use super::{Decision, Fact, Message, TxnId, TxnMessage, TxnNode, Vote};
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Decision, Fact, Message, Stamp, TxnId, TxnMessage, TxnNode, Vote};
 use rashomon_raft::server::{Micros, NodeId, Write, WriteId};
 use rashomon_simulation::world::Observer;
-
-/// A violation.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum TxnViolation {
-    /// Two nodes have decided differently (AC1).
-    Agreement {
-        /// The transaction.
-        txn: TxnId,
-        /// The first node that decided, and its decision.
-        first: (NodeId, Decision),
-        /// The node with the other decision.
-        then: (NodeId, Decision),
-        /// With three-phase commit, the nodes that knew before any decision that all had voted yes.
-        knew: BTreeSet<NodeId>,
-    },
-    /// A node has reversed its decision (AC2).
-    Stability {
-        /// The transaction.
-        txn: TxnId,
-        /// The node.
-        node: NodeId,
-        /// Its last decision.
-        now: Decision,
-    },
-    /// A transaction was committed without all votes (AC3).
-    Validity {
-        /// The transaction.
-        txn: TxnId,
-        /// The node that committed it.
-        node: NodeId,
-        /// The nodes that executed a step and have not voted yes.
-        without: BTreeSet<NodeId>,
-    },
-    /// The response to a client differs from the decision.
-    ClientAgreement {
-        /// The transaction.
-        txn: TxnId,
-        /// The node that decided, and its decision.
-        decided: (NodeId, Decision),
-    },
-    /// A node has forgotten its yes in a crash.
-    DurableYes {
-        /// The transaction.
-        txn: TxnId,
-        /// The node.
-        node: NodeId,
-    },
-    /// A node that voted yes no longer holds its locks.
-    StrictLocking {
-        /// The transaction.
-        txn: TxnId,
-        /// The node.
-        node: NodeId,
-        /// The key of the lock.
-        key: String,
-    },
-}
-
-impl TxnViolation {
-    /// The name of the property.
-    #[must_use]
-    pub fn name(&self) -> &'static str {
-        match self {
-            Self::Agreement { .. } => "agreement",
-            Self::Stability { .. } => "stability",
-            Self::Validity { .. } => "commit-validity",
-            Self::ClientAgreement { .. } => "client-agreement",
-            Self::DurableYes { .. } => "durable-yes",
-            Self::StrictLocking { .. } => "strict-locking",
-        }
-    }
-}
-
-impl fmt::Display for TxnViolation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Agreement { txn, first: (first, decision), then: (then, other), knew } => {
-                let why = |node, decision| why(knew, node, decision);
-                write!(
-                    f,
-                    "transaction {txn}: {first} decided to {}{}, and {then} to {}{} (AC1)",
-                    decision.name(),
-                    why(first, decision),
-                    other.name(),
-                    why(then, other)
-                )
-            }
-            Self::Stability { txn, node, now } => {
-                write!(f, "transaction {txn}: {node} decided to {}, after it had decided differently (AC2)", now.name())
-            }
-            Self::Validity { txn, node, without } => {
-                let without: Vec<String> = without.iter().map(NodeId::to_string).collect();
-                write!(f, "transaction {txn}: {node} committed it without the yes of {} (AC3)", without.join(", "))
-            }
-            Self::ClientAgreement { txn, decided: (node, decision) } => {
-                write!(
-                    f,
-                    "transaction {txn}: {node} decided to {}, but its client got another response",
-                    decision.name()
-                )
-            }
-            Self::DurableYes { txn, node } => {
-                write!(f, "transaction {txn}: {node} had voted yes, but has forgotten it in a crash")
-            }
-            Self::StrictLocking { txn, node, key } => {
-                write!(f, "transaction {txn}: {node} voted yes, but released the lock on {key} without a decision")
-            }
-        }
-    }
-}
-
-/// The reason for a node's decision in three-phase commit.
-fn why(knew: &BTreeSet<NodeId>, node: &NodeId, decision: &Decision) -> &'static str {
-    match (knew.contains(node), decision) {
-        (true, Decision::Commit { .. }) => ", knowing that all had voted yes",
-        (false, Decision::Abort) if !knew.is_empty() => ", not knowing that all had voted yes",
-        (true, Decision::Abort) | (false, Decision::Commit { .. } | Decision::Abort) => "",
-    }
-}
+pub use violation::TxnViolation;
 
 /// The known history of one transaction.
 #[derive(Default)]
@@ -149,6 +32,9 @@ struct Observed {
     agreed: BTreeSet<NodeId>,
     /// With three-phase commit, the nodes that have announced or acknowledged that all voted yes.
     knew: BTreeSet<NodeId>,
+    /// The last execution of each shard, and the one that it should vote on.
+    executed: BTreeMap<NodeId, Stamp>,
+    to_confirm: BTreeMap<NodeId, Stamp>,
     first: Option<(NodeId, Decision)>,
     decided: BTreeMap<NodeId, Decision>,
     /// Whether its client got the response that it was committed.
@@ -158,9 +44,11 @@ struct Observed {
 /// Checks a transaction cluster while it runs. See the [module](self).
 #[derive(Default)]
 pub struct TxnInvariants {
-    stories: BTreeMap<TxnId, Observed>,
+    transactions: BTreeMap<TxnId, Observed>,
     /// For each shard, the transactions that it voted yes on and has not decided.
     in_doubt: BTreeMap<NodeId, BTreeSet<TxnId>>,
+    /// For each shard, the transactions that it would find prepared after a crash.
+    on_disk: BTreeMap<NodeId, BTreeSet<TxnId>>,
     violation: Option<(Micros, TxnViolation)>,
 }
 
@@ -174,18 +62,18 @@ impl TxnInvariants {
     /// The number of committed transactions.
     #[must_use]
     pub fn commits(&self) -> usize {
-        self.stories.values().filter(|story| story.first.is_some_and(|(_, decision)| decision.is_commit())).count()
+        self.transactions.values().filter(|seen| seen.first.is_some_and(|(_, decision)| decision.is_commit())).count()
     }
 
     /// Transactions that were aborted although all voted yes: there are none without failures (AC4).
     #[must_use]
     pub fn aborted_in_vain(&self) -> Vec<TxnId> {
-        let in_vain = |story: &Observed| {
-            story.first.is_some_and(|(_, decision)| decision == Decision::Abort)
-                && !story.asked.is_empty()
-                && story.asked.is_subset(&story.agreed)
+        let in_vain = |seen: &Observed| {
+            seen.first.is_some_and(|(_, decision)| decision == Decision::Abort)
+                && !seen.asked.is_empty()
+                && seen.asked.is_subset(&seen.agreed)
         };
-        self.stories.iter().filter(|(_, story)| in_vain(story)).map(|(txn, _)| *txn).collect()
+        self.transactions.iter().filter(|(_, seen)| in_vain(seen)).map(|(txn, _)| *txn).collect()
     }
 
     fn break_promise(&mut self, now: Micros, violation: TxnViolation) {
@@ -196,15 +84,15 @@ impl TxnInvariants {
         if let Some(in_doubt) = self.in_doubt.get_mut(&node) {
             in_doubt.remove(&txn);
         }
-        let story = self.stories.entry(txn).or_default();
-        let before = story.decided.insert(node, decision);
-        let first = *story.first.get_or_insert((node, decision));
-        let without: BTreeSet<NodeId> = story.asked.difference(&story.agreed).copied().collect();
-        let told = story.told;
+        let seen = self.transactions.entry(txn).or_default();
+        let before = seen.decided.insert(node, decision);
+        let first = *seen.first.get_or_insert((node, decision));
+        let without: BTreeSet<NodeId> = seen.asked.difference(&seen.agreed).copied().collect();
+        let told = seen.told;
         if before.is_some_and(|before| before.is_commit() != decision.is_commit()) {
             self.break_promise(now, TxnViolation::Stability { txn, node, now: decision });
         } else if first.1.is_commit() != decision.is_commit() {
-            let knew = story.knew.clone();
+            let knew = seen.knew.clone();
             self.break_promise(now, TxnViolation::Agreement { txn, first, then: (node, decision), knew });
         } else if decision.is_commit() && !without.is_empty() {
             self.break_promise(now, TxnViolation::Validity { txn, node, without });
@@ -214,10 +102,41 @@ impl TxnInvariants {
     }
 
     fn tell(&mut self, now: Micros, txn: TxnId, committed: bool) {
-        let story = self.stories.entry(txn).or_default();
-        story.told = Some(committed);
-        if let Some(decided) = story.first.filter(|(_, decision)| decision.is_commit() != committed) {
+        let seen = self.transactions.entry(txn).or_default();
+        seen.told = Some(committed);
+        if let Some(decided) = seen.first.filter(|(_, decision)| decision.is_commit() != committed) {
             self.break_promise(now, TxnViolation::ClientAgreement { txn, decided });
+        }
+    }
+
+    /// Checks what a shard says, whether or not the message does harm in this run.
+    fn check_message(&mut self, node: NodeId, to: NodeId, message: &TxnMessage) -> Option<TxnViolation> {
+        let txn = message.txn();
+        let seen = self.transactions.entry(txn).or_default();
+        if let TxnMessage::Prepare { stamp, .. } = message {
+            seen.to_confirm.insert(to, *stamp);
+        }
+        let is_prepared = self.on_disk.get(&node)?.contains(&txn);
+        match *message {
+            TxnMessage::Executed { stamp, .. } => {
+                seen.executed.insert(node, stamp);
+                None
+            }
+            // The decision may have overtaken the vote.
+            TxnMessage::Voted { .. } if seen.first.is_some() => None,
+            TxnMessage::Voted { vote: Vote::Yes, .. } if !is_prepared => {
+                Some(TxnViolation::DurableBeforeSent { txn, node, what: "vote" })
+            }
+            TxnMessage::Voted { vote: Vote::Yes, .. } if seen.executed.get(&node) != seen.to_confirm.get(&node) => {
+                Some(TxnViolation::SameExecution { txn, node })
+            }
+            TxnMessage::Acknowledge { .. } if is_prepared => {
+                Some(TxnViolation::DurableBeforeSent { txn, node, what: "commit" })
+            }
+            TxnMessage::Decide { decision: now @ Decision::Abort, .. } if seen.decided.get(&node)?.is_commit() => {
+                Some(TxnViolation::Stability { txn, node, now })
+            }
+            _ => None,
         }
     }
 
@@ -234,6 +153,7 @@ impl TxnInvariants {
 impl Observer<TxnNode> for TxnInvariants {
     fn recovered(&mut self, now: Micros, node: NodeId, server: &TxnNode) {
         let Some(shard) = server.shard() else { return };
+        self.on_disk.insert(node, shard.in_doubt().into_iter().collect());
         for txn in self.in_doubt.get(&node).cloned().unwrap_or_default() {
             match shard.decision(txn) {
                 Some(decision) => self.decide(now, node, txn, decision),
@@ -259,22 +179,25 @@ impl Observer<TxnNode> for TxnInvariants {
 
     fn sent(&mut self, now: Micros, _number: u64, from: NodeId, to: NodeId, message: &Message) {
         let Message::Commit(message) = message else { return };
+        if let Some(violation) = self.check_message(from, to, message) {
+            self.break_promise(now, violation);
+        }
         match message {
             TxnMessage::Execute { txn, .. } => {
-                self.stories.entry(*txn).or_default().asked.insert(to);
+                self.transactions.entry(*txn).or_default().asked.insert(to);
             }
             TxnMessage::Voted { txn, vote: Vote::Yes } => {
-                let story = self.stories.entry(*txn).or_default();
-                story.agreed.insert(from);
-                if !story.decided.contains_key(&from) {
+                let seen = self.transactions.entry(*txn).or_default();
+                seen.agreed.insert(from);
+                if !seen.decided.contains_key(&from) {
                     self.in_doubt.entry(from).or_default().insert(*txn);
                 }
             }
             TxnMessage::Voted { txn, vote: Vote::ReadOnly } => {
-                self.stories.entry(*txn).or_default().agreed.insert(from);
+                self.transactions.entry(*txn).or_default().agreed.insert(from);
             }
             TxnMessage::PreCommit { txn, .. } | TxnMessage::PreCommitted { txn } => {
-                self.stories.entry(*txn).or_default().knew.insert(from);
+                self.transactions.entry(*txn).or_default().knew.insert(from);
             }
             TxnMessage::Decide { txn, decision } if decision.is_commit() => {
                 self.decide(now, from, *txn, *decision);
@@ -292,7 +215,9 @@ impl Observer<TxnNode> for TxnInvariants {
 
     fn arrived(&mut self, _now: Micros, _number: u64, _to: NodeId) {}
 
-    fn durable(&mut self, _node: NodeId, _id: WriteId, _write: &Write) {}
+    fn durable(&mut self, node: NodeId, _id: WriteId, write: &Write) {
+        self.on_disk.entry(node).and_modify(|prepared| super::participant::follow_promises(prepared, write));
+    }
 
     fn crashed(&mut self, _now: Micros, _node: NodeId) {}
 }

@@ -55,6 +55,7 @@ impl Replicated {
     pub(crate) fn recover(config: Config, recovered: Recovered) -> Result<Self, RecoverError> {
         let raft_config = rashomon_raft::Config {
             timing: config.raft_timing,
+            check_quorum: config.check_quorum,
             seed: config.seed,
             compaction: rashomon_raft::Compaction {
                 threshold_entries: config.limits.records as u64,

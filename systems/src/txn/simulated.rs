@@ -1,6 +1,6 @@
 //! Transactions over shards in the simulation.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_harness::{Plan, RandomContext, Settings, Simulated, SimulationLimits, Simulator, Tunable};
 use rashomon_nemesis::FaultKind;
@@ -84,11 +84,14 @@ impl SimulatedSystem for Transactions {
     const UNFINISHED: &'static str = "undecided";
 
     fn build(plan: &Plan) -> Servers {
-        let raft_timing = raft_config(plan, plan.nodes).timing;
-        let config = config(plan, NodeId(1));
-        // Three-phase commit relies on timeouts that are longer than any delay.
-        let timing = if config.protocol == Protocol::ThreePhase { config.timing } else { tuning::timing(plan) };
-        Servers(Config { raft_timing, timing, limits: tuning::limits(plan), ..config })
+        let rashomon_raft::Config { timing: raft_timing, check_quorum, .. } = raft_config(plan, plan.nodes);
+        let default = config(plan, NodeId(1));
+        let (mut timing, mut limits) = (tuning::timing(plan), tuning::limits(plan));
+        // Three-phase commit needs timeouts that are longer than any delay, and decisions that outlast any crash.
+        if default.protocol == Protocol::ThreePhase {
+            (timing, limits.decisions) = (default.timing, default.limits.decisions);
+        }
+        Servers(Config { raft_timing, check_quorum, timing, limits, ..default })
     }
 
     fn api() -> TxnApi {
@@ -160,6 +163,10 @@ impl SimulatedSystem for Transactions {
         let orphans = orphan_locks(running);
         let (node, count) = orphans.first()?;
         Some(format!("{count} transactions still hold or want locks of {node}"))
+    }
+
+    fn durable_data(server: &TxnNode) -> BTreeMap<String, String> {
+        server.shard().map(|shard| shard.data()).unwrap_or_default()
     }
 
     fn describe(message: &Message) -> (&'static str, String, String) {

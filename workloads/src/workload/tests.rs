@@ -143,3 +143,28 @@ fn append_means_transactions_for_systems_that_support_them() {
     assert_eq!(Workload::AppendTxn.among(Workload::TRANSACTIONS), Some(Workload::AppendTxn));
     assert_eq!(Workload::Append.among(Workload::LOCKS), None);
 }
+
+#[test]
+fn compare_and_sets_expect_the_last_value_that_was_seen() {
+    for workload in [Workload::Register, Workload::Delete] {
+        let (mut generator, mut swaps) = (workload.generator(1), 0);
+        let mut registers = std::collections::BTreeMap::<Key, Value>::new();
+        for _ in 0..1000 {
+            let call = generator.next_call(Asker { client: 0, role: Role::Mixed });
+            let register = registers.entry(call.key().unwrap().clone()).or_default();
+            let (after, returned) = match &call {
+                Call::Cas { from, to, .. } => {
+                    assert_eq!(from, register, "{workload}");
+                    swaps += 1;
+                    (to.clone(), Returned::Swapped)
+                }
+                Call::Write { value, .. } => (value.clone(), Returned::Done),
+                Call::Delete { .. } => (Value::Nil, Returned::Done),
+                _ => (register.clone(), Returned::Value(register.clone())),
+            };
+            *register = after;
+            generator.observe(0, &call, &Outcome::Ok(returned));
+        }
+        assert!(swaps > 100, "{workload}: {swaps}");
+    }
+}

@@ -45,6 +45,11 @@ pub(super) struct Store {
 }
 
 impl Store {
+    /// Everything that is stored, in words, by key.
+    pub(super) fn data(&self) -> BTreeMap<String, String> {
+        self.objects.iter().map(|(key, guarded)| (key.to_string(), format!("{guarded:?}"))).collect()
+    }
+
     pub(super) fn writes(&self) -> u64 {
         self.writes
     }

@@ -18,7 +18,7 @@ use rashomon_history::Key;
 use rashomon_random::Rng;
 
 pub(crate) use locks::{LockTable, Mode};
-pub(super) use record::Promise;
+pub(super) use record::{Promise, follow_promises};
 use record::{Record, State};
 use store::Store;
 
@@ -217,6 +217,11 @@ impl Participant {
     /// What the shard did in its last batch.
     pub(super) fn facts(&self) -> &[Fact] {
         self.facts.all()
+    }
+
+    /// Everything that is stored, in words, by key.
+    pub(super) fn data(&self) -> BTreeMap<String, String> {
+        self.store.data()
     }
 
     pub(super) fn locks(&self) -> &LockTable {

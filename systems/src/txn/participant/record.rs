@@ -1,6 +1,6 @@
 //! What a participant writes to disk, and how it is read back.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_history::Key;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use super::super::object::{Effect, Object};
 use super::super::outbox::{ForeignLog, decode};
 use super::super::{Config, Decision, Isolation, Timestamp, TxnId};
 use super::Store;
-use rashomon_raft::server::{NodeId, Recovered};
+use rashomon_raft::server::{NodeId, Recovered, Write};
 
 /// One record of the log.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -98,5 +98,23 @@ impl Store {
             Isolation::Serializable | Isolation::ReadCommitted => 1,
         };
         effects.iter().for_each(|(key, effect)| self.apply(key, effect, at, most));
+    }
+}
+
+/// Updates the transactions that are prepared according to the disk, when a write is durable. For the invariants.
+pub(in super::super) fn follow_promises(prepared: &mut BTreeSet<TxnId>, write: &Write) {
+    match write {
+        Write::Checkpoint { snapshot, .. } => {
+            *prepared = decode::<State>(snapshot).into_iter().flat_map(|state| state.prepared.into_keys()).collect()
+        }
+        Write::Append(records) => {
+            for record in records {
+                match decode(record) {
+                    Ok(Record::Prepared { txn, .. }) => prepared.insert(txn),
+                    Ok(Record::Decided { txn, .. }) => prepared.remove(&txn),
+                    _ => continue,
+                };
+            }
+        }
     }
 }

@@ -29,6 +29,20 @@ pub(in super::super) struct Store {
 }
 
 impl Store {
+    /// Everything that is stored, in words, by key.
+    pub(super) fn data(&self) -> BTreeMap<String, String> {
+        let describe = |Versions { kept, is_cut }: &Versions| {
+            let times: Vec<String> = kept.iter().map(|version| version.at.to_string()).collect();
+            format!(
+                "{:?}, versions {}{}",
+                kept.last().map(|last| &last.object),
+                if *is_cut { "... " } else { "" },
+                times.join(" ")
+            )
+        };
+        self.objects.iter().map(|(key, versions)| (key.to_string(), describe(versions))).collect()
+    }
+
     /// The latest version.
     pub(super) fn latest(&self, key: &Key) -> Option<&Object> {
         self.objects.get(key)?.kept.last().map(|version| &version.object)

@@ -1,0 +1,151 @@
+//! Violations of atomic commitment.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use rashomon_raft::server::NodeId;
+
+use crate::txn::{Decision, TxnId};
+
+/// A violation.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum TxnViolation {
+    /// Two nodes have decided differently (AC1).
+    Agreement {
+        /// The transaction.
+        txn: TxnId,
+        /// The first node that decided, and its decision.
+        first: (NodeId, Decision),
+        /// The node with the other decision.
+        then: (NodeId, Decision),
+        /// With three-phase commit, the nodes that knew before any decision that all had voted yes.
+        knew: BTreeSet<NodeId>,
+    },
+    /// A node has reversed its decision (AC2).
+    Stability {
+        /// The transaction.
+        txn: TxnId,
+        /// The node.
+        node: NodeId,
+        /// Its last decision.
+        now: Decision,
+    },
+    /// A transaction was committed without all votes (AC3).
+    Validity {
+        /// The transaction.
+        txn: TxnId,
+        /// The node that committed it.
+        node: NodeId,
+        /// The nodes that executed a step and have not voted yes.
+        without: BTreeSet<NodeId>,
+    },
+    /// The response to a client differs from the decision.
+    ClientAgreement {
+        /// The transaction.
+        txn: TxnId,
+        /// The node that decided, and its decision.
+        decided: (NodeId, Decision),
+    },
+    /// A node has forgotten its yes in a crash.
+    DurableYes {
+        /// The transaction.
+        txn: TxnId,
+        /// The node.
+        node: NodeId,
+    },
+    /// A shard has sent a message that relies on something that is not on its disk.
+    DurableBeforeSent {
+        /// The transaction.
+        txn: TxnId,
+        /// The shard.
+        node: NodeId,
+        /// `vote` or `commit`.
+        what: &'static str,
+    },
+    /// A shard has voted yes on another execution than the one whose reads the coordinator has.
+    SameExecution {
+        /// The transaction.
+        txn: TxnId,
+        /// The shard.
+        node: NodeId,
+    },
+    /// A node that voted yes no longer holds its locks.
+    StrictLocking {
+        /// The transaction.
+        txn: TxnId,
+        /// The node.
+        node: NodeId,
+        /// The key of the lock.
+        key: String,
+    },
+}
+
+impl TxnViolation {
+    /// The name of the property.
+    #[must_use]
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Agreement { .. } => "agreement",
+            Self::Stability { .. } => "stability",
+            Self::Validity { .. } => "commit-validity",
+            Self::ClientAgreement { .. } => "client-agreement",
+            Self::DurableYes { .. } => "durable-yes",
+            Self::DurableBeforeSent { .. } => "durable-before-sent",
+            Self::SameExecution { .. } => "same-execution",
+            Self::StrictLocking { .. } => "strict-locking",
+        }
+    }
+}
+
+impl fmt::Display for TxnViolation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Agreement { txn, first: (first, decision), then: (then, other), knew } => {
+                let why = |node, decision| why(knew, node, decision);
+                write!(
+                    f,
+                    "transaction {txn}: {first} decided to {}{}, and {then} to {}{} (AC1)",
+                    decision.name(),
+                    why(first, decision),
+                    other.name(),
+                    why(then, other)
+                )
+            }
+            Self::Stability { txn, node, now } => {
+                write!(f, "transaction {txn}: {node} decided to {}, after it had decided differently (AC2)", now.name())
+            }
+            Self::Validity { txn, node, without } => {
+                let without: Vec<String> = without.iter().map(NodeId::to_string).collect();
+                write!(f, "transaction {txn}: {node} committed it without the yes of {} (AC3)", without.join(", "))
+            }
+            Self::ClientAgreement { txn, decided: (node, decision) } => {
+                write!(
+                    f,
+                    "transaction {txn}: {node} decided to {}, but its client got another response",
+                    decision.name()
+                )
+            }
+            Self::DurableYes { txn, node } => {
+                write!(f, "transaction {txn}: {node} had voted yes, but has forgotten it in a crash")
+            }
+            Self::DurableBeforeSent { txn, node, what } => {
+                write!(f, "transaction {txn}: {node} confirmed its {what} before it was on the disk")
+            }
+            Self::SameExecution { txn, node } => {
+                write!(f, "transaction {txn}: {node} voted yes, but has executed it again since it sent the reads")
+            }
+            Self::StrictLocking { txn, node, key } => {
+                write!(f, "transaction {txn}: {node} voted yes, but released the lock on {key} without a decision")
+            }
+        }
+    }
+}
+
+/// The reason for a node's decision in three-phase commit.
+fn why(knew: &BTreeSet<NodeId>, node: &NodeId, decision: &Decision) -> &'static str {
+    match (knew.contains(node), decision) {
+        (true, Decision::Commit { .. }) => ", knowing that all had voted yes",
+        (false, Decision::Abort) if !knew.is_empty() => ", not knowing that all had voted yes",
+        (true, Decision::Abort) | (false, Decision::Commit { .. } | Decision::Abort) => "",
+    }
+}
