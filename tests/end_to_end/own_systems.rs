@@ -196,5 +196,7 @@ fn clients_do_not_notice_that_shards_move_unless_a_bug_is_planted() {
             "8s",
         ]);
         run.expect_verdict("valid", 0);
+        let checkers = run.verdict()["checkers"].to_string();
+        assert!(checkers.contains("stored data") && checkers.contains("shards moved"), "{checkers}");
     }
 }

@@ -75,3 +75,11 @@ fn a_fault_that_only_a_simulation_can_do_is_refused_elsewhere() {
     assert_eq!(answer.code, Some(254));
     assert!(answer.stderr.contains("power"), "{}", answer.stderr);
 }
+
+#[test]
+fn a_swarm_lists_what_never_occurred() {
+    let told = simulate(&["--seed", "1", "--count", "3", "--workload", "register", "--nemesis", "none"]).answer.stdout;
+    let never = told.lines().find(|line| line.starts_with("never seen")).expect("something is missing");
+    assert!(never.contains("call delete") && never.contains("error learner-behind"), "{never}");
+    assert!(!never.contains("call cas") && !never.contains("not-leader"), "{never}");
+}

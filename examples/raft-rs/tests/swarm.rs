@@ -17,7 +17,7 @@ fn run(reads: &str, keep_going: bool) -> SwarmReport {
 fn it_is_linearizable_under_all_faults() {
     let report = run("confirmed", true);
     assert_eq!((report.runs, report.violations), (300, vec![]));
-    assert!(report.operations[0] > 10_000, "{:?}", report.operations);
+    assert!(report.coverage.operations()[0] > 10_000, "{:?}", report.coverage.operations());
 }
 
 #[test]

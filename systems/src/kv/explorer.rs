@@ -29,6 +29,8 @@ struct Session {
     key: Key,
     object: Option<Object>,
     awaiting: u64,
+    /// Only a last read follows: a late copy of the refused command would be applied if the session made room.
+    is_full: bool,
     commands: BTreeMap<u64, (Call, Expected)>,
     unanswered: Option<(Call, Option<SessionUse>, Expected)>,
 }
@@ -56,7 +58,15 @@ impl Explorer for KvExplorer {
     fn check(&mut self, response: &HttpResponse) -> Result<(), String> {
         let Some(session) = &mut self.session else {
             let key = self.next_key();
-            let new = |id| Session { id, key, object: None, awaiting: 1, commands: BTreeMap::new(), unanswered: None };
+            let new = |id| Session {
+                id,
+                key,
+                object: None,
+                awaiting: 1,
+                is_full: false,
+                commands: BTreeMap::new(),
+                unanswered: None,
+            };
             self.session = api::opened(&response.body).map(new);
             self.keys += u64::from(self.session.is_some());
             return Ok(());
@@ -70,9 +80,11 @@ impl Explorer for KvExplorer {
         session.unanswered = None;
         let has_expired = actual == Err(ErrorCode::UnknownSession)
             && self.limits.max_sessions < SessionOptions::default().max_sessions;
-        // A late copy of a refused command could still be applied.
-        if has_expired || actual == Err(ErrorCode::TooManyAwaited) {
+        if has_expired || session.is_full {
             self.session = None;
+        } else if actual == Err(ErrorCode::TooManyAwaited) {
+            let read = Call::Read { key: session.key.clone() };
+            (session.is_full, session.unanswered) = (true, Some((read.clone(), None, session.apply(&read))));
         }
         match expected {
             _ if has_expired || actual == expected => Ok(()),

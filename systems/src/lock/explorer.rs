@@ -1,5 +1,5 @@
 //! Uses the whole API of the lock service with a few sessions: several waits at once, more permits while holding some, releases of
-//! too many, retries, watches, and sessions that are closed or have expired.
+//! too many, retries, watches, sessions that are closed or have expired, and tokens in any order.
 //!
 //! The correct responses depend on the time of the log, so the [model](super::invariants) checks them there. This client only
 //! checks what a member adds: responses to retries and to watches.
@@ -38,6 +38,7 @@ enum Asked {
     Open,
     Command(u64),
     Watch(usize),
+    Resource,
     Other,
 }
 
@@ -80,6 +81,13 @@ impl Session {
 impl Explorer for LockExplorer {
     fn request(&mut self, rng: &mut Rng) -> HttpRequest {
         let (place, lock) = (rng.below(SESSIONS), rng.below(SIZES.len()));
+        // In bursts, so that they find the node of the resource.
+        if rng.chance(if matches!(self.asked.0, Asked::Resource) { 85 } else { 3 }) {
+            self.asked.0 = Asked::Resource;
+            let (method, body) =
+                if rng.chance(70) { (Method::Put, Some(json!({ "value": lock }))) } else { (Method::Get, None) };
+            return http(method, format!("/v1/resources/explored-{lock}?token={}", rng.between(1, 20)), body);
+        }
         let other = |method, id, rest| (Asked::Other, http(method, format!("/v1/sessions/{id}{rest}"), None));
         let (asked, request) = match (&mut self.sessions[place], rng.below(30)) {
             (None, _) => {

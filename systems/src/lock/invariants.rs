@@ -165,7 +165,7 @@ impl LockInvariants {
         if let Some(request) = member.overdue() {
             return self.note(Broken::new(
                 "answered",
-                format!("{node} knows the response to {request}, but lets the client wait"),
+                format!("{node} still waits for {request}, although the log has decided it"),
             ));
         }
         let applied_index = raft.applied_index();

@@ -60,7 +60,9 @@ impl Member {
 
     /// A request that should have been answered in the last flush, in words.
     pub(super) fn overdue(&self) -> Option<String> {
-        self.waiting.overdue(self.raft.machine())
+        let is_idle = self.raft.is_leader() && self.raft.applied_index() == self.raft.last_index();
+        let own = self.advance.filter(|_| is_idle).map(|_| "its own entry that advances the time".into());
+        own.or_else(|| self.waiting.overdue(self.raft.machine()))
     }
 
     fn has(&self, bug: Bug) -> bool {

@@ -76,6 +76,18 @@ impl ShardInvariants {
         }
     }
 
+    /// Moves only stop when every shard is where the ring wants it.
+    fn check_plan(&mut self, directory: &Directory) {
+        if directory.moving().is_none()
+            && let Some((shard, place)) = directory.shards().find(|(_, place)| place.owner != place.planned)
+        {
+            self.violation.get_or_insert((
+                "moves-continue".into(),
+                format!("{shard} belongs to {}, but no shard moves", place.planned),
+            ));
+        }
+    }
+
     fn check_owners(&mut self, group: GroupId) {
         let owned = &self.owned[&group].1;
         let others = self.owned.iter().filter(|(other, _)| **other != group);
@@ -96,7 +108,10 @@ impl rashomon_simulation::Invariants<Shards> for ShardInvariants {
     fn stepped(&mut self, _now: Micros, node: NodeId, server: &ShardNode) {
         for group in &server.flushed {
             match *group {
-                GroupId::DIRECTORY => self.directory.stepped(node, &server.directory),
+                GroupId::DIRECTORY => {
+                    self.directory.stepped(node, &server.directory);
+                    self.check_plan(server.directory.machine());
+                }
                 GroupId::COORDINATORS => self.coordinators.stepped(node, server.coordinator.raft()),
                 group => self.stepped_in(group, node, &server.groups[&group]),
             }
