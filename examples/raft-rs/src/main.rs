@@ -17,7 +17,7 @@ fn main() -> ExitCode {
     match run_all(&choices, number(1, 1), &options, &AtomicBool::new(false), |_| ()) {
         Ok(report) => {
             println!("{} runs in {:.1} s, {} invalid", report.runs, report.seconds, report.violations.len());
-            println!("operations (ok, fail, info): {:?}; faults: {}", report.operations, report.faults);
+            println!("operations (ok, fail, info): {:?}; faults: {}", report.coverage.operations(), report.faults);
             for (seed, finding) in report.violations.iter().take(5) {
                 println!("seed {seed}: {}: {}: {}", finding.check, finding.kind, finding.text);
             }
