@@ -43,9 +43,9 @@ test: export CARGO_PROFILE_DEV_DEBUG = 0
 # Many tests mostly wait for servers.
 test: export RUST_TEST_THREADS = 5
 test: packages
-	$(CARGO) test --workspace --tests --no-run
+	{ scripts/packages chromium-headless-shell || echo 'the tests of pages in a browser are skipped'; } & \
+		$(CARGO) test --workspace --tests --no-run && wait
 	target/debug/rashomon install || echo 'the tests of real systems are skipped'
-	scripts/packages chromium-headless-shell || echo 'the tests of pages in a browser are skipped'
 	$(CARGO) test --workspace --doc
 	$(CARGO) test --workspace --tests --no-fail-fast
 

@@ -8,6 +8,7 @@ use rashomon_raft::server::Micros;
 use rashomon_random::Rng;
 use rashomon_report::Leadership;
 use rashomon_report::lamport::Lamport;
+use rashomon_workloads::Workload;
 
 use crate::{Plan, RaftSettings, Settings, SystemError, Tunable};
 
@@ -33,6 +34,11 @@ pub trait Simulator: Send + Sync {
     /// Chooses settings at random, except for those that the user has chosen.
     fn random_settings(&self, context: &RandomContext<'_>) -> Settings {
         context.chosen.clone()
+    }
+
+    /// How many log entries an operation may have to wait for, one after the other. Deadlines grow with it.
+    fn entries_per_operation(&self, _workload: Workload) -> u64 {
+        1
     }
 
     /// The limits, sizes and intervals that the swarm may change.

@@ -15,7 +15,7 @@ impl<S: SimulatedSystem> Run<'_, S> {
     /// Some node must accept a write.
     pub(super) fn demand_write(&mut self) {
         let Some(write) = S::write_probe().filter(|_| !self.lifecycle.majority_lost) else { return };
-        (self.probe_token, self.probe_answered) = (WRITE_PROBE, false);
+        (self.probe_token, self.probe_answered, self.probe_refusal) = (WRITE_PROBE, false, None);
         let (bound_us, nodes) = (self.liveness_bound_us(), self.wanted_nodes());
         for _ in 0..bound_us / PROBE_US {
             nodes.iter().for_each(|node| self.cluster.ask(*node, WRITE_PROBE, write.clone()));
@@ -26,7 +26,7 @@ impl<S: SimulatedSystem> Run<'_, S> {
         let text = format!(
             "the cluster answers reads, but accepted no write for {} s without faults: {}",
             bound_us / 1_000_000,
-            self.describe_nodes(&nodes)
+            self.probe_refusal.take().unwrap_or_else(|| self.describe_nodes(&nodes))
         );
         self.violate(Check::Liveness, "no-write", text);
     }

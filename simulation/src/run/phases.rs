@@ -71,6 +71,8 @@ pub(super) struct Run<'a, S: SimulatedSystem> {
     /// The response to the last probe, see [`super::settle`].
     pub(super) probe_answered: bool,
     pub(super) probe_token: Token,
+    /// The last refusal of a probe, except for redirects.
+    pub(super) probe_refusal: Option<String>,
     /// The nodes that are already cut off when the liveness phase starts.
     pub(super) isolated: BTreeSet<NodeId>,
 }
@@ -109,6 +111,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
             final_reads_made: Vec::new(),
             probe_answered: false,
             probe_token: READ_PROBE,
+            probe_refusal: None,
             isolated: BTreeSet::new(),
             plan,
         }
@@ -265,9 +268,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
                     let actions = client.answered(self.cluster.now(), token, result, &mut self.shared);
                     self.carry_out_actions(client_of(token), actions);
                 }
-                None if token == self.probe_token => {
-                    self.probe_answered |= result.is_ok_and(|response| S::is_answer(&response))
-                }
+                None if token == self.probe_token => self.probed(result),
                 None => {
                     if let Ok(response) = result {
                         let response = self.shared.respond(response);

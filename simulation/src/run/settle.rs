@@ -7,14 +7,14 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use crate::world::{Disturbance, NetworkOptions, Token};
+use crate::world::{Disturbance, Lost, NetworkOptions, Token};
 use rashomon_nemesis::FaultKind;
 use rashomon_raft::Member;
 use rashomon_raft::server::{Micros, NodeId, Server};
 use rashomon_random::Rng;
 
 use super::phases::{LOOK_EVERY_US, Run};
-use crate::system::{Invariants, Running, SimulatedSystem};
+use crate::system::{Invariants, ResponseOf, Running, SimulatedSystem};
 use rashomon_harness::Check;
 use rashomon_harness::Simulation;
 
@@ -240,6 +240,15 @@ impl<S: SimulatedSystem> Run<'_, S> {
     fn probe(&mut self, leader: NodeId) {
         let (node, request) = S::probe(self.plan, leader);
         self.cluster.ask(node, READ_PROBE, request);
+    }
+
+    pub(super) fn probed(&mut self, result: Result<ResponseOf<S>, Lost>) {
+        let Ok(response) = result else { return };
+        self.probe_answered |= S::is_answer(&response);
+        let response = self.shared.respond(response);
+        if ![200, 421].contains(&response.status) {
+            self.probe_refusal = Some(String::from_utf8_lossy(&response.body).trim().into());
+        }
     }
 
     fn no_answer(&mut self, nodes: &BTreeSet<NodeId>, who: &str, bound_us: u64) {

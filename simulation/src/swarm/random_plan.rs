@@ -81,7 +81,8 @@ pub fn random_plan(choices: &Choices, seed: u64) -> Result<Plan, PlanError> {
         schedule.entries.push(last);
         schedule.entries.sort_by_key(|entry| entry.at_ms);
     }
-    let deadline_ms = random_deadline(&network, &disk, &mut stream("deadline"));
+    let deadline_ms =
+        random_deadline(&network, &disk, simulator.entries_per_operation(workload), &mut stream("deadline"));
     let tuning = random_tuning(simulator, &mut stream("tuning"));
     let triggers = random_triggers(choices, &size, &nemesis, &raft, &mut stream("triggers"));
     let batch_us = random_batch(&network, &mut stream("batches"));

@@ -56,6 +56,11 @@ pub(super) fn config(plan: &Plan) -> Config {
 }
 
 impl Simulator for Shards {
+    /// Two phases on up to five shards, which may be in one group.
+    fn entries_per_operation(&self, workload: Workload) -> u64 {
+        if Workload::TRANSACTIONS.contains(&workload) { 10 } else { 1 }
+    }
+
     fn tunables(&self) -> Vec<Tunable> {
         [TUNABLES, &tuning::LIMITS].concat()
     }

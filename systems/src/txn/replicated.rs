@@ -224,6 +224,8 @@ impl Replicated {
     fn propose(&mut self, want: Want) {
         let (waiting, command) = match want {
             Want::Commit { txn, at, participants } => (Waiting::Commit(txn), Command::Commit { txn, at, participants }),
+            // Participants ask again and again. An entry for each time could fill the log faster than it is replicated.
+            Want::Resolve { txn, .. } if self.is_resolving(txn) => return,
             Want::Resolve { txn, asker } => (Waiting::Resolve { txn, asker }, Command::Abort { txn }),
             Want::End { txn } => {
                 self.ending.insert(txn);
@@ -231,6 +233,10 @@ impl Replicated {
             }
         };
         self.ask(waiting, rashomon_raft::Request::Command(encode(&command)));
+    }
+
+    fn is_resolving(&self, asked: TxnId) -> bool {
+        self.waiting.values().any(|waiting| matches!(waiting, Waiting::Resolve { txn, .. } if *txn == asked))
     }
 
     fn ask(&mut self, waiting: Waiting, request: rashomon_raft::Request<()>) {

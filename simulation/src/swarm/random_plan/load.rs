@@ -64,9 +64,9 @@ pub(super) fn random_clients(size: &Size, raft: &RaftSettings, traffic: &Traffic
 }
 
 /// Long enough for a client that must find the leader in a working cluster, but often not longer.
-pub(super) fn random_deadline(network: &NetworkOptions, disk: &DiskOptions, rng: &mut Rng) -> u64 {
+pub(super) fn random_deadline(network: &NetworkOptions, disk: &DiskOptions, entries: u64, rng: &mut Rng) -> u64 {
     let message_us = u64::from(network.latency_min_us + network.latency_extra_us);
     let sync_us = u64::from(disk.sync_min_us + disk.sync_extra_us);
-    let needed_ms = (40 * message_us + 10 * sync_us) / 1000;
+    let needed_ms = entries * (40 * message_us + 10 * sync_us) / 1000;
     rng.pick(&[300, 1_000, 1_000, 2_000, 5_000]).max(needed_ms)
 }
