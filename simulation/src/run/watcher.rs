@@ -56,7 +56,6 @@ impl<S: SimulatedSystem> Watcher<S> {
 
     fn note_leader(&mut self, now: Micros, node: NodeId, server: &S::Server) {
         let Some(member) = S::member(server).filter(|member| member.is_leader()) else { return };
-        self.led_in.insert(node, member.term());
         if self.leaders.last().is_none_or(|last| last.term < member.term()) {
             let leader = Leadership { time_ns: time(now), node: node.to_string(), term: member.term() };
             self.leaders.push(leader);
@@ -83,7 +82,15 @@ impl<S: SimulatedSystem> Observer<S::Server> for Watcher<S> {
         self.take_over(now);
     }
 
+    /// A leader may be elected and deposed in one batch.
+    fn took_input(&mut self, node: NodeId, server: &S::Server) {
+        if let Some(member) = S::member(server).filter(|member| member.is_leader()) {
+            self.led_in.insert(node, member.term());
+        }
+    }
+
     fn stepped(&mut self, now: Micros, node: NodeId, server: &S::Server) {
+        self.took_input(node, server);
         self.note_leader(now, node, server);
         if let Some(trace) = &mut self.trace {
             trace.stepped::<S>(now, node, server);

@@ -9,6 +9,9 @@ pub trait Observer<S: Server> {
     /// A server has recovered from its disk.
     fn recovered(&mut self, now: Micros, node: NodeId, server: &S);
 
+    /// A server has processed one input of a batch.
+    fn took_input(&mut self, _node: NodeId, _server: &S) {}
+
     /// A server has processed its inputs, and was flushed.
     fn stepped(&mut self, now: Micros, node: NodeId, server: &S);
 

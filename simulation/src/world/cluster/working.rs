@@ -58,6 +58,7 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
             }
             if let Some(input) = life.input(delivery) {
                 life.server.step(local, input, &mut outputs);
+                self.observer.took_input(node, &life.server);
             }
         }
         if life.server.deadline() <= local {
