@@ -92,9 +92,7 @@ pub(crate) fn run(args: &InitArgs) -> Result<ExitCode, Failure> {
         outln!("created {}", path.display());
     }
     let path = folder.join(&toml);
+    outln!("\n`command` in {toml} starts the server. `--set bug=lost-writes --nemesis kill` shows a failure.");
     outln!("\nRun the first test:\n\n  rashomon test {} --time-limit 10s", quote(&path.to_string_lossy()));
-    outln!(
-        "\nAdd `--set bug=lost-writes --nemesis kill` to see a failure. Then change `command` in {toml} to start your own server."
-    );
     Ok(ExitCode::SUCCESS)
 }

@@ -119,7 +119,7 @@ fn print_report(choices: &Choices, first_seed: u64, report: &SwarmReport) {
     outln!("operations  {ok} ok, {fail} fail, {info} info");
     outln!("faults      {}", report.faults);
     let missing = choices.system.simulator().map(|simulator| report.coverage.missing(simulator)).unwrap_or_default();
-    if !missing.is_empty() {
+    if !missing.is_empty() && report.violations.is_empty() {
         outln!("never seen  {}", missing.join(", "));
     }
     outln!("speed       {}", speed(report));

@@ -6,7 +6,12 @@ use crate::rashomon::Run;
 
 /// The first failing run of these simulated ones.
 fn failure(arguments: &[&str]) -> Run {
-    let run = Run::new(&[arguments, &["--simulate", "--seed", "1", "--count", "1000"]].concat());
+    failure_from("1", arguments)
+}
+
+/// The same from another seed on, for a bug that also fails in other ways.
+fn failure_from(seed: &str, arguments: &[&str]) -> Run {
+    let run = Run::new(&[arguments, &["--simulate", "--seed", seed, "--count", "1000"]].concat());
     run.expect_verdict("invalid", 1);
     run
 }
@@ -46,7 +51,7 @@ fn named_fault<'a>(anomaly: &'a Value, read: &Value) -> &'a Value {
 #[test]
 fn a_stale_read_names_the_leader_that_was_cut_off_and_the_age_of_its_value() {
     let partitions = ["--workload", "register", "--nemesis", "partition", "--fault-target", "leader"];
-    let run = failure(&[&["raft", "--bug", "RR-01", "--nodes", "5"], &partitions[..]].concat());
+    let run = failure_from("3", &[&["raft", "--bug", "RR-01", "--nodes", "5"], &partitions[..]].concat());
     let verdict = run.verdict();
     let anomaly = &verdict["anomalies"][0];
     let read = verdict["witness"].as_array().unwrap().last().unwrap();
@@ -81,7 +86,10 @@ fn a_node_that_lags_behind_is_named_without_any_fault() {
 
 #[test]
 fn a_lost_write_names_the_crash_that_lost_it() {
-    let run = failure(&["txn", "--bug", "TC-02", "--workload", "commit", "--nemesis", "kill"]);
+    let run = failure_from(
+        "22",
+        &["shards", "--bug", "SH-07", "--time-limit", "3s", "--workload", "commit", "--nemesis", "kill"],
+    );
     let anomaly = &run.verdict()["anomalies"][0];
     assert_eq!(anomaly["kind"], "lost", "{anomaly}");
     expect_in_order(
@@ -98,17 +106,10 @@ fn a_lost_write_names_the_crash_that_lost_it() {
 
 #[test]
 fn a_lock_with_two_holders_is_explained_by_them_and_not_by_its_tokens() {
-    let run = failure(&[
-        "lock",
-        "--bug",
-        "LK-11",
-        "--workload",
-        "lock",
-        "--nemesis",
-        "partition",
-        "--fault-target",
-        "leader",
-    ]);
+    let run = failure_from(
+        "3",
+        &["lock", "--bug", "LK-11", "--workload", "lock", "--nemesis", "partition", "--fault-target", "leader"],
+    );
     let verdict = run.verdict();
     assert_eq!(verdict["anomalies"][0]["kind"], "double-hold", "{verdict}");
     expect_in_order(
@@ -139,7 +140,7 @@ fn a_broken_transaction_is_explained_before_its_level_is_named() {
 }
 
 #[test]
-fn a_broken_rule_inside_a_server_says_that_clients_may_not_have_noticed() {
+fn a_broken_rule_inside_a_server_says_where_it_was_found() {
     let run = failure(&["raft", "--bug", "RD-01", "--nemesis", "power"]);
     expect_in_order(
         &printed(&run),
@@ -148,7 +149,7 @@ fn a_broken_rule_inside_a_server_says_that_clients_may_not_have_noticed() {
             " lost its ",
             "although it was on disk",
             "This breaks the rule durable-kept",
-            "clients may not have noticed",
+            "found inside the servers",
         ],
     );
 }

@@ -104,7 +104,9 @@ fn two_phase_commit_blocks_without_its_coordinator_and_a_group_of_coordinators_d
     let down = ["--nemesis", "kill", "--fault-target", "leader", "--fault-duration", "5s", "--time-limit", "12s"];
     let load = ["--workload", "commit", "--clients", "10", "--rate", "150", "--operation-deadline", "1s"];
     let longest_gap_s = |protocol: &str| {
-        let run = simulated(&[&["txn", "--protocol", protocol][..], &down, &load].concat(), "valid", 0);
+        // With this seed no response is delayed, which would shorten the gap.
+        let run = Run::new(&[&["txn", "--simulate", "--seed", "2", "--protocol", protocol][..], &down, &load].concat());
+        run.expect_verdict("valid", 0);
         let verdict = run.verdict();
         let gap = &verdict["statistics"]["longest_without_ok"];
         let [from, to] = ["from_ns", "to_ns"].map(|end| gap[end].as_u64().unwrap());

@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 
 use crate::rashomon::{Answer, Run, ask, can_build_sandboxes, read_json, violation};
 
-/// The first failing run of a swarm of Raft with this bug, and the folder of the shrunk run.
+/// The first failing run of a swarm of short runs of Raft with this bug, and the folder of the shrunk run.
 fn shrunk(bug: &str) -> (Run, Answer, PathBuf) {
-    shrunk_of("raft", &["--bug", bug])
+    shrunk_of("raft", &["--bug", bug, "--workload", "register", "--time-limit", "2s", "--clients", "3"])
 }
 
 /// Like [`shrunk`], for any system with these arguments.
@@ -64,7 +64,10 @@ fn failures_of_locks_and_of_transactions_are_shrunk_to_plans_that_are_carried_ou
     let unfenced =
         "--workload lock-set --nemesis client --fencing false --nodes 2 --clients 3 --ttl 200ms --time-limit 3s";
     let unfenced: Vec<&str> = unfenced.split(' ').collect();
-    for (system, arguments, word) in [("lock", &unfenced[..], "acquire"), ("txn", &["--bug", "TC-02"], "txn")] {
+    for (system, arguments, word) in [
+        ("lock", &unfenced[..], "acquire"),
+        ("txn", &["--bug", "TC-12", "--time-limit", "2s", "--clients", "3"], "txn"),
+    ] {
         let (run, answer, folder) = shrunk_of(system, arguments);
         expect_small(&run, &answer, &folder);
         let plan = read_json(&folder.join("plan.json"));

@@ -106,7 +106,9 @@ impl Row {
 /// For example `liveness: no-leader`. The checks of histories share one name, whatever the workload is.
 fn name(finding: &Finding) -> String {
     match finding.check.as_str() {
-        check if [Check::Invariants, Check::Liveness].iter().any(|known| known.name() == check) => finding.to_string(),
+        check if [Check::Invariants, Check::Liveness, Check::Api].iter().any(|known| known.name() == check) => {
+            finding.to_string()
+        }
         _ => format!("history: {}", finding.kind),
     }
 }

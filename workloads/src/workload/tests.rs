@@ -131,7 +131,7 @@ fn errors_about_unknown_names_list_the_known_ones() {
     }
     let error = "regster".parse::<Workload>().unwrap_err().to_string();
     assert!(
-        error.starts_with("there is no workload \"regster\"; known are register, append, set, counter, "),
+        error.starts_with("there is no workload \"regster\"; known are register, append, set, delete, counter, "),
         "{error}"
     );
 }
