@@ -66,7 +66,7 @@ fn failures_of_locks_and_of_transactions_are_shrunk_to_plans_that_are_carried_ou
     let unfenced: Vec<&str> = unfenced.split(' ').collect();
     for (system, arguments, word) in [
         ("lock", &unfenced[..], "acquire"),
-        ("txn", &["--bug", "TC-12", "--time-limit", "2s", "--clients", "3"], "txn"),
+        ("txn", &["--bug", "TC-12", "--time-limit", "2s", "--clients", "3"], "transfer"),
     ] {
         let (run, answer, folder) = shrunk_of(system, arguments);
         expect_small(&run, &answer, &folder);
