@@ -41,6 +41,11 @@ pub trait Simulator: Send + Sync {
         1
     }
 
+    /// How many times shorter random runs are, because each node does the work of several servers.
+    fn shortening(&self) -> u64 {
+        1
+    }
+
     /// The limits, sizes and intervals that the swarm may change.
     fn tunables(&self) -> Vec<Tunable> {
         Vec::new()

@@ -143,6 +143,12 @@ impl<M: StateMachine> Invariants<M> {
         });
     }
 
+    /// The value of a slot, if any member knows the decision.
+    #[must_use]
+    pub fn decided(&self, slot: u64) -> Option<&Payload> {
+        Some(&self.decided.get(usize::try_from(slot.checked_sub(1)?).ok()?)?.0.payload)
+    }
+
     fn note(&mut self, check: impl FnOnce(&mut Self) -> Checked) {
         if self.violation.is_none() {
             self.violation = check(self).err();

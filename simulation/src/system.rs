@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_harness::{Plan, SharedState};
+use rashomon_history::Call;
 use rashomon_raft::api::{Api, HttpRequest, HttpResponse};
 use rashomon_raft::client_machine::ClientMachine;
 use rashomon_raft::server::{Micros, NodeId, Server, Write};
@@ -10,7 +11,7 @@ use rashomon_raft::wal::WalOptions;
 use rashomon_raft::{Change, Member};
 use rashomon_random::Rng;
 
-use crate::world::Build;
+use crate::world::{Asked, Build};
 
 /// A request to a server of the system.
 pub type RequestOf<S> = <<S as SimulatedSystem>::Server as Server>::Request;
@@ -87,7 +88,18 @@ pub trait SimulatedSystem: Sized + 'static {
     fn probe(plan: &Plan, leader: NodeId) -> (NodeId, RequestOf<Self>);
 
     /// A write that some node must accept after the final reads: a cluster may answer reads and refuse all writes.
-    fn write_probe() -> Option<RequestOf<Self>> {
+    fn write_probe(_plan: &Plan) -> Option<RequestOf<Self>> {
+        None
+    }
+
+    /// Calls that a client of the workload must complete in a row after the faults, whatever it has been through. `unique` differs
+    /// in each attempt.
+    fn client_probe(_plan: &Plan, _unique: u64) -> Vec<Call> {
+        Vec::new()
+    }
+
+    /// What the servers keep although they must drop it when there are no more requests, in words.
+    fn leftover(_running: &Running<'_, Self>) -> Option<String> {
         None
     }
 
@@ -164,6 +176,26 @@ pub trait Invariants<S: SimulatedSystem> {
     fn stepped(&mut self, now: Micros, node: NodeId, server: &S::Server);
     /// A message was sent.
     fn sent(&mut self, now: Micros, from: NodeId, to: NodeId, message: &MessageOf<S>);
+    /// A client has sent a request. Only called in runs with an [`Explorer`].
+    ///
+    /// # Errors
+    /// The rule that the client has broken, as a sentence.
+    fn asked(&mut self, _now: Micros, _request: &RequestOf<S>) -> Result<(), String> {
+        Ok(())
+    }
+    /// A server has sent a response. Only called in runs with an [`Explorer`].
+    ///
+    /// # Errors
+    /// Why the response is wrong, as the rest of a sentence after "but".
+    fn answered(
+        &mut self,
+        _now: Micros,
+        _server: &S::Server,
+        _asked: &Asked<RequestOf<S>>,
+        _response: &ResponseOf<S>,
+    ) -> Result<(), String> {
+        Ok(())
+    }
     /// A write is durable.
     fn durable(&mut self, node: NodeId, write: &Write);
     /// A server has crashed.

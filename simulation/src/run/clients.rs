@@ -83,7 +83,7 @@ pub(super) struct SimClient<S: SimulatedSystem> {
     process: ProcessId,
     pub(super) role: Role,
     pace: Pace,
-    patience_us: u64,
+    pub(super) patience_us: u64,
     /// Whether its operations come from a script instead of the generator.
     pub(super) is_scripted: bool,
     /// The remaining operations of the script, with their times.

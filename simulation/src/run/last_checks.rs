@@ -1,37 +1,43 @@
 //! A write and a restart. They end a run, since either could repair what the other checks look for.
 
+use std::collections::BTreeSet;
+
 use rashomon_harness::Check;
 use rashomon_raft::disk::Crash;
 use rashomon_raft::first_difference;
+use rashomon_raft::server::NodeId;
 
 use super::phases::Run;
 use super::settle::PROBE_US;
 use crate::system::SimulatedSystem;
 use crate::world::Token;
 
-const WRITE_PROBE: Token = Token(u64::MAX - 3);
+/// Their tokens count down from here, so that a late response does not count for the next probe.
+const WRITE_PROBES: Token = Token(u64::MAX - 3);
 
 impl<S: SimulatedSystem> Run<'_, S> {
-    /// Some node must accept a write.
-    pub(super) fn demand_write(&mut self) {
-        let Some(write) = S::write_probe().filter(|_| !self.lifecycle.majority_lost) else { return };
-        (self.probe_token, self.probe_answered, self.probe_refusal) = (WRITE_PROBE, false, None);
-        let (bound_us, nodes) = (self.liveness_bound_us(), self.wanted_nodes());
+    /// One of these nodes must accept a write.
+    pub(super) fn demand_write(&mut self, nodes: &BTreeSet<NodeId>) {
+        let Some(write) = S::write_probe(self.plan).filter(|_| !self.lifecycle.majority_lost) else { return };
+        let token = Token(self.probe_token.0.min(WRITE_PROBES.0) - 1);
+        (self.probe_token, self.probe_answered, self.probe_refusal) = (token, false, None);
+        let bound_us = self.liveness_bound_us();
         for _ in 0..bound_us / PROBE_US {
-            nodes.iter().for_each(|node| self.cluster.ask(*node, WRITE_PROBE, write.clone()));
+            nodes.iter().for_each(|node| self.cluster.ask(*node, token, write.clone()));
             if self.go_on_until(PROBE_US, |run| run.probe_answered) || self.is_over() || !self.can_work() {
                 return;
             }
         }
         let text = format!(
-            "the cluster answers reads, but accepted no write for {} s without faults: {}",
+            "{} connected nodes accepted no write for {} s: {}",
+            nodes.len(),
             bound_us / 1_000_000,
-            self.probe_refusal.take().unwrap_or_else(|| self.describe_nodes(&nodes))
+            self.probe_refusal.take().unwrap_or_else(|| self.describe_nodes(nodes))
         );
         self.violate(Check::Liveness, "no-write", text);
     }
 
-    /// Every server must start from its disk, with the data that it had in memory.
+    /// Every server must start from its disk, with the data that it had in memory. The cluster must work again after that.
     pub(super) fn restart_all(&mut self) {
         for node in self.cluster.up() {
             if self.is_over() {
@@ -50,6 +56,9 @@ impl<S: SimulatedSystem> Run<'_, S> {
             }
             self.go_on(self.now());
             self.report_violations();
+        }
+        if self.exploring.is_some() && self.can_work() {
+            self.demand_write(&self.wanted_nodes());
         }
     }
 }

@@ -9,6 +9,7 @@
 mod clients;
 mod exploring;
 mod final_reads;
+mod full_service;
 mod injector;
 mod last_checks;
 mod moments;

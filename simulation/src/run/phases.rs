@@ -46,6 +46,8 @@ pub(super) enum Phase {
     Drive { until: Micros },
     /// The clients from this one on make the final reads.
     FinalReads { first_reader: usize },
+    /// They make calls that are not part of the history.
+    Probing,
 }
 
 /// One run.
@@ -86,6 +88,8 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
         let mut cluster =
             Cluster::new(S::build(plan), Watcher::new(plan), plan.nodes, network, disk, wal_options, plan.seed);
         cluster.slow_down(simulation.batch_us);
+        let exploring = Exploring::new::<S>(plan);
+        cluster.observer_mut().checks_requests = exploring.is_some();
         let mut shared = Shared::new(plan);
         let client = |number| match &plan.script {
             Some(script) => SimClient::scripted(plan, script, number, &mut shared),
@@ -99,7 +103,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
             operator: Operator::new(plan),
             transfers: Transfers::new(plan),
             triggers: Triggers::new(plan),
-            exploring: Exploring::new::<S>(plan),
+            exploring,
             shared,
             lifecycle: Lifecycle::default(),
             violation: None,
@@ -145,7 +149,10 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
                 self.make_final_reads(is_last);
             }
             self.converge();
-            self.demand_write();
+            self.demand_write(&self.wanted_nodes());
+            if self.exploring.is_some() {
+                self.demand_full_service();
+            }
             self.restart_all();
         }
     }
@@ -322,7 +329,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
                 let Some(call) = self.final_reads[reader].get(self.final_reads_made[reader]) else { return };
                 (call.clone(), true)
             }
-            Phase::Quiet | Phase::Drive { .. } | Phase::FinalReads { .. } => return,
+            Phase::Quiet | Phase::Drive { .. } | Phase::FinalReads { .. } | Phase::Probing => return,
         };
         let actions = self.clients[number].begin(now, call, is_final, &mut self.shared);
         self.carry_out_actions(number, actions);
@@ -357,6 +364,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
                 let pause_us = if is_answered { 0 } else { FINAL_READ_PAUSE_US };
                 self.clients[number].next_call = now.after(pause_us);
             }
+            Phase::Probing => {}
             Phase::Quiet | Phase::Drive { .. } | Phase::FinalReads { .. } => {
                 self.generator.observe(number, call, outcome);
             }

@@ -106,7 +106,7 @@ impl<S: SimulatedSystem> Run<'_, S> {
     }
 
     /// The servers of these nodes.
-    fn running(&self, nodes: &BTreeSet<NodeId>) -> Running<'_, S> {
+    pub(super) fn running(&self, nodes: &BTreeSet<NodeId>) -> Running<'_, S> {
         nodes.iter().filter_map(|node| Some((*node, self.cluster.server(*node)?))).collect()
     }
 
@@ -147,7 +147,7 @@ impl<S: SimulatedSystem> Run<'_, S> {
     }
 
     /// The nodes that stay cut off: the others must work without them.
-    fn random_isolated(&self, up: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
+    pub(super) fn random_isolated(&self, up: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
         // If the members change, only the cluster knows what a majority is.
         if self.plan.nemesis.contains(&FaultKind::Membership) {
             return BTreeSet::new();
@@ -163,7 +163,7 @@ impl<S: SimulatedSystem> Run<'_, S> {
         nodes.into_iter().collect()
     }
 
-    fn separate(&mut self, isolated: &BTreeSet<NodeId>, up: &BTreeSet<NodeId>, cut: bool) {
+    pub(super) fn separate(&mut self, isolated: &BTreeSet<NodeId>, up: &BTreeSet<NodeId>, cut: bool) {
         for outsider in isolated {
             for other in up - isolated {
                 for (from, to) in [(*outsider, other), (other, *outsider)] {

@@ -160,6 +160,10 @@ impl<S: SimulatedSystem> Run<'_, S> {
         let leader = self.transfers.rng.pick(&leaders);
         let others: Vec<NodeId> = self.cluster.nodes().filter(|node| *node != leader).collect();
         let to = back.unwrap_or_else(|| self.transfers.rng.pick(&others));
+        self.ask_for_transfer(leader, to);
+    }
+
+    pub(super) fn ask_for_transfer(&mut self, leader: NodeId, to: NodeId) {
         if let Some(request) = S::transfer_leadership(to) {
             self.cluster.ask(leader, Token(FIRST_TOKEN + self.transfers.asked.len() as u64), request);
             let term = self.member(leader).map_or(0, |member| member.term());

@@ -2,16 +2,22 @@
 
 use std::collections::BTreeMap;
 
-use crate::world::Observer;
+use crate::world::{Asked, Observer};
 use rashomon_raft::server::{Micros, NodeId, Write, WriteId};
 use rashomon_report::Leadership;
 
 use super::clients::time;
 use super::moments::{Event, Moments};
 use super::trace::Trace;
-use crate::system::{Invariants, MessageOf, Running, SimulatedSystem};
+use crate::system::{Invariants, MessageOf, RequestOf, ResponseOf, Running, SimulatedSystem};
 use rashomon_harness::Plan;
 use rashomon_harness::{Check, Violation};
+
+/// The beginning of a request or a response.
+pub(super) fn shortened(value: &dyn std::fmt::Debug) -> String {
+    let text = format!("{value:?}");
+    text.char_indices().nth(100).map_or(text.clone(), |(end, _)| format!("{}...", &text[..end]))
+}
 
 /// Observes every step of every member.
 pub(super) struct Watcher<S: SimulatedSystem> {
@@ -22,6 +28,7 @@ pub(super) struct Watcher<S: SimulatedSystem> {
     /// The newly elected leader, if the operator must know it at once.
     pub(super) elected: Option<NodeId>,
     pub(super) tells_of_elections: bool,
+    pub(super) checks_requests: bool,
     pub(super) moments: Moments,
     pub(super) inner: S::Invariants,
     /// The messages, if they are recorded.
@@ -36,6 +43,7 @@ impl<S: SimulatedSystem> Watcher<S> {
             led_in: BTreeMap::new(),
             elected: None,
             tells_of_elections: false,
+            checks_requests: false,
             moments: Moments::new(plan.seed),
             inner: S::invariants(plan),
             trace: None,
@@ -111,6 +119,31 @@ impl<S: SimulatedSystem> Observer<S::Server> for Watcher<S> {
     fn arrived(&mut self, now: Micros, number: u64, _to: NodeId) {
         if let Some(trace) = &mut self.trace {
             trace.arrived(now, number);
+        }
+    }
+
+    fn asked(&mut self, now: Micros, request: &RequestOf<S>) {
+        if self.checks_requests
+            && let Err(text) = self.inner.asked(now, request)
+        {
+            self.violation.get_or_insert(Violation { check: Check::Api, kind: "wrong-request".into(), text, at: now });
+        }
+    }
+
+    fn answered(
+        &mut self,
+        now: Micros,
+        node: NodeId,
+        server: &S::Server,
+        asked: &Asked<RequestOf<S>>,
+        response: &ResponseOf<S>,
+    ) {
+        if self.checks_requests
+            && let Err(why) = self.inner.answered(now, server, asked, response)
+        {
+            let (request, response) = (shortened(&asked.request), shortened(response));
+            let text = format!("{node} answered `{request}` with `{response}`, but {why}");
+            self.violation.get_or_insert(Violation { check: Check::Api, kind: "wrong-response".into(), text, at: now });
         }
     }
 

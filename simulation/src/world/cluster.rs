@@ -12,7 +12,9 @@ use crate::world::clock::Clock;
 use crate::world::events::Events;
 use crate::world::host::{Delivery, Down, Host};
 use crate::world::network::Network;
-use crate::world::{BATCH_US, Build, ClusterEvent, DiskOptions, Lost, NetworkOptions, Observer, RandomStreams, Token};
+use crate::world::{
+    Asked, BATCH_US, Build, ClusterEvent, DiskOptions, Lost, NetworkOptions, Observer, RandomStreams, Token,
+};
 use rashomon_raft::server::{Micros, NodeId, Output, Server};
 use rashomon_raft::wal::WalOptions;
 
@@ -131,6 +133,12 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
         self.host(node).life.as_ref().is_ok_and(|life| life.writes.is_empty() && life.in_flight.is_empty())
     }
 
+    /// The oldest request to this node whose client still waits.
+    #[must_use]
+    pub fn unanswered(&self, node: NodeId) -> Option<&Asked<<B::Server as Server>::Request>> {
+        self.host(node).life.as_ref().ok()?.asking.first().map(|(.., asked)| asked)
+    }
+
     /// All nodes that run and are not paused.
     #[must_use]
     pub fn up(&self) -> BTreeSet<NodeId> {
@@ -181,6 +189,7 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
 
     /// A client sends a request to a node.
     pub fn ask(&mut self, node: NodeId, token: Token, request: <B::Server as Server>::Request) {
+        self.observer.asked(self.now, &request);
         if let Some(at) = self.network.send_of_client(self.now) {
             self.events.announce(at, Event::Ask { node, token, request });
         }

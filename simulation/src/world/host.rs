@@ -1,7 +1,7 @@
 //! One node: a server with its clock, its disk and its connections.
 
-use crate::world::Token;
 use crate::world::clock::Clock;
+use crate::world::{Asked, Token};
 use rashomon_raft::disk::{SimDisk, SimWal};
 use rashomon_raft::outlet::Outlet;
 use rashomon_raft::server::{Input, Micros, NodeId, RequestId, Server, Write, WriteId};
@@ -47,7 +47,7 @@ pub(super) struct Life<S: Server> {
     /// When they are done.
     pub(super) flight: Option<Flight>,
     /// The waiting clients, by the ID of their request. There are only few at a time.
-    pub(super) asking: Vec<(RequestId, Token)>,
+    pub(super) asking: Vec<(RequestId, Token, Asked<S::Request>)>,
     last_request: u64,
 }
 
@@ -66,25 +66,26 @@ impl<S: Server> Life<S> {
     }
 
     /// The client that waits for the response to this request, if it is still there.
-    pub(super) fn answered(&mut self, id: RequestId) -> Option<Token> {
-        let place = self.asking.iter().position(|(open, _)| *open == id)?;
-        Some(self.asking.remove(place).1)
+    pub(super) fn answered(&mut self, id: RequestId) -> Option<(Token, Asked<S::Request>)> {
+        let place = self.asking.iter().position(|(open, ..)| *open == id)?;
+        let (_, token, asked) = self.asking.remove(place);
+        Some((token, asked))
     }
 
     /// Turns the delivery into an input of the server; `None` if there is nothing to process.
-    pub(super) fn input(&mut self, delivery: Delivery<S>) -> Option<Input<S::Message, S::Request>> {
+    pub(super) fn input(&mut self, now: Micros, delivery: Delivery<S>) -> Option<Input<S::Message, S::Request>> {
         match delivery {
             Delivery::Message { from, message } => Some(Input::Message { from, message }),
             Delivery::Durable(id) => Some(Input::Persisted(id)),
             Delivery::Request { token, request } => {
                 self.last_request += 1;
                 let id = RequestId(self.last_request);
-                self.asking.push((id, token));
+                self.asking.push((id, token, Asked { at: now, request: request.clone() }));
                 Some(Input::Request { id, request })
             }
             Delivery::Abandon { token } => {
-                let place = self.asking.iter().position(|(_, asking)| *asking == token)?;
-                let (id, _) = self.asking.remove(place);
+                let place = self.asking.iter().position(|(_, asking, _)| *asking == token)?;
+                let (id, ..) = self.asking.remove(place);
                 Some(Input::Abandon { id })
             }
         }

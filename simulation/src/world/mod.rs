@@ -19,7 +19,7 @@ use rashomon_random::Rng;
 
 pub use cluster::Cluster;
 pub use network::Disturbance;
-pub use observer::Observer;
+pub use observer::{Asked, Observer};
 pub use rashomon_harness::{DiskOptions, NetworkOptions};
 
 /// Identifies a client's request to the cluster. Never reused.

@@ -2,6 +2,15 @@
 
 use rashomon_raft::server::{Micros, NodeId, Server, Write, WriteId};
 
+/// A request that a server has taken.
+#[derive(Clone, Debug)]
+pub struct Asked<R> {
+    /// When the server took it.
+    pub at: Micros,
+    /// The request.
+    pub request: R,
+}
+
 /// Observes a cluster: checks invariants that clients can't see, and records what happened. All times are the world's.
 ///
 /// Observers do not change the run, except through what they report as noticed.
@@ -20,6 +29,20 @@ pub trait Observer<S: Server> {
 
     /// A message has arrived.
     fn arrived(&mut self, now: Micros, number: u64, to: NodeId);
+
+    /// A client has sent a request, which may still be lost.
+    fn asked(&mut self, _now: Micros, _request: &S::Request) {}
+
+    /// A server has sent a response to a client that still waits.
+    fn answered(
+        &mut self,
+        _now: Micros,
+        _node: NodeId,
+        _server: &S,
+        _asked: &Asked<S::Request>,
+        _response: &S::Response,
+    ) {
+    }
 
     /// A server has asked for a write.
     fn writes(&mut self, _node: NodeId, _write: &Write) {}

@@ -77,6 +77,11 @@ impl Explorer for KvExplorer {
             Err(Unanswered::Refused(body)) if !body.error.is_temporary() => Err(body.error),
             Err(_) => return Ok(()),
         };
+        // A full shard refuses commands before it looks whether they are retries, so the state of the key is unknown.
+        if actual == Err(ErrorCode::TooLarge) && !matches!(call, Call::Delete { .. } | Call::Read { .. }) {
+            self.session = None;
+            return Ok(());
+        }
         session.unanswered = None;
         let has_expired = actual == Err(ErrorCode::UnknownSession)
             && self.limits.max_sessions < SessionOptions::default().max_sessions;

@@ -3,7 +3,7 @@
 use rashomon_harness::Plan;
 use rashomon_paxos::{Bug, Config, Message, Paxos};
 use rashomon_raft::server::Recovered;
-use rashomon_raft::{BugDescription, LeftOut, RecoverError, StoredLog};
+use rashomon_raft::{BugDescription, LeftOut, Payload, RecoverError, StoredLog};
 
 use super::{OnPaxos, Protocol, SessionKv};
 
@@ -36,6 +36,10 @@ impl Protocol for OnFastPaxos {
 
     fn keeps_terms(plan: &Plan) -> bool {
         OnPaxos::keeps_terms(plan)
+    }
+
+    fn committed(invariants: &Self::Invariants, index: u64) -> Option<&Payload> {
+        invariants.decided(index)
     }
 
     fn stored(server: &Self::Server, commit_index: u64) -> StoredLog<'_, SessionKv> {

@@ -3,6 +3,7 @@
 mod client;
 mod explorer;
 mod fast_paxos;
+mod invariants;
 mod machine;
 mod members;
 #[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "real sockets, disks and clocks")]
@@ -35,7 +36,7 @@ pub use protocol::Protocol;
 pub use raft::OnRaft;
 pub(crate) use raft::keeps_terms;
 pub use routes::KvApi;
-pub(crate) use simulated::{CALLS, CONSENSUS_ERRORS, MEMBERSHIP_ERRORS, random_raft_settings};
+pub(crate) use simulated::{CALLS, CONSENSUS_ERRORS, MEMBERSHIP_ERRORS, client_probe, random_raft_settings};
 pub use system::Store;
 pub(crate) use system::{raft_args, raft_settings};
 

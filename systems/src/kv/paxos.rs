@@ -3,7 +3,7 @@
 use rashomon_harness::Plan;
 use rashomon_paxos::{Bug, LEFT_OUT, Message, Paxos};
 use rashomon_raft::server::{Micros, NodeId, Recovered, Write};
-use rashomon_raft::{BugDescription, Config, LeftOut, RecoverError, Safeguard, StoredLog};
+use rashomon_raft::{BugDescription, Config, LeftOut, Payload, RecoverError, Safeguard, StoredLog};
 use rashomon_simulation::{Invariants, Running};
 
 use super::{Protocol, SessionKv, Store};
@@ -39,6 +39,10 @@ impl Protocol for OnPaxos {
     fn keeps_terms(plan: &Plan) -> bool {
         let bug = plan.bug.as_ref().and_then(|bug| bug.parse().ok());
         !bug.is_some_and(|bug: Bug| bug.description().switched_off.contains(&Safeguard::PreVote))
+    }
+
+    fn committed(invariants: &Self::Invariants, index: u64) -> Option<&Payload> {
+        invariants.decided(index)
     }
 
     fn stored(server: &Self::Server, commit_index: u64) -> StoredLog<'_, SessionKv> {

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use rashomon_harness::Plan;
 use rashomon_raft::server::{Recovered, Server};
-use rashomon_raft::{BugDescription, Config, LeftOut, Member, RecoverError, StoredLog};
+use rashomon_raft::{BugDescription, Config, LeftOut, Member, Payload, RecoverError, StoredLog};
 use rashomon_simulation::Invariants;
 
 use super::{KvRequest, KvResponse, SessionKv, Store};
@@ -39,6 +39,9 @@ pub trait Protocol: Copy + fmt::Debug + Default + Send + Sync + 'static {
 
     /// The invariants of a cluster of n1 to `nodes`. `reference` is the correct state machine.
     fn invariants(nodes: u16, reference: SessionKv) -> Self::Invariants;
+
+    /// The entry at this index, if any member knows that it is committed.
+    fn committed(invariants: &Self::Invariants, index: u64) -> Option<&Payload>;
 
     /// The log of a member that was just recovered.
     fn stored(server: &Self::Server, commit_index: u64) -> StoredLog<'_, SessionKv>;

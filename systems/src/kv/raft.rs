@@ -3,7 +3,7 @@
 use rashomon_harness::Plan;
 use rashomon_raft::server::{Micros, NodeId, Recovered, Write};
 use rashomon_raft::{
-    Bug, BugDescription, Config, LEFT_OUT, LeftOut, Message, Raft, RecoverError, Safeguard, StoredLog,
+    Bug, BugDescription, Config, LEFT_OUT, LeftOut, Message, Payload, Raft, RecoverError, Safeguard, StoredLog,
 };
 use rashomon_simulation::{Invariants, Running};
 
@@ -39,6 +39,10 @@ impl Protocol for OnRaft {
 
     fn keeps_terms(plan: &Plan) -> bool {
         keeps_terms(plan)
+    }
+
+    fn committed(invariants: &Self::Invariants, index: u64) -> Option<&Payload> {
+        invariants.committed(index)
     }
 
     fn stored(server: &Self::Server, commit_index: u64) -> StoredLog<'_, SessionKv> {

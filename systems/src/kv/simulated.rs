@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use rashomon_harness::{
     Plan, RandomContext, Settings, SharedState, Simulated, SimulationLimits, Simulator, SystemError, Tunable,
 };
-use rashomon_history::Key;
+use rashomon_history::{Call, Key};
 use rashomon_raft::api::SessionUse;
 use rashomon_raft::client_machine::ClientMachine;
 use rashomon_raft::server::{NodeId, Server};
@@ -16,10 +16,9 @@ use rashomon_simulation::{
     Explorer, Running, SimulatedSystem, is_majority_left, run_simulated, settled_members, unequal_members,
 };
 
+use super::invariants::KvInvariants;
 use super::members::{Members, TUNABLES, raft_bug, raft_config, session_options};
-use super::{
-    Client, ClientOptions, Command, KvApi, KvExplorer, KvRequest, KvResponse, Protocol, Query, Store, reads, session_kv,
-};
+use super::{Client, ClientOptions, Command, KvApi, KvExplorer, KvRequest, KvResponse, Protocol, Query, Store, reads};
 use crate::balancer::Balancer;
 
 /// The calls of the store.
@@ -87,6 +86,11 @@ impl<P: Protocol> Simulator for Store<P> {
     }
 }
 
+/// A command and a read.
+pub(crate) fn client_probe() -> Vec<Call> {
+    vec![Call::Delete { key: "rashomon-probe".into() }, Call::Read { key: "rashomon-probe".into() }]
+}
+
 /// Random settings of a system on Raft.
 pub(crate) fn random_raft_settings(context: &RandomContext<'_>) -> Settings {
     let lease_reads = context.rng("lease").chance(40);
@@ -102,7 +106,7 @@ impl<P: Protocol> SimulatedSystem for Store<P> {
     type Server = P::Server;
     type Build = Members<P>;
     type Api = KvApi;
-    type Invariants = P::Invariants;
+    type Invariants = KvInvariants<P>;
 
     fn build(plan: &Plan) -> Members<P> {
         Members::new(plan)
@@ -113,7 +117,7 @@ impl<P: Protocol> SimulatedSystem for Store<P> {
     }
 
     fn invariants(plan: &Plan) -> Self::Invariants {
-        P::invariants(plan.nodes, session_kv(session_options(plan)))
+        KvInvariants::new(plan.nodes, session_options(plan))
     }
 
     fn client(plan: &Plan, home: NodeId) -> Box<dyn ClientMachine> {
@@ -153,7 +157,11 @@ impl<P: Protocol> SimulatedSystem for Store<P> {
         (leader, KvRequest::Query(Query::Read { key: Key::from("rashomon-probe") }))
     }
 
-    fn write_probe() -> Option<KvRequest> {
+    fn client_probe(_plan: &Plan, _unique: u64) -> Vec<Call> {
+        client_probe()
+    }
+
+    fn write_probe(_plan: &Plan) -> Option<KvRequest> {
         Some(KvRequest::Command(SessionUse::wrap(None, &Command::Delete { key: "rashomon-probe".into() }.encode())))
     }
 

@@ -2,7 +2,7 @@
 //! too many, retries, watches, sessions that are closed or have expired, and tokens in any order.
 //!
 //! The correct responses depend on the time of the log, so the [model](super::invariants) checks them there. This client only
-//! checks what a member adds: responses to retries and to watches.
+//! checks that a retry gets the first response.
 
 use std::collections::BTreeMap;
 
@@ -86,7 +86,8 @@ impl Explorer for LockExplorer {
             self.asked.0 = Asked::Resource;
             let (method, body) =
                 if rng.chance(70) { (Method::Put, Some(json!({ "value": lock }))) } else { (Method::Get, None) };
-            return http(method, format!("/v1/resources/explored-{lock}?token={}", rng.between(1, 20)), body);
+            let token = if rng.chance(90) { format!("?token={}", rng.between(1, 20)) } else { String::new() };
+            return http(method, format!("/v1/resources/explored-{lock}{token}"), body);
         }
         let other = |method, id, rest| (Asked::Other, http(method, format!("/v1/sessions/{id}{rest}"), None));
         let (asked, request) = match (&mut self.sessions[place], rng.below(30)) {
@@ -116,11 +117,7 @@ impl Explorer for LockExplorer {
             (_, Some("session-expired")) => *session = None,
             (Asked::Open, None) => *session = body["session"].as_u64().map(|id| Session { id, ..Session::default() }),
             (Asked::Watch(lock), None) => {
-                let version = body["version"].as_u64().unwrap_or_default();
-                let known = std::mem::replace(&mut self.versions[lock], version);
-                if version == known || (1..known).contains(&version) {
-                    return Err("a watch must wait for a newer version".into());
-                }
+                self.versions[lock] = body["version"].as_u64().unwrap_or_default();
             }
             (Asked::Command(sequence), None | Some("busy" | "timeout-waiting" | "not-held" | "too-many-permits")) => {
                 let Some((_, first)) = session.as_mut().and_then(|session| session.commands.get_mut(&sequence)) else {

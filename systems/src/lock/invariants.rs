@@ -12,6 +12,7 @@
 mod guard;
 mod leases;
 mod model;
+mod requests;
 mod rules;
 
 use std::collections::BTreeMap;
@@ -41,6 +42,9 @@ pub struct LockInvariants {
     looked_at: BTreeMap<NodeId, u64>,
     leases: Leases,
     guard: Guard,
+    /// Whether clients promise to write only within their leases.
+    pub(super) has_careful_clients: bool,
+    pub(super) has_exact_clocks: bool,
     violation: Option<(String, String)>,
 }
 
@@ -59,6 +63,8 @@ impl LockInvariants {
             looked_at: BTreeMap::new(),
             leases: Leases::new(options.ttl_ms.saturating_mul(1000)),
             guard: Guard::default(),
+            has_careful_clients: false,
+            has_exact_clocks: false,
             violation: None,
         }
     }
@@ -196,7 +202,7 @@ impl LockInvariants {
             if self.replica.changed_at() == index {
                 rules::state(&self.replica)?;
             }
-            self.model.check(index, &entry, &answer, &self.replica)?;
+            self.model.check(now, index, &entry, &answer, &self.replica)?;
         }
         Ok(())
     }

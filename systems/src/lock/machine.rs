@@ -27,13 +27,15 @@ pub struct LockOptions {
     pub max_sessions: usize,
     /// The number of responses that one session may wait for.
     pub max_awaited: usize,
+    /// How long a watch waits for a change.
+    pub watch_us: u64,
     /// The planted bug, if any.
     pub bug: Option<Bug>,
 }
 
 impl Default for LockOptions {
     fn default() -> Self {
-        Self { ttl_ms: 10_000, max_sessions: 4096, max_awaited: 256, bug: None }
+        Self { ttl_ms: 10_000, max_sessions: 4096, max_awaited: 256, watch_us: 30_000_000, bug: None }
     }
 }
 

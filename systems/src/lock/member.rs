@@ -128,7 +128,7 @@ impl Member {
             }
             LockRequest::Query(query) => self.ask_raft(id, rashomon_raft::Request::Query(query)),
             LockRequest::Watch { key, after } => {
-                self.waiting.watch(id, key.clone(), after, self.now);
+                self.waiting.watch(id, key.clone(), after, self.now.after(self.raft.machine().options().watch_us));
                 self.ask_raft(id, rashomon_raft::Request::Query(Query::Lock { key }));
             }
             LockRequest::TransferLeadership { to } => {

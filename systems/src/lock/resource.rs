@@ -172,6 +172,11 @@ impl Resource {
         self.store.token(key)
     }
 
+    /// The highest token and the version of each key.
+    pub(super) fn versions(&self) -> impl Iterator<Item = (&Key, u64, u64)> {
+        self.store.objects.iter().map(|(key, object)| (key, object.token, object.version))
+    }
+
     /// Everything that is stored, in words, by key.
     pub(super) fn data(&self) -> BTreeMap<String, String> {
         self.store.data()

@@ -5,9 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use rashomon_harness::{
     LockSettings, Plan, RandomContext, Settings, Simulated, SimulationLimits, Simulator, SystemError, Tunable,
 };
+use rashomon_history::{Call, Key, Value};
+use rashomon_nemesis::FaultKind;
 use rashomon_raft::client_machine::ClientMachine;
 use rashomon_raft::server::{Micros, NodeId, Write};
 use rashomon_raft::{Change, Member, Message, Response};
+use rashomon_simulation::world::Asked;
 use rashomon_simulation::{
     Explorer, Invariants, Running, SimulatedSystem, is_majority_left, run_simulated, settled_members, unequal_members,
 };
@@ -21,6 +24,7 @@ use super::{
 use crate::kv::{CONSENSUS_ERRORS, TUNABLES, keeps_terms, raft_config, random_raft_settings, session_options};
 
 const MAX_SESSIONS: Tunable = Tunable::new("lock_sessions", &[4, 12]);
+const WATCH_US: Tunable = Tunable::new("watch_us", &[20_000, 500_000]);
 const CHECKPOINT_RECORDS: Tunable = Tunable::new("checkpoint_records", &[1, 5, 40]);
 
 fn options(plan: &Plan) -> LockOptions {
@@ -28,13 +32,15 @@ fn options(plan: &Plan) -> LockOptions {
         ttl_ms: LockSettings::of(&plan.settings).ttl_ms,
         bug: bug(plan),
         max_sessions: MAX_SESSIONS.get(plan, LockOptions::default().max_sessions),
+        // A run waits for its last watch, which would take longer than the rest of the run with the default.
+        watch_us: WATCH_US.get(plan, 2_000_000),
         max_awaited: session_options(plan).max_awaited,
     }
 }
 
 impl Simulator for LockService {
     fn tunables(&self) -> Vec<Tunable> {
-        [TUNABLES, &[MAX_SESSIONS, CHECKPOINT_RECORDS]].concat()
+        [TUNABLES, &[MAX_SESSIONS, WATCH_US, CHECKPOINT_RECORDS]].concat()
     }
 
     fn calls(&self) -> Vec<&'static str> {
@@ -117,7 +123,10 @@ impl SimulatedSystem for LockService {
     }
 
     fn invariants(plan: &Plan) -> LockInvariants {
-        LockInvariants::new(plan.nodes - 1, LockOptions { bug: None, ..options(plan) })
+        let mut invariants = LockInvariants::new(plan.nodes - 1, LockOptions { bug: None, ..options(plan) });
+        invariants.has_careful_clients = LockSettings::of(&plan.settings).careful;
+        invariants.has_exact_clocks = !plan.nemesis.contains(&FaultKind::Clock);
+        invariants
     }
 
     fn client(plan: &Plan, home: NodeId) -> Box<dyn ClientMachine> {
@@ -147,6 +156,21 @@ impl SimulatedSystem for LockService {
     /// Opens a session that is never used.
     fn probe(_plan: &Plan, leader: NodeId) -> (NodeId, LockRequest) {
         (leader, LockRequest::Command(Command::Open { ttl_ms: None }))
+    }
+
+    fn client_probe(_plan: &Plan, unique: u64) -> Vec<Call> {
+        let (key, owner) = (Key::from(format!("l{unique}")), Value::from(format!("probe-{unique}").as_str()));
+        vec![
+            Call::OpenSession { owner: owner.clone() },
+            Call::Acquire { key: key.clone(), owner: owner.clone(), permits: 1 },
+            Call::KeepAlive { owner: owner.clone() },
+            Call::Release { key, owner, permits: 1 },
+        ]
+    }
+
+    fn leftover(running: &Running<'_, Self>) -> Option<String> {
+        let session = running.values().find_map(|server| server.member()?.raft().machine().sessions().next())?;
+        Some(format!("{session} is still open"))
     }
 
     fn is_answer(response: &LockResponse) -> bool {
@@ -197,6 +221,20 @@ impl Invariants<LockService> for LockInvariants {
 
     fn sent(&mut self, _now: Micros, from: NodeId, to: NodeId, message: &Message) {
         Self::sent(self, from, to, message);
+    }
+
+    fn asked(&mut self, now: Micros, request: &LockRequest) -> Result<(), String> {
+        self.check_request(now, request)
+    }
+
+    fn answered(
+        &mut self,
+        now: Micros,
+        _server: &LockNode,
+        asked: &Asked<LockRequest>,
+        response: &LockResponse,
+    ) -> Result<(), String> {
+        self.check_response(now, asked, response)
     }
 
     fn durable(&mut self, node: NodeId, write: &Write) {

@@ -81,6 +81,8 @@ pub struct Config {
     pub sessions: SessionOptions,
     /// If no shard has moved for this long, the next group leaves or returns; 0 for never.
     pub churn_us: u64,
+    /// A shard of this size refuses writes.
+    pub shard_bytes: usize,
     /// The limits of transactions.
     pub txn_limits: TxnLimits,
     /// The accounts that a new cluster starts with.
@@ -94,7 +96,17 @@ impl Config {
     #[must_use]
     pub fn new(raft: rashomon_raft::Config, groups: Groups, shards: u16) -> Self {
         let sessions = SessionOptions::default();
-        Self { raft, groups, shards, sessions, churn_us: 0, txn_limits: TxnLimits::default(), bank: None, bug: None }
+        Self {
+            raft,
+            groups,
+            shards,
+            sessions,
+            churn_us: 0,
+            shard_bytes: super::shard::MOST_BYTES,
+            txn_limits: TxnLimits::default(),
+            bank: None,
+            bug: None,
+        }
     }
 
     pub(super) fn has(&self, bug: Bug) -> bool {

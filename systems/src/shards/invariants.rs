@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rashomon_history::Key;
 use rashomon_raft::server::{Micros, NodeId, Write};
-use rashomon_raft::{Invariants, Raft};
+use rashomon_raft::{Invariants, Payload, Raft, StateMachine};
 use rashomon_simulation::Running;
 
 use super::participant::Phase;
 use super::shared_log::SharedLog;
-use super::{Config, Directory, GroupId, Message, ShardId, ShardNode, Shards, Store};
+use super::{Config, Directory, GroupId, Message, ShardId, ShardNode, Shards, Store, directory, store};
 use crate::kv;
 use crate::txn::{Decisions, Stamp, TxnId};
 
@@ -21,6 +22,8 @@ pub struct ShardInvariants {
     owned: BTreeMap<GroupId, (u64, BTreeSet<ShardId>)>,
     /// The objects that each execution of a transaction has seen.
     locked: BTreeMap<(ShardId, TxnId, Stamp), Vec<Option<kv::Object>>>,
+    /// The groups on the ring after this entry of the directory's log.
+    ring: (u64, BTreeSet<GroupId>),
     violation: Option<(String, String)>,
 }
 
@@ -37,6 +40,7 @@ impl ShardInvariants {
             groups: groups.all().map(of_group).collect(),
             owned: BTreeMap::new(),
             locked: BTreeMap::new(),
+            ring: (0, groups.all().collect()),
             violation: None,
         }
     }
@@ -55,6 +59,7 @@ impl ShardInvariants {
                 self.check_owners(group);
             }
             self.check_locks(raft.machine());
+            self.check_waiting(raft.machine());
         }
     }
 
@@ -74,6 +79,52 @@ impl ShardInvariants {
                 }
             }
         }
+    }
+
+    /// Transactions only wait for locks of others, and reads wait for writers.
+    fn check_waiting(&mut self, store: &Store) {
+        for (shard, participant) in store.participants() {
+            for (txn, part) in &participant.open {
+                let is_readable =
+                    |key: &Key| store.query(&(shard, kv::Query::Read { key: key.clone() })) != store::Answer::Locked;
+                if part.phase == Phase::Waiting {
+                    if !part.ops.iter().any(|op| participant.locks.is_held_by_other(*txn, op.key())) {
+                        self.note("woken", format!("transaction {txn} waits at {shard}, although its keys are free"));
+                    }
+                } else if let Some(op) = part.ops.iter().find(|op| op.writes() && is_readable(op.key())) {
+                    self.note("strict-locking", format!("{} can be read while transaction {txn} writes it", op.key()));
+                }
+            }
+        }
+    }
+
+    fn note(&mut self, rule: &str, text: String) {
+        self.violation.get_or_insert((rule.into(), text));
+    }
+
+    /// Shards are planned for the groups that have joined and not left, with at most 1.25 times the mean for each.
+    fn check_ring(&mut self, raft: &Raft<Directory>) {
+        let (index, ring) = &mut self.ring;
+        if *index >= raft.applied_index() {
+            return;
+        }
+        while *index < raft.applied_index() {
+            *index += 1;
+            let Some(Payload::Command(command)) = self.directory.committed(*index) else { continue };
+            match postcard::from_bytes(command) {
+                Ok(directory::Command::Join(group)) if self.groups.contains_key(&group) => ring.insert(group),
+                Ok(directory::Command::Leave(group)) if ring.len() > 1 => ring.remove(&group),
+                _ => continue,
+            };
+        }
+        let planned: Vec<GroupId> = raft.machine().shards().map(|(_, place)| place.planned).collect();
+        let bound = (5 * planned.len()).div_ceil(4 * ring.len());
+        let load = |group: &GroupId| planned.iter().filter(|other| *other == group).count();
+        if let Some(group) = planned.iter().find(|group| !ring.contains(group) || load(group) > bound) {
+            let why = if ring.contains(group) { format!("the limit is {bound}") } else { "it has left".into() };
+            self.note("placement", format!("{} shards are planned for {group}, but {why}", load(group)));
+        }
+        self.check_plan(raft.machine());
     }
 
     /// Moves only stop when every shard is where the ring wants it.
@@ -110,7 +161,7 @@ impl rashomon_simulation::Invariants<Shards> for ShardInvariants {
             match *group {
                 GroupId::DIRECTORY => {
                     self.directory.stepped(node, &server.directory);
-                    self.check_plan(server.directory.machine());
+                    self.check_ring(&server.directory);
                 }
                 GroupId::COORDINATORS => self.coordinators.stepped(node, server.coordinator.raft()),
                 group => self.stepped_in(group, node, &server.groups[&group]),

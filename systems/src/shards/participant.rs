@@ -60,10 +60,10 @@ struct Turn<'a> {
 
 impl Shard {
     /// Applies a message of the coordinator. Returns the messages to the coordinator.
-    pub(super) fn participate(&mut self, message: TxnMessage, bug: Option<Bug>) -> Vec<TxnMessage> {
+    pub(super) fn participate(&mut self, message: TxnMessage, most_bytes: usize, bug: Option<Bug>) -> Vec<TxnMessage> {
         let mut turn = Turn { shard: self, ready: Vec::new(), replies: Vec::new(), bug };
         match message {
-            TxnMessage::Execute { txn, ops } => turn.begin(txn, ops),
+            TxnMessage::Execute { txn, ops } => turn.begin(txn, ops, most_bytes),
             TxnMessage::Prepare { txn, stamp, .. } => turn.vote(txn, stamp),
             TxnMessage::Decide { txn, decision } => turn.decide(txn, decision),
             _ => {}
@@ -112,9 +112,9 @@ impl Shard {
 }
 
 impl Turn<'_> {
-    fn begin(&mut self, txn: TxnId, ops: Vec<Op>) {
+    fn begin(&mut self, txn: TxnId, ops: Vec<Op>, most_bytes: usize) {
         let adds_data = ops.iter().any(Op::writes) && !self.shard.participant.open.contains_key(&txn);
-        if adds_data && !self.shard.reserve(encoded_bytes(&ops)) {
+        if adds_data && !self.shard.reserve(encoded_bytes(&ops), most_bytes) {
             return self.refuse(txn, AbortReason::TooLarge);
         }
         let stamp = Stamp { life: 0, count: self.shard.next_number() };

@@ -60,12 +60,12 @@ impl Shard {
     }
 
     /// Reserves room for a write. Returns whether there was enough.
-    pub(super) fn reserve(&mut self, bytes: usize) -> bool {
-        if self.bytes + bytes > MOST_BYTES {
+    pub(super) fn reserve(&mut self, bytes: usize, most_bytes: usize) -> bool {
+        if self.bytes + bytes > most_bytes {
             self.bytes = self.content().len();
         }
         self.bytes += bytes;
-        self.bytes <= MOST_BYTES
+        self.bytes <= most_bytes
     }
 
     /// Applies a session command.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rashomon_harness::{
     Plan, RandomContext, Settings, Simulated, SimulationLimits, Simulator, SystemError, Tunable, parse_duration,
 };
+use rashomon_history::Call;
 use rashomon_raft::client_machine::ClientMachine;
 use rashomon_raft::server::{NodeId, Recovered};
 use rashomon_raft::{Change, Member, RecoverError};
@@ -14,6 +15,7 @@ use rashomon_workloads::Workload;
 
 use super::explorer::ShardExplorer;
 use super::members::next_changes;
+use super::shard::{MOST_BYTES, State};
 use super::system::shards;
 use super::workload_client::WorkloadClient;
 use super::{
@@ -21,13 +23,15 @@ use super::{
     Shards,
 };
 use crate::kv::{
-    CALLS, CONSENSUS_ERRORS, ClientOptions, KvExplorer, MEMBERSHIP_ERRORS, TUNABLES, keeps_terms, raft_config,
-    random_raft_settings, session_options,
+    CALLS, CONSENSUS_ERRORS, ClientOptions, KvExplorer, MEMBERSHIP_ERRORS, TUNABLES, client_probe, keeps_terms,
+    raft_config, random_raft_settings, session_options,
 };
 use crate::txn::{self, Bank, Isolation, Transactions, TxnExplorer, tuning};
 
 /// A transaction needs a request per shard and phase. With a lower limit, the final reads of all nodes starve each other.
 const FEWEST_TXN_REQUESTS: usize = 64;
+
+const SHARD_BYTES: Tunable = Tunable::new("shard_bytes", &[500, 4_000]);
 
 /// A client that starts with the node `home`.
 pub(super) fn client(plan: &Plan, home: NodeId, sessions: bool) -> Box<dyn ClientMachine> {
@@ -49,6 +53,7 @@ pub(super) fn config(plan: &Plan) -> Config {
         shards: shards(&plan.settings).unwrap_or(1),
         sessions: session_options(plan),
         churn_us: u64::try_from(churn.as_micros()).unwrap_or(u64::MAX),
+        shard_bytes: SHARD_BYTES.get(plan, MOST_BYTES),
         txn_limits: tuning::limits(plan),
         bank: (plan.workload == Workload::Bank).then(Bank::default),
         bug: plan.bug.as_ref().and_then(|bug| bug.parse().ok()),
@@ -61,8 +66,12 @@ impl Simulator for Shards {
         if Workload::TRANSACTIONS.contains(&workload) { 10 } else { 1 }
     }
 
+    fn shortening(&self) -> u64 {
+        3
+    }
+
     fn tunables(&self) -> Vec<Tunable> {
-        [TUNABLES, &tuning::LIMITS].concat()
+        [TUNABLES, &tuning::LIMITS, &[SHARD_BYTES]].concat()
     }
 
     fn calls(&self) -> Vec<&'static str> {
@@ -70,8 +79,12 @@ impl Simulator for Shards {
     }
 
     fn errors(&self) -> Vec<&'static str> {
-        [CONSENSUS_ERRORS, MEMBERSHIP_ERRORS, &["not-owner", "shard-moving", "key-locked", "aborted", "txn-too-large"]]
-            .concat()
+        [
+            CONSENSUS_ERRORS,
+            MEMBERSHIP_ERRORS,
+            &["not-owner", "shard-moving", "key-locked", "aborted", "txn-too-large", "too-large"],
+        ]
+        .concat()
     }
 
     fn simulate(&self, plan: &Plan, traced: bool) -> Simulated {
@@ -130,6 +143,10 @@ fn members<'a>(
         }
     }
     groups
+}
+
+fn may_be_full(plan: &Plan) -> bool {
+    config(plan).shard_bytes < MOST_BYTES
 }
 
 fn is_majority_running(voters: &[NodeId], running: &Running<'_, Shards>) -> bool {
@@ -198,8 +215,29 @@ impl SimulatedSystem for Shards {
         (leader, Request::Directory)
     }
 
-    fn write_probe() -> Option<Request> {
-        Transactions::write_probe().map(Request::Txn)
+    fn client_probe(plan: &Plan, _unique: u64) -> Vec<Call> {
+        if may_be_full(plan) { Vec::new() } else { client_probe() }
+    }
+
+    /// A copy that a group keeps although the shard has arrived, or a transaction that the coordinator has not ended.
+    fn leftover(running: &Running<'_, Self>) -> Option<String> {
+        running.iter().find_map(|(node, server)| {
+            let mut led = server.groups.iter().filter(|(group, raft)| raft.is_leader() && server.belongs_to(**group));
+            let copy = led.find_map(|(group, raft)| {
+                let is_kept = |shard| raft.machine().get(shard).is_some_and(|held| held.state == State::Released);
+                let (shard, _) = server
+                    .directory
+                    .machine()
+                    .shards()
+                    .find(|(shard, place)| place.from.is_none() && is_kept(*shard))?;
+                Some(format!("{group} still has a copy of {shard}"))
+            });
+            copy.or_else(|| Some(format!("{node} has not ended transaction {}", server.coordinator.unfinished()?)))
+        })
+    }
+
+    fn write_probe(plan: &Plan) -> Option<Request> {
+        Transactions::write_probe(plan).filter(|_| !may_be_full(plan)).map(Request::Txn)
     }
 
     fn is_answer(response: &Response) -> bool {

@@ -87,6 +87,7 @@ pub enum Answer {
 pub struct Store {
     shards: Vec<Shard>,
     sessions: SessionOptions,
+    shard_bytes: usize,
     bug: Option<Bug>,
 }
 
@@ -107,7 +108,7 @@ impl Store {
             }
             shard
         });
-        Self { shards: shards.collect(), sessions, bug: config.bug }
+        Self { shards: shards.collect(), sessions, shard_bytes: config.shard_bytes, bug: config.bug }
     }
 
     fn has(&self, bug: Bug) -> bool {
@@ -234,12 +235,13 @@ impl StateMachine for Store {
     type Answer = Answer;
 
     fn apply(&mut self, _index: u64, command: &[u8]) -> Answer {
+        let most_bytes = self.shard_bytes;
         let malformed = Answer::Kv(SessionAnswer::Refused(SessionRefusal::Malformed));
         match postcard::from_bytes(command) {
             Ok(Command::Client { shard, key, command }) => self.change(shard, |held| {
                 if held.participant.locks.blocks(&key, Mode::Exclusive) {
                     Answer::Locked
-                } else if !held.reserve(command.len()) && !is_delete(&command) {
+                } else if !held.reserve(command.len(), most_bytes) && !is_delete(&command) {
                     Answer::Full
                 } else {
                     Answer::Kv(held.apply(&command))
@@ -247,7 +249,7 @@ impl StateMachine for Store {
             }),
             Ok(Command::Txn { shard, message }) => {
                 let bug = self.bug;
-                self.change(shard, |held| Answer::Txn(held.participate(message, bug)))
+                self.change(shard, |held| Answer::Txn(held.participate(message, most_bytes, bug)))
             }
             Ok(Command::Release { shard, epoch }) => self.release(shard, epoch),
             Ok(Command::Install { shard, epoch, content }) => {

@@ -111,7 +111,7 @@ impl Explorer for TxnExplorer {
                 let differs = |(place, read): (usize, &Option<Value>)| {
                     read.as_ref().is_some_and(|read| body["reads"].get(place) != Some(read))
                 };
-                if expected.reads.iter().enumerate().any(differs) {
+                if expected.reads.iter().enumerate().any(differs) || body["reads"].get(expected.reads.len()).is_some() {
                     return wrong(&format!("the reads must be {}", json!(expected.reads)));
                 }
                 self.objects = expected.objects;

@@ -9,16 +9,18 @@
 //! | durable yes | a node that voted yes and has no decision can still commit after a crash |
 //! | strict two-phase locking | a node that voted yes holds its exclusive locks until the decision |
 //!
-//! AC4 (without failures, a transaction commits if all vote yes), AC5 (eventually every node decides) and leaked locks
-//! are checked at the end of a run: [`TxnInvariants::aborted_in_vain`], [`undecided`] and [`orphan_locks`].
+//! AC5 (eventually every node decides) and leaked locks are checked at the end of a run: [`undecided`] and [`orphan_locks`].
+//! AC4 (without failures, a transaction commits if all vote yes) is only checked by tests: [`TxnInvariants::aborted_in_vain`].
 //!
 //! Only the first violation is kept; nothing is checked after it.
 
+mod protocol_rules;
 mod violation;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Decision, Fact, Message, Stamp, TxnId, TxnMessage, TxnNode, Vote};
+pub use protocol_rules::ProtocolRules;
 use rashomon_raft::server::{Micros, NodeId, Write, WriteId};
 use rashomon_simulation::world::Observer;
 pub use violation::TxnViolation;

@@ -3,7 +3,7 @@
 use super::coordinator::Single;
 use super::outbox::ForeignLog;
 use super::participant::{LockTable, Participant};
-use super::{Config, Decisions, Fact, Message, Protocol, Replicated, Request, Response, TxnConfigError};
+use super::{Config, Decisions, Fact, Message, Protocol, Replicated, Request, Response, TxnConfigError, TxnId};
 use rashomon_raft::server::{Input, Micros, NodeId, Output, Recovered, Server, Status};
 use rashomon_raft::{Raft, RecoverError};
 
@@ -85,6 +85,20 @@ impl TxnNode {
     #[must_use]
     pub fn transactions_with_locks(&self) -> usize {
         self.shard().map(Participant::locks).map_or(0, |locks| LockTable::users(locks).count())
+    }
+
+    /// The coordinator, if it is the only one.
+    pub(super) fn single(&self) -> Option<&Single> {
+        if let Role::Coordinator(coordinator) = &self.role { Some(coordinator) } else { None }
+    }
+
+    /// A transaction that this coordinator still works on.
+    pub(super) fn unfinished(&self) -> Option<TxnId> {
+        match &self.role {
+            Role::Coordinator(coordinator) => coordinator.unfinished(),
+            Role::Member(member) => member.unfinished(),
+            Role::Shard(_) => None,
+        }
     }
 }
 

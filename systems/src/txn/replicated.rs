@@ -288,6 +288,11 @@ impl Replicated {
         &self.raft
     }
 
+    /// A transaction that this member still works on.
+    pub(crate) fn unfinished(&self) -> Option<TxnId> {
+        self.core.unfinished().or(self.ending.first().copied())
+    }
+
     pub(crate) fn status(&self) -> Status {
         self.raft.status()
     }

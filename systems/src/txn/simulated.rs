@@ -3,17 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_harness::{Plan, RandomContext, Settings, Simulated, SimulationLimits, Simulator, Tunable};
+use rashomon_history::{Call, MicroOp};
 use rashomon_nemesis::FaultKind;
 use rashomon_raft::client_machine::ClientMachine;
-use rashomon_raft::server::{Micros, NodeId, Recovered, Server, Write, WriteId};
-use rashomon_simulation::world::{Build, Observer};
-use rashomon_simulation::{Explorer, Invariants, Running, SimulatedSystem, run_simulated};
+use rashomon_raft::server::{NodeId, Recovered, Server};
+use rashomon_simulation::world::Build;
+use rashomon_simulation::{Explorer, Running, SimulatedSystem, run_simulated};
 
-use super::invariants::{orphan_locks, undecided};
+use super::invariants::{ProtocolRules, orphan_locks, undecided};
 use super::settings::{TxnSettings, client, config};
 use super::{
-    Bank, Config, Isolation, Message, Op, Protocol, Request, Response, Transactions, TxnApi, TxnExplorer,
-    TxnInvariants, TxnMessage, TxnNode, tuning,
+    Bank, Config, Isolation, Message, Op, Protocol, Request, Response, Transactions, TxnApi, TxnExplorer, TxnMessage,
+    TxnNode, tuning,
 };
 use crate::kv::raft_config;
 
@@ -79,7 +80,7 @@ impl SimulatedSystem for Transactions {
     type Server = TxnNode;
     type Build = Servers;
     type Api = TxnApi;
-    type Invariants = TxnInvariants;
+    type Invariants = ProtocolRules;
 
     const UNFINISHED: &'static str = "undecided";
 
@@ -98,8 +99,8 @@ impl SimulatedSystem for Transactions {
         TxnApi::default()
     }
 
-    fn invariants(_plan: &Plan) -> TxnInvariants {
-        TxnInvariants::default()
+    fn invariants(plan: &Plan) -> ProtocolRules {
+        ProtocolRules::new(Self::build(plan).0, plan.nemesis == [FaultKind::Kill])
     }
 
     fn client(plan: &Plan, home: NodeId) -> Box<dyn ClientMachine> {
@@ -121,7 +122,18 @@ impl SimulatedSystem for Transactions {
         (leader, Request::Txn(bank.keys().map(|key| Op::Read { key }).collect()))
     }
 
-    fn write_probe() -> Option<Request> {
+    fn client_probe(_plan: &Plan, unique: u64) -> Vec<Call> {
+        let write = |name| MicroOp::Write { key: format!("{name}-probe-{unique}").into(), value: 1.into() };
+        vec![Call::Txn { ops: vec![write("a"), write("b")] }]
+    }
+
+    fn leftover(running: &Running<'_, Self>) -> Option<String> {
+        running
+            .iter()
+            .find_map(|(node, server)| Some(format!("{node} has not ended transaction {}", server.unfinished()?)))
+    }
+
+    fn write_probe(_plan: &Plan) -> Option<Request> {
         Some(Request::Txn(Bank::default().keys().map(|key| Op::Add { key, by: 0 }).collect()))
     }
 
@@ -135,12 +147,14 @@ impl SimulatedSystem for Transactions {
         let leaders = statuses.iter().filter(|status| status.role != "shard").map(|status| status.leader.as_deref());
         let leaders: BTreeSet<Option<&str>> = leaders.collect();
         let leader: NodeId = leaders.first().copied().flatten()?.parse().ok()?;
-        (leaders.len() == 1 && Self::leads(running.get(&leader)?).is_some()).then_some(leader)
+        (leaders.len() == 1 && nodes.contains(&leader) && Self::leads(running.get(&leader)?).is_some())
+            .then_some(leader)
     }
 
-    /// Every shard and every coordinator is needed.
-    fn expendable(_plan: &Plan, _up: &BTreeSet<NodeId>) -> (Vec<NodeId>, usize) {
-        (Vec::new(), 0)
+    /// Every shard is needed, and a majority of the coordinators.
+    fn expendable(plan: &Plan, _up: &BTreeSet<NodeId>) -> (Vec<NodeId>, usize) {
+        let coordinators = TxnSettings::of(&plan.settings).coordinators();
+        ((1..=coordinators).map(NodeId).collect(), usize::from(coordinators / 2))
     }
 
     fn can_work(plan: &Plan, running: &Running<'_, Self>) -> bool {
@@ -193,33 +207,4 @@ pub(crate) fn describe(message: &TxnMessage) -> (&'static str, String, String) {
         TxnMessage::State { txn, state, .. } => ("state", format!("{txn}: {state:?}")),
     };
     (kind, label, all)
-}
-
-impl Invariants<Transactions> for TxnInvariants {
-    fn recovered(&mut self, now: Micros, node: NodeId, server: &TxnNode) {
-        Observer::recovered(self, now, node, server);
-    }
-
-    fn stepped(&mut self, now: Micros, node: NodeId, server: &TxnNode) {
-        Observer::stepped(self, now, node, server);
-    }
-
-    fn sent(&mut self, now: Micros, from: NodeId, to: NodeId, message: &Message) {
-        Observer::sent(self, now, 0, from, to, message);
-    }
-
-    fn durable(&mut self, node: NodeId, write: &Write) {
-        Observer::durable(self, node, WriteId(0), write);
-    }
-
-    fn crashed(&mut self, node: NodeId) {
-        Observer::crashed(self, Micros(0), node);
-    }
-
-    /// [`Transactions::unfinished`] contains the final checks.
-    fn converged(&mut self, _running: &Running<'_, Transactions>) {}
-
-    fn violation(&self) -> Option<(String, String)> {
-        Self::violation(self).map(|(_, broken)| (broken.name().to_owned(), broken.to_string()))
-    }
 }

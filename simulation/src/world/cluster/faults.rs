@@ -54,7 +54,7 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
             Delivery::Request { token, .. } => Some(token),
             Delivery::Message { .. } | Delivery::Abandon { .. } | Delivery::Durable(_) => None,
         });
-        let asking: Vec<Token> = life.asking.iter().map(|(_, token)| *token).chain(waiting).collect();
+        let asking: Vec<Token> = life.asking.iter().map(|(_, token, _)| *token).chain(waiting).collect();
         drop(life);
         host.disk.crash(crash, &mut self.streams.crash);
         self.observer.crashed(now, node);

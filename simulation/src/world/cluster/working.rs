@@ -56,7 +56,7 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
             if let Delivery::Durable(id) = delivery {
                 released.extend(std::iter::from_fn(|| life.outlet.release(id)));
             }
-            if let Some(input) = life.input(delivery) {
+            if let Some(input) = life.input(now, delivery) {
                 life.server.step(local, input, &mut outputs);
                 self.observer.took_input(node, &life.server);
             }
@@ -89,8 +89,9 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
         match effect {
             Effect::Send { to, message } => self.send(node, to, message),
             Effect::Reply { id, response } => {
-                let Ok(life) = &mut self.host_mut(node).life else { return };
-                if let Some(token) = life.answered(id) {
+                let Ok(life) = &mut self.hosts[usize::from(node.0) - 1].life else { return };
+                if let Some((token, asked)) = life.answered(id) {
+                    self.observer.answered(self.now, node, &life.server, &asked, &response);
                     self.answer(token, Ok(response));
                 }
             }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rashomon_history::Key;
 
 use super::rules::Broken;
-use crate::lock::resource::{Accepted, Resource, accepted};
+use crate::lock::resource::{Accepted, Resource, ResourceAnswer, ResourceRequest, accepted};
 use rashomon_raft::server::{NodeId, Write};
 
 /// Checks the records of the resource.
@@ -27,12 +27,44 @@ impl Guard {
                 "fencing-enforced",
                 format!("the store has forgotten token {token} of {key} in a crash"),
             )),
-            None => Ok(()),
+            None => {
+                // Records can survive a crash although they were not reported as durable.
+                for (key, token, version) in resource.versions() {
+                    self.last_number = self.last_number.max(version);
+                    self.highest.extend(self.fencing.then(|| (key.clone(), token)));
+                }
+                Ok(())
+            }
         }
     }
 
     pub(super) fn is_resource(&self, node: NodeId) -> bool {
         self.resources.contains(&node)
+    }
+
+    /// Everything that a response reports or promises must be durable.
+    pub(super) fn answered(&self, request: &ResourceRequest, answer: &ResourceAnswer) -> Result<(), String> {
+        let (ResourceRequest::Read { key, token } | ResourceRequest::Write { key, token, .. }) = request;
+        let highest = self.highest.get(key).copied().unwrap_or_default();
+        let lacks_token = self.fencing && token.is_none() && matches!(request, ResourceRequest::Write { .. });
+        match *answer {
+            _ if lacks_token != (*answer == ResourceAnswer::TokenMissing) => {
+                Err("exactly the writes with fencing need a token".into())
+            }
+            ResourceAnswer::StaleToken { token, .. } if token >= highest => {
+                Err(format!("the highest durable token is {highest}"))
+            }
+            ResourceAnswer::Read { version, .. } | ResourceAnswer::Written { version }
+                if version > self.last_number =>
+            {
+                Err(format!("write {version} is not durable"))
+            }
+            ResourceAnswer::Read { token: known, .. } if self.fencing && token.is_some_and(|token| token != known) => {
+                Err("a read must have the highest token".into())
+            }
+            _ if self.fencing && *token > Some(highest) => Err(format!("the highest durable token is {highest}")),
+            _ => Ok(()),
+        }
     }
 
     /// A write of the resource is durable: all of its records must follow the rules.

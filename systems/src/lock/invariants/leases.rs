@@ -95,4 +95,9 @@ impl Leases {
         });
         broken.map_or(Ok(()), Err)
     }
+
+    /// The lease that the client was promised ends before this time.
+    pub(super) fn promised_until(&self, session: SessionId) -> Option<Micros> {
+        Some(self.sessions.get(&session)?.renewed_at.after(self.ttl_us))
+    }
 }

@@ -12,6 +12,7 @@ use crate::lock::command::{
 };
 use crate::lock::{LockMachine, LockOptions, SessionId};
 use rashomon_raft::StateMachine;
+use rashomon_raft::server::Micros;
 
 #[derive(Default)]
 pub(super) struct Model {
@@ -20,6 +21,8 @@ pub(super) struct Model {
     last_session: u64,
     sessions: BTreeMap<SessionId, Session>,
     locks: BTreeMap<Key, Lock>,
+    /// All states of each lock, with the time of their commit.
+    views: BTreeMap<Key, Vec<(Micros, LockView)>>,
     /// The locks that the current entry has changed.
     changed: BTreeSet<Key>,
     /// The waits that it has ended, with their responses.
@@ -81,6 +84,7 @@ impl Model {
     /// Applies an entry, and compares the result with the `machine` that has applied it, too.
     pub(super) fn check(
         &mut self,
+        now: Micros,
         index: u64,
         entry: &Entry,
         answer: &Answer,
@@ -100,7 +104,9 @@ impl Model {
         self.settle();
         same(&|| "the response".into(), answer, &expected)?;
         for key in std::mem::take(&mut self.changed) {
-            let expected = Answer::Lock(self.locks.get(&key).map(|lock| lock.view(index)).unwrap_or_default());
+            let view = self.locks.get(&key).map(|lock| lock.view(index)).unwrap_or_default();
+            self.views.entry(key.clone()).or_insert_with(|| vec![Default::default()]).push((now, view.clone()));
+            let expected = Answer::Lock(view);
             same(&|| format!("lock {key}"), &machine.query(&Query::Lock { key: key.clone() }), &expected)?;
         }
         for (session, sequence, expected) in self.decided.drain(..) {
@@ -115,6 +121,23 @@ impl Model {
             same(&|| session.to_string(), &machine.query(&Query::Session { session }), &expected)?;
         }
         Ok(())
+    }
+
+    /// Whether the lock was in this state at some moment since then.
+    pub(super) fn had_view(&self, key: &Key, view: &LockView, since: Micros) -> bool {
+        let Some(views) = self.views.get(key) else { return *view == LockView::default() };
+        let first = views.partition_point(|(at, _)| *at < since).saturating_sub(1);
+        views[first..].iter().any(|(_, known)| known == view)
+    }
+
+    /// The response to a command, if the session still remembers it.
+    pub(super) fn answer(&self, session: SessionId, sequence: u64) -> Option<&Answer> {
+        self.sessions.get(&session)?.answers.get(&sequence)
+    }
+
+    /// The session whose hold has this token.
+    pub(super) fn holder(&self, token: u64) -> Option<SessionId> {
+        Some(self.locks.values().flat_map(|lock| lock.holders.values()).find(|holder| holder.token == token)?.session)
     }
 
     fn view(&mut self, session: SessionId) -> Result<SessionView, LockRefusal> {

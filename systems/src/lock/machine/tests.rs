@@ -20,7 +20,7 @@ impl Driven {
     }
 
     fn with(bug: Option<Bug>) -> Self {
-        let options = LockOptions { max_awaited: 256, ttl_ms: TTL_MS, max_sessions: 4, bug };
+        let options = LockOptions { ttl_ms: TTL_MS, max_sessions: 4, bug, ..LockOptions::default() };
         Self { machine: LockMachine::new(options), index: 0, sequences: BTreeMap::new() }
     }
 

@@ -9,9 +9,6 @@ use super::super::machine::LockMachine;
 use super::super::session::SessionId;
 use rashomon_raft::server::{Micros, RequestId};
 
-/// A watch is answered after this time even if nothing has changed.
-const WATCH_US: u64 = 30_000_000;
-
 /// The requests that wait.
 #[derive(Default)]
 pub(super) struct Waiting {
@@ -40,8 +37,8 @@ impl Waiting {
     }
 
     /// A client waits for the next change.
-    pub(super) fn watch(&mut self, id: RequestId, key: Key, after: u64, now: Micros) {
-        self.watches.insert(id, Watch { key, after, until: now.after(WATCH_US), is_confirmed: false });
+    pub(super) fn watch(&mut self, id: RequestId, key: Key, after: u64, until: Micros) {
+        self.watches.insert(id, Watch { key, after, until, is_confirmed: false });
     }
 
     /// The result of a query about a lock. Returns it, unless a watch waits for a newer version.
@@ -128,6 +125,7 @@ mod tests {
     use crate::lock::machine::LockOptions;
     use rashomon_raft::StateMachine;
 
+    const WATCH_US: u64 = 30_000_000;
     const LATER: Micros = Micros(5_000);
 
     fn key() -> Key {
@@ -170,7 +168,7 @@ mod tests {
         waiting.watch(RequestId(1), key(), 0, Micros(0));
         assert_eq!(waiting.saw(RequestId(1), machine.view(&key())), Some(machine.view(&key())), "news at once");
         for id in [2, 3] {
-            waiting.watch(RequestId(id), key(), 3, Micros(id));
+            waiting.watch(RequestId(id), key(), 3, Micros(WATCH_US));
             assert_eq!(waiting.saw(RequestId(id), machine.view(&key())), None);
         }
         waiting.forget(RequestId(3));
@@ -179,7 +177,7 @@ mod tests {
         let news = (RequestId(2), Some(Answer::Lock(machine.view(&key()))));
         assert_eq!(waiting.take_decided(LATER, 4, &machine), [news], "somebody waits now");
 
-        waiting.watch(RequestId(4), key(), 4, LATER);
+        waiting.watch(RequestId(4), key(), 4, LATER.after(WATCH_US));
         waiting.saw(RequestId(4), machine.view(&key()));
         assert_eq!((waiting.take_decided(LATER, 4, &machine), waiting.due()), (vec![], LATER.after(WATCH_US)));
         let same = (RequestId(4), Some(Answer::Lock(machine.view(&key()))));

@@ -40,7 +40,7 @@ pub(super) enum Record {
 /// All objects, and the number of accepted writes.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Store {
-    objects: BTreeMap<Key, Guarded>,
+    pub(super) objects: BTreeMap<Key, Guarded>,
     writes: u64,
 }
 

@@ -209,6 +209,11 @@ impl Coordinator {
         self.look_later(txn);
     }
 
+    /// A transaction that is not decided, or not acknowledged by all of its shards.
+    pub(super) fn unfinished(&self) -> Option<TxnId> {
+        self.open.keys().chain(self.unended.keys()).next().copied()
+    }
+
     fn on_acknowledge(&mut self, from: NodeId, txn: TxnId) {
         let Some(unended) = self.unended.get_mut(&txn) else { return };
         unended.waits_for.remove(&from);

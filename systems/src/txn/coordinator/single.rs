@@ -161,6 +161,15 @@ impl Single {
         if self.has_started { self.core.timers.next() } else { Micros(0) }
     }
 
+    pub(in super::super) fn unfinished(&self) -> Option<TxnId> {
+        self.core.unfinished().or(self.state.unended.keys().next().copied())
+    }
+
+    /// Whether the log holds a commit that shards may still ask for.
+    pub(in super::super) fn keeps_commit(&self, txn: TxnId) -> bool {
+        self.state.unended.contains_key(&txn)
+    }
+
     pub(in super::super) fn facts(&self) -> &[Fact] {
         self.core.facts.all()
     }

@@ -109,6 +109,11 @@ impl LockTable {
         Err(in_the_way)
     }
 
+    /// Whether another transaction holds a lock on this key.
+    pub(crate) fn is_held_by_other(&self, txn: TxnId, key: &Key) -> bool {
+        self.locks.get(key).is_some_and(|lock| lock.holders.iter().any(|(holder, _)| *holder != txn))
+    }
+
     /// Restores an exclusive lock after a crash.
     pub(crate) fn restore(&mut self, txn: TxnId, key: &Key) {
         self.locks.entry(key.clone()).or_default().grant(txn, Mode::Exclusive);

@@ -265,4 +265,11 @@ impl Participant {
     pub(super) fn has_committed(&self, txn: TxnId) -> bool {
         self.ledger.get(txn).is_some_and(super::Decision::is_commit)
     }
+
+    /// A transaction that waits for a key that no other transaction has locked.
+    pub(super) fn waits_in_vain(&self) -> Option<(TxnId, &Key)> {
+        let mut waiting =
+            self.active.iter().filter_map(|(txn, active)| Some((*txn, active.ops.get(active.next)?.key())));
+        waiting.find(|(txn, key)| !self.locks.is_held_by_other(*txn, key))
+    }
 }

@@ -1,0 +1,190 @@
+//! The invariants of the protocol, and a comparison of responses with the committed log.
+//!
+//! A history only shows a stale read if its key was written at the right moment, and it says nothing about sessions and members.
+
+use std::collections::BTreeMap;
+
+use rashomon_raft::server::{Micros, NodeId, Server, Write};
+use rashomon_raft::session::{Command, SessionAnswer, SessionId, SessionOptions, SessionRefusal};
+use rashomon_raft::{Change, Configuration, Member, Payload};
+use rashomon_simulation::world::Asked;
+use rashomon_simulation::{Invariants, Running};
+
+use super::{KvRequest, KvResponse, Protocol, Store, session_kv};
+
+/// See the [module](self).
+pub struct KvInvariants<P: Protocol> {
+    protocol: P::Invariants,
+    log: Committed,
+}
+
+/// What the committed entries mean.
+struct Committed {
+    index: u64,
+    /// The index of each command, and when the first member knew that it is committed.
+    commands: Vec<(u64, Micros)>,
+    max_sessions: usize,
+    /// The index of the last use of each open session.
+    sessions: BTreeMap<SessionId, u64>,
+    expired: BTreeMap<SessionId, Micros>,
+    members: Configuration,
+    changes: BTreeMap<Change, Counts>,
+}
+
+/// The requests for one change of the members.
+#[derive(Default)]
+struct Counts {
+    not_refused: u64,
+    committed: u64,
+    confirmed: u64,
+}
+
+impl<P: Protocol> KvInvariants<P> {
+    pub(super) fn new(nodes: u16, sessions: SessionOptions) -> Self {
+        let log = Committed {
+            index: 0,
+            commands: Vec::new(),
+            max_sessions: sessions.max_sessions,
+            sessions: BTreeMap::new(),
+            expired: BTreeMap::new(),
+            members: Configuration::new((1..=nodes).map(NodeId)),
+            changes: BTreeMap::new(),
+        };
+        Self { protocol: P::invariants(nodes, session_kv(sessions)), log }
+    }
+}
+
+impl Committed {
+    fn push(&mut self, now: Micros, payload: &Payload) {
+        self.index += 1;
+        match payload {
+            Payload::Noop => {}
+            Payload::Command(command) => self.apply(now, command),
+            Payload::Configuration(next) => {
+                let last = std::mem::replace(&mut self.members, next.clone());
+                for (change, counts) in &mut self.changes {
+                    counts.committed += u64::from(match *change {
+                        Change::AddLearner(node) => !last.contains(node) && next.is_learner(node),
+                        Change::Promote(node) => last.is_learner(node) && next.is_voter(node) && !next.is_learner(node),
+                        Change::Remove(node) => last.contains(node) && !next.contains(node),
+                    });
+                }
+            }
+        }
+    }
+
+    fn apply(&mut self, now: Micros, command: &[u8]) {
+        self.commands.push((self.index, now));
+        match postcard::from_bytes(command) {
+            Ok(Command::Open) => {
+                self.sessions.insert(SessionId(self.index), self.index);
+                if self.sessions.len() > self.max_sessions
+                    && let Some((&oldest, _)) = self.sessions.iter().min_by_key(|(_, used)| **used)
+                {
+                    self.sessions.remove(&oldest);
+                    self.expired.insert(oldest, now);
+                }
+            }
+            Ok(Command::InSession { session, .. }) => {
+                self.sessions.entry(session).and_modify(|used| *used = self.index);
+            }
+            Ok(Command::Once { .. }) | Err(_) => {}
+        }
+    }
+
+    fn check_read(&self, asked_at: Micros, applied: u64) -> Result<(), String> {
+        match self.commands.get(self.commands.partition_point(|(index, _)| *index <= applied)) {
+            Some((index, at)) if *at < asked_at => {
+                Err(format!("it has not applied entry {index}, which was committed before the read"))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    fn check_session(&self, asked_at: Micros, command: &[u8], is_unknown: bool) -> Result<(), String> {
+        let Ok(Command::InSession { session, .. }) = postcard::from_bytes(command) else { return Ok(()) };
+        match self.expired.get(&session) {
+            None if is_unknown => {
+                Err(format!("session {} is still open: it was never the least recently used one", session.0))
+            }
+            Some(at) if *at < asked_at && !is_unknown => Err(format!("session {} had expired", session.0)),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    fn check_change(&mut self, change: Change, response: &KvResponse) -> Result<(), String> {
+        let counts = self.changes.entry(change).or_default();
+        counts.not_refused -= u64::from(matches!(response, KvResponse::Refused(_)));
+        counts.confirmed += u64::from(matches!(response, KvResponse::Changed));
+        if counts.confirmed > counts.committed {
+            return Err("this change is not committed".into());
+        }
+        match self.changes.iter().find(|(_, counts)| counts.committed > counts.not_refused) {
+            Some((change, _)) => Err(format!("{change:?} was committed although it was refused")),
+            None => Ok(()),
+        }
+    }
+}
+
+impl<P: Protocol> Invariants<Store<P>> for KvInvariants<P> {
+    fn recovered(&mut self, now: Micros, node: NodeId, server: &P::Server) {
+        self.protocol.recovered(now, node, server);
+    }
+
+    fn stepped(&mut self, now: Micros, node: NodeId, server: &P::Server) {
+        self.protocol.stepped(now, node, server);
+        while let Some(payload) = P::committed(&self.protocol, self.log.index + 1) {
+            self.log.push(now, payload);
+        }
+    }
+
+    fn sent(&mut self, now: Micros, from: NodeId, to: NodeId, message: &<P::Server as Server>::Message) {
+        self.protocol.sent(now, from, to, message);
+    }
+
+    fn asked(&mut self, _now: Micros, request: &KvRequest) -> Result<(), String> {
+        if let KvRequest::ChangeMembership(change) = request {
+            self.log.changes.entry(*change).or_default().not_refused += 1;
+        }
+        Ok(())
+    }
+
+    fn answered(
+        &mut self,
+        _now: Micros,
+        server: &P::Server,
+        asked: &Asked<KvRequest>,
+        response: &KvResponse,
+    ) -> Result<(), String> {
+        match (&asked.request, response) {
+            (KvRequest::Query(_), KvResponse::Answer(_)) => self.log.check_read(asked.at, server.applied_index()),
+            (KvRequest::Command(command), KvResponse::Answer(answer)) => self.log.check_session(
+                asked.at,
+                command,
+                *answer == SessionAnswer::Refused(SessionRefusal::UnknownSession),
+            ),
+            (KvRequest::ChangeMembership(change), _) => self.log.check_change(*change, response),
+            _ => Ok(()),
+        }
+    }
+
+    fn durable(&mut self, node: NodeId, write: &Write) {
+        self.protocol.durable(node, write);
+    }
+
+    fn crashed(&mut self, node: NodeId) {
+        self.protocol.crashed(node);
+    }
+
+    fn converged(&mut self, running: &Running<'_, Store<P>>) {
+        self.protocol.converged(running);
+    }
+
+    fn violation(&self) -> Option<(String, String)> {
+        self.protocol.violation()
+    }
+
+    fn why_no_leader(&self) -> Option<String> {
+        self.protocol.why_no_leader()
+    }
+}

@@ -1,0 +1,64 @@
+//! Checks what clients and servers send to each other against the committed log.
+
+use rashomon_raft::Response;
+use rashomon_raft::server::Micros;
+use rashomon_simulation::world::Asked;
+
+use super::LockInvariants;
+use crate::lock::command::{Answer, Command, LockRefusal, Query};
+use crate::lock::resource::{Content, ResourceRequest};
+use crate::lock::server::{LockRequest, LockResponse};
+
+impl LockInvariants {
+    /// A careful client only writes its set while it holds the lock, and within its lease.
+    pub(in crate::lock) fn check_request(&self, now: Micros, request: &LockRequest) -> Result<(), String> {
+        if self.has_careful_clients
+            && let LockRequest::Resource(ResourceRequest::Write { key, content: Content::Set(_), token: Some(token) }) =
+                request
+            && self
+                .model
+                .holder(*token)
+                .and_then(|session| self.leases.promised_until(session))
+                .is_none_or(|end| end < now)
+        {
+            return Err(format!("a client wrote to {key} with token {token} after its hold or its lease had ended"));
+        }
+        Ok(())
+    }
+
+    pub(in crate::lock) fn check_response(
+        &self,
+        now: Micros,
+        asked: &Asked<LockRequest>,
+        response: &LockResponse,
+    ) -> Result<(), String> {
+        let answer = match (&asked.request, response) {
+            (LockRequest::Resource(request), LockResponse::Resource(answer)) => {
+                return self.guard.answered(request, answer);
+            }
+            (_, LockResponse::Raft(Response::Answer(answer))) => answer,
+            _ => return Ok(()),
+        };
+        let is_early = self.has_exact_clocks && now.since(asked.at) < self.replica.options().watch_us / 2;
+        match (&asked.request, answer) {
+            (_, Answer::Waiting { .. }) => Err("the acquire is not decided yet".into()),
+            (LockRequest::Watch { key, .. } | LockRequest::Query(Query::Lock { key }), Answer::Lock(view))
+                if !self.model.had_view(key, view, asked.at) =>
+            {
+                Err("the lock was never in this state during the request".into())
+            }
+            (LockRequest::Watch { after, .. }, Answer::Lock(view)) if view.version == *after && is_early => {
+                Err("a watch must wait for another version".into())
+            }
+            // A copy of the command may have been applied when there was room again.
+            (_, Answer::Refused(LockRefusal::TooManyAwaited)) => Ok(()),
+            (LockRequest::Command(Command::InSession { session, sequence, .. }), _) => {
+                match self.model.answer(*session, *sequence) {
+                    Some(decided) if decided != answer => Err(format!("the log has decided {decided:?}")),
+                    Some(_) | None => Ok(()),
+                }
+            }
+            _ => Ok(()),
+        }
+    }
+}
