@@ -248,7 +248,13 @@ impl Replicated {
 
     fn answered(&mut self, waiting: Waiting, response: rashomon_raft::Response<Answer>) {
         match (waiting, response) {
-            (Waiting::Commit(txn), rashomon_raft::Response::Answer(Some(decision))) => self.core.decided(txn, decision),
+            (Waiting::Commit(txn), rashomon_raft::Response::Answer(Some(decision))) => {
+                self.core.decided(txn, decision);
+                // The new leader repeats the decision, and may be the only one that gets the acknowledgements.
+                if !self.raft.is_leader() {
+                    self.core.stop_leading();
+                }
+            }
             // Only this leader proposes to commit the transaction, and that certainly did not happen.
             (Waiting::Commit(txn), rashomon_raft::Response::Refused(_)) => self.core.decided(txn, Decision::Abort),
             (Waiting::Commit(txn), _) => self.core.lose(txn),
