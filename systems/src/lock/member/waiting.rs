@@ -79,7 +79,12 @@ impl Waiting {
 
     /// When the next watch times out.
     pub(super) fn due(&self) -> Micros {
-        self.watches.values().map(|watch| watch.until).min().unwrap_or(Micros(u64::MAX))
+        self.watches
+            .values()
+            .filter(|watch| watch.is_confirmed)
+            .map(|watch| watch.until)
+            .min()
+            .unwrap_or(Micros(u64::MAX))
     }
 
     /// The requests that are decided now, with their responses; `None` if the response is no longer known.
@@ -103,12 +108,12 @@ impl Waiting {
             waits
         });
         self.watches.retain(|id, watch| {
-            let waits = now < watch.until;
-            if waits && !watch.is_confirmed {
+            // Without the confirmation, this member may be a deposed leader with an old state.
+            if !watch.is_confirmed {
                 return true;
             }
             let view = machine.view(&watch.key);
-            let is_over = !waits || view.version != watch.after;
+            let is_over = watch.until <= now || view.version != watch.after;
             if is_over {
                 decided.push((*id, Some(Answer::Lock(view))));
             }
@@ -160,6 +165,13 @@ mod tests {
         let granted = (RequestId(7), Some(Answer::Granted { token: 2 }));
         assert_eq!(waiting.take_decided(LATER, 5, &machine), [granted]);
         assert_eq!(waiting.take_decided(LATER, 6, &machine), [], "it is answered once");
+    }
+
+    #[test]
+    fn a_leader_that_is_cut_off_does_not_end_a_watch_with_its_old_state() {
+        let mut waiting = Waiting::default();
+        waiting.watch(RequestId(1), key(), 9, LATER);
+        assert_eq!((waiting.take_decided(LATER, 3, &machine()), waiting.due()), (vec![], Micros(u64::MAX)));
     }
 
     #[test]
