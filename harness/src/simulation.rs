@@ -172,6 +172,8 @@ pub enum Check {
     Api,
     /// What real servers have on their disks after the run.
     StoredData,
+    /// What real servers report about themselves.
+    Status,
 }
 
 impl Check {
@@ -183,6 +185,7 @@ impl Check {
             Self::Liveness => "liveness",
             Self::Api => "api",
             Self::StoredData => "stored data",
+            Self::Status => "status",
         }
     }
 
@@ -194,6 +197,7 @@ impl Check {
             Self::Liveness => "checked after all faults have ended",
             Self::Api => "responses compared with a model of the API",
             Self::StoredData => "logs and snapshots of all nodes compared after the run",
+            Self::Status => "status of all nodes polled during the run",
         }
     }
 }

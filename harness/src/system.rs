@@ -20,7 +20,7 @@ use serde_json::Value;
 
 use crate::{
     CheckResult, Client, ClientConfig, Cluster, Environment, Future, HealthProbe, Host, Layout, Lifecycle, Membership,
-    NodeRole, NodeStatus, Plan, Setting, Settings, SetupCommand, Simulator, Sizes, has_leases,
+    NodeRole, NodeStatus, Plan, Setting, Settings, SetupCommand, Simulator, Sizes, Violation, has_leases,
 };
 
 /// Why a system can't do something, in a sentence that says what to do.
@@ -210,6 +210,12 @@ pub trait System: fmt::Debug + Send + Sync {
 
     /// A read that returns everything that the node itself stores, to compare the copies of all nodes at the end.
     fn copy_read(&self, _plan: &Plan) -> Option<Call> {
+        None
+    }
+
+    /// Checks the servers of a run in the sandbox while the workload runs. The future ends with the first violation, and is dropped
+    /// if there is none.
+    fn inspect(&self, _plan: &Plan, _nodes: &Arc<[SocketAddr]>) -> Option<Future<'static, Violation>> {
         None
     }
 

@@ -157,7 +157,7 @@ pub trait SimulatedSystem: Sized + 'static {
 }
 
 /// A client that sends random requests from the whole API. It uses keys of its own, so it knows the correct responses.
-pub trait Explorer {
+pub trait Explorer: Send {
     /// The next request. If [`Explorer::check`] was not called since the last one, the outcome of that is unknown.
     fn request(&mut self, rng: &mut Rng) -> HttpRequest;
 

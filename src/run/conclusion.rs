@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use rashomon_checker::Options;
-use rashomon_harness::{CheckResult, Environment, Lifecycle, NodeStatus, Plan};
-use rashomon_history::{History, Operation, read_history};
+use rashomon_harness::{CheckResult, Environment, Lifecycle, NodeStatus, Plan, Violation};
+use rashomon_history::{History, Operation, TimeNs, read_history};
 use rashomon_report::lamport::Lamport;
 use rashomon_report::{Leadership, ReportInput, Verdict, VerdictFile, render};
 
@@ -38,6 +38,8 @@ pub(super) struct Seen {
     pub(super) leaders: Vec<Leadership>,
     /// By node: its last status. Empty if the cluster did not recover.
     pub(super) statuses: Vec<Option<NodeStatus>>,
+    /// What the inspection has found.
+    pub(super) violation: Option<Violation>,
     /// By process: the number of its client.
     pub(super) clients: Vec<u64>,
     pub(super) logs: Logs,
@@ -50,9 +52,11 @@ pub(super) fn conclude(plan: &Plan, folder: &RunFolder, place: &Place, seen: &Se
     let operations = history.operations();
     let mut results = check(plan, operations, CHECK_TIME)?;
     results.extend(logs::check(plan, folder));
-    let Seen { began, lifecycle, leaders, statuses, clients, logs, surroundings } = seen;
+    let Seen { began, lifecycle, leaders, statuses, violation, clients, logs, surroundings } = seen;
+    results.extend(violation.as_ref().map(CheckResult::of_violation));
+    let violated = violation.as_ref().map(|violation| TimeNs(violation.at.0 * 1000));
     results.extend(stored_data::check(plan, folder, statuses));
-    let evidence = Evidence { plan, history: &history, operations, leaders, clients, lifecycle, violated: None, began };
+    let evidence = Evidence { plan, history: &history, operations, leaders, clients, lifecycle, violated, began };
     let mut verdict = judge(&evidence, results, Vec::new());
     verdict.log_lines = verdict.anomalies.first().map_or_else(Vec::new, |first| logs.around(first));
     folder.compress_large_files();

@@ -8,6 +8,7 @@ mod conclusion;
 mod drive;
 mod faults;
 mod guards;
+mod inspection;
 mod judge;
 mod log_times;
 mod logs;
@@ -32,6 +33,7 @@ use crate::results::{RunFolder, write_json};
 pub(crate) use conclusion::{Concluded, check};
 use conclusion::{Seen, conclude, patiently, surroundings};
 use drive::Drive;
+use inspection::Inspection;
 use log_times::LogWatch;
 pub(crate) use progress::Progress;
 pub(crate) use simulated::{judge_simulated, write_simulated};
@@ -75,10 +77,13 @@ async fn run_through(
     progress.phase("set up");
     let (run, ready_after) = Run::set_up(plan, folder, place, stop, progress).await?;
 
+    let inspection = Inspection::start(&run);
     let mut lifecycle = Lifecycle::default();
     let observed: Result<()> = async {
         progress.phase("run");
         run.drive_under_faults().await?;
+
+        inspection.stop();
 
         progress.phase("heal");
         lifecycle.settled_after_ms = run.settle().await?;
@@ -91,6 +96,7 @@ async fn run_through(
 
     progress.phase("tear down");
     let Run { cluster, watch, log_watch, drive, .. } = run;
+    let violation = inspection.violation().await;
     let leaders = watch.leaders();
     let statuses = if lifecycle.settled_after_ms.is_some() { watch.latest() } else { Vec::new() };
     drop(watch);
@@ -106,6 +112,15 @@ async fn run_through(
         plan,
         folder,
         place,
-        &Seen { began, lifecycle, leaders, statuses, clients: drive.clients(), logs: log_watch.logs(), surroundings },
+        &Seen {
+            began,
+            lifecycle,
+            leaders,
+            statuses,
+            violation,
+            clients: drive.clients(),
+            logs: log_watch.logs(),
+            surroundings,
+        },
     )
 }

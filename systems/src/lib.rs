@@ -10,6 +10,8 @@ pub mod balancer;
 mod bodies;
 #[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "real sockets and clocks")]
 mod http_client;
+#[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "real sockets and clocks")]
+mod inspection;
 pub mod kv;
 pub mod lock;
 #[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "real sockets, disks and clocks")]

@@ -66,7 +66,10 @@ impl CheckResult {
                 format!(", at {at}. It was found inside the servers, which are checked after every step")
             }
             Check::Liveness => format!(", at {at}. The servers had enough time to recover from all faults"),
-            Check::Api => format!(", at {at}. The request came from an additional client, which is not in the history"),
+            Check::Api => {
+                format!(", at {at}. It was found with a model of the API; the request may not be in the history")
+            }
+            Check::Status => format!(", at {at}. It was found in the status that the node reports"),
             Check::StoredData => ". It was found in the data folders of the nodes, which are kept".into(),
         };
         let reason = format!("This breaks the rule {kind}{when}.");

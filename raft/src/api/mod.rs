@@ -64,6 +64,13 @@ pub struct HttpRequest {
     pub body: Bytes,
 }
 
+impl std::fmt::Display for HttpRequest {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let space = if self.body.is_empty() { "" } else { " " };
+        write!(f, "{} {}{space}{}", self.method.as_str(), self.path_and_query, String::from_utf8_lossy(&self.body))
+    }
+}
+
 /// A response without the headers of the transport.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct HttpResponse {

@@ -167,7 +167,7 @@ impl Reader {
                 break;
             }
         }
-        let end = End { offset, torn: read.bytes[offset..].iter().any(|&byte| byte != 0) };
+        let end = End { offset, torn: read.bytes[offset..].iter().fold(0, |bits, byte| bits | byte) != 0 };
         if self.options.has(Bug::RD04) && is_last || self.options.has(Bug::RD05) {
             return Ok(end);
         }

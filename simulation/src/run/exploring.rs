@@ -57,8 +57,7 @@ impl<S: SimulatedSystem> Run<'_, S> {
             this.node = this.any_node(self.plan);
         }
         let request = this.explorer.request(&mut this.rng);
-        let body = String::from_utf8_lossy(&request.body);
-        this.asked = Some(format!("{} {} {body}", request.method.as_str(), request.path_and_query));
+        this.asked = Some(request.to_string());
         this.token.0 += 1;
         this.next_request = now.after(this.rng.between(1, this.patience_us.max(1)));
         self.cluster.wake(this.next_request, WAKE_EXPLORER);

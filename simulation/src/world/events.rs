@@ -9,16 +9,21 @@ use rashomon_raft::server::Micros;
 /// A queue of events in virtual time. The heap only contains indexes, so that moving its entries is cheap.
 #[derive(Debug)]
 pub(super) struct Events<E> {
-    heap: BinaryHeap<Reverse<(Micros, u64, u32)>>,
+    /// Time, number and slot in one integer, which is compared without branches.
+    heap: BinaryHeap<Reverse<u128>>,
     slots: Vec<Option<E>>,
     free: Vec<u32>,
-    announced: u64,
+    announced: u32,
 }
 
 impl<E> Default for Events<E> {
     fn default() -> Self {
         Self { heap: BinaryHeap::new(), slots: Vec::new(), free: Vec::new(), announced: 0 }
     }
+}
+
+fn unpack(Reverse(key): &Reverse<u128>) -> (Micros, u32) {
+    (Micros((key >> 64) as u64), *key as u32)
 }
 
 impl<E> Events<E> {
@@ -30,21 +35,21 @@ impl<E> Events<E> {
             self.slots.push(Some(event));
             u32::try_from(self.slots.len() - 1).expect("there are never four billion events at once")
         };
-        self.announced += 1;
-        self.heap.push(Reverse((at, self.announced, slot)));
+        self.announced = self.announced.wrapping_add(1);
+        self.heap.push(Reverse(u128::from(at.0) << 64 | u128::from(self.announced) << 32 | u128::from(slot)));
     }
 
     /// The next event, unless it comes after `until`.
     pub(super) fn next(&mut self, until: Micros) -> Option<(Micros, E)> {
-        let next = self.heap.peek_mut().filter(|next| next.0.0 <= until)?;
-        let Reverse((at, _, slot)) = PeekMut::pop(next);
+        let next = self.heap.peek_mut().filter(|next| unpack(next).0 <= until)?;
+        let (at, slot) = unpack(&PeekMut::pop(next));
         self.free.push(slot);
         self.slots[slot as usize].take().map(|event| (at, event))
     }
 
     /// All scheduled events, in no particular order.
     pub(super) fn announced(&self) -> impl Iterator<Item = (Micros, &E)> {
-        self.heap.iter().filter_map(|Reverse((at, _, slot))| Some((*at, self.slots[*slot as usize].as_ref()?)))
+        self.heap.iter().map(unpack).filter_map(|(at, slot)| Some((at, self.slots[slot as usize].as_ref()?)))
     }
 }
 

@@ -16,6 +16,9 @@ use super::{KvRequest, KvResponse, Protocol, Store, session_kv};
 pub struct KvInvariants<P: Protocol> {
     protocol: P::Invariants,
     log: Committed,
+    has_leases: bool,
+    /// When each node last sent a message.
+    sent_at: Vec<Micros>,
 }
 
 /// What the committed entries mean.
@@ -40,7 +43,7 @@ struct Counts {
 }
 
 impl<P: Protocol> KvInvariants<P> {
-    pub(super) fn new(nodes: u16, sessions: SessionOptions) -> Self {
+    pub(super) fn new(nodes: u16, sessions: SessionOptions, has_leases: bool) -> Self {
         let log = Committed {
             index: 0,
             commands: Vec::new(),
@@ -50,7 +53,21 @@ impl<P: Protocol> KvInvariants<P> {
             members: Configuration::new((1..=nodes).map(NodeId)),
             changes: BTreeMap::new(),
         };
-        Self { protocol: P::invariants(nodes, session_kv(sessions)), log }
+        Self {
+            protocol: P::invariants(nodes, session_kv(sessions)),
+            log,
+            has_leases,
+            sent_at: vec![Micros(0); nodes.into()],
+        }
+    }
+
+    /// Without a lease, only messages that were sent after a read can confirm it.
+    fn check_confirmed(&self, asked_at: Micros) -> Result<(), String> {
+        let (nodes, active) = (self.sent_at.len(), self.sent_at.iter().filter(|at| **at >= asked_at).count());
+        match self.has_leases || !self.log.changes.is_empty() || nodes == 1 || 2 * active > nodes {
+            true => Ok(()),
+            false => Err("no majority has confirmed the leader since the read arrived".into()),
+        }
     }
 }
 
@@ -139,6 +156,7 @@ impl<P: Protocol> Invariants<Store<P>> for KvInvariants<P> {
     }
 
     fn sent(&mut self, now: Micros, from: NodeId, to: NodeId, message: &<P::Server as Server>::Message) {
+        self.sent_at[usize::from(from.0) - 1] = now;
         self.protocol.sent(now, from, to, message);
     }
 
@@ -157,7 +175,9 @@ impl<P: Protocol> Invariants<Store<P>> for KvInvariants<P> {
         response: &KvResponse,
     ) -> Result<(), String> {
         match (&asked.request, response) {
-            (KvRequest::Query(_), KvResponse::Answer(_)) => self.log.check_read(asked.at, server.applied_index()),
+            (KvRequest::Query(_), KvResponse::Answer(_)) => {
+                self.log.check_read(asked.at, server.applied_index()).and(self.check_confirmed(asked.at))
+            }
             (KvRequest::Command(command), KvResponse::Answer(answer)) => self.log.check_session(
                 asked.at,
                 command,

@@ -117,7 +117,7 @@ impl<P: Protocol> SimulatedSystem for Store<P> {
     }
 
     fn invariants(plan: &Plan) -> Self::Invariants {
-        KvInvariants::new(plan.nodes, session_options(plan))
+        KvInvariants::new(plan.nodes, session_options(plan), plan.settings.is_on("lease_reads"))
     }
 
     fn client(plan: &Plan, home: NodeId) -> Box<dyn ClientMachine> {

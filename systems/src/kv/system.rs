@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rashomon_harness::{
-    CheckResult, Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, Membership, Plan, Setting,
-    SettingKind, Settings, Simulator, StoppedNode, System, SystemError,
+    CheckResult, Client, ClientConfig, Cluster, Environment, Future, HealthProbe, Host, Layout, Membership, Plan,
+    Setting, SettingKind, Settings, Simulator, StoppedNode, System, SystemError, Violation,
 };
 use rashomon_nemesis::FaultKind;
 use rashomon_raft::server::NodeId;
@@ -108,6 +108,10 @@ impl<P: Protocol> System for Store<P> {
 
     fn has_custom_clients(&self) -> bool {
         false
+    }
+
+    fn inspect(&self, plan: &Plan, nodes: &Arc<[SocketAddr]>) -> Option<Future<'static, Violation>> {
+        crate::inspection::inspect::<Self>(plan, nodes)
     }
 
     fn check_stored(&self, plan: &Plan, nodes: &[StoppedNode]) -> Option<CheckResult> {

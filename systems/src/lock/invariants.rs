@@ -24,7 +24,7 @@ use guard::Guard;
 use leases::Leases;
 use model::Model;
 use rashomon_raft::server::{Micros, NodeId, Write, WriteId};
-use rashomon_raft::{Message, Payload, StateMachine};
+use rashomon_raft::{Message, Payload, StateMachine, StoredLog};
 use rashomon_simulation::world::Observer;
 use rules::Broken;
 
@@ -206,6 +206,22 @@ impl LockInvariants {
         }
         Ok(())
     }
+}
+
+/// Checks the snapshot of a stopped member, and compares the entries after it with the model.
+pub(super) fn check_stored(log: &StoredLog<'_, LockMachine>) -> crate::stored_data::Compared {
+    let at_node = |broken: Broken| (broken.name, format!("in the log of {}: {}", log.node, broken.text));
+    rules::state(log.machine).map_err(at_node)?;
+    let (mut machine, mut model) = (log.machine.clone(), Model::of(log.machine));
+    for (index, (_, payload)) in (log.base + 1..).zip(&log.entries) {
+        if let Payload::Command(bytes) = payload
+            && let Ok(entry) = postcard::from_bytes(bytes)
+        {
+            let answer = machine.apply(index, bytes);
+            model.check(Micros(0), index, &entry, &answer, &machine).map_err(at_node)?;
+        }
+    }
+    Ok(())
 }
 
 impl Observer<LockNode> for LockInvariants {

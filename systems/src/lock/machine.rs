@@ -128,6 +128,11 @@ impl LockMachine {
         }
     }
 
+    /// The ID of the last session that was opened, and the open ones.
+    pub(super) fn session_table(&self) -> (u64, &BTreeMap<SessionId, Session>) {
+        (self.state.last_session, &self.state.sessions)
+    }
+
     /// The token of the next grant.
     pub(super) fn next_token(&self) -> u64 {
         self.state.last_token + 1

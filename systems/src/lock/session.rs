@@ -27,8 +27,8 @@ pub(super) struct Session {
     /// When the lease ends, in the time of the log.
     pub(super) deadline_us: u64,
     /// The lowest sequence number whose response the client still waits for.
-    awaiting: u64,
-    answers: BTreeMap<u64, Answer>,
+    pub(super) awaiting: u64,
+    pub(super) answers: BTreeMap<u64, Answer>,
     /// The locks that it holds or waits for.
     pub(super) keys: BTreeSet<Key>,
 }

@@ -1,8 +1,11 @@
 //! The lock service as a system under test.
 
+use std::net::SocketAddr;
+use std::sync::Arc;
+
 use rashomon_harness::{
-    CheckResult, Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, LockSettings, Plan, Setting,
-    SettingKind, Settings, Simulator, Sizes, StoppedNode, System, SystemError,
+    CheckResult, Client, ClientConfig, Cluster, Environment, Future, HealthProbe, Host, Layout, LockSettings, Plan,
+    Setting, SettingKind, Settings, Simulator, Sizes, StoppedNode, System, SystemError, Violation,
 };
 use rashomon_nemesis::FaultKind;
 use rashomon_raft::BugDescription;
@@ -111,11 +114,17 @@ impl System for LockService {
         false
     }
 
+    fn inspect(&self, plan: &Plan, nodes: &Arc<[SocketAddr]>) -> Option<Future<'static, Violation>> {
+        crate::inspection::inspect::<Self>(plan, nodes)
+    }
+
     fn check_stored(&self, plan: &Plan, nodes: &[StoppedNode]) -> Option<CheckResult> {
         stored_data::check::<Self>(plan, nodes, |servers| {
             let logs =
                 servers.iter().filter_map(|(server, committed)| Some(server.member()?.raft().stored(*committed)));
-            StoredLog::compare(&logs.collect::<Vec<_>>())
+            let logs: Vec<_> = logs.collect();
+            StoredLog::compare(&logs)?;
+            logs.iter().try_for_each(super::invariants::check_stored)
         })
     }
 

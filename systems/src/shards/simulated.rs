@@ -196,6 +196,10 @@ impl SimulatedSystem for Shards {
             true => Box::new(TxnExplorer::new(Isolation::Serializable, tuning::limits(plan).ops)),
             false => Box::new(KvExplorer::new(session_options(plan), |key| format!("/v1/kv/{key}/sessions"))),
         };
+        // In a real run only the setting `churn` moves shards.
+        if plan.simulation.is_none() {
+            return Some(inner);
+        }
         Some(Box::new(ShardExplorer::new(inner, Groups { nodes: plan.nodes })))
     }
 

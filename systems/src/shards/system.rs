@@ -5,8 +5,8 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use rashomon_harness::{
-    CheckResult, Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, Membership, Plan, Setting,
-    SettingKind, Settings, Simulator, Sizes, StoppedNode, System, SystemError, parse_duration,
+    CheckResult, Client, ClientConfig, Cluster, Environment, Future, HealthProbe, Host, Layout, Membership, Plan,
+    Setting, SettingKind, Settings, Simulator, Sizes, StoppedNode, System, SystemError, Violation, parse_duration,
 };
 use rashomon_history::{Call, Returned};
 use rashomon_nemesis::FaultKind;
@@ -117,6 +117,10 @@ impl System for Shards {
 
     fn has_custom_clients(&self) -> bool {
         false
+    }
+
+    fn inspect(&self, plan: &Plan, nodes: &Arc<[SocketAddr]>) -> Option<Future<'static, Violation>> {
+        crate::inspection::inspect::<Self>(plan, nodes)
     }
 
     fn check_stored(&self, plan: &Plan, nodes: &[StoppedNode]) -> Option<CheckResult> {

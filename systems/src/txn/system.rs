@@ -1,8 +1,11 @@
 //! Transactions over shards as a system under test.
 
+use std::net::SocketAddr;
+use std::sync::Arc;
+
 use rashomon_harness::{
-    CheckResult, Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, Plan, RunResult, Setting,
-    Settings, Simulator, Sizes, StoppedNode, System, SystemError,
+    CheckResult, Client, ClientConfig, Cluster, Environment, Future, HealthProbe, Host, Layout, Plan, RunResult,
+    Setting, Settings, Simulator, Sizes, StoppedNode, System, SystemError, Violation,
 };
 use rashomon_history::{Call, Returned, Value};
 use rashomon_nemesis::FaultKind;
@@ -108,6 +111,10 @@ impl System for Transactions {
 
     fn has_custom_clients(&self) -> bool {
         false
+    }
+
+    fn inspect(&self, plan: &Plan, nodes: &Arc<[SocketAddr]>) -> Option<Future<'static, Violation>> {
+        crate::inspection::inspect::<Self>(plan, nodes)
     }
 
     fn check_stored(&self, plan: &Plan, nodes: &[StoppedNode]) -> Option<CheckResult> {

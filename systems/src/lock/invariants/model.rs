@@ -10,6 +10,7 @@ use super::rules::Broken;
 use crate::lock::command::{
     Action, Answer, Command, Entry, HolderView, LockRefusal, LockView, Query, SessionView, WaiterView,
 };
+use crate::lock::queue::Waiter;
 use crate::lock::{LockMachine, LockOptions, SessionId};
 use rashomon_raft::StateMachine;
 use rashomon_raft::server::Micros;
@@ -81,6 +82,35 @@ impl Lock {
 }
 
 impl Model {
+    /// A model that begins with the state of this machine.
+    pub(super) fn of(machine: &LockMachine) -> Self {
+        let (last_session, sessions) = machine.session_table();
+        let sessions = sessions.iter().map(|(id, open)| {
+            let ttl_ms = open.ttl_us / 1000;
+            let renewed_us = open.deadline_us.saturating_sub(ttl_ms * 1200);
+            (*id, Session { ttl_ms, renewed_us, awaiting: open.awaiting, answers: open.answers.clone() })
+        });
+        let locks = machine.locks().iter().map(|(key, lock)| {
+            let holders = machine.view(key).holders.into_iter().map(|holder| (holder.session, holder)).collect();
+            let wait = |&Waiter { session, sequence, permits, deadline_us }| Wait {
+                session,
+                sequence,
+                permits,
+                until_us: deadline_us,
+            };
+            (key.clone(), Lock { of: lock.of, holders, queue: lock.queue.iter().map(wait).collect() })
+        });
+        let (now_us, last_token) = (machine.now_us(), machine.next_token() - 1);
+        Self {
+            now_us,
+            last_token,
+            last_session,
+            sessions: sessions.collect(),
+            locks: locks.collect(),
+            ..Self::default()
+        }
+    }
+
     /// Applies an entry, and compares the result with the `machine` that has applied it, too.
     pub(super) fn check(
         &mut self,

@@ -17,6 +17,9 @@ use crate::txn::{
 /// The termination protocol of three-phase commit ends within this many intervals between inquiries.
 const TERMINATION_INQUIRIES: u64 = 6;
 
+/// How many of its last commits a shard is checked for at each step.
+const RECENT: usize = 3;
+
 /// The name of a rule, and how it was broken.
 type Checked = Result<(), (&'static str, String)>;
 
@@ -42,6 +45,7 @@ pub struct ProtocolRules {
     announced: BTreeMap<(TxnId, NodeId), bool>,
     /// When the greatest timestamp of a commit grew, and to what.
     latest_commits: Vec<(Micros, Timestamp)>,
+    acknowledged: BTreeMap<NodeId, Vec<TxnId>>,
     broken: Checked,
 }
 
@@ -63,6 +67,7 @@ impl ProtocolRules {
             pre_committed: BTreeSet::new(),
             announced: BTreeMap::new(),
             latest_commits: Vec::new(),
+            acknowledged: BTreeMap::new(),
             broken: Ok(()),
             config,
         }
@@ -113,6 +118,14 @@ impl ProtocolRules {
                 format!("transaction {txn} waits for {key} at {node}, although no other transaction has locked it"),
             ));
         }
+        if let Some(txn) =
+            self.acknowledged.get(&node).into_iter().flatten().rev().take(RECENT).find(|txn| shard.would_deny(**txn))
+        {
+            return Err((
+                "stability",
+                format!("transaction {txn}: {node} has committed it, but would report it as aborted"),
+            ));
+        }
         let is_overdue = |since: Micros| now.since(since) > TERMINATION_INQUIRIES * self.config.timing.inquire_us;
         if self.never_blocks
             && self.is_coordinator_down
@@ -146,13 +159,22 @@ impl ProtocolRules {
             }
             TxnMessage::PreCommit { .. } if is_of_coordinator => self.pre_committing.extend([txn]),
             TxnMessage::PreCommitted { .. } => self.pre_committed.extend([(from, txn)]),
-            TxnMessage::Acknowledge { .. } => self.announced.extend([((txn, from), true)]),
+            TxnMessage::Acknowledge { .. } => {
+                self.announced.insert((txn, from), true);
+                self.acknowledged.entry(from).or_default().push(txn);
+            }
             TxnMessage::Decide { decision: Decision::Abort, .. }
                 if is_of_coordinator && self.pre_committing.contains(&txn) =>
             {
                 return broken(
                     "pre-commit-kept",
                     "aborted it after a pre-commit, from which shards may conclude a commit",
+                );
+            }
+            TxnMessage::Decide { decision: Decision::Abort, .. } if self.announced.get(&(txn, to)) == Some(&false) => {
+                return broken(
+                    "agreement",
+                    &format!("sent an abort to {to}, which has not yet acknowledged the commit"),
                 );
             }
             TxnMessage::Decide { decision: Decision::Commit { at }, .. } if is_of_coordinator => {

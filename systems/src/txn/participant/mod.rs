@@ -266,6 +266,11 @@ impl Participant {
         self.ledger.get(txn).is_some_and(super::Decision::is_commit)
     }
 
+    /// Whether the ledger claims that this transaction was not committed here.
+    pub(super) fn would_deny(&self, txn: TxnId) -> bool {
+        !self.ledger.may_have_forgotten(txn) && !self.has_committed(txn)
+    }
+
     /// A transaction that waits for a key that no other transaction has locked.
     pub(super) fn waits_in_vain(&self) -> Option<(TxnId, &Key)> {
         let mut waiting =

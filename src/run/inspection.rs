@@ -1,0 +1,34 @@
+//! Lets the system check its servers while the workload runs.
+
+use std::sync::Arc;
+
+use rashomon_harness::{Environment, Violation};
+use rashomon_raft::server::Micros;
+use tokio::task::JoinHandle;
+
+use super::Run;
+
+pub(super) struct Inspection(Option<JoinHandle<Violation>>);
+
+impl Inspection {
+    /// Runs without faults are left alone, since benchmarks use them.
+    pub(super) fn start(Run { plan, nodes, drive, .. }: &Run<'_>) -> Self {
+        let is_wanted = plan.environment == Environment::Sandbox && !plan.nemesis.is_empty();
+        let drive = Arc::clone(drive);
+        Self(plan.system.inspect(plan, &nodes.addresses).filter(|_| is_wanted).map(|inspection| {
+            tokio::spawn(async move {
+                let violation = inspection.await;
+                Violation { at: Micros(drive.recorder().now().0 / 1000), ..violation }
+            })
+        }))
+    }
+
+    pub(super) fn stop(&self) {
+        self.0.iter().for_each(JoinHandle::abort);
+    }
+
+    pub(super) async fn violation(self) -> Option<Violation> {
+        self.stop();
+        self.0?.await.ok()
+    }
+}
