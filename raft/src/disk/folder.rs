@@ -193,6 +193,13 @@ impl Folder {
         }
     }
 
+    pub(super) fn lose_file(&mut self, rng: &mut Rng) {
+        if let Some(name) = self.names.keys().nth(rng.below(self.names.len().max(1))).cloned() {
+            self.names.remove(&name);
+            self.namings.push(Naming::Remove { name });
+        }
+    }
+
     pub(super) fn flip_bit(&mut self, rng: &mut Rng) -> Option<String> {
         let files =
             || self.durable_names.iter().filter_map(|(name, inode)| Some((name, *inode, self.files.get(inode)?)));

@@ -115,6 +115,11 @@ impl SimDisk {
         self.folder.borrow_mut().faults = faults;
     }
 
+    /// Removes a random file of a node that is down.
+    pub fn lose_file(&self, rng: &mut Rng) {
+        self.folder.borrow_mut().lose_file(rng);
+    }
+
     /// Flips a random durable bit, and returns its location; `None` if there is none. Spares the last synced write of
     /// each file: a power loss may remove the mark that covers it, and then the damage can't be distinguished from a
     /// torn frame.

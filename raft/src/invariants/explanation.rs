@@ -83,6 +83,9 @@ impl fmt::Display for Violation {
                 "{leader} committed {}, but only {holders} of the {needed} members that it needs have it on disk",
                 entry(at)
             ),
+            Self::Counted { leader, follower, at } => {
+                write!(f, "{leader} counts {} for {follower}, which does not have it on disk", entry(at))
+            }
             Self::CommitOwnTerm { leader, term, at } => {
                 write!(f, "{leader} committed {} in term {term} without committing an entry of that term", entry(at))
             }

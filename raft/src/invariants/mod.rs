@@ -169,6 +169,7 @@ impl<M: StateMachine> Invariants<M> {
         self.check_candidate(node, raft)?;
         self.check_leader(node, raft)?;
         self.check_lease(node, raft)?;
+        self.check_counts(node, raft)?;
         self.check_silence(node, raft)?;
         let applied_index = raft.applied_index;
         if self.reference.is_due(node, applied_index) {

@@ -8,6 +8,15 @@ use crate::{Configuration, Position};
 /// A violation of an invariant.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Violation {
+    /// A leader counts an entry for a follower that does not have it.
+    Counted {
+        /// The leader.
+        leader: NodeId,
+        /// The follower.
+        follower: NodeId,
+        /// The entry.
+        at: Position,
+    },
     /// Two members led in one term (figure 3, election safety).
     ElectionSafety {
         /// The term.
@@ -317,6 +326,7 @@ impl Violation {
             Self::MonotonicCommit { .. } => "monotonic-commit",
             Self::MonotonicApplied { .. } => "monotonic-applied",
             Self::AppliedCommitted { .. } => "applied-committed",
+            Self::Counted { .. } => "acknowledgements-counted",
             Self::CommitMajority { .. } => "commit-majority",
             Self::CommitOwnTerm { .. } => "commit-own-term",
             Self::OneVote { .. } => "one-vote",

@@ -59,6 +59,24 @@ impl<S: SimulatedSystem> Run<'_, S> {
         }
         if self.exploring.is_some() && self.can_work() {
             self.demand_write(&self.wanted_nodes());
+            self.lose_files();
+        }
+    }
+
+    /// A server that has lost a file must refuse to start, unless it still has everything that was durable.
+    fn lose_files(&mut self) {
+        // Logs with planted bugs ignore losses on purpose.
+        if self.is_over() || S::log_options(self.plan).bug.is_some() {
+            return;
+        }
+        for node in self.cluster.up() {
+            self.cluster.crash(node, Crash::Process);
+            self.cluster.lose_file(node);
+            self.cluster.start(node);
+        }
+        self.report_violations();
+        if let Some(violation) = &mut self.violation {
+            violation.text += "; it has started although a file of its log was deleted";
         }
     }
 }

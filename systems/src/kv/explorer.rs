@@ -29,7 +29,7 @@ struct Session {
     key: Key,
     object: Option<Object>,
     awaiting: u64,
-    /// Only a last read follows: a late copy of the refused command would be applied if the session made room.
+    /// Only one last request follows: a late copy of the refused command would be applied if the session made room.
     is_full: bool,
     commands: BTreeMap<u64, (Call, Expected)>,
     unanswered: Option<(Call, Option<SessionUse>, Expected)>,
@@ -79,7 +79,9 @@ impl Explorer for KvExplorer {
         };
         // A full shard refuses commands before it looks whether they are retries, so the state of the key is unknown.
         if actual == Err(ErrorCode::TooLarge) && !matches!(call, Call::Delete { .. } | Call::Read { .. }) {
-            self.session = None;
+            // It must still accept a delete.
+            let delete = Call::Delete { key: session.key.clone() };
+            (session.is_full, session.unanswered) = (true, Some((delete, None, Ok(Returned::Done))));
             return Ok(());
         }
         session.unanswered = None;

@@ -11,7 +11,7 @@ use super::participant::Phase;
 use super::shared_log::SharedLog;
 use super::{Config, Directory, GroupId, Message, ShardId, ShardNode, Shards, Store, directory, store};
 use crate::kv;
-use crate::txn::{Decisions, Stamp, TxnId};
+use crate::txn::{Decisions, Stamp, TxnId, TxnMessage};
 
 /// Checks a cluster while it runs.
 pub struct ShardInvariants {
@@ -22,6 +22,8 @@ pub struct ShardInvariants {
     owned: BTreeMap<GroupId, (u64, BTreeSet<ShardId>)>,
     /// The objects that each execution of a transaction has seen.
     locked: BTreeMap<(ShardId, TxnId, Stamp), Vec<Option<kv::Object>>>,
+    /// The transactions that have voted yes in each group, and are not decided there.
+    prepared: BTreeMap<GroupId, Vec<(ShardId, TxnId)>>,
     /// The groups on the ring after this entry of the directory's log.
     ring: (u64, BTreeSet<GroupId>),
     violation: Option<(String, String)>,
@@ -40,6 +42,7 @@ impl ShardInvariants {
             groups: groups.all().map(of_group).collect(),
             owned: BTreeMap::new(),
             locked: BTreeMap::new(),
+            prepared: BTreeMap::new(),
             ring: (0, groups.all().collect()),
             violation: None,
         }
@@ -60,6 +63,11 @@ impl ShardInvariants {
             }
             self.check_locks(raft.machine());
             self.check_waiting(raft.machine());
+            let parts =
+                raft.machine().participants().flat_map(|(shard, held)| held.open.iter().map(move |part| (shard, part)));
+            let prepared =
+                parts.filter(|(_, (_, part))| part.phase == Phase::Prepared).map(|(shard, (txn, _))| (shard, *txn));
+            self.prepared.insert(group, prepared.collect());
         }
     }
 
@@ -170,6 +178,14 @@ impl rashomon_simulation::Invariants<Shards> for ShardInvariants {
     }
 
     fn sent(&mut self, _now: Micros, from: NodeId, to: NodeId, message: &Message) {
+        if let Message::ToCoordinator { shard, message: TxnMessage::Acknowledge { txn } } = *message
+            && self.prepared.values().any(|prepared| prepared.contains(&(shard, txn)))
+        {
+            self.note(
+                "durable-before-sent",
+                format!("transaction {txn}: {from} acknowledged the commit before {shard} had applied it"),
+            );
+        }
         let Message::Raft { group, message } = message else { return };
         match *group {
             GroupId::DIRECTORY => self.directory.sent(from, to, message),

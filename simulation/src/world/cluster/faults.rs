@@ -120,6 +120,11 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
         self.set_timer(node);
     }
 
+    /// Removes a random file of a node that is down.
+    pub fn lose_file(&mut self, node: NodeId) {
+        self.hosts[usize::from(node.0) - 1].disk.lose_file(&mut self.streams.crash);
+    }
+
     /// Flips a bit on the node's disk, and returns its location.
     pub fn flip_bit(&mut self, node: NodeId) -> Option<String> {
         self.hosts[usize::from(node.0) - 1].disk.flip_bit(&mut self.streams.crash)
