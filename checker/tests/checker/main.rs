@@ -2,12 +2,15 @@
 
 mod brute;
 mod budgets;
+mod catalog;
 mod counters;
+mod evidence;
 mod fates;
 mod growing;
 mod histories;
 mod inference;
 mod key_value;
+mod library;
 mod lock_stories;
 mod locks;
 mod properties;
