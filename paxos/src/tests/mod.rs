@@ -9,6 +9,7 @@ mod claims_reads;
 mod claims_recovery;
 mod cluster;
 mod fast_decree;
+mod invariants;
 #[allow(clippy::disallowed_methods, reason = "an environment variable sets the number of seeds")]
 mod random;
 mod register;

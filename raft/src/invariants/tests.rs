@@ -1,7 +1,9 @@
 //! Each violation is reported under its own name. Random runs of the correct Raft are in `raft::tests::random`.
 
 mod boundaries;
+mod elections;
 mod membership;
+mod state;
 
 use super::{Fact, Invariants, Violation};
 use crate::record::{HardState, Record, encode};

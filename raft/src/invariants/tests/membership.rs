@@ -103,3 +103,44 @@ fn a_snapshot_with_the_configuration_of_another_index() {
     cluster.restart(2);
     assert_eq!(violation(&mut cluster).name(), "snapshot-configuration");
 }
+
+#[test]
+fn a_learner_may_lack_one_append_when_it_is_promoted() {
+    let mut cluster = led_with_stranger(Bug::RM08);
+    invariants(&mut cluster).durable(n(4), &entries(1, &[1]));
+    for change in [Change::AddLearner(n(4)), Change::Promote(n(4))] {
+        cluster.request(1, Request::ChangeMembership(change));
+        cluster.stabilize_without(4);
+    }
+    assert!(cluster.raft(1).configuration.is_voter(n(4)));
+    assert_eq!(invariants(&mut cluster).violation(), None);
+}
+
+#[test]
+fn a_member_that_becomes_electable_by_its_own_configuration() {
+    let mut cluster = led();
+    cluster.write(1, 7);
+    cluster.stabilize_without(3);
+    after(&mut cluster, 3, |raft| {
+        for voters in [&[2, 3][..], &[3]] {
+            raft.configuration = Configuration::new(voters.iter().copied().map(n));
+            raft.log.push(Entry { term: 2, payload: Payload::Configuration(raft.configuration.clone()) });
+        }
+    });
+    let (votes, configuration) = (vec![n(3)], Configuration::new([n(3)]));
+    assert_eq!(violation(&mut cluster), Violation::Electable { node: n(3), votes, configuration, missing: at(1, 2) });
+    invariants(&mut cluster).crashed(n(3));
+    assert_eq!(invariants(&mut cluster).check_rivals(n(1), at(1, 2)), Ok(()), "a crashed member can't be elected");
+}
+
+#[test]
+fn the_configuration_of_a_snapshot_is_checked_up_to_the_last_commit() {
+    for (index, expected) in [(1, Some(Violation::SnapshotConfiguration { node: n(2), index: 1 })), (2, None)] {
+        let mut cluster = led();
+        after(&mut cluster, 2, |raft| {
+            raft.configuration = Configuration::new([1, 2].map(n));
+            raft.log = crate::log::Log::after(at(1, index), raft.configuration.clone());
+        });
+        assert_eq!(invariants(&mut cluster).violation(), expected.as_ref());
+    }
+}
