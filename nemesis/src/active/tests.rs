@@ -160,3 +160,33 @@ fn servers_resume_when_no_pause_holds_them() {
     assert_eq!(cluster.end(0), "resume n1");
     assert_eq!(cluster.end(1), "resume n2, n3");
 }
+
+#[test]
+fn clients_stay_paused_until_their_last_fault_ends() {
+    let mut cluster = cluster(3);
+    assert_eq!(cluster.begin(Fault::Client(Clients([1].into()))), "pause client 1");
+    assert_eq!(cluster.begin(Fault::Client(Clients([1, 2].into()))), "pause clients 1, 2");
+    assert_eq!(cluster.end(1), "pause client 1");
+    assert_eq!(cluster.end(0), "resume all clients");
+    cluster.begin(Fault::Client(Clients([1].into())));
+    assert_eq!(cluster.begin(Fault::Client(Clients([1].into()))), "not: client 1 already paused");
+}
+
+#[test]
+fn targets_list_nodes_dropped_packets_and_clients() {
+    let targets = |action: Action| serde_json::to_string(&action.targets()).unwrap();
+    let deaf = crate::Grudge::around(&[Node(1)].into(), 3, Direction::Deaf);
+    assert_eq!(targets(Action::Cut(deaf)), r#"{"nodes":["n1","n2","n3"],"drops":{"n1":["n2","n3"]}}"#);
+    assert_eq!(targets(Action::PauseClients(Clients([4].into()))), r#"{"clients":[4]}"#);
+}
+
+#[test]
+fn disk_and_clock_faults_follow_their_node_into_a_smaller_cluster() {
+    assert_eq!(disk(&[3], DiskTrouble::Full).without(Node(1)), Some(disk(&[2], DiskTrouble::Full)));
+    assert_eq!(clock(3, 5, 7).without(Node(1)), Some(clock(2, 5, 7)));
+}
+
+#[test]
+fn node_indices_start_at_zero() {
+    assert!(Node::all(3).map(Node::index).eq(0..3));
+}

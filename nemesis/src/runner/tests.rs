@@ -194,3 +194,47 @@ fn faults_end_before_others_begin_at_the_same_time() {
     let expected = [(10, StepKind::Begin, 0), (30, StepKind::End, 0), (30, StepKind::Begin, 1), (31, StepKind::End, 1)];
     assert_eq!(steps, expected);
 }
+
+#[test]
+fn unsupported_faults_are_never_confirmed() {
+    struct Minimal;
+    impl FaultInjector for Minimal {
+        fn cut(&self, _: &Grudge) -> Result<String, InjectError> {
+            unreachable!()
+        }
+        fn kill(&self, _: &BTreeSet<Node>) -> Result<String, InjectError> {
+            unreachable!()
+        }
+        fn start(&self, _: &BTreeSet<Node>) -> Result<String, InjectError> {
+            unreachable!()
+        }
+        fn pause(&self, _: &BTreeSet<Node>) -> Result<String, InjectError> {
+            unreachable!()
+        }
+        fn resume(&self, _: &BTreeSet<Node>) -> Result<String, InjectError> {
+            unreachable!()
+        }
+    }
+    assert!(Minimal.jump_clocks(&[Node(1)].into(), 5).is_err());
+    assert!(Minimal.set_clock_rates(&[(Node(1), 5)].into()).is_err());
+    assert!(Minimal.remove_member(Node(1)).is_err());
+    assert!(Minimal.add_member(Node(1)).is_err());
+    assert!(Minimal.pause_clients(&crate::Clients([1].into())).is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_can_never_be_added_again_fails_the_run() {
+    let injector = RecordingInjector { fails_on: Some("add"), ..RecordingInjector::default() };
+    let outcome = run(schedule(vec![(10, 20, Fault::Membership(target(&[2])))]), injector, 60_000).await;
+    assert!(matches!(outcome.result, Err(NemesisError::NotEnded { fault: 0, .. })));
+}
+
+#[test]
+fn summaries_of_runs_add_up() {
+    let kills = |injected, confirmed, failed| Summary {
+        kinds: [(FaultKind::Kill, KindSummary { injected, confirmed, failed })].into(),
+    };
+    let mut sum = kills(5, 3, 2);
+    sum.add(&kills(3, 2, 1));
+    assert_eq!(sum, kills(8, 5, 3));
+}

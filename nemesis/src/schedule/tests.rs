@@ -1,3 +1,5 @@
+mod strength;
+
 use std::collections::BTreeMap;
 
 use super::*;
