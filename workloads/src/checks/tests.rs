@@ -107,3 +107,24 @@ fn stale_reads_are_sequentially_consistent_and_stacks_are_inferred() {
     assert!(is_valid("linearizable", &in_turn(vec![push(1), push(2), pop(2), pop(1)])));
     assert!(!is_valid("linearizable", &in_turn(vec![push(1), push(2), pop(1), pop(2)])));
 }
+
+#[test]
+fn queues_forbid_duplicates_and_only_semaphores_have_several_permits() {
+    let none = Parameters::default();
+    assert!(Workload::Queue.parameters(Model::TotalQueue, &none).exactly_once);
+    assert_eq!(Workload::Semaphore.parameters(Model::LeaseLock, &none).permits, SEMAPHORE_PERMITS);
+    assert_eq!(Workload::Lock.parameters(Model::LeaseLock, &none).permits, 1);
+}
+
+#[test]
+fn each_model_gets_only_its_own_calls() {
+    let read = |key: &str| Call::Read { key: key.into() };
+    for (model, own, other) in [
+        (Model::Copies, read(COPY), read("r1")),
+        (Model::Register, read("r1"), read(COPY)),
+        (Model::Log, Call::Poll { keys: Vec::new() }, read("w1")),
+        (Model::Queue, Call::Dequeue { key: "q1".into() }, Call::Drain { key: "q1".into() }),
+    ] {
+        assert!(is_about(model, &own) && !is_about(model, &other), "{model:?}");
+    }
+}

@@ -203,3 +203,50 @@ impl State {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Holds `l0` twice, and `l1`.
+    fn holding(is_certain: bool) -> State {
+        let (owner, lock, beside) = ("c".into(), "l0".into(), Some("l1".into()));
+        State::Holds(Hold { owner, lock, permits: 1, depth: 2, beside, work_left: 3, is_certain })
+    }
+
+    /// The locks that clients hold after an acquire, for several seeds.
+    fn acquired(before: fn() -> State, outcome: &Outcome) -> Vec<Hold> {
+        let hold = |seed| {
+            let mut rng = Rng::stream(seed, "calls");
+            match before().acquired((&"l0".into(), &"c".into(), 1), outcome, &Profile::LOCK, &mut rng) {
+                State::Holds(hold) => Some(hold),
+                State::Out | State::Free { .. } => None,
+            }
+        };
+        (0..20).filter_map(hold).collect()
+    }
+
+    #[test]
+    fn a_client_works_only_after_an_acknowledged_acquire() {
+        let holds = acquired(|| State::Out, &Outcome::Ok(rashomon_history::Returned::Done));
+        assert_eq!(holds.iter().map(|hold| hold.work_left).min(), Some(1));
+        let holds = acquired(|| holding(true), &Outcome::Info("timeout".into()));
+        assert!(matches!(holds[0], Hold { work_left: 0, is_certain: false, .. }));
+    }
+
+    #[test]
+    fn a_client_stops_working_after_any_release() {
+        for lock in ["l0", "l1"] {
+            assert!(matches!(holding(true).released(&lock.into()), State::Holds(Hold { work_left: 0, .. })));
+        }
+    }
+
+    #[test]
+    fn a_lost_lock_is_released_and_an_uncertain_session_is_abandoned() {
+        let add = Call::Add { key: "s0".into(), value: 1.into() };
+        let release = Call::Release { key: "l0".into(), owner: "c".into(), permits: 1 };
+        assert!(matches!(holding(true).refused(&add, &Refusal::NotHeld), State::Holds(Hold { work_left: 0, .. })));
+        assert!(matches!(holding(true).refused(&release, &Refusal::NotHeld), State::Free { .. }));
+        assert!(matches!(holding(false).refused(&release, &Refusal::NotHeld), State::Out));
+    }
+}

@@ -168,3 +168,61 @@ fn compare_and_sets_expect_the_last_value_that_was_seen() {
         assert!(swaps > 100, "{workload}: {swaps}");
     }
 }
+
+#[test]
+fn a_limit_reduces_the_number_of_keys() {
+    // The others have a fixed number of keys, or read only one.
+    for workload in
+        Workload::ALL.iter().filter(|one| ![Workload::Bank, Workload::Watch, Workload::Semaphore].contains(one))
+    {
+        let is_reduced = |seed| {
+            let mut generator = workload.generator(seed);
+            let all = generator.final_reads();
+            generator.limit_keys(1);
+            generator.final_reads() != all
+        };
+        assert!((0..10).any(is_reduced), "{workload}");
+    }
+}
+
+#[test]
+fn transfers_stay_within_the_five_accounts() {
+    for call in calls(Workload::Bank, 1, 100) {
+        if let Call::Transfer { to, .. } = call {
+            assert!(["a1", "a2", "a3", "a4", "a5"].contains(&to.as_str()), "{to}");
+        }
+    }
+}
+
+#[test]
+fn calls_occur_in_useful_proportions() {
+    let count = |workload, f| calls(workload, 1, 200).iter().filter(|call| call.f() == f).count();
+    assert!((70..130).contains(&count(Workload::Queue, "dequeue")));
+    assert!(count(Workload::Watch, "assign") < 3 * CLIENTS, "restarts are spread over the run");
+}
+
+#[test]
+fn long_fork_writes_several_registers_of_a_group() {
+    let writes: Vec<_> = calls(Workload::LongFork, 1, 200).iter().flat_map(written).collect();
+    assert!(writes.iter().filter(|(key, _)| key.as_str().starts_with("f0.")).count() > 1);
+}
+
+#[test]
+fn the_set_of_every_lock_is_read_at_the_end() {
+    let reads = (0..10).map(|seed| Workload::Lock.generator(seed).final_reads()).max_by_key(Vec::len).unwrap();
+    assert_eq!(reads, ["s0", "s1", "s2"].map(|key| Call::Read { key: key.into() }));
+}
+
+#[test]
+fn writers_time_out_before_readers() {
+    let seconds = |role: Role| role.patience(std::time::Duration::from_secs(5)).as_secs();
+    assert_eq!([Role::Writer, Role::Reader].map(seconds), [1, 5]);
+}
+
+#[test]
+fn copies_and_fencing_tokens_are_valid_responses() {
+    let copy = Call::Read { key: rashomon_checker::properties::COPY.into() };
+    assert_eq!(Workload::Register.check_response(&copy, &Returned::Map(Vec::new())), Ok(()));
+    let add = Call::Add { key: "s0".into(), value: 1.into() };
+    assert_eq!(Workload::Lock.check_response(&add, &Returned::Token(7)), Ok(()));
+}
