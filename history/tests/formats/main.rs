@@ -8,6 +8,7 @@ mod pasted;
 mod porcupine;
 mod porcupine_json;
 mod recorded;
+mod recorder;
 mod text;
 mod times;
 mod workloads;
