@@ -3,7 +3,7 @@
 CARGO ?= cargo
 TOOLS = target/tools/installed
 
-.PHONY: demo install dist test bench lint lint-pipelines fuzz packages build
+.PHONY: demo install dist test bench lint lint-pipelines fuzz mutants packages build
 
 demo: packages build
 	./target/release/rashomon test --out results
@@ -61,6 +61,14 @@ fuzz:
 	for target in $(FUZZ_TARGETS); do \
 		RUSTC_BOOTSTRAP=1 $(CARGO) fuzz run --sanitizer none --fuzz-dir fuzz $$target -- -max_total_time=$(FUZZ_SECONDS) -rss_limit_mb=1024 || exit 1; \
 	done
+
+# Mutation testing (`cargo install cargo-mutants`): see docs/MUTANTS.md. To select mutants, pass options of cargo-mutants:
+# `make mutants MUTANTS='--package rashomon-nemesis --shard 0/10'`.
+MUTANTS ?= --workspace
+
+mutants:
+	mkdir -p target
+	$(CARGO) mutants --output target $(MUTANTS)
 
 lint:
 	$(CARGO) fmt --all --check
