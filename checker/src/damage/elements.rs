@@ -71,7 +71,7 @@ fn elements(operation: &Operation) -> Option<(&Key, &[Value])> {
 pub(crate) fn incomplete_reads(operations: &[Operation], options: &Options) -> Option<Damage> {
     let deadline = options.time_budget.map(|budget| Instant::now() + budget);
     let mut added: FxHashMap<&Key, FxHashMap<&Value, u64>> = FxHashMap::default();
-    for operation in operations {
+    for operation in operations.iter().filter(|operation| !matches!(operation.outcome, Outcome::Fail(_))) {
         match &operation.call {
             Call::Remove { .. } => return None,
             Call::Add { key, value } | Call::Append { key, value } => {

@@ -124,3 +124,20 @@ fn an_element_that_another_node_has_at_the_end_is_not_lost() {
     let damage = witness(&report).damage.as_ref().map(ToString::to_string);
     assert_eq!(damage.as_deref(), Some("1 of 2 reads lacked acknowledged elements"));
 }
+
+#[test]
+fn an_element_whose_addition_failed_is_not_missing_from_reads() {
+    let history = recorded(
+        "1 invoke add s 6
+         1 fail add s 6
+         1 invoke add s 7
+         1 ok add s 7
+         2 invoke read s null
+         2 ok read s []
+         2 invoke read s null
+         2 ok read s [7]",
+    );
+    let report = check_set(&history, &Options::default()).unwrap();
+    let damage = witness(&report).damage.as_ref().map(ToString::to_string);
+    assert_eq!(damage.as_deref(), Some("1 of 2 reads lacked acknowledged elements"));
+}
