@@ -202,3 +202,34 @@ fn clients_do_not_notice_that_shards_move_unless_a_bug_is_planted() {
         assert!(checkers.contains("stored data") && checkers.contains("shards moved"), "{checkers}");
     }
 }
+
+/// No workload sends sequence numbers out of order, and no history shows a lock that is kept for too long.
+#[test]
+fn real_runs_find_bugs_that_the_history_does_not_show() {
+    if !can_build_sandboxes() {
+        return;
+    }
+    for (system, bug, check) in [("raft", "RX-06", "api"), ("lock", "LK-05", "stored data")] {
+        let run = Run::new(&[
+            system,
+            "--bug",
+            bug,
+            "--nemesis",
+            "pause",
+            "--fault-duration",
+            "200ms",
+            "--time-limit",
+            "6s",
+            "--rate",
+            "50",
+            "--nodes",
+            "3",
+            "--seed",
+            "1",
+        ]);
+        run.expect_verdict("invalid", 1);
+        let verdict = run.verdict();
+        let mut checkers = verdict["checkers"].as_array().unwrap().iter();
+        assert!(checkers.any(|checker| checker["name"] == check && checker["verdict"] == "invalid"), "{verdict}");
+    }
+}
