@@ -5,13 +5,15 @@ use std::time::Duration;
 use rashomon_checker::catalog::Model;
 use rashomon_checker::models::{HistoryModel, KeyValue, Register, check_history};
 use rashomon_checker::transactions::{
-    Consistency, Event, LinkReason, ProofLink, ProofReason, ProofStep, TransactionCertificate, TransactionVerdict,
+    Consistency, Event, LinkReason, Precedes, ProofLink, ProofReason, ProofStep, TransactionCertificate,
+    TransactionVerdict,
 };
-use rashomon_checker::verify::{Verification, verify_history, verify_transactions};
+use rashomon_checker::verify::{Verification, verify_history, verify_sequential, verify_transactions};
 use rashomon_checker::{Options, Verdict};
 use rashomon_history::Value;
 
 use crate::catalog::{in_turn, transactions};
+use crate::histories::recorded;
 use crate::verify::witness;
 
 /// Whether the verifier accepts a certificate as the proof of a violation.
@@ -100,4 +102,34 @@ fn the_verifier_stops_at_its_time_limit() {
     let (model, history) = (Register::default(), in_turn(&["ok read x null"; 40].join(";")));
     let verdict = check_history(&model, &history, &Options::default()).unwrap().verdict;
     assert_eq!(verify_history(&model, &history, &verdict, Duration::ZERO), Some(Verification::OutOfTime));
+}
+
+#[test]
+fn a_missed_append_is_verified_without_trying_all_orders() {
+    let history = r#"info append x "a";"#.repeat(24) + r#"ok append x "b"; ok read x "a""#;
+    assert!(is_witness(&KeyValue::default(), vec![24, 25], &history));
+}
+
+#[test]
+fn a_later_write_of_another_process_refutes_a_sequential_witness() {
+    let history = recorded(&("0 invoke read x\n0 ok read x 1\n".repeat(2) + "1 invoke write x 1\n1 ok write x 1"));
+    let verdict = Verdict::Invalid(witness(vec![0, 1, 2]));
+    let verification = verify_sequential(&Register::default(), &history, &verdict, Duration::MAX);
+    assert!(matches!(verification, Some(Verification::Refuted { .. })), "{verification:?}");
+}
+
+#[test]
+fn a_read_proves_an_unknown_write_only_if_the_value_is_unique() {
+    for (other, expected) in [(2, true), (1, false)] {
+        let history = format!("info write y 1; ok write y {other}; ok read y 1; ok read x 1; ok write x 1");
+        // The first step says that one write of y precedes the other. For this, both must have taken effect.
+        let either = vec![link(0, 1, LinkReason::Assumed), link(1, 0, LinkReason::Assumed)];
+        let statements = either.iter().map(|link| Precedes { earlier: link.earlier, later: link.later }).collect();
+        let cycle = vec![link(3, 4, LinkReason::Realtime), link(4, 3, LinkReason::Read("x".into()))];
+        let steps = vec![
+            ProofStep { statements, reason: ProofReason::Cycle(either) },
+            ProofStep { statements: Vec::new(), reason: ProofReason::Cycle(cycle) },
+        ];
+        assert_eq!(proves(TransactionCertificate::Contradiction(steps), Consistency::default(), &history), expected);
+    }
 }
