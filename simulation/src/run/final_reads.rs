@@ -25,11 +25,22 @@ impl<S: SimulatedSystem> Run<'_, S> {
             self.final_reads.push(reads);
             self.final_reads_made.push(0);
         }
-        self.phase = Phase::FinalReads { first_reader };
+        self.phase = Phase::FinalReads { first_reader, only: None };
         (first_reader..self.clients.len()).for_each(|number| self.set_alarm(number));
         let wanted: usize = self.final_reads.iter().map(Vec::len).sum();
         let deadline_us = self.liveness_bound_us() + wanted as u64 * 100_000;
         self.go_on_until(deadline_us, |run| run.final_reads_made.iter().sum::<usize>() == wanted);
+        // Under tight limits, readers can overload a cluster so that all of them time out. One reader alone must succeed.
+        for (reader, number) in (first_reader..self.clients.len()).enumerate() {
+            let is_done = |run: &Self| run.final_reads_made[reader] == run.final_reads[reader].len();
+            if !is_done(self) {
+                self.phase = Phase::FinalReads { first_reader, only: Some(number) };
+                self.set_alarm(number);
+                if !self.go_on_until(deadline_us, is_done) {
+                    break;
+                }
+            }
+        }
         self.phase = Phase::Quiet;
         let made: usize = self.final_reads_made.iter().sum();
         let (made_before, wanted_before) = self.lifecycle.final_reads;

@@ -13,7 +13,7 @@ use super::clients::{ClientAction, Shared, SimClient, client_of};
 use super::exploring::Exploring;
 use super::injector::Nemesis;
 use super::operator::Operator;
-use super::settle::READ_PROBE;
+use super::settle::{PROBE_US, READ_PROBE};
 use super::trace::Trace;
 use super::transfers::Transfers;
 use super::triggers::Triggers;
@@ -44,8 +44,8 @@ pub(super) enum Phase {
     Quiet,
     /// They run the workload until this time.
     Drive { until: Micros },
-    /// The clients from this one on make the final reads.
-    FinalReads { first_reader: usize },
+    /// The clients from this one on make the final reads, or only one of them.
+    FinalReads { first_reader: usize, only: Option<usize> },
     /// They make calls that are not part of the history.
     Probing,
 }
@@ -324,7 +324,9 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
                 (call, false)
             }
             Phase::Drive { until } if now < until => (self.generator.next_call(asker), false),
-            Phase::FinalReads { first_reader } if number >= first_reader => {
+            Phase::FinalReads { first_reader, only }
+                if number >= first_reader && only.is_none_or(|only| only == number) =>
+            {
                 let reader = number - first_reader;
                 let Some(call) = self.final_reads[reader].get(self.final_reads_made[reader]) else { return };
                 (call.clone(), true)
@@ -358,10 +360,10 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
     fn operation_over(&mut self, number: usize, call: &Call, outcome: &Outcome) {
         let now = self.now();
         match self.phase {
-            Phase::FinalReads { first_reader } if number >= first_reader => {
+            Phase::FinalReads { first_reader, only } if number >= first_reader => {
                 let is_answered = matches!(outcome, Outcome::Ok(_));
                 self.final_reads_made[number - first_reader] += usize::from(is_answered);
-                let pause_us = if is_answered { 0 } else { FINAL_READ_PAUSE_US };
+                let pause_us = if is_answered { 0 } else { only.map_or(FINAL_READ_PAUSE_US, |_| PROBE_US) };
                 self.clients[number].next_call = now.after(pause_us);
             }
             Phase::Probing => {}
