@@ -13,6 +13,8 @@ export DROP='
     echo "had dropped $packets packets, drops those of [$RASHOMON_DROP]"'
 
 make_hosts 3
+# With the defaults, an election can take as long as a partition, and a member that returns causes another one.
+export ETCD_PRE_VOTE=true ETCD_HEARTBEAT_INTERVAL=50 ETCD_ELECTION_TIMEOUT=500
 start_etcd
 for n in 1 2 3; do
     timeout 20 bash -c "until : </dev/tcp/10.78.0.$n/2379; do sleep 0.05; done" 2>/dev/null || {
