@@ -129,6 +129,9 @@ pub struct Simulated {
     pub faults: Summary,
     /// The first violation that clients can't see.
     pub violation: Option<Violation>,
+    /// The first wrong request or response. It only becomes the violation if the run shows no other, since the harm to a client is
+    /// easier to understand.
+    pub wrong_exchange: Option<Violation>,
     /// The error codes in all responses.
     pub errors: BTreeSet<String>,
     /// How long the run took in simulated time.

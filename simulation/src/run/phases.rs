@@ -233,6 +233,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
             lifecycle: self.lifecycle,
             faults: self.nemesis.summary(),
             violation: self.violation,
+            wrong_exchange: self.cluster.observer().wrong_exchange.clone(),
         }
     }
 

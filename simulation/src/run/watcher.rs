@@ -16,7 +16,7 @@ use rashomon_harness::{Check, Violation};
 /// The beginning of a request or a response.
 pub(super) fn shortened(value: &dyn std::fmt::Debug) -> String {
     let text = format!("{value:?}");
-    text.char_indices().nth(100).map_or(text.clone(), |(end, _)| format!("{}...", &text[..end]))
+    text.char_indices().nth(160).map_or(text.clone(), |(end, _)| format!("{}...", &text[..end]))
 }
 
 /// Observes every step of every member.
@@ -29,6 +29,7 @@ pub(super) struct Watcher<S: SimulatedSystem> {
     pub(super) elected: Option<NodeId>,
     pub(super) tells_of_elections: bool,
     pub(super) checks_requests: bool,
+    pub(super) wrong_exchange: Option<Violation>,
     pub(super) moments: Moments,
     pub(super) inner: S::Invariants,
     /// The messages, if they are recorded.
@@ -44,6 +45,7 @@ impl<S: SimulatedSystem> Watcher<S> {
             elected: None,
             tells_of_elections: false,
             checks_requests: false,
+            wrong_exchange: None,
             moments: Moments::new(plan.seed),
             inner: S::invariants(plan),
             trace: None,
@@ -126,7 +128,12 @@ impl<S: SimulatedSystem> Observer<S::Server> for Watcher<S> {
         if self.checks_requests
             && let Err(text) = self.inner.asked(now, request)
         {
-            self.violation.get_or_insert(Violation { check: Check::Api, kind: "wrong-request".into(), text, at: now });
+            self.wrong_exchange.get_or_insert(Violation {
+                check: Check::Api,
+                kind: "wrong-request".into(),
+                text,
+                at: now,
+            });
         }
     }
 
@@ -143,7 +150,12 @@ impl<S: SimulatedSystem> Observer<S::Server> for Watcher<S> {
         {
             let (request, response) = (shortened(&asked.request), shortened(response));
             let text = format!("{node} answered `{request}` with `{response}`, but {why}");
-            self.violation.get_or_insert(Violation { check: Check::Api, kind: "wrong-response".into(), text, at: now });
+            self.wrong_exchange.get_or_insert(Violation {
+                check: Check::Api,
+                kind: "wrong-response".into(),
+                text,
+                at: now,
+            });
         }
     }
 

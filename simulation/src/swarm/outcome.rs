@@ -98,7 +98,7 @@ fn simulate(plan: &Plan, traced: bool) -> anyhow::Result<Simulated> {
     Ok(simulator.simulate(plan, traced))
 }
 
-fn check(plan: &Plan, simulated: Simulated) -> anyhow::Result<Looked> {
+fn check(plan: &Plan, mut simulated: Simulated) -> anyhow::Result<Looked> {
     if let Some(violation) = &simulated.violation {
         let check = violation.check.name().to_owned();
         let found = Finding { check, kind: violation.kind.clone(), text: violation.text.clone() };
@@ -115,7 +115,12 @@ fn check(plan: &Plan, simulated: Simulated) -> anyhow::Result<Looked> {
     // A single small run may not cover enough. The guards apply to the whole swarm.
     let results =
         checks.iter().filter(|check| !check.is_empty()).map(|check| CheckResult::of(check, operations)).collect();
-    Ok(Looked { found: found(results), checks, simulated })
+    let found = found(results);
+    if !matches!(found, Found::Violation(_)) && simulated.wrong_exchange.is_some() {
+        simulated.violation = simulated.wrong_exchange.take();
+        return check(plan, simulated);
+    }
+    Ok(Looked { found, checks, simulated })
 }
 
 /// The most severe result, and the first one of those.
