@@ -14,6 +14,14 @@ impl<S: SimulatedSystem> Run<'_, S> {
         if self.is_over() || self.lifecycle.majority_lost {
             return;
         }
+        // The last reads list undecided transactions, and a delayed request could still begin one.
+        if is_last && !self.plan_final_reads(is_last).is_empty() {
+            let is_idle = |run: &Self| {
+                !run.cluster.has_request_in_flight() && S::leftover(&run.running(&run.wanted_nodes())).is_none()
+            };
+            self.go_on_until(self.liveness_bound_us(), is_idle);
+            self.quieten();
+        }
         let first_reader = self.clients.len();
         self.final_reads.clear();
         self.final_reads_made.clear();

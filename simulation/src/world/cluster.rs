@@ -182,6 +182,12 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
         arrivals.map(|(at, _)| at).max().unwrap_or(self.now)
     }
 
+    /// Whether a request of a client is on its way to a server.
+    #[must_use]
+    pub fn has_request_in_flight(&self) -> bool {
+        self.events.announced().any(|(_, event)| matches!(event, Event::Ask { .. }))
+    }
+
     /// Schedules a [`ClusterEvent::Wake`].
     pub fn wake(&mut self, at: Micros, number: u64) {
         self.events.announce(at.max(self.now), Event::Wake(number));
