@@ -36,6 +36,11 @@ impl<M: StateMachine> Paxos<M> {
             return;
         }
         self.fetching.asked_at = Some(self.now);
+        self.fetch(from);
+    }
+
+    /// Asks for the next decisions, or for the next chunk of the snapshot that is being received.
+    pub(super) fn fetch(&mut self, from: NodeId) {
         let received = self.fetching.incoming.as_ref().map(|(snapshot, received)| (*snapshot, received.len() as u64));
         self.outbox.send(from, Message::Fetch { first: self.learner.decided() + 1, received });
     }

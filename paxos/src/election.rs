@@ -36,9 +36,8 @@ impl<M: StateMachine> Paxos<M> {
             return self.canvass();
         }
         // It may have become a voter without knowing it, so that the others wait for it.
-        let first = self.learner.decided() + 1;
         for to in self.others().collect::<Vec<_>>() {
-            self.outbox.send(to, Message::Fetch { first, received: None });
+            self.fetch(to);
         }
     }
 

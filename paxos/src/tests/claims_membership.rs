@@ -155,3 +155,25 @@ fn a_change_does_not_undo_one_that_is_learned_meanwhile() {
     assert_eq!(cluster.paxos(2).configuration().voters(), [1, 2, 3].map(n));
     cluster.check();
 }
+
+/// It may be the only voter without knowing it, so no leader will remind it.
+#[test]
+fn a_node_that_hears_no_leader_continues_a_snapshot_after_a_lost_chunk() {
+    let mut cluster = Cluster::led(2, |config| {
+        config.initial_voters = [n(1)].into();
+        (config.compaction.threshold_entries, config.compaction.trailing_entries) = (2, 0);
+        config.limits.snapshot_chunk_bytes = 2;
+    });
+    for value in 1..=8 {
+        cluster.write(1, value);
+        cluster.stabilize();
+    }
+    cluster.timeout(2);
+    cluster.settle(|envelope| !matches!(envelope.message, Message::SnapshotChunk { offset: 2.., .. }));
+    assert_eq!(cluster.paxos(2).applied_index(), 0);
+    for _ in 0..2 {
+        cluster.timeout(2);
+        cluster.stabilize();
+    }
+    assert_eq!(cluster.paxos(2).machine().value, 8);
+}
