@@ -27,6 +27,8 @@ pub(super) struct Nemesis {
     grudge: Grudge,
     bad_links: BTreeMap<(Node, Node), PacketTrouble>,
     bad_disks: BTreeMap<Node, DiskState>,
+    /// Until when each disk failed writes. The end of a server may be handled after the end of the fault, at the same time.
+    failing_until: BTreeMap<NodeId, Micros>,
     /// Nodes with a flipped bit on their disk: their servers may refuse to start.
     flipped: BTreeSet<NodeId>,
 }
@@ -43,6 +45,7 @@ impl Nemesis {
             grudge: Grudge::default(),
             bad_links: BTreeMap::new(),
             bad_disks: BTreeMap::new(),
+            failing_until: BTreeMap::new(),
             flipped: BTreeSet::new(),
         }
     }
@@ -227,6 +230,11 @@ impl<S: SimulatedSystem> Run<'_, S> {
         for node in self.cluster.nodes() {
             let state = self.nemesis.bad_disks.get(&Node(node.0)).copied().unwrap_or_default();
             let faults = DiskFaults { sync_error: state.sync_error, full: state.full };
+            if faults.sync_error || faults.full {
+                self.nemesis.failing_until.insert(node, Micros(u64::MAX));
+            } else if let Some(until) = self.nemesis.failing_until.get_mut(&node) {
+                *until = self.cluster.now().min(*until);
+            }
             self.cluster.set_disk_faults(node, faults, state.slow_sync_us.into());
         }
     }
@@ -243,8 +251,8 @@ impl<S: SimulatedSystem> Run<'_, S> {
 
     /// A server ended or failed to start. If its disk was damaged, that is correct; otherwise it is a violation.
     pub(super) fn server_ended(&mut self, node: NodeId, reason: &str) {
-        let state = self.nemesis.bad_disks.get(&Node(node.0)).copied().unwrap_or_default();
-        if state.sync_error || state.full || self.nemesis.flipped.contains(&node) {
+        let is_failing = self.nemesis.failing_until.get(&node).is_some_and(|until| *until >= self.now());
+        if is_failing || self.nemesis.flipped.contains(&node) {
             return;
         }
         self.violate(Check::Invariants, "server-ended", format!("{node} stopped unexpectedly: {reason}"));
