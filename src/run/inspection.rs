@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rashomon_harness::{Environment, Violation};
 use rashomon_raft::server::Micros;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinError, JoinHandle};
 
 use super::Run;
 
@@ -27,8 +27,13 @@ impl Inspection {
         self.0.iter().for_each(JoinHandle::abort);
     }
 
-    pub(super) async fn violation(self) -> Option<Violation> {
+    /// An inspection that panicked is an error: it must not count as one that found nothing.
+    pub(super) async fn violation(self) -> Result<Option<Violation>, JoinError> {
         self.stop();
-        self.0?.await.ok()
+        let Some(task) = self.0 else { return Ok(None) };
+        match task.await {
+            Err(error) if error.is_cancelled() => Ok(None),
+            result => result.map(Some),
+        }
     }
 }

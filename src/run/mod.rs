@@ -96,7 +96,8 @@ async fn run_through(
 
     progress.phase("tear down");
     let Run { cluster, watch, log_watch, drive, .. } = run;
-    let violation = inspection.violation().await;
+    let mut violation = None;
+    let inspected = inspection.violation().await.context("inspecting the servers").map(|found| violation = found);
     let leaders = watch.leaders();
     let statuses = if lifecycle.settled_after_ms.is_some() { watch.latest() } else { Vec::new() };
     drop(watch);
@@ -104,7 +105,7 @@ async fn run_through(
     let recorded = patiently(|| drive.recorder().flush()).context("recording the history");
     lifecycle.is_interrupted = stop.is_requested();
     // The history up to a failure is checked, too.
-    lifecycle.failure = observed.and(stopped).and(recorded).err().map(|error| format!("{error:#}"));
+    lifecycle.failure = observed.and(inspected).and(stopped).and(recorded).err().map(|error| format!("{error:#}"));
 
     progress.phase("check");
     let surroundings = surroundings(plan, &cluster, place, ready_after);
