@@ -42,7 +42,7 @@ pub trait Simulator: Send + Sync {
     }
 
     /// How many times shorter random runs are, because each node does the work of several servers.
-    fn shortening(&self) -> u64 {
+    fn time_limit_divisor(&self) -> u64 {
         1
     }
 

@@ -167,6 +167,7 @@ impl Reader {
                 break;
             }
         }
+        // Unlike `any`, this is vectorized, and most of a segment is zeros.
         let end = End { offset, torn: read.bytes[offset..].iter().fold(0, |bits, byte| bits | byte) != 0 };
         if self.options.has(Bug::RD04) && is_last || self.options.has(Bug::RD05) {
             return Ok(end);

@@ -39,7 +39,7 @@ pub fn random_plan(choices: &Choices, seed: u64) -> Result<Plan, PlanError> {
     };
     let stream = |label: &str| Rng::stream(seed, &format!("swarm: {label}"));
     let workload = choices.workload()?.unwrap_or(stream("workload").pick(system.workloads()));
-    let size = Size::random(choices, simulator.shortening(), &mut stream("size"));
+    let size = Size::random(choices, simulator.time_limit_divisor(), &mut stream("size"));
     let raft = random_raft(&mut stream("raft"));
     let settings = simulator.random_settings(&RandomContext {
         seed,

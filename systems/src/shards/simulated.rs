@@ -66,7 +66,7 @@ impl Simulator for Shards {
         if Workload::TRANSACTIONS.contains(&workload) { 10 } else { 1 }
     }
 
-    fn shortening(&self) -> u64 {
+    fn time_limit_divisor(&self) -> u64 {
         3
     }
 

@@ -23,11 +23,11 @@ pub(super) struct Size {
 }
 
 impl Size {
-    pub(super) fn random(choices: &Choices, shortening: u64, rng: &mut Rng) -> Self {
+    pub(super) fn random(choices: &Choices, time_limit_divisor: u64, rng: &mut Rng) -> Self {
         let needed = choices.nemesis.iter().flatten().map(|kind| kind.fewest_nodes()).max().unwrap_or(1);
         let nodes = rng.pick(&[3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 5, 5, 5, 4, 4, 7, 2, 1]).max(needed);
         let clients = rng.pick(&[1, 2, 3, 4, 5, 6, 8, 10, 15]);
-        let shortest = rng.between(2_000, 12_000).min(rng.between(2_000, 12_000)) / shortening;
+        let shortest = rng.between(2_000, 12_000).min(rng.between(2_000, 12_000)) / time_limit_divisor;
         let time_limit_ms = choices.time_limit_ms.unwrap_or(shortest.max(choices.faults.least_time_ms()));
         let most = (MOST_CALLS * 1000 / time_limit_ms.max(1)).clamp(10, 1_000) as u32;
         let rate = rng.pick(&[50, 100, 200, 400, 800]).min(most);

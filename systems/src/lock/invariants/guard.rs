@@ -49,7 +49,7 @@ impl Guard {
         let lacks_token = self.fencing && token.is_none() && matches!(request, ResourceRequest::Write { .. });
         match *answer {
             _ if lacks_token != (*answer == ResourceAnswer::TokenMissing) => {
-                Err("exactly the writes with fencing need a token".into())
+                Err("a token is required for writes with fencing, and only for them".into())
             }
             ResourceAnswer::StaleToken { token, .. } if token >= highest => {
                 Err(format!("the highest durable token is {highest}"))

@@ -112,7 +112,7 @@ impl ProtocolRules {
     }
 
     fn check_shard(&mut self, now: Micros, node: NodeId, shard: &Participant) -> Checked {
-        if let Some((txn, key)) = shard.waits_in_vain() {
+        if let Some((txn, key)) = shard.missed_wakeup() {
             return Err((
                 "woken",
                 format!("transaction {txn} waits for {key} at {node}, although no other transaction has locked it"),

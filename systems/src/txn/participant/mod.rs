@@ -272,7 +272,7 @@ impl Participant {
     }
 
     /// A transaction that waits for a key that no other transaction has locked.
-    pub(super) fn waits_in_vain(&self) -> Option<(TxnId, &Key)> {
+    pub(super) fn missed_wakeup(&self) -> Option<(TxnId, &Key)> {
         let mut waiting =
             self.active.iter().filter_map(|(txn, active)| Some((*txn, active.ops.get(active.next)?.key())));
         waiting.find(|(txn, key)| !self.locks.is_held_by_other(*txn, key))
