@@ -1,5 +1,6 @@
 //! What the swarm does with the systems that come with Rashomon: which plans it chooses, and which planted bugs it finds.
 
 mod detection;
+mod full_service;
 mod random_plans;
 mod tuning;

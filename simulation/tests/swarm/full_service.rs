@@ -1,0 +1,126 @@
+//! Flaws that leave the history valid and the cluster alive. No planted bug is of this kind, so they are added to the Raft store here.
+
+use rashomon_harness::{Choices, Plan, SystemRef};
+use rashomon_history::Call;
+use rashomon_raft::Member;
+use rashomon_simulation::client_machine::ClientMachine;
+use rashomon_simulation::server::{Input, Micros, NodeId, Output, Recovered, Server, Status};
+use rashomon_simulation::swarm::random_plan;
+use rashomon_simulation::world::Build;
+use rashomon_simulation::{Explorer, MessageOf, NoInvariants, SimulatedSystem, run_simulated};
+use rashomon_systems::kv::{KvApi, KvRequest, KvResponse, OnRaft, Query, Store};
+
+type Correct = Store<OnRaft>;
+type Outputs = Vec<Output<MessageOf<Correct>, KvResponse>>;
+
+/// The server drops the requests for which this is true.
+type Drops = fn(&KvRequest) -> bool;
+
+struct Flawed<T>(T, Drops);
+
+impl Server for Flawed<<Correct as SimulatedSystem>::Server> {
+    type Message = MessageOf<Correct>;
+    type Request = KvRequest;
+    type Response = KvResponse;
+
+    fn step(&mut self, now: Micros, input: Input<Self::Message, KvRequest>, outputs: &mut Outputs) {
+        if !matches!(&input, Input::Request { request, .. } if self.1(request)) {
+            self.0.step(now, input, outputs);
+        }
+    }
+
+    fn flush(&mut self, now: Micros, outputs: &mut Outputs) {
+        self.0.flush(now, outputs);
+    }
+
+    fn deadline(&self) -> Micros {
+        self.0.deadline()
+    }
+
+    fn status(&self) -> Status {
+        Server::status(&self.0)
+    }
+}
+
+impl Build for Flawed<<Correct as SimulatedSystem>::Build> {
+    type Server = Flawed<<Correct as SimulatedSystem>::Server>;
+
+    fn build(&mut self, node: NodeId, life: u32, recovered: Recovered) -> Result<Self::Server, String> {
+        Ok(Flawed(self.0.build(node, life, recovered)?, self.1))
+    }
+}
+
+fn reads(request: &KvRequest, prefix: &str) -> bool {
+    matches!(request, KvRequest::Query(Query::Read { key }) if key.to_string().starts_with(prefix))
+}
+
+/// Each flaw, and the violation that it must cause.
+const FLAWS: [(Drops, Option<&str>); 4] = [
+    (|_| false, None),
+    (|request| reads(request, "client-probe"), Some("client-stuck")),
+    (|request| reads(request, "explored"), Some("request-hangs")),
+    (|request| matches!(request, KvRequest::TransferLeadership { .. }), Some("no-transfer")),
+];
+
+struct FlawedStore;
+
+impl SimulatedSystem for FlawedStore {
+    type Server = <Self::Build as Build>::Server;
+    type Build = Flawed<<Correct as SimulatedSystem>::Build>;
+    type Api = KvApi;
+    type Invariants = NoInvariants;
+
+    fn build(plan: &Plan) -> Self::Build {
+        Flawed(Correct::build(plan), FLAWS[plan.settings.parsed::<usize>("flaw").unwrap()].0)
+    }
+
+    fn api() -> KvApi {
+        Correct::api()
+    }
+
+    fn invariants(_: &Plan) -> NoInvariants {
+        NoInvariants
+    }
+
+    fn client(plan: &Plan, home: NodeId) -> Box<dyn ClientMachine> {
+        Correct::client(plan, home)
+    }
+
+    fn explorer(plan: &Plan) -> Option<Box<dyn Explorer>> {
+        Correct::explorer(plan)
+    }
+
+    fn member(server: &Self::Server) -> Option<&dyn Member> {
+        Correct::member(&server.0)
+    }
+
+    fn transfer_leadership(to: NodeId) -> Option<KvRequest> {
+        Correct::transfer_leadership(to)
+    }
+
+    fn probe(plan: &Plan, leader: NodeId) -> (NodeId, KvRequest) {
+        Correct::probe(plan, leader)
+    }
+
+    fn client_probe(_: &Plan, _: u64) -> Vec<Call> {
+        vec![Call::Read { key: "client-probe".into() }]
+    }
+
+    fn is_answer(response: &KvResponse) -> bool {
+        Correct::is_answer(response)
+    }
+}
+
+#[test]
+fn a_server_that_drops_one_kind_of_request_is_reported() {
+    let choices = Choices::new(SystemRef::new(Store(OnRaft))).simulated();
+    let choices = Choices { nodes: Some(3), nemesis: Some(Vec::new()), ..choices };
+    for (flaw, (_, expected)) in FLAWS.into_iter().enumerate() {
+        let violation = (1..=30).find_map(|seed| {
+            let mut plan = random_plan(&choices, seed).unwrap();
+            plan.settings = plan.settings.with("flaw", flaw);
+            run_simulated::<FlawedStore>(&plan, false).violation
+        });
+        assert_eq!(violation.as_ref().map(|violation| violation.kind.as_str()), expected, "{violation:?}");
+    }
+}
