@@ -192,12 +192,12 @@ pub struct Status {
 }
 
 impl fmt::Display for Status {
-    /// `n2 follower in term 4 of n1, log to 40, committed 38, applied 38`.
+    /// `n2 follower in term 4, follows n1, log to 40, committed 38, applied 38`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, role, term, leader, commit_index, applied_index, last_index, .. } = self;
         write!(f, "{node} {role} in term {term}")?;
-        if let Some(leader) = leader {
-            write!(f, " of {leader}")?;
+        if let Some(leader) = leader.as_ref().filter(|leader| *leader != node) {
+            write!(f, ", follows {leader}")?;
         }
         write!(f, ", log to {last_index}, committed {commit_index}, applied {applied_index}")
     }

@@ -170,7 +170,7 @@ impl TestArgs {
             (false, Some(_), None) => Environment::Hosts,
             (false, None, None) => Environment::Sandbox,
         };
-        let bug = self.bug.as_ref().map(|id| known_bug(&system, id)).transpose()?;
+        let bug = self.bug.as_ref().map(|id| known_bug(&system, id, self.simulate)).transpose()?;
         let settings = self.old.settings().into_iter().chain(self.settings.iter().cloned()).collect();
         let millis = |duration: Option<Duration>| duration.map(whole_millis).transpose();
         let choices = Choices {
@@ -201,13 +201,13 @@ impl TestArgs {
 }
 
 /// The id of a planted bug. It is an error if another system has this bug.
-fn known_bug(system: &SystemRef, id: &str) -> Result<String, Failure> {
+fn known_bug(system: &SystemRef, id: &str, simulate: bool) -> Result<String, Failure> {
     let (owner, bug) = systems::find_bug(id).map_err(Failure::Input)?;
     if owner.name() == system.name() {
         return Ok(bug.id.to_owned());
     }
-    let owner = owner.name();
-    Err(Failure::Input(anyhow!("{} is a bug of {owner}: rashomon test {owner} --bug {}", bug.id, bug.id)))
+    let (owner, mode) = (owner.name(), if simulate { " --simulate" } else { "" });
+    Err(Failure::Input(anyhow!("{} is a bug of {owner}: rashomon test {owner}{mode} --bug {}", bug.id, bug.id)))
 }
 
 fn faults(names: &str, choices: &Choices) -> Result<Vec<FaultKind>, Failure> {

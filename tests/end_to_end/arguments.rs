@@ -31,6 +31,7 @@ fn unknown_names_list_the_known_ones() {
     );
     refused(&["test", "--bug", "RR-99"], &["RR-99", "RR-01"]);
     refused(&["test", "raft", "--bug", "LK-01"], &["LK-01 is a bug of lock", "rashomon test lock --bug LK-01"]);
+    refused(&["test", "raft", "--simulate", "--bug", "LK-01"], &["rashomon test lock --simulate --bug LK-01"]);
     refused(&["test", "txn", "--workload", "register"], &["txn does not support", "bank"]);
     refused(&["test", "txn", "--protocol", "2pc-raft", "--nodes", "3"], &["at least 4"]);
     refused(&["test", "--world", "moon"], &["moon", "sandbox"]);

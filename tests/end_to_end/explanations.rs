@@ -147,7 +147,7 @@ fn a_broken_rule_inside_a_server_says_where_it_was_found() {
         &[
             "INVALID n",
             " lost its ",
-            "although it was on disk",
+            "although its log had confirmed the write",
             "This breaks the rule durable-kept",
             "found inside the servers",
         ],

@@ -95,7 +95,9 @@ impl fmt::Display for Violation {
             Self::DurableBeforeSent { node, to, fact } => {
                 write!(f, "{node} sent {to} a message that relies on {fact}, which was not on its disk yet")
             }
-            Self::DurableKept { node, fact } => write!(f, "{node} lost {fact} in a restart, although it was on disk"),
+            Self::DurableKept { node, fact } => {
+                write!(f, "{node} lost {fact} in a restart, although its log had confirmed the write")
+            }
             Self::Convergence { first, first_applied, second, second_applied } => write!(
                 f,
                 "long after all faults, {first} has applied {first_applied} entries and {second} {second_applied}"

@@ -95,8 +95,8 @@ impl Explorer for KvExplorer {
         }
         match expected {
             _ if has_expired || actual == expected => Ok(()),
-            Ok(returned) => Err(format!("the result must be {returned:?}")),
-            Err(error) => Err(format!("the result must be the error {error:?}")),
+            Ok(returned) => Err(format!("the result must be {returned}")),
+            Err(error) => Err(format!("the result must be the error {}", serde_json::json!(error))),
         }
     }
 }

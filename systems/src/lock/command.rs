@@ -1,5 +1,7 @@
 //! The log entries of the lock service, and the responses to them.
 
+use std::fmt;
+
 use bytes::Bytes;
 use rashomon_history::Key;
 use serde::{Deserialize, Serialize};
@@ -64,6 +66,26 @@ pub enum Command {
     },
     /// Restart all leases. Only planted bugs propose this.
     RenewAll,
+}
+
+impl fmt::Display for Command {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Advance => f.write_str("advance the time"),
+            Self::Open { .. } => f.write_str("open a session"),
+            Self::KeepAlive { session } => write!(f, "renew {session}"),
+            Self::Close { session } => write!(f, "close {session}"),
+            Self::Revoke { session } => write!(f, "revoke {session}"),
+            Self::RenewAll => f.write_str("renew all sessions"),
+            Self::InSession { session, sequence, action, .. } => {
+                write!(f, "command {sequence} of {session}: ")?;
+                match action {
+                    Action::Acquire { key, permits, of, .. } => write!(f, "acquire {key}, permits: {permits} of {of}"),
+                    Action::Release { key, permits } => write!(f, "release {key}, permits: {permits}"),
+                }
+            }
+        }
+    }
 }
 
 impl Command {

@@ -124,7 +124,7 @@ impl Model {
             true => Ok(()),
             false => Err(Broken::new(
                 "lock-rules",
-                format!("{} is {actual:?} instead of {expected:?}, after entry {index}: {:?}", what(), entry.command),
+                format!("{} is {actual} instead of {expected}, after entry {index} ({})", what(), entry.command),
             )),
         };
         self.now_us += entry.by_us;

@@ -54,7 +54,7 @@ impl LockInvariants {
             (_, Answer::Refused(LockRefusal::TooManyAwaited)) => Ok(()),
             (LockRequest::Command(Command::InSession { session, sequence, .. }), _) => {
                 match self.model.answer(*session, *sequence) {
-                    Some(decided) if decided != answer => Err(format!("the log has decided {decided:?}")),
+                    Some(decided) if decided != answer => Err(format!("the log has decided {decided}")),
                     Some(_) | None => Ok(()),
                 }
             }

@@ -1,5 +1,7 @@
 //! The HTTP responses of the servers.
 
+use std::fmt;
+
 use rashomon_history::Value;
 
 use super::bad_request;
@@ -49,6 +51,13 @@ fn respond_answer(answer: Answer) -> HttpResponse {
         ),
         Answer::Busy => error(ErrorCode::Busy, "the permits are not free; nothing was acquired"),
         Answer::Refused(refusal) => refused(refusal),
+    }
+}
+
+impl fmt::Display for Answer {
+    /// The body of its HTTP response.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(String::from_utf8_lossy(&respond_answer(self.clone()).body).trim())
     }
 }
 
