@@ -20,6 +20,8 @@ pub mod node;
 pub mod router;
 pub mod shards;
 mod stored_data;
+#[cfg(test)]
+mod test_node;
 pub mod txn;
 
 use std::net::SocketAddr;

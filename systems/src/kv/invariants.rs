@@ -210,48 +210,4 @@ impl<P: Protocol> Invariants<Store<P>> for KvInvariants<P> {
 }
 
 #[cfg(test)]
-mod tests {
-    use rashomon_raft::Refusal;
-
-    use super::*;
-    use crate::kv::OnRaft;
-
-    fn invariants() -> KvInvariants<OnRaft> {
-        KvInvariants::new(4, SessionOptions { max_sessions: 2, ..SessionOptions::default() }, false)
-    }
-
-    #[test]
-    fn a_read_needs_earlier_commands_and_later_messages_of_a_majority() {
-        let mut invariants = invariants();
-        invariants.log.push(Micros(5), &Payload::Command(Command::Open.encode()));
-        let is_fresh = |(at, applied)| invariants.log.check_read(Micros(at), applied).is_ok();
-        assert_eq!([(5, 0), (6, 0), (6, 1)].map(is_fresh), [true, false, true]);
-        invariants.sent_at = [1, 5, 6, 6].map(Micros).into();
-        assert_eq!([5, 6].map(|at| invariants.check_confirmed(Micros(at)).is_ok()), [true, false]);
-    }
-
-    #[test]
-    fn exactly_the_least_recently_used_session_expires() {
-        let (mut log, open) = (invariants().log, || Command::Open.encode());
-        let used = |id| Command::InSession { session: SessionId(id), sequence: 1, awaiting: 1, command: &[] }.encode();
-        for command in [open(), open(), used(1), open()] {
-            log.push(Micros(1), &Payload::Command(command));
-        }
-        let is_right = |(id, is_unknown)| log.check_session(Micros(2), &used(id), is_unknown).is_ok();
-        assert_eq!([(1, false), (1, true), (2, false), (2, true)].map(is_right), [true, false, false, true]);
-    }
-
-    #[test]
-    fn a_change_is_confirmed_only_if_it_is_committed_and_refused_only_if_not() {
-        let change = Change::Remove(NodeId(4));
-        for (is_committed, is_confirmed) in [(false, false), (false, true), (true, false), (true, true)] {
-            let mut invariants = invariants();
-            invariants.asked(Micros(0), &KvRequest::ChangeMembership(change)).unwrap();
-            if is_committed {
-                invariants.log.push(Micros(1), &Payload::Configuration(Configuration::new([1, 2, 3].map(NodeId))));
-            }
-            let response = if is_confirmed { KvResponse::Changed } else { KvResponse::Refused(Refusal::Overloaded) };
-            assert_eq!(invariants.log.check_change(change, &response).is_ok(), is_committed == is_confirmed);
-        }
-    }
-}
+mod tests;

@@ -247,3 +247,6 @@ impl Observer<LockNode> for LockInvariants {
         Self::crashed(self, node);
     }
 }
+
+#[cfg(test)]
+mod tests;

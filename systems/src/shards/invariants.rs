@@ -240,3 +240,6 @@ impl rashomon_simulation::Invariants<Shards> for ShardInvariants {
         })
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -241,3 +241,6 @@ pub fn orphan_locks(running: &BTreeMap<NodeId, &TxnNode>) -> Vec<(NodeId, usize)
     let held = running.iter().map(|(node, server)| (*node, server.transactions_with_locks()));
     held.filter(|(_, count)| *count > 0).collect()
 }
+
+#[cfg(test)]
+mod tests;

@@ -264,3 +264,6 @@ impl Invariants<Transactions> for ProtocolRules {
         self.raft.why_no_leader()
     }
 }
+
+#[cfg(test)]
+mod tests;
