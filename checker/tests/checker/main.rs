@@ -16,6 +16,7 @@ mod lock_stories;
 mod locks;
 mod properties;
 mod queues;
+mod rare_verdicts;
 mod recorded;
 mod registers;
 mod sequential;
