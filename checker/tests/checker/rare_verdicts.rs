@@ -9,6 +9,7 @@ use rashomon_checker::{
 use rashomon_history::{Call, Returned, Value};
 
 use crate::catalog::in_turn;
+use crate::source::Source;
 
 fn write(value: i64, invoked: u64, completed: u64) -> Operation<Call, Returned> {
     Operation::new(0, Call::Write { key: "x".into(), value: value.into() }, Returned::Done, invoked, completed)
@@ -50,10 +51,46 @@ fn compare_and_sets_that_need_each_other_are_not_sequential() {
 }
 
 #[test]
-fn a_read_that_ends_with_a_repeated_element_depends_on_the_element_before() {
-    let history = in_turn(r#"info append x 2; info append x 2; ok txn - [["r","x",[1,2]]]; ok append x 1"#);
+fn a_read_that_ends_with_a_repeated_element_is_not_a_read_of_the_version_before() {
+    let history = in_turn(
+        r#"ok append x 1; ok append x 2; ok txn - [["r","x",[1,2]]]; ok append x 2; ok write y 1; ok write y 2"#,
+    );
     let checked = catalog::Model::ListAppend.check(&Default::default(), &history, &Options::default()).unwrap();
-    assert_eq!(checked.is_broken(), Some(true));
+    assert_eq!(checked.is_broken(), None);
+}
+
+#[test]
+fn serial_histories_with_repeated_values_are_never_invalid() {
+    for seed in 0..3000 {
+        let mut rng = Source::new(seed);
+        let (mut lists, mut register, mut lines) = ([Vec::new(), Vec::new()], "null".to_owned(), Vec::new());
+        for _ in 0..3 + rng.below(10) {
+            let (before, mut steps) = ((lists.clone(), register.clone()), Vec::new());
+            let outcome = *rng.pick(&["ok", "ok", "ok", "ok", "info", "fail"]);
+            for _ in 0..=rng.below(3) {
+                let (key, value) = (rng.below(2) as usize, 1 + rng.below(4));
+                steps.push(match rng.below(if outcome == "ok" { 6 } else { 3 }) {
+                    0 | 1 => {
+                        lists[key].push(value.to_string());
+                        format!(r#"["append","{key}",{value}]"#)
+                    }
+                    2 => {
+                        register = value.to_string();
+                        format!(r#"["w","y",{value}]"#)
+                    }
+                    3 => format!(r#"["r","y",{register}]"#),
+                    _ => format!(r#"["r","{key}",[{}]]"#, lists[key].join(",")),
+                });
+            }
+            if outcome == "fail" || outcome == "info" && rng.below(2) == 0 {
+                (lists, register) = before;
+            }
+            lines.push(format!("{outcome} txn - [{}]", steps.join(",")));
+        }
+        let text = lines.join("; ");
+        let checked = catalog::Model::ListAppend.check(&Default::default(), &in_turn(&text), &Options::default());
+        assert_ne!(checked.unwrap().is_broken(), Some(true), "{text}");
+    }
 }
 
 #[test]

@@ -120,7 +120,7 @@ impl Problem {
                     Step::Append(_) | Step::Write(_) | Step::ReadUnknown(_) => continue,
                     Step::ReadNothing(key) if facts.is_nothing_written(history, key) || has_written() => continue,
                     Step::ReadNothing(_) => None,
-                    Step::ReadValue(value) if facts.fate(value) == Fate::Ambiguous || has_written() => continue,
+                    Step::ReadValue(_) if has_written() => continue,
                     Step::ReadValue(value) => Some(value),
                     Step::ReadSpine { .. } | Step::ReadList(_) => {
                         let seen = history.seen(step).unwrap_or_default();
@@ -130,6 +130,8 @@ impl Problem {
                 };
                 let version = match saw {
                     None => self.initial(key),
+                    // Any of its writers may have written the version that was read.
+                    Some(element) if facts.fate(element) == Fate::Ambiguous => continue,
                     Some(element) => {
                         let direct = facts.effective_writer(element);
                         let before = || versions.writer_until(element, facts).map(|(writer, _)| writer);
