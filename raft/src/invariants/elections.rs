@@ -71,10 +71,14 @@ impl<M: StateMachine> Invariants<M> {
     /// What a follower acknowledged in an earlier term says nothing about this leader's log. It rarely completes a majority.
     pub(super) fn check_counts(&self, leader: NodeId, raft: &Raft<M>) -> Checked {
         let crate::Role::Leader(role) = &raft.role else { return Ok(()) };
-        for (&follower, progress) in role.progress.iter().filter(|(_, progress)| progress.matched > raft.commit_index) {
-            if let Some(member) = self.members.get(usize::from(follower.0) - 1)
+        for (&follower, progress) in role.progress.iter().filter(|(_, progress)| progress.matched > 0) {
+            let Some(member) = self.members.get(usize::from(follower.0) - 1) else { continue };
+            if member.durable.term() < raft.hard.term {
+                return Err(Violation::CountedEarlierTerm { leader, follower, term: raft.hard.term });
+            }
+            if progress.matched > raft.commit_index
+                && member.durable.term() == raft.hard.term
                 && let Some(at) = raft.log.position(progress.matched).filter(|at| !member.durable.log.may_hold(*at))
-                && member.durable.term() <= raft.hard.term
             {
                 return Err(Violation::Counted { leader, follower, at });
             }

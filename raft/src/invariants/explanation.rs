@@ -86,6 +86,12 @@ impl fmt::Display for Violation {
             Self::Counted { leader, follower, at } => {
                 write!(f, "{leader} counts {} for {follower}, which does not have it on disk", entry(at))
             }
+            Self::CountedEarlierTerm { leader, follower, term } => {
+                write!(
+                    f,
+                    "{leader} counts entries for {follower} in term {term}, but {follower} has not stored that term"
+                )
+            }
             Self::CommitOwnTerm { leader, term, at } => {
                 write!(f, "{leader} committed {} in term {term} without committing an entry of that term", entry(at))
             }

@@ -17,6 +17,15 @@ pub enum Violation {
         /// The entry.
         at: Position,
     },
+    /// A leader relies on an acknowledgement of a follower that has not reached its term.
+    CountedEarlierTerm {
+        /// The leader.
+        leader: NodeId,
+        /// The follower.
+        follower: NodeId,
+        /// The term of the leader.
+        term: u64,
+    },
     /// Two members led in one term (figure 3, election safety).
     ElectionSafety {
         /// The term.
@@ -326,7 +335,7 @@ impl Violation {
             Self::MonotonicCommit { .. } => "monotonic-commit",
             Self::MonotonicApplied { .. } => "monotonic-applied",
             Self::AppliedCommitted { .. } => "applied-committed",
-            Self::Counted { .. } => "acknowledgements-counted",
+            Self::Counted { .. } | Self::CountedEarlierTerm { .. } => "acknowledgements-counted",
             Self::CommitMajority { .. } => "commit-majority",
             Self::CommitOwnTerm { .. } => "commit-own-term",
             Self::OneVote { .. } => "one-vote",

@@ -81,3 +81,11 @@ fn many_pre_vote_requests_are_reported_until_one_is_granted_or_a_leader_appears(
         assert_eq!(invariants(&mut cluster).why_no_leader(), None);
     }
 }
+
+#[test]
+fn a_leader_counts_no_acknowledgement_of_an_earlier_term() {
+    let mut cluster = led();
+    invariants(&mut cluster).durable(n(3), &super::hard_state(0, None));
+    after(&mut cluster, 1, |_| {});
+    assert_eq!(violation(&mut cluster), Violation::CountedEarlierTerm { leader: n(1), follower: n(3), term: 1 });
+}
