@@ -5,11 +5,11 @@ mod violation;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rashomon_raft::server::{NodeId, Write};
+use rashomon_raft::server::{NodeId, Recovered, Write};
 use rashomon_raft::{Configuration, Payload, Reference, StateMachine, StoredLog};
 
-use crate::record::Record;
-use crate::{Ballot, Message, Paxos, Role, Value, Vote};
+use crate::record::{Record, replay};
+use crate::{Acceptor, Ballot, Config, Learner, Message, Paxos, Role, Value, Vote};
 pub use violation::Violation;
 
 type Checked = Result<(), Violation>;
@@ -34,6 +34,8 @@ pub struct Invariants<M: StateMachine> {
     voted: BTreeMap<(NodeId, u64), (Ballot, bool)>,
     /// The decisions of each member were compared up to here.
     compared: BTreeMap<NodeId, u64>,
+    /// What each member needs to replay its records.
+    configs: BTreeMap<NodeId, Config>,
     reference: Reference<M>,
     violation: Option<Violation>,
 }
@@ -52,6 +54,7 @@ impl<M: StateMachine> Invariants<M> {
             promised: BTreeMap::new(),
             voted: BTreeMap::new(),
             compared: BTreeMap::new(),
+            configs: BTreeMap::new(),
             reference: Reference::new(reference),
             violation: None,
         }
@@ -66,7 +69,8 @@ impl<M: StateMachine> Invariants<M> {
     /// A member has recovered from its disk.
     pub fn recovered(&mut self, node: NodeId, paxos: &Paxos<M>) {
         self.configuration.get_or_insert_with(|| paxos.config.initial_configuration());
-        self.note(|this| this.check_kept(node, paxos));
+        self.configs.insert(node, paxos.config.clone());
+        self.note(|this| this.check_kept(node, &paxos.acceptor, &paxos.learner));
         self.compared.remove(&node);
         // A vote can survive a crash although its write was not reported as durable. Opening the log has synced it.
         for (slot, vote) in paxos.acceptor.votes() {
@@ -95,7 +99,11 @@ impl<M: StateMachine> Invariants<M> {
         let (records, is_news) = match write {
             Write::Append(records) => (records, true),
             // Most of it was written before.
-            Write::Checkpoint { tail, .. } => (tail, false),
+            Write::Checkpoint { snapshot, tail } => {
+                let recovered = Recovered { snapshot: Some(snapshot.clone()), records: tail.clone() };
+                self.note(|this| this.check_checkpoint(node, recovered));
+                (tail, false)
+            }
         };
         for record in records {
             let (ballot, fast, first, values) = match postcard::from_bytes(record) {
@@ -155,14 +163,20 @@ impl<M: StateMachine> Invariants<M> {
         }
     }
 
+    /// Few checkpoints are followed by a crash, so each one is replayed as if it were.
+    fn check_checkpoint(&self, node: NodeId, recovered: Recovered) -> Checked {
+        let replayed = self.configs.get(&node).and_then(|config| replay(config, recovered).ok());
+        replayed.map_or(Ok(()), |replayed| self.check_kept(node, &replayed.acceptor, &replayed.learner))
+    }
+
     /// Promises, and votes for open slots, survive a crash.
-    fn check_kept(&self, node: NodeId, paxos: &Paxos<M>) -> Checked {
-        if let Some(&ballot) = self.promised.get(&node).filter(|ballot| **ballot > paxos.acceptor.promised()) {
+    fn check_kept(&self, node: NodeId, acceptor: &Acceptor, learner: &Learner) -> Checked {
+        if let Some(&ballot) = self.promised.get(&node).filter(|ballot| **ballot > acceptor.promised()) {
             return Err(Violation::DurableKept { node, ballot, slot: None });
         }
-        let open = self.voted.range((node, paxos.learner.decided() + 1)..=(node, u64::MAX));
+        let open = self.voted.range((node, learner.decided() + 1)..=(node, u64::MAX));
         for (&(_, slot), &(ballot, is_classic)) in open {
-            if paxos.acceptor.vote(slot).is_none_or(|vote| (vote.ballot, !vote.fast) < (ballot, is_classic)) {
+            if acceptor.vote(slot).is_none_or(|vote| (vote.ballot, !vote.fast) < (ballot, is_classic)) {
                 return Err(Violation::DurableKept { node, ballot, slot: Some(slot) });
             }
         }

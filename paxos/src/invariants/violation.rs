@@ -148,10 +148,13 @@ impl fmt::Display for Violation {
                 )
             }
             Self::DurableKept { node, ballot, slot: None } => {
-                write!(f, "{node} has forgotten in a crash that it had promised ballot {ballot}")
+                write!(f, "{node} had promised ballot {ballot}, but can't recover the promise from its disk")
             }
             Self::DurableKept { node, ballot, slot: Some(slot) } => {
-                write!(f, "{node} has forgotten its vote for slot {slot} in ballot {ballot} in a crash")
+                write!(
+                    f,
+                    "{node} had voted for slot {slot} in ballot {ballot}, but can't recover the vote from its disk"
+                )
             }
             Self::ChosenKept { leader, ballot, slot } => {
                 write!(f, "{leader} proposes a new value for slot {slot} in ballot {ballot}, but another one is chosen")

@@ -1,5 +1,6 @@
 //! The invariants report members that break the rules.
 
+use rashomon_raft::server::Write;
 use rashomon_raft::{Change, Payload};
 
 use super::cluster::{Cluster, Request, n};
@@ -110,4 +111,17 @@ fn a_stored_log_has_no_voters_while_they_change() {
     assert_eq!(cluster.paxos(1).stored(0).voters, []);
     cluster.stabilize();
     assert_eq!(cluster.paxos(1).stored(0).voters, [], "the old voters decided on the last slot");
+}
+
+#[test]
+fn a_checkpoint_without_the_promise_is_reported_without_a_crash() {
+    let mut cluster = Cluster::led(3, |config| config.compaction.threshold_entries = 4);
+    for value in 0..50 {
+        cluster.write(1, value);
+        cluster.stabilize();
+    }
+    cluster.check();
+    let snapshot = cluster.paxos(2).snapshot.as_ref().unwrap().bytes.clone();
+    cluster.invariants.durable(n(2), &Write::Checkpoint { snapshot, tail: Vec::new() });
+    assert_eq!(violation(&cluster), Some("durable-kept"));
 }
