@@ -51,6 +51,8 @@ pub struct TxnInvariants {
     in_doubt: BTreeMap<NodeId, BTreeSet<TxnId>>,
     /// For each shard, the transactions that it would find prepared after a crash.
     on_disk: BTreeMap<NodeId, BTreeSet<TxnId>>,
+    /// For each shard, the executions whose locks it may still hold.
+    executions: BTreeMap<NodeId, BTreeSet<(TxnId, Stamp)>>,
     violation: Option<(Micros, TxnViolation)>,
 }
 
@@ -122,7 +124,12 @@ impl TxnInvariants {
         match *message {
             TxnMessage::Executed { stamp, .. } => {
                 seen.executed.insert(node, stamp);
+                self.executions.entry(node).or_default().insert((txn, stamp));
                 None
+            }
+            TxnMessage::Voted { vote: Vote::ReadOnly, .. } => {
+                let had_locks = self.executions.entry(node).or_default().remove(&(txn, *seen.to_confirm.get(&node)?));
+                (!had_locks).then_some(TxnViolation::ReadsLocked { txn, node })
             }
             // The decision may have overtaken the vote.
             TxnMessage::Voted { .. } if seen.first.is_some() => None,
@@ -155,6 +162,7 @@ impl TxnInvariants {
 impl Observer<TxnNode> for TxnInvariants {
     fn recovered(&mut self, now: Micros, node: NodeId, server: &TxnNode) {
         let Some(shard) = server.shard() else { return };
+        self.executions.remove(&node);
         self.on_disk.insert(node, shard.in_doubt().into_iter().collect());
         for txn in self.in_doubt.get(&node).cloned().unwrap_or_default() {
             match shard.decision(txn) {

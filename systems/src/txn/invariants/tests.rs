@@ -91,3 +91,10 @@ fn a_shard_confirms_only_what_is_durable_and_was_read() {
     assert_eq!(violated(&[ShardSends(ACKNOWLEDGE)]), "");
     assert_eq!(violated(&[PreparedOnDisk, ShardSends(ACKNOWLEDGE)]), "durable-before-sent");
 }
+
+#[test]
+fn a_read_only_vote_needs_the_locks_of_the_confirmed_execution() {
+    assert_eq!(violated(&[ShardSends(executed(1)), READ_ONLY]), "");
+    assert_eq!(violated(&[READ_ONLY, READ_ONLY]), "strict-locking");
+    assert_eq!(violated(&[READ_ONLY, ShardSends(executed(2)), READ_ONLY]), "strict-locking");
+}

@@ -69,6 +69,13 @@ pub enum TxnViolation {
         /// The shard.
         node: NodeId,
     },
+    /// A shard has voted read-only after it had released or lost the locks of the reads.
+    ReadsLocked {
+        /// The transaction.
+        txn: TxnId,
+        /// The shard.
+        node: NodeId,
+    },
     /// A node that voted yes no longer holds its locks.
     StrictLocking {
         /// The transaction.
@@ -92,7 +99,7 @@ impl TxnViolation {
             Self::DurableYes { .. } => "durable-yes",
             Self::DurableBeforeSent { .. } => "durable-before-sent",
             Self::SameExecution { .. } => "same-execution",
-            Self::StrictLocking { .. } => "strict-locking",
+            Self::ReadsLocked { .. } | Self::StrictLocking { .. } => "strict-locking",
         }
     }
 }
@@ -133,6 +140,9 @@ impl fmt::Display for TxnViolation {
             }
             Self::SameExecution { txn, node } => {
                 write!(f, "transaction {txn}: {node} voted yes, but has executed it again since it sent the reads")
+            }
+            Self::ReadsLocked { txn, node } => {
+                write!(f, "transaction {txn}: {node} voted read-only, but no longer held the locks of its reads")
             }
             Self::StrictLocking { txn, node, key } => {
                 write!(f, "transaction {txn}: {node} voted yes, but released the lock on {key} without a decision")
