@@ -17,6 +17,7 @@ pub mod lock;
 #[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "real sockets, disks and clocks")]
 pub mod node;
 #[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "real sockets and clocks")]
+mod read_rules;
 pub mod router;
 pub mod shards;
 mod stored_data;

@@ -105,7 +105,7 @@ impl Session {
     /// A read, a new command, a repeated one, or one that the client no longer waits for. Sequence numbers have gaps, and come in
     /// any order.
     fn next(&mut self, rng: &mut Rng, max_awaited: usize) -> (Call, Option<SessionUse>, Expected) {
-        let call = self.random_call(rng);
+        let call = random_call(self.key.clone(), rng);
         if matches!(call, Call::Read { .. }) {
             return (call.clone(), None, self.apply(&call));
         }
@@ -124,20 +124,6 @@ impl Session {
                 self.commands.insert(sequence, (call.clone(), expected.clone()));
                 (call, used, expected)
             }
-        }
-    }
-
-    fn random_call(&self, rng: &mut Rng) -> Call {
-        let values = [Value::Nil, Value::Nil, 0.into(), 1.into(), i64::MIN.into(), "".into(), "1".into()];
-        let [value, from] = [(); 2].map(|()| values[rng.below(values.len())].clone());
-        let key = self.key.clone();
-        match rng.below(11) {
-            0 => Call::Write { key, value },
-            1 => Call::Delete { key },
-            2 | 3 => Call::Cas { key, from, to: value },
-            4 | 5 => Call::Append { key, value },
-            6 | 7 => Call::Add { key, value },
-            _ => Call::Read { key },
         }
     }
 
@@ -164,5 +150,19 @@ impl Session {
             _ => return Err(ErrorCode::WrongKind),
         }
         Ok(Returned::Done)
+    }
+}
+
+/// Any call of the store, with values that often collide.
+pub(crate) fn random_call(key: Key, rng: &mut Rng) -> Call {
+    let values = [Value::Nil, Value::Nil, 0.into(), 1.into(), i64::MIN.into(), "".into(), "1".into()];
+    let [value, from] = [(); 2].map(|()| values[rng.below(values.len())].clone());
+    match rng.below(11) {
+        0 => Call::Write { key, value },
+        1 => Call::Delete { key },
+        2 | 3 => Call::Cas { key, from, to: value },
+        4 | 5 => Call::Append { key, value },
+        6 | 7 => Call::Add { key, value },
+        _ => Call::Read { key },
     }
 }

@@ -1,6 +1,6 @@
 //! The invariants of the protocol, and a comparison of responses with the committed log.
 //!
-//! A history only shows a stale read if its key was written at the right moment, and it says nothing about sessions and members.
+//! A history says nothing about sessions and members.
 
 use std::collections::BTreeMap;
 
@@ -11,21 +11,18 @@ use rashomon_simulation::world::Asked;
 use rashomon_simulation::{Invariants, Running};
 
 use super::{KvRequest, KvResponse, Protocol, Store, session_kv};
+use crate::read_rules::ReadRules;
 
 /// See the [module](self).
 pub struct KvInvariants<P: Protocol> {
     protocol: P::Invariants,
     log: Committed,
-    has_leases: bool,
-    /// When each node last sent a message.
-    sent_at: Vec<Micros>,
+    reads: ReadRules,
 }
 
 /// What the committed entries mean.
 struct Committed {
     index: u64,
-    /// The index of each command, and when the first member knew that it is committed.
-    commands: Vec<(u64, Micros)>,
     max_sessions: usize,
     /// The index of the last use of each open session.
     sessions: BTreeMap<SessionId, u64>,
@@ -46,28 +43,13 @@ impl<P: Protocol> KvInvariants<P> {
     pub(super) fn new(nodes: u16, sessions: SessionOptions, has_leases: bool) -> Self {
         let log = Committed {
             index: 0,
-            commands: Vec::new(),
             max_sessions: sessions.max_sessions,
             sessions: BTreeMap::new(),
             expired: BTreeMap::new(),
             members: Configuration::new((1..=nodes).map(NodeId)),
             changes: BTreeMap::new(),
         };
-        Self {
-            protocol: P::invariants(nodes, session_kv(sessions)),
-            log,
-            has_leases,
-            sent_at: vec![Micros(0); nodes.into()],
-        }
-    }
-
-    /// Without a lease, only messages that were sent after a read can confirm it.
-    fn check_confirmed(&self, asked_at: Micros) -> Result<(), String> {
-        let (nodes, active) = (self.sent_at.len(), self.sent_at.iter().filter(|at| **at >= asked_at).count());
-        match self.has_leases || !self.log.changes.is_empty() || nodes == 1 || 2 * active > nodes {
-            true => Ok(()),
-            false => Err("no majority has confirmed the leader since the read arrived".into()),
-        }
+        Self { protocol: P::invariants(nodes, session_kv(sessions)), log, reads: ReadRules::new(nodes, !has_leases) }
     }
 }
 
@@ -91,7 +73,6 @@ impl Committed {
     }
 
     fn apply(&mut self, now: Micros, command: &[u8]) {
-        self.commands.push((self.index, now));
         match postcard::from_bytes(command) {
             Ok(Command::Open) => {
                 self.sessions.insert(SessionId(self.index), self.index);
@@ -106,15 +87,6 @@ impl Committed {
                 self.sessions.entry(session).and_modify(|used| *used = self.index);
             }
             Ok(Command::Once { .. }) | Err(_) => {}
-        }
-    }
-
-    fn check_read(&self, asked_at: Micros, applied: u64) -> Result<(), String> {
-        match self.commands.get(self.commands.partition_point(|(index, _)| *index <= applied)) {
-            Some((index, at)) if *at < asked_at => {
-                Err(format!("it has not applied entry {index}, which was committed before the read"))
-            }
-            Some(_) | None => Ok(()),
         }
     }
 
@@ -152,17 +124,21 @@ impl<P: Protocol> Invariants<Store<P>> for KvInvariants<P> {
         self.protocol.stepped(now, node, server);
         while let Some(payload) = P::committed(&self.protocol, self.log.index + 1) {
             self.log.push(now, payload);
+            if matches!(payload, Payload::Command(_)) {
+                self.reads.committed(now, self.log.index);
+            }
         }
     }
 
     fn sent(&mut self, now: Micros, from: NodeId, to: NodeId, message: &<P::Server as Server>::Message) {
-        self.sent_at[usize::from(from.0) - 1] = now;
+        self.reads.sent(now, from);
         self.protocol.sent(now, from, to, message);
     }
 
     fn asked(&mut self, _now: Micros, request: &KvRequest) -> Result<(), String> {
         if let KvRequest::ChangeMembership(change) = request {
             self.log.changes.entry(*change).or_default().not_refused += 1;
+            self.reads.needs_majority = false;
         }
         Ok(())
     }
@@ -175,9 +151,7 @@ impl<P: Protocol> Invariants<Store<P>> for KvInvariants<P> {
         response: &KvResponse,
     ) -> Result<(), String> {
         match (&asked.request, response) {
-            (KvRequest::Query(_), KvResponse::Answer(_)) => {
-                self.log.check_read(asked.at, server.applied_index()).and(self.check_confirmed(asked.at))
-            }
+            (KvRequest::Query(_), KvResponse::Answer(_)) => self.reads.check(asked.at, server.applied_index()),
             (KvRequest::Command(command), KvResponse::Answer(answer)) => self.log.check_session(
                 asked.at,
                 command,

@@ -25,7 +25,7 @@ mod system;
 mod world_tests;
 
 pub use client::{Client, ClientOptions};
-pub(crate) use explorer::KvExplorer;
+pub(crate) use explorer::{KvExplorer, random_call};
 pub use fast_paxos::OnFastPaxos;
 pub use machine::{Answer, Command, Kv, Object, ObjectKind, Query};
 pub use members::raft_config;

@@ -20,6 +20,7 @@ use std::collections::BTreeMap;
 use super::command::Entry;
 use super::machine::{LockMachine, LockOptions};
 use super::server::LockNode;
+use crate::read_rules::ReadRules;
 use guard::Guard;
 use leases::Leases;
 use model::Model;
@@ -42,6 +43,7 @@ pub struct LockInvariants {
     looked_at: BTreeMap<NodeId, u64>,
     leases: Leases,
     guard: Guard,
+    pub(super) reads: ReadRules,
     /// Whether clients promise to write only within their leases.
     pub(super) has_careful_clients: bool,
     pub(super) has_exact_clocks: bool,
@@ -63,6 +65,7 @@ impl LockInvariants {
             looked_at: BTreeMap::new(),
             leases: Leases::new(options.ttl_ms.saturating_mul(1000)),
             guard: Guard::default(),
+            reads: ReadRules::new(members, false),
             has_careful_clients: false,
             has_exact_clocks: false,
             violation: None,
@@ -196,6 +199,7 @@ impl LockInvariants {
                 }
                 Payload::Configuration(_) => continue,
             };
+            self.reads.committed(now, index);
             let Ok(entry) = postcard::from_bytes::<Entry>(bytes) else { continue };
             let answer = self.replica.apply(index, bytes);
             self.leases.applied(now, proposed_at, &entry.command, &self.replica)?;

@@ -126,6 +126,7 @@ impl SimulatedSystem for LockService {
         let mut invariants = LockInvariants::new(plan.nodes - 1, LockOptions { bug: None, ..options(plan) });
         invariants.has_careful_clients = LockSettings::of(&plan.settings).careful;
         invariants.has_exact_clocks = !plan.nemesis.contains(&FaultKind::Clock);
+        invariants.reads.needs_majority = !plan.settings.is_on("lease_reads");
         invariants
     }
 
@@ -219,7 +220,8 @@ impl Invariants<LockService> for LockInvariants {
         Self::stepped(self, now, node, server);
     }
 
-    fn sent(&mut self, _now: Micros, from: NodeId, to: NodeId, message: &Message) {
+    fn sent(&mut self, now: Micros, from: NodeId, to: NodeId, message: &Message) {
+        self.reads.sent(now, from);
         Self::sent(self, from, to, message);
     }
 
@@ -230,10 +232,15 @@ impl Invariants<LockService> for LockInvariants {
     fn answered(
         &mut self,
         now: Micros,
-        _server: &LockNode,
+        server: &LockNode,
         asked: &Asked<LockRequest>,
         response: &LockResponse,
     ) -> Result<(), String> {
+        if let (LockRequest::Query(_), LockResponse::Raft(Response::Answer(_)), Some(member)) =
+            (&asked.request, response, server.member())
+        {
+            self.reads.check(asked.at, member.raft().applied_index())?;
+        }
         self.check_response(now, asked, response)
     }
 

@@ -1,41 +1,63 @@
-//! Lets groups join and leave at any time, also in the middle of moves, between the requests of another explorer.
+//! Sends two more kinds of requests between those of another explorer. Only the invariants check their effects.
 
 use rashomon_raft::api::{HttpRequest, HttpResponse, Method};
 use rashomon_random::Rng;
 use rashomon_simulation::Explorer;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::Groups;
+use crate::kv;
+
+const CONTESTED_KEY: &str = "explored-contested";
 
 /// See the [module](self).
 pub(super) struct ShardExplorer {
     inner: Box<dyn Explorer>,
     groups: Groups,
-    changes_groups: bool,
+    burst: Option<Burst>,
+}
+
+/// Requests come in bursts, so that they find their leader, and overlap.
+#[derive(Clone, Copy)]
+enum Burst {
+    /// Groups join and leave at any time, also in the middle of moves.
+    Groups,
+    /// Transactions lock a key, and all calls for single keys try to change it.
+    Contest,
 }
 
 impl ShardExplorer {
     pub(super) fn new(inner: Box<dyn Explorer>, groups: Groups) -> Self {
-        Self { inner, groups, changes_groups: false }
+        Self { inner, groups, burst: None }
     }
 }
 
+fn post(path: &str, body: &Value) -> HttpRequest {
+    HttpRequest { method: Method::Post, path_and_query: path.into(), body: body.to_string().into() }
+}
+
 impl Explorer for ShardExplorer {
-    /// Changes come in bursts, so that they find the leader of the directory, and overlap.
     fn request(&mut self, rng: &mut Rng) -> HttpRequest {
-        self.changes_groups = rng.chance(if self.changes_groups { 80 } else { 5 });
-        if !self.changes_groups {
-            return self.inner.request(rng);
-        }
-        let (change, group) = (rng.pick(&["join", "leave"]), rng.below(self.groups.all().count() + 1));
-        HttpRequest {
-            method: Method::Post,
-            path_and_query: "/v1/groups".into(),
-            body: json!({ change: group }).to_string().into(),
+        self.burst = match self.burst {
+            Some(Burst::Groups) => self.burst.filter(|_| rng.chance(80)),
+            Some(Burst::Contest) => self.burst.filter(|_| rng.chance(92)),
+            None => rng.chance(8).then(|| rng.pick(&[Burst::Groups, Burst::Groups, Burst::Contest])),
+        };
+        match self.burst {
+            None => self.inner.request(rng),
+            Some(Burst::Groups) => {
+                let (change, group) = (rng.pick(&["join", "leave"]), rng.below(self.groups.all().count() + 1));
+                post("/v1/groups", &json!({ change: group }))
+            }
+            Some(Burst::Contest) if rng.chance(40) => {
+                post("/v1/transactions", &json!({ "ops": [["w", CONTESTED_KEY, 1]] }))
+            }
+            Some(Burst::Contest) => kv::requests::request(&kv::random_call(CONTESTED_KEY.into(), rng), None)
+                .expect("the store has all of these calls"),
         }
     }
 
     fn check(&mut self, response: &HttpResponse) -> Result<(), String> {
-        if self.changes_groups { Ok(()) } else { self.inner.check(response) }
+        if self.burst.is_some() { Ok(()) } else { self.inner.check(response) }
     }
 }

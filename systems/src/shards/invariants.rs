@@ -225,7 +225,7 @@ impl rashomon_simulation::Invariants<Shards> for ShardInvariants {
             .groups
             .iter()
             .find_map(|(group, invariants)| Some(format!("in {group} {}", invariants.why_no_leader()?)));
-        self.directory.why_no_leader().or(in_groups)
+        self.directory.why_no_leader().or(in_groups).or_else(|| self.coordinators.why_no_leader())
     }
 
     fn violation(&self) -> Option<(String, String)> {

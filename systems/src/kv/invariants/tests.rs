@@ -12,16 +12,6 @@ fn invariants() -> KvInvariants<OnRaft> {
 }
 
 #[test]
-fn a_read_needs_earlier_commands_and_later_messages_of_a_majority() {
-    let mut invariants = invariants();
-    invariants.log.push(Micros(5), &Payload::Command(Command::Open.encode()));
-    let is_fresh = |(at, applied)| invariants.log.check_read(Micros(at), applied).is_ok();
-    assert_eq!([(5, 0), (6, 0), (6, 1)].map(is_fresh), [true, false, true]);
-    invariants.sent_at = [1, 5, 6, 6].map(Micros).into();
-    assert_eq!([5, 6].map(|at| invariants.check_confirmed(Micros(at)).is_ok()), [true, false]);
-}
-
-#[test]
 fn exactly_the_least_recently_used_session_expires() {
     let (mut log, open) = (invariants().log, || Command::Open.encode());
     let used = |id| Command::InSession { session: SessionId(id), sequence: 1, awaiting: 1, command: &[] }.encode();
@@ -88,7 +78,7 @@ fn a_read_needs_no_majority_with_a_lease() {
         for from in (1..=5).rev().take(senders) {
             invariants.sent(Micros(1), NodeId(from), N1, &Message { term: 0, body: Body::Stale });
         }
-        assert_eq!(invariants.check_confirmed(Micros(1)).is_ok(), expected);
+        assert_eq!(invariants.reads.check(Micros(1), 0).is_ok(), expected);
     }
 }
 
