@@ -16,8 +16,8 @@ pub mod kv;
 pub mod lock;
 #[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "real sockets, disks and clocks")]
 pub mod node;
-#[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "real sockets and clocks")]
 mod read_rules;
+#[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "real sockets and clocks")]
 pub mod router;
 pub mod shards;
 mod stored_data;
