@@ -27,7 +27,8 @@ fn a_follower_that_is_cut_off_serves_old_reads() {
     let run = Run::new(&[&plain[..], &["--seed", "1"]].concat());
     run.expect_verdict("invalid", 1);
     let kinds = run.verdict()["anomalies"].to_string();
-    assert!(kinds.contains("stale read"), "{kinds}");
+    // A compare-and-set begins with a read, so it may be the first to return an old value.
+    assert!(kinds.contains("stale read") || kinds.contains("not swapped, found"), "{kinds}");
 }
 
 #[test]
