@@ -56,7 +56,12 @@ pub fn first_difference<K: Ord + fmt::Debug, V: fmt::Debug>(
         let [actual, expected] =
             [actual, expected].map(|map| map.get(key).map_or("absent".into(), |value| format!("{value:?}")));
         let common = actual.chars().zip(expected.chars()).take_while(|(one, other)| one == other).count();
-        let excerpt = |text: &str| text.chars().skip(common.saturating_sub(60)).take(120).collect::<String>();
+        let start = common.saturating_sub(60);
+        let excerpt = |text: &str| {
+            let [before, after] =
+                [start > 0, text.chars().count() > start + 120].map(|is_cut| if is_cut { "..." } else { "" });
+            format!("{before}{}{after}", text.chars().skip(start).take(120).collect::<String>())
+        };
         (actual != expected).then(|| format!("{key:?} is `{}` instead of `{}`", excerpt(&actual), excerpt(&expected)))
     })
 }

@@ -59,7 +59,7 @@ pub(super) const RL07: BugDescription = BugDescription {
     wrong: "a leader that is elected again reuses what it knew about its followers' logs when it last led",
     switched_off: &[],
     breaks: &[Durability, Liveness],
-    found_by: "frequent leader changes, in clusters of five or more nodes",
+    found_by: "frequent leader changes",
 };
 
 pub(super) const RL09: BugDescription = BugDescription {

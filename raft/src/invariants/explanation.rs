@@ -16,6 +16,9 @@ impl fmt::Display for Violation {
             Self::LeaderAppendOnly { leader, term, index } => {
                 write!(f, "{leader} changed its own log from index {index} on while it led in term {term}")
             }
+            Self::LogMatching { at, first, second } if first == second => {
+                write!(f, "{first} has had two different logs up to {}", entry(at))
+            }
             Self::LogMatching { at, first, second } => {
                 write!(f, "{first} and {second} have different logs up to {}", entry(at))
             }

@@ -109,7 +109,7 @@ impl Committed {
             return Err("this change is not committed".into());
         }
         match self.changes.iter().find(|(_, counts)| counts.committed > counts.not_refused) {
-            Some((change, _)) => Err(format!("the request to {change} was committed although it was refused")),
+            Some((change, _)) => Err(format!("the log contains a change that had been refused: {change}")),
             None => Ok(()),
         }
     }

@@ -55,3 +55,12 @@ fn stored_logs_are_compared_after_their_snapshots() {
     assert_eq!(StoredLog::compare(&logs).unwrap_err().0, "log-matching");
     assert_eq!(violation(&mut cluster).to_string(), "n2 and n3 have different logs up to entry 2 of term 1");
 }
+
+#[test]
+fn explanations_mark_excerpts_and_name_a_member_once() {
+    let [one, other] = ["a", "b"].map(|middle| [(1, format!("{middle:-^201}"))].into());
+    let text = crate::first_difference(&one, &other).unwrap();
+    assert!(text.starts_with("1 is `...-") && text.contains("-a-") && text.ends_with("-...`"), "{text}");
+    let changed = super::Violation::LogMatching { at: super::at(1, 1), first: n(2), second: n(2) };
+    assert_eq!(changed.to_string(), "n2 has had two different logs up to entry 1 of term 1");
+}
