@@ -28,7 +28,7 @@ pub struct NodeCommand {
     pub program: PathBuf,
     /// Its arguments.
     pub args: Vec<OsString>,
-    /// Environment variables, in addition to those of this process.
+    /// Environment variables, in addition to the basic ones of this process, such as `PATH`.
     pub env: Vec<(OsString, OsString)>,
     /// The working directory [default: that of this process].
     pub folder: Option<PathBuf>,
@@ -232,7 +232,7 @@ impl NodeProcess {
 
 pub(super) fn spawn(command: &NodeCommand, namespace: &NetNamespace, log: File) -> std::io::Result<Child> {
     let mut process = Command::new(&command.program);
-    process
+    rashomon_command::clean_environment(&mut process)
         .args(&command.args)
         .envs(command.env.iter().map(|(name, value)| (name, value)))
         .stdin(Stdio::null())

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
+use rashomon_command::{masked, named_variables, remove_own_secrets};
 use rashomon_harness::{Access, AccessError, Hosts, Login};
 use rashomon_nemesis::{Clients, FaultInjector, Grudge, InjectError, Node};
 
@@ -16,8 +17,6 @@ use crate::clients::ClientPauses;
 const CONNECT_DEADLINE: Duration = Duration::from_secs(5);
 /// How long a command of the user may take.
 const COMMAND_DEADLINE: Duration = Duration::from_secs(10);
-/// How often a running command is checked.
-const CHECK_EVERY: Duration = Duration::from_millis(5);
 
 /// The addresses of the servers, followed by that of the store that locks guard. All of them must accept connections.
 ///
@@ -89,23 +88,16 @@ impl HostsInjector {
         let host = self.host(node)?;
         let doing = || format!("--{name}-command for {node} ({host}): `{command}`");
         let mut shell = Command::new("sh");
-        shell.args(["-c", command]).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        // The command gets a secret only if it names the variable.
+        remove_own_secrets(&mut shell, &Vec::from_iter(named_variables(command))).args(["-c", command]);
         shell.env("RASHOMON_NODE", node.to_string()).env("RASHOMON_HOST", host).env("RASHOMON_DROP", drop);
-        let mut child = shell.spawn().with_context(doing)?;
-        let began = Instant::now();
-        while child.try_wait().with_context(doing)?.is_none() {
-            if began.elapsed() > COMMAND_DEADLINE {
-                // It may have just ended.
-                let _ = child.kill();
-                let _ = child.wait();
-                return Err(anyhow!("still running after {} s", COMMAND_DEADLINE.as_secs())).with_context(doing);
-            }
-            std::thread::sleep(CHECK_EVERY);
-        }
-        let output = child.wait_with_output().with_context(doing)?;
-        let last = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().lines().last().unwrap_or_default().to_owned();
+        let output = rashomon_command::run(&mut shell, COMMAND_DEADLINE).with_context(doing)?;
+        let last = |text: &str| masked(text.trim().lines().last().unwrap_or_default()).into_owned();
         ensure!(output.status.success(), "{}: {}: {}", doing(), output.status, last(&output.stderr));
         let seen = last(&output.stdout);
+        if name == "start" {
+            output.keep_background().with_context(doing)?;
+        }
         Ok(if seen.is_empty() { format!("the --{name}-command is done") } else { seen })
     }
 }

@@ -10,7 +10,8 @@ use tempfile::TempDir;
 const SCENARIO: &str = "RASHOMON_TEST_SCENARIO";
 const FOLDER: &str = "RASHOMON_TEST_FOLDER";
 /// This variable is in the environment of every process of a sandbox.
-pub(super) const MARK: &str = "RASHOMON_TEST_MARK";
+/// Nodes only inherit basic variables, such as this one.
+pub(super) const MARK: &str = "LOGNAME";
 /// The exit code of a scenario that is not possible on this machine, with the reason on stderr.
 pub(super) const SKIPPED: i32 = 77;
 

@@ -1,0 +1,63 @@
+//! Which environment variables of this process a command gets.
+
+use std::env;
+use std::process::Command;
+
+use crate::OWN_SECRETS;
+
+/// What programs need to start: the user, the locale, and where runtimes find their files.
+const BASIC_VARIABLES: [&str; 22] = [
+    "PATH",
+    "HOME",
+    "USER",
+    "LOGNAME",
+    "TMPDIR",
+    "TZ",
+    "LANG",
+    "LC_ALL",
+    "LC_CTYPE",
+    "LD_LIBRARY_PATH",
+    "JAVA_HOME",
+    "CLASSPATH",
+    "PYTHONPATH",
+    "PYENV_ROOT",
+    "PYENV_VERSION",
+    "VIRTUAL_ENV",
+    "NODE_PATH",
+    "CARGO_HOME",
+    "RUSTUP_HOME",
+    "RUST_BACKTRACE",
+    "RUST_LOG",
+    "LLVM_PROFILE_FILE",
+];
+
+/// Gives the command only the basic variables of this process, such as `PATH`. Call it before setting others.
+pub fn clean_environment(command: &mut Command) -> &mut Command {
+    command.env_clear().envs(BASIC_VARIABLES.iter().filter_map(|name| Some((name, env::var_os(name)?))))
+}
+
+/// Gives the command all variables of this process, except for [`OWN_SECRETS`] that are not in `kept`. This is for tools
+/// of the user, such as `ssh` or `cargo`, which need their own credentials and proxies.
+pub fn remove_own_secrets<'a>(command: &'a mut Command, kept: &[&str]) -> &'a mut Command {
+    OWN_SECRETS.iter().filter(|name| !kept.contains(name)).fold(command, |command, name| command.env_remove(name))
+}
+
+/// The variables that a text for a shell names as `$NAME` or `${NAME...}`.
+pub fn named_variables(text: &str) -> impl Iterator<Item = &str> {
+    text.split('$').skip(1).filter_map(|rest| {
+        let rest = rest.strip_prefix('{').unwrap_or(rest);
+        let name = rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next()?;
+        name.starts_with(|c: char| !c.is_ascii_digit()).then_some(name)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn variables_are_found_in_shell_commands() {
+        let names: Vec<&str> = named_variables("exec $0 $MODE/x ${LOG_LEVEL:-info} $$ $(date) $").collect();
+        assert_eq!(names, ["MODE", "LOG_LEVEL"]);
+    }
+}

@@ -1,0 +1,16 @@
+//! Child processes that have a deadline, die with this process, and don't get its secrets.
+//!
+//! [`run`] runs a command to its end. A program that keeps running belongs to a [`Guard`]. `docs/SECURITY.md` describes
+//! the rules for environment variables and [`Secrets`].
+
+mod environment;
+mod guard;
+mod limited;
+mod run;
+mod secrets;
+
+pub use environment::{clean_environment, named_variables, remove_own_secrets};
+pub use guard::Guard;
+pub use limited::{LimitError, with_limits};
+pub use run::{Finished, RunError, run, run_watched};
+pub use secrets::{OWN_SECRETS, Secrets, masked};
