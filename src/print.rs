@@ -1,11 +1,11 @@
 //! Prints to a terminal or a pipe. The reader may close it at any time, as `head` does. Then the rest of the output
-//! is dropped, and the program continues.
+//! is dropped, and the program continues. Secrets are masked.
 
 /// Like `print!`, but does not panic if the output is closed.
 macro_rules! out {
     ($($text:tt)*) => {{
         use std::io::Write as _;
-        let _ = write!(std::io::stdout(), $($text)*);
+        let _ = write!(std::io::stdout(), "{}", rashomon_command::masked(&format!($($text)*)));
     }};
 }
 
@@ -13,7 +13,7 @@ macro_rules! out {
 macro_rules! outln {
     ($($text:tt)*) => {{
         use std::io::Write as _;
-        let _ = writeln!(std::io::stdout(), $($text)*);
+        let _ = writeln!(std::io::stdout(), "{}", rashomon_command::masked(&format!($($text)*)));
     }};
 }
 
@@ -21,6 +21,6 @@ macro_rules! outln {
 macro_rules! errln {
     ($($text:tt)*) => {{
         use std::io::Write as _;
-        let _ = writeln!(std::io::stderr(), "{}", rashomon_report::printable_lines(&format!($($text)*)));
+        let _ = writeln!(std::io::stderr(), "{}", rashomon_report::printable_lines(&rashomon_command::masked(&format!($($text)*))));
     }};
 }

@@ -4,6 +4,7 @@ mod clean;
 mod disk_space;
 mod find;
 mod removed_runs;
+mod secrets;
 
 use std::fs::{self, File};
 use std::io::Read;
@@ -12,6 +13,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use jiff::Timestamp;
+use rashomon_command::masked;
 use rashomon_harness::Plan;
 use rashomon_report::{GENERATOR, VerdictFile};
 use serde::Serialize;
@@ -157,9 +159,9 @@ pub(crate) fn point_latest(out: &Path, run: &Path) {
     }
 }
 
-/// Writes a file of the run, completely or not at all.
+/// Writes a file of the run, completely or not at all. Secrets are masked.
 pub(crate) fn write_file(path: &Path, text: &str) -> Result<()> {
-    write_bytes(path, text.as_bytes())
+    write_bytes(path, masked(text).as_bytes())
 }
 
 /// Like [`write_file`], for bytes.

@@ -5,11 +5,13 @@
 
 mod built_in;
 mod check;
+mod effects;
 mod error;
 mod find;
 pub mod http;
 mod parts;
 mod probe;
+mod setting;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -20,8 +22,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Protocol, logs};
 pub use error::DescriptionError;
-pub use parts::{File, Install, Process, Setting, Setup, Version};
+pub use parts::{File, Install, Process, Setup, Version};
 pub use probe::Probe;
+pub use setting::{Setting, SettingType};
 
 /// A system under test.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -77,6 +80,13 @@ pub struct Description {
     /// A shell command that builds the programs before each run, in the folder of the TOML file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub build: Option<String>,
+    /// Time limit in seconds for `build` [default: 600].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub build_s: Option<u64>,
+    /// Environment variables of the user that servers, setup commands, probes and client programs get, in addition to those
+    /// that the commands name as `$NAME`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pass_environment: Vec<String>,
     /// The program of one client, for `protocol = "process"`.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "parts::words")]
     pub client: Vec<String>,
@@ -110,66 +120,9 @@ pub struct Description {
 }
 
 impl Description {
-    /// Every setting with its value: the chosen one, or the default.
-    ///
-    /// # Errors
-    /// There is no such setting, or it can't have this value.
-    pub fn settings(&self, chosen: &BTreeMap<String, String>) -> Result<BTreeMap<String, String>, DescriptionError> {
-        let mut settings: BTreeMap<String, String> =
-            self.settings.iter().map(|(name, setting)| (name.clone(), setting.default.clone())).collect();
-        for (name, value) in chosen {
-            let Some(setting) = self.settings.get(name) else {
-                let known: Vec<&str> = self.settings.keys().map(String::as_str).collect();
-                return Err(DescriptionError::UnknownSetting {
-                    system: self.name.clone(),
-                    name: name.clone(),
-                    known: if known.is_empty() { "none".into() } else { known.join(", ") },
-                });
-            };
-            if !setting.allows(value) {
-                return Err(DescriptionError::WrongValue {
-                    name: name.clone(),
-                    value: value.clone(),
-                    known: setting.allowed(),
-                });
-            }
-            settings.insert(name.clone(), value.clone());
-        }
-        Ok(settings)
-    }
-
     /// The folder of the TOML file, if it was read from one.
     pub(crate) fn folder(&self) -> Option<&Path> {
         self.folder.as_deref()
-    }
-
-    /// The command that `rashomon install` runs, to learn the version.
-    #[must_use]
-    pub fn install_commands(&self) -> Vec<String> {
-        self.install.version.iter().map(|version| self.line(&version.command)).collect()
-    }
-
-    /// All commands that run with the rights of the user, as one line each.
-    #[must_use]
-    pub fn commands(&self) -> Vec<String> {
-        let Self { processes, setup, client, ready, leader, build, .. } = self;
-        let probes = [ready, leader].into_iter().flatten().filter_map(|probe| match probe {
-            Probe::Command(command) => Some(command),
-            Probe::Url(_) => None,
-        });
-        let client = (!client.is_empty()).then_some(client);
-        let all = processes
-            .iter()
-            .map(|process| &process.command)
-            .chain(setup.iter().map(|setup| &setup.command))
-            .chain(probes)
-            .chain(client);
-        let lines = all.map(|command| self.line(command));
-        build.iter().cloned().chain(self.install_commands()).chain(lines).collect()
-    }
-
-    fn line(&self, command: &[String]) -> String {
-        command.iter().map(|word| self.resolve(word.clone())).collect::<Vec<_>>().join(" ")
     }
 
     /// A word of a command: a path relative to the TOML file becomes an absolute one.

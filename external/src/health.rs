@@ -1,14 +1,12 @@
 //! The health of a node without a protocol of its own: a port, a URL or a command.
 
 use std::net::SocketAddr;
-use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
 use minijinja::Value;
 use rashomon_harness::{Access, http_client};
 use serde_json::Value as Json;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -24,7 +22,6 @@ use crate::template::fill;
 const COMMAND_EVERY: Duration = Duration::from_millis(250);
 /// The time limit for one URL or command. The caller sets shorter ones.
 const DEADLINE: Duration = Duration::from_secs(5);
-const LINE_BYTES_MAX: u64 = 4096;
 
 pub(crate) struct NodeProbe {
     http: reqwest::Client,
@@ -80,12 +77,8 @@ impl Question {
             Self::Command { program, next } => {
                 sleep_until(*next).await;
                 *next = Instant::now() + COMMAND_EVERY;
-                let mut running = program.start(Stdio::null(), DEADLINE).ok()?;
-                let mut line = String::new();
-                let stdout = running.child.stdout.take()?;
-                BufReader::new(stdout.take(LINE_BYTES_MAX)).read_line(&mut line).await.ok()?;
-                let status = running.child.wait().await.ok()?;
-                status.success().then(|| serde_json::from_str(&line).unwrap_or_else(|_| line.trim().into()))
+                let line = program.first_line(DEADLINE).await?;
+                Some(serde_json::from_str(&line).unwrap_or_else(|_| line.trim().into()))
             }
         }
     }

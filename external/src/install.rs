@@ -117,9 +117,14 @@ impl Installer {
     }
 }
 
-/// Systems with the same packages share a folder.
+/// Systems with the same packages share a folder. Only the folders of PyPI have `==` in their names, so that a package of
+/// PyPI never replaces the Debian package with the same name.
 fn folder_name(install: &Install) -> String {
-    install.debian.iter().chain(&install.pypi).map(String::as_str).collect::<Vec<_>>().join("+")
+    match &install.pypi {
+        Some(package) if package.contains("==") => package.clone(),
+        Some(package) => format!("{package}==newest"),
+        None => install.debian.join("+"),
+    }
 }
 
 /// Moves a folder into place, and replaces a broken one.

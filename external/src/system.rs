@@ -6,8 +6,8 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use rashomon_harness::{
-    Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, LockSettings, Plan, Setting, SettingKind,
-    Settings, SetupCommand, Sizes, System, SystemError, has_leases,
+    Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, LockSettings, Plan, Setting, Settings,
+    SetupCommand, Sizes, System, SystemError, has_leases,
 };
 use rashomon_history::Call;
 use rashomon_nemesis::FaultKind;
@@ -118,14 +118,9 @@ impl System for DescribedSystem {
     }
 
     fn settings(&self) -> Vec<Setting> {
-        let declared = self.description.settings.iter().map(|(name, setting)| {
-            let kind =
-                if setting.values.is_empty() { SettingKind::Text } else { SettingKind::Choice(setting.values.clone()) };
-            Setting::new(name, kind, &setting.default, &setting.about)
-        });
         let has_locks = self.description.workloads.iter().any(|workload| has_leases(*workload));
         let locks = if has_locks { LockSettings::declared(self.description.fencing_tokens) } else { Vec::new() };
-        declared.chain(locks).collect()
+        [self.description.declared_settings(), locks].concat()
     }
 
     fn start(&self, cluster: &Cluster<'_>, host: &Host) -> Result<NodeCommand, SystemError> {
@@ -226,7 +221,7 @@ impl System for DescribedSystem {
         for number in 0..self.description.setup.len() {
             for host in cluster.hosts.iter().take(self.servers(cluster.plan).into()) {
                 if let Some(setup) = self.template(cluster, host)?.setup()?.swap_remove(number) {
-                    let command = Self::node_command(self.installed(cluster.plan)?, &setup.command, &host.data);
+                    let command = self.node_command(self.installed(cluster.plan)?, &setup.command, &host.data);
                     commands.push(SetupCommand { node: host.node, command, within: setup.within });
                 }
             }
@@ -253,7 +248,7 @@ impl System for DescribedSystem {
         self.argument.clone()
     }
 
-    fn foreign_commands(&self) -> Vec<String> {
-        if self.is_built_in() { Vec::new() } else { self.description.commands() }
+    fn foreign_effects(&self) -> Vec<String> {
+        if self.is_built_in() { Vec::new() } else { self.description.run_effects() }
     }
 }

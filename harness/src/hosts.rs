@@ -50,9 +50,9 @@ pub struct HostCommands {
 }
 
 impl HostCommands {
-    /// All commands that are given.
-    pub fn all(&self) -> impl Iterator<Item = &str> {
-        [&self.kill, &self.start, &self.pause, &self.resume, &self.partition].into_iter().flatten().map(String::as_str)
+    /// All commands that are given, each with its name, such as `kill`.
+    pub fn all(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        self.named().into_iter().filter_map(|(name, command)| Some((name, command.as_deref()?)))
     }
 
     /// Whether the commands for this kind of fault are given. The error lists the missing options.

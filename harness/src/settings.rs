@@ -7,6 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::parse_duration;
 
+const MAX_VALUE_BYTES: usize = 1000;
+/// What a word may contain besides letters and digits.
+const WORD_SYMBOLS: &str = "_-+.,:=@%/";
+
 /// A setting that a system declares.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Setting {
@@ -32,9 +36,13 @@ pub enum SettingKind {
     Choice(Vec<String>),
     /// A whole number above 0.
     Number,
+    /// A whole number from 0.
+    Integer,
     /// A duration, such as `500ms`.
     Duration,
-    /// Any text.
+    /// A text that needs no quotes in a shell or in a config file, and is not an option; or the default.
+    Word,
+    /// One line of text.
     Text,
 }
 
@@ -67,6 +75,16 @@ fn list(known: &[String]) -> String {
     if known.is_empty() { "it has no settings".into() } else { format!("its settings are {}", known.join(", ")) }
 }
 
+fn is_line(value: &str) -> bool {
+    value.len() <= MAX_VALUE_BYTES && !value.contains(|c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}'))
+}
+
+fn is_word(value: &str) -> bool {
+    let is_option = value.starts_with('-') && value.parse::<i64>().is_err();
+    let needs_quotes = value.contains(|c: char| !c.is_ascii_alphanumeric() && !WORD_SYMBOLS.contains(c));
+    is_line(value) && !is_option && !needs_quotes && !value.contains("..")
+}
+
 impl Setting {
     /// A setting with this name, kind, default value and explanation.
     #[must_use]
@@ -87,7 +105,8 @@ impl Setting {
         match &self.kind {
             SettingKind::Switch => "true|false".into(),
             SettingKind::Choice(values) => values.join("|"),
-            SettingKind::Number => "N".into(),
+            SettingKind::Number | SettingKind::Integer => "N".into(),
+            SettingKind::Word => "WORD".into(),
             SettingKind::Duration => "DURATION".into(),
             SettingKind::Text => "TEXT".into(),
         }
@@ -103,6 +122,15 @@ impl Setting {
                 Ok(1..) => return Ok(()),
                 Ok(0) | Err(_) => "use a whole number above 0".to_owned(),
             },
+            SettingKind::Integer if value.parse::<u64>().is_ok() => return Ok(()),
+            SettingKind::Integer => "use a whole number from 0".to_owned(),
+            SettingKind::Word if value == self.default || is_word(value) => return Ok(()),
+            SettingKind::Word => format!(
+                "use letters, digits and {WORD_SYMBOLS} without `..` or a leading dash, or give the setting type = \"text\""
+            ),
+            SettingKind::Duration | SettingKind::Text if !is_line(value) => {
+                format!("use one line of at most {MAX_VALUE_BYTES} bytes")
+            }
             SettingKind::Duration => match parse_duration(value) {
                 Ok(duration) if !duration.is_zero() => return Ok(()),
                 Ok(_) => "it must be above 0".to_owned(),
@@ -221,6 +249,22 @@ mod tests {
         let settings = chosen("ttl", "500ms").unwrap();
         assert_eq!((settings.get("ttl"), settings.get("appendfsync")), (Some("500ms"), Some("always")));
         assert!(settings.is_on("fencing"));
+    }
+
+    #[test]
+    fn a_value_adds_no_lines_commands_or_options() {
+        let allows = |kind: &SettingKind, value: &str| Setting::new("x", kind.clone(), "1", "").check(value).is_ok();
+        for value in ["", "-1", "1.5", "64mb", "a=b,c", "http://h:1/x"] {
+            assert!(allows(&SettingKind::Word, value), "{value}");
+        }
+        for value in ["a b", "a;b", "$(id)", "`id`", "a'", "a\"", "a>b", "*", "--dir=/", "../x", "a#"] {
+            assert!(!allows(&SettingKind::Word, value) && allows(&SettingKind::Text, value), "{value}");
+        }
+        for kind in [SettingKind::Word, SettingKind::Text, SettingKind::Integer, SettingKind::Duration] {
+            for value in ["0\npidfile x", "0\r", "1s\n1ms", "a\0", "a\u{2028}", &"1".repeat(1001)] {
+                assert!(!allows(&kind, value), "{kind:?} {value:?}");
+            }
+        }
     }
 
     #[test]

@@ -250,8 +250,8 @@ pub trait System: fmt::Debug + Send + Sync {
         self.name().to_owned()
     }
 
-    /// Commands of a description that is not built in. The user sees them before a plan runs them.
-    fn foreign_commands(&self) -> Vec<String> {
+    /// What a description that is not built in runs and writes, as one line each. The user sees it before a replay.
+    fn foreign_effects(&self) -> Vec<String> {
         Vec::new()
     }
 }

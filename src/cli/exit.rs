@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use rashomon_command::masked;
 use rashomon_report::Verdict;
 use rashomon_report::describe::clip;
 
@@ -24,7 +25,7 @@ impl Failure {
             Self::Input(error) => (error, 254),
             Self::Internal(error) => (error, 255),
         };
-        errln!("rashomon: {}", clip(&format!("{error:#}"), ERROR_CHARS));
+        errln!("rashomon: {}", clip(&masked(&format!("{error:#}")), ERROR_CHARS));
         ExitCode::from(code)
     }
 }

@@ -1,44 +1,59 @@
 //! Commands from files that someone else may have written: plans and descriptions of systems.
 //!
-//! They run with the rights of the user, some of them outside of the sandbox. So they are shown first, and only run
-//! if the user agrees.
+//! They run with the rights of the user, some of them outside of the sandbox. So the user first sees everything that
+//! will run, be written or be sent, and must agree.
 
 use std::io::{self, BufRead, IsTerminal};
 
 use anyhow::anyhow;
 use rashomon_external::{DescribedSystem, Description};
-use rashomon_harness::Plan;
+use rashomon_harness::{Hosts, Plan, quote};
 use rashomon_report::printable;
 
 use super::Failure;
 
-/// Asks the user before the commands of a saved plan run. Built-in systems need no confirmation.
+/// Asks the user before a saved plan runs. Built-in systems in the sandbox need no confirmation: their settings have types.
 pub(crate) fn confirm_plan(plan: &Plan, allowed: bool) -> Result<(), Failure> {
-    let mut commands = plan.system.foreign_commands();
-    commands.extend(plan.programs.iter().map(|(name, path)| format!("{name} = {}", path.display())));
-    commands.extend(plan.hosts.iter().flat_map(|hosts| hosts.commands.all()).map(str::to_owned));
-    confirm(&format!("the plan of {}", plan.system.name()), &commands, allowed)
+    let mut effects = plan.system.foreign_effects();
+    effects.extend(plan.programs.iter().map(|(name, path)| format!("run as {name}: {}", path.display())));
+    effects.extend(plan.hosts.iter().flat_map(host_effects));
+    if !effects.is_empty() {
+        effects.extend(plan.settings.iter().map(|(name, value)| format!("use the setting {name}={}", quote(value))));
+    }
+    confirm(&format!("the plan of {}", plan.system.name()), &effects, allowed)
 }
 
-/// Asks the user before the commands run that install a system. Built-in systems need no confirmation.
+fn host_effects(hosts: &Hosts) -> Vec<String> {
+    let addresses = Vec::from_iter(hosts.addresses.iter().chain(&hosts.resource).map(String::as_str)).join(", ");
+    let mut effects = vec![format!("connect and write to {addresses}")];
+    if let Some(user) = &hosts.user {
+        let tls =
+            hosts.tls_ca.as_ref().map_or("without TLS".into(), |ca| format!("with TLS and the CA {}", ca.display()));
+        effects.push(format!("send your password in RASHOMON_PASSWORD to {addresses}, as the user {user}, {tls}"));
+    }
+    effects.extend(hosts.commands.all().map(|(name, command)| format!("run as --{name}-command: {command}")));
+    effects
+}
+
+/// Asks the user before a system is installed. Built-in systems need no confirmation.
 pub(crate) fn confirm_install(system: &DescribedSystem, allowed: bool) -> Result<(), Failure> {
     let Description { name, .. } = system.description();
-    let commands = if system.is_built_in() { Vec::new() } else { system.description().install_commands() };
-    confirm(&format!("the description of {name}"), &commands, allowed)
+    let effects = if system.is_built_in() { Vec::new() } else { system.description().install_effects() };
+    confirm(&format!("the description of {name}"), &effects, allowed)
 }
 
-fn confirm(whose: &str, commands: &[String], allowed: bool) -> Result<(), Failure> {
-    if commands.is_empty() || allowed {
+fn confirm(whose: &str, effects: &[String], allowed: bool) -> Result<(), Failure> {
+    if effects.is_empty() || allowed {
         return Ok(());
     }
-    errln!("{whose} runs these commands on this machine, with your rights:");
-    for command in commands {
-        errln!("  {}", printable(command));
+    errln!("{whose} will do this on this machine, with your rights:");
+    for effect in effects {
+        errln!("  {}", printable(effect));
     }
     if !io::stdin().is_terminal() {
         return Err(Failure::Input(anyhow!("nothing was run: if you trust {whose}, add --allow-commands")));
     }
-    errln!("Run them? [y/N]");
+    errln!("Continue? [y/N]");
     let mut answer = String::new();
     let read = io::stdin().lock().read_line(&mut answer);
     match answer.trim() {

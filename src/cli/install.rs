@@ -5,7 +5,7 @@ use std::process::{Command, ExitCode};
 
 use anyhow::{Context, anyhow};
 use clap::Args;
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use rashomon_external::{DescribedSystem, Description, Installer};
 use rashomon_report::printable_lines;
@@ -58,8 +58,8 @@ fn end_children() {
     for thread in fs::read_dir("/proc/self/task").into_iter().flatten().flatten() {
         let children = fs::read_to_string(thread.path().join("children")).unwrap_or_default();
         for child in children.split_whitespace().filter_map(|child| child.parse().ok()) {
-            // The id is not reused before this process waits for the child.
-            let _ = kill(Pid::from_raw(child), Signal::SIGKILL);
+            // Each program is in a group that another child leads. Its id is not reused before this process waits for it.
+            let _ = killpg(Pid::from_raw(child), Signal::SIGKILL);
         }
     }
 }

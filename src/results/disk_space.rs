@@ -86,7 +86,7 @@ fn free_zeros(path: &Path) -> io::Result<()> {
 }
 
 /// The regular files in a folder, and in this many levels of folders below it. Links are not followed.
-fn files_below(folder: &Path, levels: usize) -> Vec<PathBuf> {
+pub(super) fn files_below(folder: &Path, levels: usize) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
         match entry.file_type() {

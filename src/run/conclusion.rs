@@ -48,6 +48,8 @@ pub(super) struct Seen {
 
 /// Checks the history that the run has recorded.
 pub(super) fn conclude(plan: &Plan, folder: &RunFolder, place: &Place, seen: &Seen) -> Result<Concluded> {
+    // The verdict and the report quote the history and the logs.
+    folder.mask_secrets(1);
     let history = read_history(&folder.history()).context("reading back what was recorded")?;
     let operations = history.operations();
     let mut results = check(plan, operations, CHECK_TIME)?;

@@ -61,6 +61,8 @@ pub(crate) async fn run_in(plan: &Plan, folder: &RunFolder, place: &Place, progr
     let _running = folder.mark_running();
     let concluded = run_through(plan, folder, place, &stop, &progress).await;
     progress.finish();
+    // This also covers a run that failed early, and the data of servers if it is kept.
+    folder.mask_secrets(usize::MAX);
     concluded
 }
 

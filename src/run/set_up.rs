@@ -69,7 +69,7 @@ impl<'a> Run<'a> {
         let (began, deadline) = (Instant::now(), self.plan.system.ready_deadline());
         let mut give_up = began + deadline;
         // Built-in systems have the right ports, but may open others first.
-        let is_of_user = self.plan.system.has_custom_clients() || !self.plan.system.foreign_commands().is_empty();
+        let is_of_user = self.plan.system.has_custom_clients() || !self.plan.system.foreign_effects().is_empty();
         let mut ports_at = is_of_user.then(|| Instant::now() + PORTS_EVERY);
         let mut wrong = None;
         while !holds(&self.watch) {

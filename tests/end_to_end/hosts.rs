@@ -66,7 +66,8 @@ fn servers_that_the_user_runs_are_broken_by_commands_of_the_user_alone() {
     again.expect_verdict("valid", 0);
     // Neither does a repeated run.
     let out = tempfile::tempdir().unwrap();
-    let replayed = ask(&["replay", again.folder().to_str().unwrap(), "--out", out.path().to_str().unwrap()]);
+    let replayed =
+        ask(&["replay", "--allow-commands", again.folder().to_str().unwrap(), "--out", out.path().to_str().unwrap()]);
     expect(&replayed, 0, &[]);
 }
 

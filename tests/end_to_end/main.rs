@@ -32,6 +32,7 @@ mod report_speed;
 mod responses;
 mod runs;
 mod seaweedfs;
+mod security;
 mod serve;
 mod shards;
 mod shrink;

@@ -15,8 +15,8 @@ const FILES: &[(&str, &str)] = &[
 ];
 
 static ALL: LazyLock<Vec<Description>> = LazyLock::new(|| {
-    let parsed = FILES.iter().map(|(path, text)| Description::parse(text, path));
-    // The tests parse all of them.
+    let parsed = FILES.iter().map(|(path, text)| Description::parse_unchecked(text, path));
+    // The tests parse and check all of them.
     parsed.map(|description| description.unwrap_or_else(|error| panic!("{error}"))).collect()
 });
 

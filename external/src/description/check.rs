@@ -7,16 +7,19 @@ mod requests;
 use std::collections::BTreeMap;
 use std::path::{Component, Path};
 
+use rashomon_command::OWN_SECRETS;
 use rashomon_workloads::Workload;
 
 use super::Description;
 use crate::Protocol;
 use crate::http::try_requests;
-use crate::template::{Place, Template};
+use crate::template::{Place, Template, within_limits};
 use probes::check_url;
 
 /// The largest number of nodes in a sandbox.
 const MOST_NODES: u16 = 9;
+/// The longest time limit: a day.
+const MAX_SECONDS: u64 = 86_400;
 
 impl Description {
     /// Returns what is wrong, as a sentence.
@@ -37,22 +40,22 @@ impl Description {
         if self.port == 0 {
             return Err("port is 0: set it to the port on which a node serves clients".into());
         }
-        if self.ready_s == 0 || self.setup.iter().any(|setup| setup.within_s == 0) {
-            return Err("ready_s and within_s are time limits in seconds: they must be above 0".into());
+        let mut limits = self.setup.iter().map(|setup| setup.within_s).chain([self.ready_s]).chain(self.build_s);
+        if limits.any(|seconds| !(1..=MAX_SECONDS).contains(&seconds)) {
+            return Err(format!(
+                "ready_s, within_s and build_s are time limits in seconds: they must be above 0 and at most {MAX_SECONDS}"
+            ));
         }
         if self.processes.is_empty() {
             return Err("there is no command: add one that starts a node, such as command = [\"./server\"]".into());
         }
         self.check_install()?;
         self.check_protocol()?;
-        for (name, setting) in &self.settings {
-            if !setting.allows(&setting.default) {
-                let allowed = setting.allowed();
-                return Err(format!(
-                    "the default of setting {name} is {:?}, which is not one of {allowed}",
-                    setting.default
-                ));
-            }
+        let settings = self.default_settings().map_err(|error| format!("a default is wrong: {error}"))?;
+        if let Some(secret) = self.pass_environment.iter().find(|name| OWN_SECRETS.contains(&name.as_str())) {
+            return Err(format!(
+                "pass_environment has {secret}, which is only for Rashomon: copy the value to a variable with another name"
+            ));
         }
         for file in &self.files {
             if !Path::new(&file.path).components().all(|part| matches!(part, Component::Normal(_))) {
@@ -62,7 +65,8 @@ impl Description {
         if self.fail_on_log.iter().any(String::is_empty) {
             return Err("fail_on_log has an empty text, which every line contains".into());
         }
-        self.try_templates()
+        within_limits(|| self.try_templates(settings.as_map()))
+            .map_err(|error| format!("its templates can't be filled in: {error}"))?
     }
 
     fn check_install(&self) -> Result<(), String> {
@@ -73,7 +77,12 @@ impl Description {
         if install.debian.is_empty() == install.pypi.is_none() {
             return Err("install has to name either debian packages or one pypi package".into());
         }
-        let is_bare = |name: &String| !name.is_empty() && !name.starts_with('-') && !name.contains(['/', ' ']);
+        // Names become arguments of apt and pip, and folders in the cache. Pip would run the code behind a path or a URL.
+        let is_bare = |name: &String| {
+            name.starts_with(|c: char| c.is_ascii_alphanumeric())
+                && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.+=:~".contains(c))
+                && !name.starts_with("file:")
+        };
         let packages = install.debian.iter().chain(&install.pypi).chain(&install.binaries);
         if let Some(odd) = packages.into_iter().find(|name| !is_bare(name)) {
             return Err(format!("install names {odd:?}, which is not the name of a package or a program"));
@@ -115,16 +124,15 @@ impl Description {
     }
 
     /// Fills in all templates once, so that mistakes are reported before a run.
-    fn try_templates(&self) -> Result<(), String> {
-        let settings = self.settings(&BTreeMap::new()).map_err(|error| error.to_string())?;
+    fn try_templates(&self, settings: &BTreeMap<String, String>) -> Result<(), String> {
         let places = Place::examples(self.nodes);
         for place in &places {
-            let template = Template::new(self, &settings, &places, place, Path::new("/"));
+            let template = Template::new(self, settings, &places, place, Path::new("/"));
             let filled = template.files().and(template.commands()).and(template.setup());
             let url = filled.and(template.first_answers_at()).map_err(|error| error.to_string())?;
             url.map_or(Ok(()), |url| check_url("first_answers_at", &url))?;
         }
-        self.check_probes(&settings)?;
-        self.http.as_ref().map_or(Ok(()), |http| try_requests(self, http, &settings))
+        self.check_probes(settings)?;
+        self.http.as_ref().map_or(Ok(()), |http| try_requests(self, http, settings))
     }
 }

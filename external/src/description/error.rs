@@ -1,6 +1,6 @@
 //! Why a description can't be used.
 
-/// A problem with a description, or with a setting that was chosen.
+/// A problem with a description.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum DescriptionError {
     /// There is no system of that name.
@@ -26,26 +26,6 @@ pub enum DescriptionError {
         path: String,
         /// What is wrong, and on which line.
         problem: String,
-    },
-    /// There is no such setting.
-    #[error("{system} has no setting {name:?}; it has {known}")]
-    UnknownSetting {
-        /// The system.
-        system: String,
-        /// The given name.
-        name: String,
-        /// The settings that there are.
-        known: String,
-    },
-    /// A setting can't have this value.
-    #[error("{name} can't be {value:?}; it can be {known}")]
-    WrongValue {
-        /// The setting.
-        name: String,
-        /// The given value.
-        value: String,
-        /// The allowed values.
-        known: String,
     },
     /// The programs could not be built.
     #[error("building {system} failed: `{command}` in {folder}: {problem}")]

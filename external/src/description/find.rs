@@ -1,10 +1,17 @@
 //! Descriptions by name and from files, and the build step of a file's programs.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
+use std::time::Duration;
+
+use rashomon_command::{RunError, masked, remove_own_secrets, run_watched};
 
 use super::{Description, DescriptionError, Process, built_in};
+
+const DEFAULT_BUILD_SECONDS: u64 = 600;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 impl Description {
     /// All built-in systems.
@@ -28,7 +35,7 @@ impl Description {
         if is_file || path.is_dir() {
             let path = fs::canonicalize(path).map_err(|error| unreadable(path, error.to_string()))?;
             let path = if path.is_dir() { file_in(&path).map_err(|problem| unreadable(&path, problem))? } else { path };
-            let text = fs::read_to_string(&path).map_err(|error| unreadable(&path, error.to_string()))?;
+            let text = read_limited(&path).map_err(|error| unreadable(&path, error.to_string()))?;
             let folder = path.parent().unwrap_or(Path::new("/"));
             let description = Self { folder: Some(folder.into()), ..Self::parse(&text, name)? };
             let malformed = |problem| DescriptionError::Malformed { path: name.into(), problem };
@@ -44,6 +51,12 @@ impl Description {
     /// # Errors
     /// What is wrong, and on which line.
     pub fn parse(text: &str, path: &str) -> Result<Self, DescriptionError> {
+        let description = Self::parse_unchecked(text, path)?;
+        description.check().map_err(|problem| DescriptionError::Malformed { path: path.into(), problem })?;
+        Ok(description)
+    }
+
+    pub(super) fn parse_unchecked(text: &str, path: &str) -> Result<Self, DescriptionError> {
         let malformed = |problem: String| DescriptionError::Malformed { path: path.into(), problem };
         let mut description: Self = toml::from_str(text).map_err(|error| malformed(error.to_string().trim().into()))?;
         if description.folder.is_some() {
@@ -59,7 +72,6 @@ impl Description {
         if description.about.is_empty() {
             description.about = format!("described in {path}");
         }
-        description.check().map_err(malformed)?;
         Ok(description)
     }
 
@@ -80,15 +92,25 @@ impl Description {
         let Some(command) = &self.build else { return Ok(()) };
         let folder = self.folder.as_deref().unwrap_or(Path::new("."));
         let mut shell = Command::new("sh");
-        shell.args(["-c", command]).current_dir(folder).stdin(Stdio::null()).stdout(std::io::stderr());
-        let problem = match shell.status() {
-            Ok(status) if status.success() => return Ok(()),
-            Ok(status) => status.to_string(),
+        remove_own_secrets(&mut shell, &[]).args(["-c", command]).current_dir(folder);
+        let deadline = Duration::from_secs(self.build_s.unwrap_or(DEFAULT_BUILD_SECONDS));
+        // The build continues if standard error is closed.
+        let mut print = |line: &str| drop(writeln!(io::stderr(), "{}", masked(line)));
+        let problem = match run_watched(&mut shell, deadline, &mut print) {
+            Ok(finished) if finished.status.success() => return Ok(()),
+            Ok(finished) => finished.status.to_string(),
+            Err(error @ RunError::Timeout(_)) => format!("{error}; if it needs longer, increase build_s"),
             Err(error) => error.to_string(),
         };
         let (system, command, folder) = (self.name.clone(), command.clone(), folder.display().to_string());
         Err(DescriptionError::Build { system, command, folder, problem })
     }
+}
+
+fn read_limited(path: &Path) -> io::Result<String> {
+    let mut text = String::new();
+    File::open(path)?.take(MAX_FILE_BYTES + 1).read_to_string(&mut text)?;
+    if text.len() as u64 > MAX_FILE_BYTES { Err(io::Error::other("it is larger than 1 MiB")) } else { Ok(text) }
 }
 
 /// The description in a folder: `kv/kv.toml`, as `rashomon init kv` creates it.

@@ -1,12 +1,9 @@
-//! The tables of a description: programs, settings, files and processes.
+//! The tables of a description: programs, files and processes.
 
 use std::collections::BTreeMap;
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
-
-/// The longest value of a setting, in characters.
-const VALUE_CHARS_MAX: usize = 1000;
 
 /// Reads a command. The error for a text shows the list that it should be.
 pub(super) fn words<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
@@ -57,21 +54,6 @@ pub struct Version {
     pub command: Vec<String>,
     /// The beginning of the required version: `7.`
     pub wants: String,
-}
-
-/// A setting that can be changed with `--set`.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Setting {
-    /// The default value.
-    #[serde(alias = "usual")]
-    pub default: String,
-    /// The allowed values; any if left out.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub values: Vec<String>,
-    /// The meaning, in a few words.
-    #[serde(default)]
-    pub about: String,
 }
 
 /// A file of a node.
@@ -126,18 +108,5 @@ impl Install {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
-    }
-}
-
-impl Setting {
-    pub(super) fn allows(&self, value: &String) -> bool {
-        if self.values.is_empty() { value.chars().count() <= VALUE_CHARS_MAX } else { self.values.contains(value) }
-    }
-
-    pub(super) fn allowed(&self) -> String {
-        match self.values.as_slice() {
-            [] => format!("any text of up to {VALUE_CHARS_MAX} characters"),
-            values => values.join(", "),
-        }
     }
 }

@@ -33,6 +33,7 @@ fn built_in_descriptions_are_valid_and_have_unique_names() {
     let mut unique = names.clone();
     unique.dedup();
     assert_eq!(names, unique);
+    Description::built_in().iter().for_each(|description| description.verify().unwrap());
 }
 
 #[test]
@@ -58,22 +59,41 @@ fn mistakes_are_reported_with_the_file_and_the_line() {
     assert!(problem_without("debian = [\"valkey\"]", "debian = [\"-o x\"]").contains("not the name of a package"));
     let first = problem_without("port = 6379", "port = 6379\nfirst_answers_at = \"http://{{ host }}/\"");
     assert!(first.contains("in first_answers_at: ") && first.contains("undefined"), "{first}");
-    assert!(problem_without("default = \"always\"", "default = \"never\"").contains("not one of always, no"));
+    assert!(problem_without("default = \"always\"", "default = \"never\"").contains("use always, no"));
 }
 
 #[test]
-fn settings_have_their_chosen_or_default_values() {
-    let old = WHOLE.replace("default =", "usual =");
-    for text in [WHOLE, &old] {
+fn settings_have_defaults_of_their_type() {
+    for text in [WHOLE, &WHOLE.replace("default =", "usual =")] {
         let description = Description::parse(text, "valkey.toml").unwrap();
-        let choose = |name: &str, value: &str| description.settings(&BTreeMap::from([(name.into(), value.into())]));
-        assert_eq!(description.settings(&BTreeMap::new()).unwrap()["appendfsync"], "always");
-        assert_eq!(choose("appendfsync", "no").unwrap()["appendfsync"], "no");
-        let value = choose("appendfsync", "maybe").unwrap_err().to_string();
-        assert_eq!(value, "appendfsync can't be \"maybe\"; it can be always, no");
-        let name = choose("fsync", "no").unwrap_err().to_string();
-        assert_eq!(name, "valkey has no setting \"fsync\"; it has appendfsync");
+        assert_eq!(description.default_settings().unwrap().get("appendfsync"), Some("always"));
     }
+    let wrong = problem_without("values = [\"always\", \"no\"]", "type = \"integer\"");
+    assert!(wrong.contains("a default is wrong") && wrong.contains("whole number"), "{wrong}");
+}
+
+#[test]
+fn no_setting_of_a_built_in_system_is_free_text() {
+    for description in Description::built_in() {
+        for (name, setting) in &description.settings {
+            let is_number = matches!(setting.value_type, Some(SettingType::Integer | SettingType::Duration));
+            assert!(is_number || !setting.values.is_empty(), "{name} of {}", description.name);
+        }
+    }
+}
+
+#[test]
+fn packages_are_names_and_not_paths_or_urls() {
+    for package in ["..", ".", "x@git+ssh:host", "file:x.tar.gz", "x\\n-r"] {
+        let problem = problem_without("debian = [\"valkey\"]", &format!("pypi = \"{package}\""));
+        assert!(problem.contains("not the name of a package"), "{problem}");
+    }
+}
+
+#[test]
+fn our_own_secrets_are_never_passed() {
+    let problem = problem_without("port = 6379", "port = 6379\npass_environment = [\"RASHOMON_PASSWORD\"]");
+    assert!(problem.contains("only for Rashomon"), "{problem}");
 }
 
 #[test]
@@ -104,7 +124,7 @@ fn paths_are_relative_to_the_file() {
     fs::write(&path, HTTP).unwrap();
     let description = Description::find(path.to_str().unwrap()).unwrap();
     let server = folder.path().canonicalize().unwrap().join("server");
-    assert_eq!(description.commands(), [format!("{} {{{{ ip }}}}", server.display())]);
+    assert!(description.run_effects().contains(&format!("run as a server: {} '{{{{ ip }}}}'", server.display())));
     let json = serde_json::to_string(&description).unwrap();
     assert_eq!(serde_json::from_str::<Description>(&json).unwrap(), description, "a plan has the folder");
     assert!(Description::parse(&format!("folder = \"/\"\n{HTTP}"), "kv.toml").is_err());

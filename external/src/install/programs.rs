@@ -7,7 +7,10 @@ use std::fmt;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
+use std::time::Duration;
+
+use rashomon_command::clean_environment;
 
 use super::InstallError;
 use crate::description::{Install, Version};
@@ -25,6 +28,7 @@ pub struct Programs {
 const FOLDERS: [&str; 6] = ["usr/local/bin", "usr/bin", "bin", "usr/local/sbin", "usr/sbin", "sbin"];
 /// Programs may be in deeper folders: `usr/lib/jvm/java-17-openjdk-amd64/bin`.
 const DEEPEST: usize = 6;
+const VERSION_DEADLINE: Duration = Duration::from_secs(15);
 
 impl Programs {
     /// The root of the packages: `/` if they are installed on the machine.
@@ -87,8 +91,8 @@ impl Programs {
         let Some((program, arguments)) = command.split_first() else { return Ok(self) };
         let path = self.path(program);
         let mut asking = Command::new(&path);
-        asking.args(arguments).envs(self.environment()).stdin(Stdio::null());
-        let said = super::fetch::said(&mut asking)?;
+        clean_environment(&mut asking).args(arguments).envs(self.environment());
+        let said = super::fetch::output_of(&mut asking, VERSION_DEADLINE)?;
         if !own.contains_key(program) && !says_version(&said, wants) {
             let (program, wants) = (path.display().to_string(), wants.clone());
             return Err(InstallError::WrongVersion { program, seen: first_line(&said), wants });

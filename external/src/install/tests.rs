@@ -46,6 +46,12 @@ fn what_was_unpacked_is_found_however_deep_it_lies() {
 }
 
 #[test]
+fn packages_of_debian_and_pypi_never_share_a_folder() {
+    let pypi = Install { debian: Vec::new(), pypi: probe().debian.pop(), ..probe() };
+    assert_ne!(folder_name(&pypi), folder_name(&probe()));
+}
+
+#[test]
 fn a_wrong_version_is_refused_unless_the_user_names_the_program() {
     let cache = tempfile::tempdir().unwrap();
     let installer = Installer::at(cache.path().into());

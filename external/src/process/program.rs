@@ -1,5 +1,6 @@
 //! A program of the user that runs beside the cluster: its command, its environment, and its end.
 
+use std::ffi::OsString;
 use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::net::SocketAddr;
@@ -7,7 +8,8 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
-use rashomon_nemesis::linux::ProcessGroup;
+use rashomon_command::{Guard, clean_environment};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::{Child, Command};
 
 use crate::{ClientConfig, Description};
@@ -18,18 +20,21 @@ pub(crate) struct Program {
     words: Vec<String>,
     folder: Option<PathBuf>,
     environment: Vec<(String, String)>,
+    /// Variables of the user.
+    passed: Vec<(OsString, OsString)>,
     log: PathBuf,
 }
 
 /// A running program. It is killed when this is dropped, together with everything that it started.
 pub(crate) struct Running {
     pub(crate) child: Child,
-    group: ProcessGroup,
-    /// Kills the group when the harness ends, however that happens: then its standard input is closed.
-    _guard: Child,
+    _guard: Guard,
 }
 
-const GUARD: &str = "read -r _; kill -9 0";
+/// The longest response of a probe.
+const LINE_BYTES_MAX: u64 = 4096;
+/// How long the output of a probe may be unread after the probe has exited.
+const READ_DEADLINE: Duration = Duration::from_millis(100);
 
 impl Program {
     /// The program with these words, for a client with this config.
@@ -48,7 +53,13 @@ impl Program {
         let settings = config.settings.iter();
         environment.extend(settings.map(|(name, value)| (format!("RASHOMON_SET_{}", variable(name)), value.clone())));
         let words = words.iter().map(|word| description.resolve(word.clone())).collect();
-        Self { words, folder: description.folder().map(PathBuf::from), environment, log: config.log.clone() }
+        Self {
+            words,
+            folder: description.folder().map(PathBuf::from),
+            environment,
+            passed: description.passed_variables(),
+            log: config.log.clone(),
+        }
     }
 
     /// The command for messages.
@@ -59,31 +70,43 @@ impl Program {
     /// Starts it. `timeout` is how long each of its operations may take.
     pub(crate) fn start(&self, stdin: Stdio, timeout: Duration) -> io::Result<Running> {
         let (program, args) = self.words.split_first().ok_or(io::ErrorKind::InvalidInput)?;
-        let mut guard = Command::new("sh");
-        guard.args(["-c", GUARD]).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
-        let guard = guard.spawn()?;
-        let leader = guard.id().ok_or(io::ErrorKind::NotFound)?;
-        let group = ProcessGroup::led_by(leader);
         let mut command = Command::new(program);
-        command
+        clean_environment(command.as_std_mut())
             .args(args)
+            .envs(self.passed.iter().cloned())
             .envs(self.environment.iter().map(|(name, value)| (name, value)))
             .env("RASHOMON_TIMEOUT_MS", timeout.as_millis().max(1).to_string())
             .stdin(stdin)
             .stdout(Stdio::piped())
-            .stderr(self.open_log()?)
-            .process_group(i32::try_from(leader).unwrap_or(0));
+            .stderr(self.open_log()?);
         if let Some(folder) = &self.folder {
             command.current_dir(folder);
         }
-        match command.spawn() {
-            Ok(child) => Ok(Running { child, group, _guard: guard }),
-            Err(error) => {
-                // The guard is alone, and would wait for the end of the run.
-                let _ = group.kill();
-                Err(error)
+        let guard = Guard::new(command.as_std_mut())?;
+        Ok(Running { child: command.kill_on_drop(true).spawn()?, _guard: guard })
+    }
+
+    /// Runs it to its end, and returns the first line that it prints; `None` if it fails. The caller sets the deadline.
+    pub(crate) async fn first_line(&self, timeout: Duration) -> Option<String> {
+        let mut running = self.start(Stdio::null(), timeout).ok()?;
+        let mut stdout = BufReader::new(running.child.stdout.take()?);
+        let mut line = Vec::new();
+        let status = {
+            let mut read = std::pin::pin!(async {
+                (&mut stdout).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).await?;
+                // A full pipe would block the program.
+                tokio::io::copy(&mut stdout, &mut tokio::io::sink()).await
+            });
+            tokio::select! {
+                _ = &mut read => running.child.wait().await,
+                status = running.child.wait() => {
+                    // A process in the background may keep the pipe open.
+                    let _ = tokio::time::timeout(READ_DEADLINE, read).await;
+                    status
+                }
             }
-        }
+        };
+        status.ok()?.success().then(|| String::from_utf8_lossy(&line).into_owned())
     }
 
     fn open_log(&self) -> io::Result<Stdio> {
@@ -96,12 +119,5 @@ impl Program {
         let mut log = OpenOptions::new().create(true).append(true).open(&self.log)?;
         writeln!(log, "--- {}: {} ---", self.environment[0].1, self.name())?;
         Ok(log.into())
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        // It can only fail if nothing is left.
-        let _ = self.group.kill();
     }
 }

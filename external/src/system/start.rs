@@ -1,5 +1,6 @@
 //! How the nodes of a described system are started.
 
+use std::ffi::OsString;
 use std::fs;
 use std::path::Path;
 
@@ -22,8 +23,8 @@ impl DescribedSystem {
             fs::write(&path, content).map_err(|error| format!("writing {}: {error}", path.display()))?;
         }
         match template.commands()?.as_slice() {
-            [single] => Ok(Self::node_command(programs, single, &host.data)),
-            several => Self::process_group(programs, several, &host.data),
+            [single] => Ok(self.node_command(programs, single, &host.data)),
+            several => self.process_group(programs, several, &host.data),
         }
     }
 
@@ -41,16 +42,25 @@ impl DescribedSystem {
         Ok(Template::new(&self.description, cluster.plan.settings.as_map(), &places, &place(host), root))
     }
 
-    pub(super) fn node_command(programs: &Programs, command: &Command, data: &Path) -> NodeCommand {
+    pub(super) fn node_command(&self, programs: &Programs, command: &Command, data: &Path) -> NodeCommand {
         let (program, args) = command.words.split_first().map_or(("", &[][..]), |(program, args)| (program, args));
-        let mut env = programs.environment();
+        let mut env = self.environment(programs);
         env.extend(command.environment.iter().map(|(name, value)| (name.into(), value.into())));
         let args = args.iter().map(Into::into).collect();
         NodeCommand { program: programs.path(program), args, env, folder: Some(data.into()) }
     }
 
+    fn environment(&self, programs: &Programs) -> Vec<(OsString, OsString)> {
+        [self.description.passed_variables(), programs.environment()].concat()
+    }
+
     /// If a node has several processes, they run below one process that ends them together.
-    fn process_group(programs: &Programs, commands: &[Command], data: &Path) -> Result<NodeCommand, SystemError> {
+    fn process_group(
+        &self,
+        programs: &Programs,
+        commands: &[Command],
+        data: &Path,
+    ) -> Result<NodeCommand, SystemError> {
         let resolved = |command: &Command| {
             let mut words = command.words.clone();
             if let Some(program) = words.first_mut() {
@@ -65,7 +75,7 @@ impl DescribedSystem {
         Ok(NodeCommand {
             program: "/proc/self/exe".into(),
             args: vec!["node".into(), "processes".into(), file.into()],
-            env: programs.environment(),
+            env: self.environment(programs),
             folder: Some(data.into()),
         })
     }

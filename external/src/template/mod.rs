@@ -1,6 +1,7 @@
 //! The files and commands of a description, filled in for each node.
 
 mod limited;
+mod simple;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -9,9 +10,10 @@ use std::time::Duration;
 
 use minijinja::{Value, context};
 use rashomon_harness::LockSettings;
+use rashomon_history::shortened;
 use serde::Serialize;
 
-pub(crate) use limited::fill;
+pub(crate) use limited::{fill, within_limits};
 
 use crate::description::Description;
 
@@ -195,7 +197,8 @@ impl<'a> Template<'a> {
         limited::fill(template, &self.values).map_err(|problem| TemplateError {
             place: place.into(),
             problem: format!(
-                "{problem} of {template:?}; there are node, name, ip, data, port, nodes, settings, ttl_ms and root"
+                "{problem} of {:?}; there are node, name, ip, data, port, nodes, settings, ttl_ms and root",
+                shortened(template, 500)
             ),
         })
     }

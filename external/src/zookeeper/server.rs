@@ -82,7 +82,7 @@ impl Cluster {
             Place { number, name: format!("n{number}"), ip: ip.into(), data: folder }
         };
         let places: Vec<Place> = (1..).zip(addresses(nodes, description.port)).map(place).collect();
-        let settings = description.settings(&BTreeMap::new()).expect("the usual settings");
+        let settings = description.default_settings().expect("valid defaults").as_map().clone();
         let nodes = places.iter().map(|place| (place.ip, description.port).into()).collect();
         let mut cluster = Self { description, programs, settings, places, servers: Vec::new(), nodes, _data: data };
         for node in 0..cluster.places.len() {

@@ -9,8 +9,7 @@ use tempfile::TempDir;
 
 const SCENARIO: &str = "RASHOMON_TEST_SCENARIO";
 const FOLDER: &str = "RASHOMON_TEST_FOLDER";
-/// This variable is in the environment of every process of a sandbox.
-/// Nodes only inherit basic variables, such as this one.
+/// This variable is in the environment of every process of a sandbox: it is one of those that nodes inherit.
 pub(super) const MARK: &str = "LOGNAME";
 /// The exit code of a scenario that is not possible on this machine, with the reason on stderr.
 pub(super) const SKIPPED: i32 = 77;

@@ -1,0 +1,85 @@
+//! What a description does on this machine: the commands that it runs, the files that it writes, and the variables that
+//! it reads. The user sees this before a file of someone else is used.
+
+use std::collections::BTreeSet;
+use std::env;
+use std::ffi::OsString;
+
+use rashomon_command::{OWN_SECRETS, named_variables};
+use rashomon_harness::quote;
+
+use super::{Description, Probe};
+
+impl Description {
+    /// What `rashomon install` does, as one line each.
+    #[must_use]
+    pub fn install_effects(&self) -> Vec<String> {
+        let debian = self.install.debian.iter().map(|package| format!("unpack the Debian package {package}"));
+        let pypi = self.install.pypi.iter().map(|package| format!("unpack the PyPI package {package}"));
+        debian.chain(pypi).chain(self.version_effect()).collect()
+    }
+
+    /// What a run does, as one line each. Templates are shown as they are written.
+    #[must_use]
+    pub fn run_effects(&self) -> Vec<String> {
+        let on = |condition: &Option<String>| condition.as_ref().map_or(String::new(), |on| format!(" if {on}"));
+        let mut lines = Vec::new();
+        lines.extend(self.folder.iter().map(|folder| format!("use the folder {}", folder.display())));
+        let packages = Vec::from_iter(self.install.debian.iter().chain(&self.install.pypi).map(String::as_str));
+        if !packages.is_empty() {
+            lines.push(format!("use programs of the packages {}", packages.join(", ")));
+        }
+        lines.extend(self.build.iter().map(|build| format!("run to build: {build}")));
+        lines.extend(self.version_effect());
+        for file in &self.files {
+            lines.push(format!("write the file {} in the data folder{}:", quote(&file.path), on(&file.on)));
+            lines.extend(file.content.split_terminator('\n').map(|line| format!("  | {line}")));
+        }
+        for process in &self.processes {
+            let variables =
+                process.environment.iter().map(|(name, value)| format!("{}={} ", quote(name), quote(value)));
+            let variables: String = variables.collect();
+            lines.push(format!("run as a server{}: {variables}{}", on(&process.on), self.line(&process.command)));
+        }
+        for setup in &self.setup {
+            lines.push(format!("run to set up{}: {}", on(&setup.on), self.line(&setup.command)));
+        }
+        for probe in self.ready.iter().chain(&self.leader) {
+            lines.push(match probe {
+                Probe::Command(command) => format!("run as a probe: {}", self.line(command)),
+                Probe::Url(url) => format!("send as a probe: GET {url}"),
+            });
+        }
+        lines.extend(self.first_answers_at.iter().map(|url| format!("send as a probe: GET {url}")));
+        if !self.client.is_empty() {
+            lines.push(format!("run as a client: {}", self.line(&self.client)));
+        }
+        let requests = self.http.iter().flat_map(|http| http.requests());
+        lines.extend(requests.map(|(_, request)| format!("send as a client: {}", request.request)));
+        lines.extend(self.passed_names().iter().map(|name| format!("pass your environment variable {name}")));
+        lines
+    }
+
+    /// The variables of this process that servers, setup commands, probes and client programs get.
+    pub(crate) fn passed_variables(&self) -> Vec<(OsString, OsString)> {
+        self.passed_names().into_iter().filter_map(|name| Some((name.into(), env::var_os(name)?))).collect()
+    }
+
+    /// The variables in `pass_environment`, and those that a command names for a shell. Never our own secrets.
+    fn passed_names(&self) -> BTreeSet<&str> {
+        let processes = self.processes.iter().flat_map(|process| &process.command);
+        let setup = self.setup.iter().flat_map(|setup| &setup.command);
+        let probes = self.ready.iter().chain(&self.leader).flat_map(Probe::templates);
+        let named = processes.chain(setup).chain(probes).chain(&self.client).flat_map(|word| named_variables(word));
+        let names = named.chain(self.pass_environment.iter().map(String::as_str));
+        names.filter(|name| !OWN_SECRETS.contains(name)).collect()
+    }
+
+    fn version_effect(&self) -> Option<String> {
+        self.install.version.as_ref().map(|version| format!("run to get the version: {}", self.line(&version.command)))
+    }
+
+    fn line(&self, command: &[String]) -> String {
+        command.iter().map(|word| quote(&self.resolve(word.clone()))).collect::<Vec<_>>().join(" ")
+    }
+}

@@ -1,0 +1,69 @@
+//! The settings of a description. Their values end up in files and commands, so each has a type.
+
+use rashomon_harness::{SettingError, SettingKind, Settings};
+use serde::{Deserialize, Serialize};
+
+use super::Description;
+
+/// A setting that can be changed with `--set`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Setting {
+    /// The default value.
+    #[serde(alias = "usual")]
+    pub default: String,
+    /// The allowed values; all values of the type if left out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub values: Vec<String>,
+    /// The type of the values [default: word].
+    #[serde(default, rename = "type", skip_serializing_if = "Option::is_none")]
+    pub value_type: Option<SettingType>,
+    /// The meaning, in a few words.
+    #[serde(default)]
+    pub about: String,
+}
+
+/// Which values a setting without a list of values can have.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum SettingType {
+    /// A text that needs no quotes in a shell or in a config file.
+    Word,
+    /// A whole number from 0.
+    Integer,
+    /// A duration, such as `500ms`.
+    Duration,
+    /// `true` or `false`.
+    Boolean,
+    /// One line of text. Templates have to quote it.
+    Text,
+}
+
+impl Setting {
+    fn kind(&self) -> SettingKind {
+        match self.value_type {
+            _ if !self.values.is_empty() => SettingKind::Choice(self.values.clone()),
+            None | Some(SettingType::Word) => SettingKind::Word,
+            Some(SettingType::Integer) => SettingKind::Integer,
+            Some(SettingType::Duration) => SettingKind::Duration,
+            Some(SettingType::Boolean) => SettingKind::Switch,
+            Some(SettingType::Text) => SettingKind::Text,
+        }
+    }
+}
+
+impl Description {
+    /// The settings that the description declares.
+    pub(crate) fn declared_settings(&self) -> Vec<rashomon_harness::Setting> {
+        let declared = |(name, setting): (&String, &Setting)| {
+            rashomon_harness::Setting::new(name, setting.kind(), &setting.default, &setting.about)
+        };
+        self.settings.iter().map(declared).collect()
+    }
+
+    /// Every setting with its default value, which must have the type of the setting.
+    pub(crate) fn default_settings(&self) -> Result<Settings, SettingError> {
+        let defaults = self.settings.iter().map(|(name, setting)| (name.clone(), setting.default.clone()));
+        Settings::from_iter(defaults).complete(&self.name, &self.declared_settings())
+    }
+}
