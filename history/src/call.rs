@@ -198,7 +198,7 @@ pub enum Call {
         /// The logs; empty for the logs that were assigned before.
         keys: Vec<Key>,
     },
-    /// Assign logs to this process. Its earlier positions are forgotten.
+    /// Assign logs to this process. It starts at their beginning, unless [`crate::LogDetails::keeps_positions`] is set.
     Assign {
         /// The logs; empty if the consumer group assigns them. These may change at any time.
         keys: Vec<Key>,

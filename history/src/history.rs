@@ -1,6 +1,6 @@
 //! A whole history: the operations of its clients and the events of its faults.
 
-use crate::{Call, NemesisEvent, Outcome, ProcessId, TimeNs};
+use crate::{Call, LogDetails, NemesisEvent, Outcome, ProcessId, TimeNs};
 use std::sync::Arc;
 
 /// A valid history: every completion has an invocation, each process has at most one open operation and none after an
@@ -46,6 +46,8 @@ pub struct Operation {
     pub invoke_index: u64,
     /// Position of the completion in the history. Positions order events of the same nanosecond.
     pub complete_index: Option<u64>,
+    /// More about a send, a poll or an assign; see [`Operation::log_details`].
+    pub log: Option<Box<LogDetails>>,
 }
 
 impl Operation {

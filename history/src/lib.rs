@@ -13,6 +13,7 @@ mod error;
 mod event;
 mod history;
 mod intern;
+mod log_details;
 mod long_number;
 mod outcome;
 mod read;
@@ -28,6 +29,7 @@ pub use event::{
     ClientEvent, ClientEventKind, Event, FaultPhase, FaultTargets, NemesisEvent, ProcessId, TimeNs, duration,
 };
 pub use history::{EventRef, History, Operation};
+pub use log_details::LogDetails;
 pub use outcome::{Outcome, Record, Returned};
 pub use read::{Format, IndependentKeys, ReadBudget, ReadOptions, history_file, parse_history, read_history};
 pub use recorder::Recorder;

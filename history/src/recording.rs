@@ -48,6 +48,7 @@ impl Recording {
             completed: None,
             invoke_index,
             complete_index: None,
+            log: None,
         });
         OpenOperation(self.history.operations.len() - 1)
     }

@@ -101,6 +101,7 @@ mod tests {
             completed: Some(TimeNs(1)),
             invoke_index: 0,
             complete_index: Some(1),
+            log: None,
         };
         let write = operation(Call::Add { key: "s".into(), value: 1.into() }, Returned::Done);
         let history = |returned: Returned| {

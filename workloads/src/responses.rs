@@ -134,6 +134,7 @@ mod tests {
                 completed: is_known.then_some(TimeNs(index + 1)),
                 invoke_index: index,
                 complete_index: is_known.then_some(index + 1),
+                log: None,
             }
         };
         calls.iter().enumerate().map(operation).collect()

@@ -31,6 +31,7 @@ pub(crate) fn run(workload: Workload, seed: u64, calls: usize, store: &mut impl 
         completed: None,
         invoke_index: now,
         complete_index: None,
+        log: None,
     };
     let complete = |operation: &mut Operation, now: u64| {
         if !matches!(operation.outcome, Outcome::Info(_)) {

@@ -35,6 +35,7 @@ fn recorded(recipe: &Recipe, next: Next<'_>) -> Vec<Operation> {
                 completed: Some(TimeNs(completed)),
                 invoke_index: invoked,
                 complete_index: Some(completed),
+                log: None,
             }
         })
         .collect();

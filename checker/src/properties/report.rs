@@ -184,6 +184,16 @@ kinds! {
     NonmonotonicSend = "nonmonotonic-send", "a later record has a smaller offset than an earlier one";
     /// An acknowledged record that no poll reached.
     Unseen = "unseen", "an acknowledged record was not polled";
+    /// A poll returned a record of its own transaction, or of one that can't have committed by then.
+    PrecommittedRead = "precommitted-read", "a poll returned a record before its transaction committed";
+    /// Transactions polled each other's records (Adya's G1c).
+    CyclicRead = "cyclic-read", "transactions polled each other's records before they committed (G1c)";
+    /// A subscriber skipped records or went back between two operations, as it may after a rebalance.
+    SubscriberMoved = "subscriber-moved", "a subscriber continued at another offset";
+    /// Another record lies between two records of one transaction.
+    SendSkip = "send-skip", "the records of a transaction are not adjacent in their log";
+    /// The offsets of records put transactions in a cycle (Adya's G0, or G1c if polls are part of it).
+    WriteCycle = "write-cycle", "the offsets of records put transactions in a cycle";
     /// A read of a bank returned a wrong total.
     WrongTotal = "wrong-total", "a read returned a wrong total";
     /// An account of a bank is overdrawn.

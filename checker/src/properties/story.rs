@@ -16,8 +16,13 @@ impl Story<'_> {
     /// "process 3 (n2) read 7 from x"
     pub(super) fn did(self, position: u32) -> String {
         let operation = &self.operations[position as usize];
-        let who = Recorded { operations: self.operations }.who(position as usize);
-        format!("{who} {}", words::tell(&operation.call, words::returned(operation)))
+        let returned = words::returned(operation).or(operation.log_details().received.as_ref());
+        format!("{} {}", self.process(position), words::tell(&operation.call, returned))
+    }
+
+    /// "process 3 (n2)"
+    pub(super) fn process(self, position: u32) -> String {
+        Recorded { operations: self.operations }.who(position as usize)
     }
 
     /// "1.204 s"
@@ -32,10 +37,17 @@ impl Story<'_> {
 
     /// "process 3 (n2) read 7 from x, from 1.204 s to 1.210 s"
     pub(super) fn whole(self, position: u32) -> String {
-        let did = format!("{}, from {}", self.did(position), self.begun(position));
-        match self.operations[position as usize].outcome {
+        self.with_outcome(&self.did(position), position)
+    }
+
+    /// Adds the times and the outcome of an operation to a description of what it did.
+    pub(super) fn with_outcome(self, did: &str, position: u32) -> String {
+        let did = format!("{did}, from {}", self.begun(position));
+        let operation = &self.operations[position as usize];
+        match operation.outcome {
             Outcome::Ok(_) => format!("{did} to {}", self.over(position)),
             Outcome::Fail(_) => format!("{did} to {}, and failed", self.over(position)),
+            Outcome::Info(_) if operation.log_details().received.is_some() => format!("{did} on, with unknown outcome"),
             Outcome::Info(_) => format!("{did} on, with no response"),
         }
     }

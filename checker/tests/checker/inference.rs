@@ -24,6 +24,7 @@ impl History {
             completed: completed.map(TimeNs),
             invoke_index: at,
             complete_index: completed,
+            log: None,
         });
         self
     }
@@ -368,15 +369,6 @@ fn consumers_continue_where_they_stopped_unless_their_group_moves_them() {
     };
     twice(&[X]).assert_result(Model::Log, true, &[]);
     twice(&[]).assert_result(Model::Log, false, &[]);
-}
-
-#[test]
-fn a_failed_transaction_may_have_moved_its_consumer() {
-    let sent = history![ok(send(1), Returned::Offset(0)), ok(send(2), Returned::Offset(1))];
-    let sent = sent.ok(send(3), Returned::Offset(2)).saw(polled(&[(0, 1)])).of(9);
-    let aborted = || Outcome::Fail("aborted".into());
-    let failed = sent.then(send(4), aborted()).of(9).then(Call::Poll { keys: Vec::new() }, aborted()).of(9).together(2);
-    failed.saw(polled(&[(2, 3)])).of(9).saw(polled(&[(1, 2)])).of(8).assert_result(Model::Log, false, &[]);
 }
 
 #[test]

@@ -52,6 +52,7 @@ fn recorded(source: &mut Source, mut answered: Answered) -> Vec<Operation> {
             completed: Some(TimeNs(at + 1)),
             invoke_index: at,
             complete_index: Some(at + 1),
+            log: None,
         });
     }
     history
@@ -256,6 +257,7 @@ fn in_turn(lines: &str) -> Vec<Operation> {
             completed: Some(TimeNs(at + 1)),
             invoke_index: at,
             complete_index: Some(at + 1),
+            log: None,
         }
     };
     lines.lines().map(str::trim).filter(|line| !line.is_empty()).enumerate().map(operation).collect()

@@ -36,6 +36,7 @@ fn record(history: Vec<Operation<Call, Returned>>, source: &mut Source) -> Vec<r
             completed: completed.map(TimeNs),
             invoke_index: operation.invoked,
             complete_index: completed,
+            log: None,
         }
     };
     history.into_iter().map(operation).collect()

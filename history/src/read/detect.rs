@@ -124,7 +124,8 @@ fn is_our_value(event: &Form<'_>, f: &Form<'_>, value: &Form<'_>) -> bool {
     };
     let has_foreign_steps =
         is_steps(value) && !(f.name() == Some("txn") && value.list().is_some_and(|steps| steps.iter().all(is_short)));
-    !has_key && !has_foreign_steps && steps(value).is_none() && versioned(value).is_none()
+    let has_logs = f.name() == Some("assign") && !value.is_nil();
+    !has_key && !has_logs && !has_foreign_steps && steps(value).is_none() && versioned(value).is_none()
 }
 
 /// Porcupine's logs of etcd contain only registers, and a mark that Jepsen's later logs lack.

@@ -1,5 +1,5 @@
 //! Interprets Jepsen's operations. It is strict if a check result depends on it, and otherwise lenient like Jepsen:
-//! completions with `fail` and `info` may have any value, times and positions may be missing.
+//! completions with `fail` and `info` may have any value (except those of logs), times and positions may be missing.
 
 use crate::brief::brief;
 use crate::read::clients::Clients;
@@ -55,6 +55,13 @@ impl Importer {
             return Ok(());
         }
         let kind = match op.kind.name() {
+            // The client that replaces a crashed one has none of its positions in logs.
+            Some("ok" | "info") if op.f.name() == Some("crash") => {
+                if let Some(process) = self.clients.process(&op.process, &mut self.pairing)? {
+                    self.pairing.end_process(process);
+                }
+                return Ok(());
+            }
             _ if is_remark(&op.f) => return Ok(()),
             Some("log" | "sleep") => return Ok(()),
             Some("invoke") => Kind::Invoke,
@@ -91,7 +98,9 @@ impl Importer {
             Kind::Fail => self.pairing.complete(&place, process, None, Outcome::Fail(reason(op))),
             Kind::Info => self.pairing.complete(&place, process, None, Outcome::Info(reason(op))),
             Kind::Ok | Kind::Invoke => self.ok(&place, process, op),
-        }
+        }?;
+        let (parts, names) = self.pairing.last_parts(process);
+        kafka::add_completion(op, self.reading.has_keys, parts, names)
     }
 
     fn invoke(&mut self, place: &Place, process: ProcessId, op: &Op<'_>) -> Result<(), String> {
@@ -111,7 +120,7 @@ impl Importer {
             let call = kafka::call(step, self.pairing.names())?;
             self.pairing.invoke_part(process, call);
         }
-        Ok(())
+        kafka::add_invocation(op, self.pairing.last_parts(process).0)
     }
 
     /// The call of an operation, from its invocation or from a completion that repeats it.

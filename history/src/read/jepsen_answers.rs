@@ -4,7 +4,7 @@ use crate::brief::brief;
 use crate::intern::Names;
 use crate::read::form::Form;
 use crate::read::jepsen_words::{micro_ops, named, scalar, scalars};
-use crate::read::kafka::records;
+use crate::read::kafka::{offset, records};
 use crate::read::op::Op;
 use crate::{Call, Returned, Value};
 
@@ -42,7 +42,7 @@ pub(crate) fn returned(call: &Call, value: &Form<'_>, op: &Op<'_>, names: &mut N
             let fence = value.get("fence").and_then(Form::int).and_then(|token| u64::try_from(token).ok());
             number("token").or(fence).map_or(Returned::Done, Returned::Token)
         }
-        Call::Send { .. } => number("offset").map_or(Returned::Done, Returned::Offset),
+        Call::Send { .. } => offset(call, value, op)?.map_or(Returned::Done, Returned::Offset),
         Call::Txn { .. } => Returned::Txn(micro_ops(value, true, names)?),
         Call::Poll { .. } => Returned::Records(records(value, names)?),
         Call::Write { .. }

@@ -103,10 +103,11 @@ pub(crate) fn named(form: &Form<'_>, names: &mut Names) -> Key {
     }
 }
 
-fn keys(value: &Form<'_>, names: &mut Names) -> Vec<Key> {
+pub(crate) fn keys(value: &Form<'_>, names: &mut Names) -> Vec<Key> {
     match value.untagged() {
         Form::List(keys) | Form::Set(keys) => keys.iter().map(|key| named(key, names)).collect(),
-        _ => Vec::new(),
+        Form::Nil => Vec::new(),
+        key => vec![named(key, names)],
     }
 }
 

@@ -4,7 +4,8 @@ use crate::read::Trouble;
 use crate::read::input::Input;
 use crate::read::pairing::{Pairing, Place};
 use crate::read::wrapping::{FENCE, check_rest};
-use crate::wire::{ScannedKind, Scanner, read_line};
+use crate::wire::{ScannedKind, Scanner, read_line, read_received};
+use crate::{Call, ClientEvent, ClientEventKind, Event, Outcome};
 
 /// Reads all lines. Also returns the number of bytes of an incomplete last line.
 pub(crate) fn read(input: &mut Input<'_>) -> Result<(Pairing, usize), Trouble> {
@@ -53,5 +54,20 @@ fn read_event(bytes: &[u8], line: usize, pairing: &mut Pairing, scanner: &mut Sc
         return Ok(());
     }
     let event = read_line(text, pairing.next_index())?;
-    pairing.event(line, event)
+    let received = match &event {
+        Event::Client(ClientEvent {
+            process,
+            call: call @ (Call::Send { .. } | Call::Poll { .. }),
+            kind: ClientEventKind::Complete(Outcome::Fail(_) | Outcome::Info(_)),
+            ..
+        }) => read_received(text, call)?.map(|received| (*process, received)),
+        _ => None,
+    };
+    pairing.event(line, event)?;
+    if let Some((process, received)) = received
+        && let ([operation], _) = pairing.last_parts(process)
+    {
+        operation.log_details_mut().received = Some(received);
+    }
+    Ok(())
 }

@@ -21,14 +21,27 @@ pub(crate) struct Op<'a> {
     pub(crate) error: Form<'a>,
     pub(crate) node: Form<'a>,
     pub(crate) is_final: bool,
-    /// Fields that only our own lines have.
+    /// Fields that only our own lines or a few workloads have.
     pub(crate) others: Vec<(&'static str, Form<'a>)>,
 }
 
 /// The fields that are stored in [`Op::others`].
-const OTHERS: [&str; 13] = [
-    "changed", "current", "detail", "fault", "found", "keys", "offset", "owner", "permits", "phase", "swapped",
-    "token", "version",
+const OTHERS: [&str; 15] = [
+    "changed",
+    "current",
+    "detail",
+    "fault",
+    "found",
+    "keys",
+    "offset",
+    "owner",
+    "permits",
+    "phase",
+    "rebalance-log",
+    "seek-to-beginning?",
+    "swapped",
+    "token",
+    "version",
 ];
 
 impl<'a> Op<'a> {

@@ -139,6 +139,7 @@ impl Reader {
             completed: None,
             invoke_index: self.operations.len() as u64,
             complete_index: None,
+            log: None,
         });
         self.lines.push(line);
         Ok(())

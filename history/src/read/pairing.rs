@@ -169,6 +169,7 @@ impl Pairing {
             completed: None,
             invoke_index: index,
             complete_index: None,
+            log: None,
         });
         Ok(self.operations.last_mut().expect("it was just pushed"))
     }
@@ -187,6 +188,19 @@ impl Pairing {
         match self.clients.get(&process) {
             Some(Client { state: State::Open, first, parts, .. }) => &self.operations[*first..first + parts],
             _ => &[],
+        }
+    }
+
+    /// The parts of the last operation of a process, and the names to complete them with.
+    pub(crate) fn last_parts(&mut self, process: ProcessId) -> (&mut [Operation], &mut Names) {
+        let parts = self.clients.get(&process).map_or(0..0, |client| client.first..client.first + client.parts);
+        (&mut self.operations[parts], &mut self.names)
+    }
+
+    /// Ends a process between two operations. If the file uses its number again, that is a new process.
+    pub(crate) fn end_process(&mut self, process: ProcessId) {
+        if let Some(client) = self.clients.get_mut(&process).filter(|client| client.state == State::Idle) {
+            client.state = State::Over;
         }
     }
 

@@ -9,7 +9,7 @@ mod read;
 mod scan;
 mod write;
 
-pub(crate) use read::read_line;
+pub(crate) use read::{read_line, read_received};
 pub(crate) use scan::{ScannedKind, Scanner};
 pub(crate) use write::write_line;
 

@@ -99,6 +99,15 @@ pub(crate) fn read_line(text: &str, index: u64) -> Result<Event, String> {
     }))
 }
 
+/// The offset or the records in the line of a send or a poll that ended with `fail` or `info`.
+pub(crate) fn read_received(text: &str, call: &Call) -> Result<Option<Returned>, String> {
+    let line: InLine<'_> = serde_json::from_str(text).map_err(|error| explain_json(text, &error))?;
+    match call {
+        Call::Send { .. } => Ok(line.offset.map(Returned::Offset)),
+        _ => line.value.map(|raw| records(raw.get()).map(Returned::Records)).transpose(),
+    }
+}
+
 pub(super) fn explain_json(text: &str, error: &serde_json::Error) -> String {
     let start: String = text.chars().take(40).collect();
     if error.is_data() {

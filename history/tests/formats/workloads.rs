@@ -97,6 +97,52 @@ fn steps_of_kafka_share_what_became_of_them() {
 }
 
 #[test]
+fn offsets_and_records_are_kept_whatever_the_outcome_is() {
+    let steps = "\
+{:process 0 :type :invoke :f :txn :value [[:send 5 1] [:poll] [:poll]]}
+{:process 0 :type :OUTCOME :f :txn :value [[:send 5 [7 1]] [:poll {6 [[2 3]]}]] :rebalance-log [{:keys [6]}]}";
+    let lines = r#"{"time":0,"process":0,"type":"invoke","f":"send","key":5,"value":1}
+{"time":1,"process":0,"type":"OUTCOME","f":"send","key":5,"value":1,"offset":7}
+{"time":2,"process":1,"type":"invoke","f":"poll"}
+{"time":3,"process":1,"type":"OUTCOME","f":"poll","value":[[6,2,3]]}
+{"time":4,"process":2,"type":"invoke","f":"poll"}
+{"time":5,"process":2,"type":"OUTCOME","f":"poll"}"#;
+    let array = format!("[{}]", lines.replace('\n', ",").replace(r#"1,"offset":7"#, "[7,1]"));
+    for (text, outcome) in [steps, lines, &array].into_iter().flat_map(|text| [(text, "fail"), (text, "info")]) {
+        let operations = operations(&text.replace("OUTCOME", outcome));
+        assert_eq!(operations[0].sent_offset(), Some(7), "{text}");
+        assert_eq!(operations[1].polled_records().unwrap()[0].to_string(), "6@2: 3");
+        assert_eq!(operations[2].polled_records(), None);
+        assert_eq!(operations[2].log_details().continues_transaction, text == steps);
+        assert_eq!(operations[0].log_details().rebalanced.len(), usize::from(text == steps));
+    }
+}
+
+#[test]
+fn no_part_of_a_log_operation_is_dropped() {
+    check(&[(":poll", "nil", "{5 [[0 1]]}"), (":assign", ":a", ":a")], &["poll: [5@0: 1]", "assign a: ok"]);
+    check(&[(":send", "[[:send 5 1]]", "[[:send 5 [-1 1]]]")], &["send 1 to 5: ok"]);
+    let assign = r#"{"time":0,"process":0,"type":"invoke","f":"assign","value":["a"]}"#;
+    assert_eq!(told(&operations(assign)), ["assign a: info"]);
+    for (outcome, completion, error) in [
+        ("ok", "[[:send 5 [:late 1]] [:poll]]", "an offset is :late"),
+        ("info", "[[:send 5 [-7 1]] [:poll]]", "an offset is -7"),
+        ("info", "[[:send 5 [0 2]] [:poll]]", "completes `send 1 to 5`"),
+        ("ok", "[[:send 5 1] [:send 5]]", "completes `poll`"),
+        ("fail", "[[:send 5 1] [:poll {5 [7]}]]", "a poll returned 7"),
+        ("fail", "[[:send 5 1] [:poll] [:poll]]", "completes 3 steps"),
+        ("fail", "{5 [[0 1]]}", "write the steps of the invocation"),
+        ("ok", "[[:send 5 1] [:poll]] :rebalance-log [5]", ":rebalance-log is [5]"),
+    ] {
+        let text = history(&[(":txn", "[[:send 5 1] [:poll]]", completion)]).replace(":ok", &format!(":{outcome}"));
+        assert!(complaint(&text).contains(error), "{}", complaint(&text));
+    }
+    assert!(complaint(&history(&[(":poll", "nil", "7")])).contains("a poll returned 7"));
+    assert!(complaint(&history(&[(":send", "1", "7")])).contains("7 completes `send 1 to x`"));
+    assert!(complaint(&history(&[(":assign", "[1 2]", "[1]")])).contains("[1] completes `assign 1, 2`"));
+}
+
+#[test]
 fn what_changes_and_sees_nothing_is_left_out() {
     let text = "\
 {:process 0 :type :invoke :f :add :value 1}

@@ -22,6 +22,7 @@ fn in_turn(calls: Vec<(Call, Returned)>) -> Vec<Operation> {
             completed: Some(TimeNs(at + 1)),
             invoke_index: at,
             complete_index: Some(at + 1),
+            log: None,
         }
     };
     calls.into_iter().enumerate().map(operation).collect()

@@ -1,107 +1,99 @@
-//! Logs with consumers, such as those of Kafka: every record that was sent is polled once, and in the same order by
-//! all.
+//! Logs with consumers, such as those of Kafka at the level read committed: every committed record is polled, at one
+//! offset and in order, and no other record is.
 //!
-//! A log gives every record an offset. Offsets may be skipped, but one offset never has two values. A process that
-//! polls a log does not skip a record until it assigns itself logs again. If some poll reached a higher offset than
-//! that of an acknowledged record, and no poll returned the record, it is lost.
-//!
-//! Sends and polls of one process that were invoked at the same time are one transaction. A poll of a failed
-//! transaction may still have moved the position of its process in the log.
+//! Offsets may have gaps. Polls count whatever the outcome of their transaction is, because a consumer must never
+//! receive an uncommitted record. The offset of a send counts only if its transaction is known to have committed.
+//! `docs/LOGS.md` lists the anomalies, and compares them with those of Jepsen's Kafka checker.
 
-mod polls;
+mod consumers;
+mod cycles;
+mod missing;
+mod offsets;
 mod records;
+mod sends;
 
-use rashomon_history::{Call, Key, Outcome, Returned};
+use rashomon_history::{Call, Operation, Outcome, Returned};
 
 use super::report::{AnomalyKind, PropertyWhy};
-use super::run::{Doubt, Halt, Numbers, Run, completed, plain};
-use polls::Polls;
+use super::run::{Doubt, Halt, Run, completed, plain};
 use records::Records;
 
+const KINDS: [AnomalyKind; 15] = [
+    AnomalyKind::InconsistentOffset,
+    AnomalyKind::Lost,
+    AnomalyKind::Partial,
+    AnomalyKind::Duplicated,
+    AnomalyKind::Unexpected,
+    AnomalyKind::AbortedRead,
+    AnomalyKind::PrecommittedRead,
+    AnomalyKind::CyclicRead,
+    AnomalyKind::PollSkip,
+    AnomalyKind::NonmonotonicPoll,
+    AnomalyKind::NonmonotonicSend,
+    AnomalyKind::Unseen,
+    AnomalyKind::SubscriberMoved,
+    AnomalyKind::SendSkip,
+    AnomalyKind::WriteCycle,
+];
+
 pub(super) fn check(run: &mut Run<'_>) -> Result<Doubt, Halt> {
-    const KINDS: [AnomalyKind; 9] = [
-        AnomalyKind::InconsistentOffset,
-        AnomalyKind::Lost,
-        AnomalyKind::Duplicated,
-        AnomalyKind::Unexpected,
-        AnomalyKind::AbortedRead,
-        AnomalyKind::PollSkip,
-        AnomalyKind::NonmonotonicPoll,
-        AnomalyKind::NonmonotonicSend,
-        AnomalyKind::Unseen,
-    ];
-    for name in ["attempt", "acknowledged", "offset", "acknowledged-polled", "poll", "record"] {
-        run.count(name, 0);
-    }
     for kind in KINDS {
         run.count(kind.name(), 0);
     }
-    let mut records = Records::new();
-    let mut polls = Polls::new();
-    let mut sends = Sends { streams: Numbers::new(), last: Vec::new() };
-    let has_transactions = run.order.windows(2).any(|pair| {
-        let [one, other] = [pair[0], pair[1]].map(|position| run.operation(position));
-        one.invoke_index == other.invoke_index && one.process == other.process
-    });
-    // When the first send was acknowledged, and whether a poll succeeded that was invoked later.
-    let (mut acknowledged, mut is_polled_later) = (u64::MAX, false);
-    for place in 0..run.order.len() {
-        run.step()?;
-        let position = run.order[place];
-        let operation = run.operation(position);
-        match (&operation.call, &operation.outcome) {
-            (Call::Send { key, value }, outcome) => {
-                let offset = match outcome {
-                    Outcome::Ok(returned) => match plain(returned) {
-                        Returned::Offset(offset) => Some(*offset),
-                        Returned::Done => None,
-                        _ => return Err(Halt::NotOfTheProperty(position)),
-                    },
-                    Outcome::Fail(_) | Outcome::Info(_) => None,
-                };
-                if let Outcome::Ok(_) = outcome {
-                    acknowledged = acknowledged.min(completed(operation));
-                }
-                let log = records.send(run, key, value, offset, position)?;
-                if let Some(offset) = offset {
-                    run.count("offset", 1);
-                    sends.hold_against(run, log, key, offset, position)?;
-                }
-            }
-            (Call::Assign { .. }, Outcome::Ok(_)) => polls.begin(run, position)?,
-            (Call::Poll { .. }, Outcome::Fail(_)) if has_transactions => polls.begin(run, position)?,
-            (Call::Poll { .. }, Outcome::Ok(returned)) => {
-                let Returned::Records(polled) = plain(returned) else { return Err(Halt::NotOfTheProperty(position)) };
-                run.count("poll", 1);
-                is_polled_later |= operation.invoke_index > acknowledged;
-                for record in polled {
-                    run.step()?;
-                    run.count("record", 1);
-                    let slot = records.poll(run, record, position)?;
-                    polls.poll(run, slot, position)?;
-                }
-            }
-            (Call::Assign { .. } | Call::Poll { .. }, Outcome::Fail(_) | Outcome::Info(_)) => {}
-            _ => return Err(Halt::NotOfTheProperty(position)),
-        }
-    }
+    let is_polled_later = count_operations(run)?;
+    let records = Records::of(run)?;
     run.objects(records.logs());
-    records.check_values(run)?;
-    records.check_lost(run)?;
-    let ranks = records.ranks(run)?;
-    polls.check(run, &records, &ranks)?;
-    Ok(doubt(run, is_polled_later))
+    offsets::check(run, &records)?;
+    sends::check(run, &records)?;
+    let progress = consumers::check(run, &records)?;
+    let unseen = missing::check(run, &records, &progress)?;
+    cycles::check(run, &records)?;
+    Ok(unseen.or_else(|| nothing_to_decide(run, is_polled_later)))
 }
 
-fn doubt(run: &Run<'_>, is_polled_later: bool) -> Doubt {
-    let reason = if run.counted("acknowledged") == 0 {
+/// Rejects operations that are not on logs. Returns whether a poll succeeded that was invoked after a send was
+/// acknowledged.
+fn count_operations(run: &mut Run<'_>) -> Result<bool, Halt> {
+    for name in ["attempt", "acknowledged", "committed", "committed-polled", "offset", "poll", "record"] {
+        run.count(name, 0);
+    }
+    let (mut first_acknowledged, mut is_polled_later) = (u64::MAX, false);
+    for index in 0..run.order.len() {
+        run.step()?;
+        let position = run.order[index];
+        let operation = run.operation(position);
+        let returned = if let Outcome::Ok(returned) = &operation.outcome { Some(plain(returned)) } else { None };
+        match (&operation.call, returned) {
+            (Call::Send { .. }, None) => run.count("attempt", u64::from(!has_failed(operation))),
+            (Call::Send { .. }, Some(Returned::Offset(_) | Returned::Done)) => {
+                run.count("attempt", 1);
+                run.count("acknowledged", 1);
+                run.count("offset", u64::from(operation.sent_offset().is_some()));
+                first_acknowledged = first_acknowledged.min(completed(operation));
+            }
+            (Call::Poll { .. }, Some(Returned::Records(_))) => {
+                run.count("poll", 1);
+                is_polled_later |= operation.invoke_index > first_acknowledged;
+            }
+            (Call::Poll { .. }, None) | (Call::Assign { .. }, _) => {}
+            _ => return Err(Halt::NotOfTheProperty(position)),
+        }
+        if let Some(records) = operation.polled_records() {
+            run.count("record", records.len() as u64);
+        }
+    }
+    Ok(is_polled_later)
+}
+
+fn nothing_to_decide(run: &Run<'_>, is_polled_later: bool) -> Doubt {
+    let reason = if run.counted("committed") == 0 {
         "no send was acknowledged"
     } else if run.counted("offset") > 1 && !is_polled_later {
         // No poll can have missed a record, and the offsets don't contradict each other.
         return None;
     } else if run.counted("record") == 0 {
-        "no poll brought a record"
-    } else if run.counted("acknowledged-polled") == 0 {
+        "no poll returned a record"
+    } else if run.counted("committed-polled") == 0 {
         "no acknowledged record was polled"
     } else {
         return None;
@@ -109,32 +101,15 @@ fn doubt(run: &Run<'_>, is_polled_later: bool) -> Doubt {
     Some(PropertyWhy::nothing(reason))
 }
 
-/// For each process and log, the last offset that the process got for a record that it sent.
-struct Sends {
-    streams: Numbers<(u64, usize)>,
-    last: Vec<(u64, u32)>,
+fn is_ok(operation: &Operation) -> bool {
+    matches!(operation.outcome, Outcome::Ok(_))
 }
 
-impl Sends {
-    fn hold_against(
-        &mut self,
-        run: &mut Run<'_>,
-        log: usize,
-        key: &Key,
-        offset: u64,
-        position: u32,
-    ) -> Result<(), Halt> {
-        let stream = self.streams.number(run, (run.operation(position).process.0, log))?;
-        if stream == self.last.len() {
-            return run.push(&mut self.last, (offset, position));
-        }
-        let (before, earlier) = std::mem::replace(&mut self.last[stream], (offset, position));
-        if offset <= before {
-            run.violation(AnomalyKind::NonmonotonicSend, Some(key), &[earlier, position], |story| {
-                let (earlier, later) = (story.whole(earlier), story.whole(position));
-                format!("{earlier}; then {later}: not behind the earlier record.")
-            });
-        }
-        Ok(())
-    }
+fn has_failed(operation: &Operation) -> bool {
+    matches!(operation.outcome, Outcome::Fail(_))
+}
+
+/// The latest event by which a poll had its records. Unlike its effect, this is known for an `info`, too.
+fn received_by(poll: &Operation) -> u64 {
+    poll.complete_index.unwrap_or(u64::MAX)
 }

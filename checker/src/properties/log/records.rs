@@ -1,342 +1,298 @@
-//! What is known about the records of all logs: their sends, offsets and polls.
+//! What a history shows about the records of its logs: their sends, offsets and polls, and which of them committed.
 
-use rashomon_history::{Call, Key, Outcome, Record, Returned, Value};
+use rashomon_history::{Call, Key, Record, Value};
 
-use super::super::report::AnomalyKind;
-use super::super::run::{Halt, Numbers, Run, completed, plain};
+use super::super::run::{Halt, Numbers, Run};
+use super::super::story::Story;
+use super::{has_failed, is_ok, received_by};
 
-pub(super) const NONE: u32 = u32::MAX;
-
-/// One log.
+/// One value of one log. Operations are given by their positions.
 #[derive(Clone, Copy)]
-struct Log<'a> {
-    key: &'a Key,
-    /// The highest offset that was polled, and the poll that returned it.
-    end: u64,
-    polled: u32,
+pub(super) struct Entry<'a> {
+    pub(super) log: u32,
+    pub(super) value: &'a Value,
+    /// The number of sends that did not fail, and the first of them.
+    pub(super) sends: u32,
+    pub(super) first_send: Option<u32>,
+    pub(super) first_failed_send: Option<u32>,
+    /// The number of sends that are known to have committed.
+    pub(super) committed: u32,
+    /// Of the polls that returned the value, the one that completed first.
+    pub(super) first_poll: Option<Report>,
+    /// The number of offsets that have the value, and the first two of them.
+    pub(super) offsets: u32,
+    pub(super) first_reports: [Option<Report>; 2],
+    /// The number of offsets at which a poll that did not fail returned the value.
+    pub(super) consumed: u32,
 }
 
-/// One value of one log.
-#[derive(Clone, Copy)]
-struct Entry<'a> {
-    log: u32,
-    value: &'a Value,
-    /// The number of sends that did not fail, and of those that were acknowledged.
-    sends: u32,
-    acknowledged: u32,
-    send: u32,
-    failed: u32,
-    /// The number of offsets that have the value, and of those where it was polled.
-    offsets: u32,
-    offsets_polled: u32,
-    /// The first and the last offset, each with the operation that reported it.
-    first: (u64, u32),
-    last: (u64, u32),
-    /// Of the polls that returned it, the one that completed first.
-    polled: u32,
+impl Entry<'_> {
+    /// The send that all records with this value come from; `None` if the value was sent several times.
+    pub(super) fn only_send(&self) -> Option<u32> {
+        self.first_send.filter(|_| self.sends == 1)
+    }
 }
 
-/// One offset of one log.
+/// A send or a poll that shows a value at an offset.
 #[derive(Clone, Copy)]
-struct Slot {
-    log: u32,
-    offset: u64,
-    /// The first value that was reported for the offset, and the operation that reported it.
-    entry: u32,
-    by: u32,
-    /// Whether a poll returned that value at the offset.
-    is_polled: bool,
-    has_conflict: bool,
+pub(super) struct Report {
+    pub(super) operation: u32,
+    pub(super) entry: u32,
+    pub(super) offset: u64,
+}
+
+/// A value at an offset.
+#[derive(Clone, Copy)]
+pub(super) struct Slot {
+    /// The send, if it is known to have committed; otherwise the first poll.
+    pub(super) report: Report,
+    /// A poll that returned the record: if possible one that did not fail.
+    pub(super) poll: Option<u32>,
 }
 
 pub(super) struct Records<'a> {
-    keys: Numbers<&'a Key>,
-    logs: Vec<Log<'a>>,
-    values: Numbers<(u32, &'a Value)>,
-    entries: Vec<Entry<'a>>,
-    offsets: Numbers<(u32, u64)>,
+    log_numbers: Numbers<&'a Key>,
+    keys: Vec<&'a Key>,
+    entry_numbers: Numbers<(&'a Key, &'a Value)>,
+    pub(super) entries: Vec<Entry<'a>>,
+    slot_numbers: Numbers<(u32, u64)>,
     slots: Vec<Slot>,
-    /// Further values that were reported for a slot, and whether a poll returned them there.
-    conflicts: Numbers<(u32, u32)>,
-    conflicts_polled: Vec<bool>,
+    /// The report of each slot, sorted by log and offset.
+    pub(super) sorted: Vec<Report>,
+    /// For each operation, the first step of its transaction.
+    transactions: Vec<u32>,
+    /// For the first step of each transaction with an unknown outcome, the first poll of one of its records.
+    commit_proofs: Vec<Option<Report>>,
 }
 
 impl<'a> Records<'a> {
-    pub(super) fn new() -> Self {
-        Self {
-            keys: Numbers::new(),
-            logs: Vec::new(),
-            values: Numbers::new(),
+    pub(super) fn of(run: &mut Run<'a>) -> Result<Self, Halt> {
+        let mut records = Self {
+            log_numbers: Numbers::new(),
+            keys: Vec::new(),
+            entry_numbers: Numbers::new(),
             entries: Vec::new(),
-            offsets: Numbers::new(),
+            slot_numbers: Numbers::new(),
             slots: Vec::new(),
-            conflicts: Numbers::new(),
-            conflicts_polled: Vec::new(),
+            sorted: Vec::new(),
+            transactions: run.filled(run.operations.len(), 0)?,
+            commit_proofs: run.filled(run.operations.len(), None)?,
+        };
+        let mut previous = None;
+        for index in 0..run.order.len() {
+            run.step()?;
+            let position = run.order[index];
+            let operation = run.operation(position);
+            let first_step = previous.filter(|first| {
+                operation.log_details().continues_transaction && run.operation(*first).process == operation.process
+            });
+            records.transactions[position as usize] = *previous.insert(first_step.unwrap_or(position));
+            if let Call::Send { key, value } = &operation.call {
+                records.add_send(run, key, value, position)?;
+            }
+            for record in operation.polled_records().unwrap_or_default() {
+                run.step()?;
+                records.add_polled(run, record, position)?;
+            }
         }
+        records.find_commit_proofs(run)?;
+        records.add_committed_sends(run)?;
+        records.sort(run)?;
+        Ok(records)
     }
 
-    pub(super) fn logs(&self) -> usize {
-        self.logs.len()
-    }
-
-    /// The log and the offset of a slot.
-    pub(super) fn place(&self, slot: u32) -> (u32, u64) {
-        let Slot { log, offset, .. } = self.slots[slot as usize];
-        (log, offset)
-    }
-
-    /// The operation that reported the slot first.
-    pub(super) fn told_by(&self, slot: u32) -> u32 {
-        self.slots[slot as usize].by
-    }
-
-    pub(super) fn key(&self, log: u32) -> &'a Key {
-        self.logs[log as usize].key
-    }
-
-    fn log(&mut self, run: &mut Run<'a>, key: &'a Key) -> Result<u32, Halt> {
-        let number = self.keys.number(run, key)?;
-        if number == self.logs.len() {
-            run.push(&mut self.logs, Log { key, end: 0, polled: NONE })?;
-        }
-        Ok(number as u32)
-    }
-
-    fn entry(&mut self, run: &mut Run<'a>, log: u32, value: &'a Value) -> Result<usize, Halt> {
-        let number = self.values.number(run, (log, value))?;
+    fn add_entry(&mut self, run: &mut Run<'a>, key: &'a Key, value: &'a Value) -> Result<usize, Halt> {
+        let number = self.entry_numbers.number(run, (key, value))?;
         if number == self.entries.len() {
+            let log = self.log_numbers.number(run, key)?;
+            if log == self.keys.len() {
+                run.push(&mut self.keys, key)?;
+            }
             let entry = Entry {
-                log,
+                log: log as u32,
                 value,
                 sends: 0,
-                acknowledged: 0,
-                send: NONE,
-                failed: NONE,
+                first_send: None,
+                first_failed_send: None,
+                committed: 0,
+                first_poll: None,
                 offsets: 0,
-                offsets_polled: 0,
-                first: (0, NONE),
-                last: (0, NONE),
-                polled: NONE,
+                first_reports: [None; 2],
+                consumed: 0,
             };
             run.push(&mut self.entries, entry)?;
         }
         Ok(number)
     }
 
-    pub(super) fn send(
-        &mut self,
-        run: &mut Run<'a>,
-        key: &'a Key,
-        value: &'a Value,
-        offset: Option<u64>,
-        position: u32,
-    ) -> Result<usize, Halt> {
-        let log = self.log(run, key)?;
-        let number = self.entry(run, log, value)?;
+    fn add_slot(&mut self, run: &mut Run<'a>, report: Report) -> Result<&mut Slot, Halt> {
+        let number = self.slot_numbers.number(run, (report.entry, report.offset))?;
+        if number == self.slots.len() {
+            run.push(&mut self.slots, Slot { report, poll: None })?;
+        }
+        Ok(&mut self.slots[number])
+    }
+
+    fn add_send(&mut self, run: &mut Run<'a>, key: &'a Key, value: &'a Value, send: u32) -> Result<(), Halt> {
+        let number = self.add_entry(run, key, value)?;
         let entry = &mut self.entries[number];
-        let outcome = &run.operation(position).outcome;
-        if let Outcome::Fail(_) = outcome {
-            if entry.failed == NONE {
-                entry.failed = position;
-            }
-            return Ok(log as usize);
-        }
-        if entry.send == NONE {
-            entry.send = position;
-        }
-        entry.sends += 1;
-        run.count("attempt", 1);
-        if let Outcome::Ok(_) = outcome {
-            entry.acknowledged += 1;
-            run.count("acknowledged", 1);
-        }
-        if let Some(offset) = offset {
-            self.stands(run, log, offset, number, position, false)?;
-        }
-        Ok(log as usize)
-    }
-
-    /// Adds a record that a poll returned, and returns its slot.
-    pub(super) fn poll(&mut self, run: &mut Run<'a>, record: &'a Record, position: u32) -> Result<u32, Halt> {
-        let log = self.log(run, &record.key)?;
-        let number = self.entry(run, log, &record.value)?;
-        let polled = &mut self.entries[number].polled;
-        if *polled == NONE || completed(run.operation(position)) < completed(run.operation(*polled)) {
-            *polled = position;
-        }
-        let Log { end, polled, .. } = &mut self.logs[log as usize];
-        if *polled == NONE || record.offset > *end {
-            (*end, *polled) = (record.offset, position);
-        }
-        self.stands(run, log, record.offset, number, position, true)
-    }
-
-    /// Adds the report that an offset has a value.
-    fn stands(
-        &mut self,
-        run: &mut Run<'a>,
-        log: u32,
-        offset: u64,
-        number: usize,
-        position: u32,
-        is_poll: bool,
-    ) -> Result<u32, Halt> {
-        let slot = self.offsets.number(run, (log, offset))?;
-        if slot == self.slots.len() {
-            let new = Slot { log, offset, entry: number as u32, by: position, is_polled: is_poll, has_conflict: false };
-            run.push(&mut self.slots, new)?;
-            self.entries[number].stands_at(offset, position, is_poll);
-        } else if self.slots[slot].entry == number as u32 {
-            let is_polled = &mut self.slots[slot].is_polled;
-            let is_first_poll = is_poll && !std::mem::replace(is_polled, *is_polled || is_poll);
-            self.entries[number].offsets_polled += u32::from(is_first_poll);
+        if has_failed(run.operation(send)) {
+            entry.first_failed_send.get_or_insert(send);
         } else {
-            self.conflict(run, slot, number, position, is_poll)?;
-        }
-        Ok(slot as u32)
-    }
-
-    /// Adds the report of another value for an offset that already has one.
-    fn conflict(
-        &mut self,
-        run: &mut Run<'a>,
-        slot: usize,
-        number: usize,
-        position: u32,
-        is_poll: bool,
-    ) -> Result<(), Halt> {
-        let Slot { offset, entry, by, has_conflict, .. } = self.slots[slot];
-        let conflict = self.conflicts.number(run, (slot as u32, number as u32))?;
-        if conflict == self.conflicts_polled.len() {
-            run.push(&mut self.conflicts_polled, is_poll)?;
-            self.entries[number].stands_at(offset, position, is_poll);
-        } else if is_poll && !std::mem::replace(&mut self.conflicts_polled[conflict], true) {
-            self.entries[number].offsets_polled += 1;
-        }
-        self.slots[slot].has_conflict = true;
-        if !has_conflict {
-            let [one, other] = [entry as usize, number].map(|number| self.entries[number].value);
-            let key = self.logs[self.slots[slot].log as usize].key;
-            run.violation(AnomalyKind::InconsistentOffset, Some(key), &[by, position], |story| {
-                let (told, told_otherwise) = (story.whole(by), story.whole(position));
-                format!("{told}, with {one} at offset {offset}; but {told_otherwise}, with {other} at offset {offset}.")
-            });
+            entry.first_send.get_or_insert(send);
+            entry.sends += 1;
         }
         Ok(())
     }
 
-    /// Reports values that have more offsets than they have sends, and values that were never sent.
-    pub(super) fn check_values(&self, run: &mut Run<'a>) -> Result<(), Halt> {
+    fn add_polled(&mut self, run: &mut Run<'a>, record: &'a Record, poll: u32) -> Result<(), Halt> {
+        let number = self.add_entry(run, &record.key, &record.value)?;
+        let report = Report { operation: poll, entry: number as u32, offset: record.offset };
+        keep_earlier(run, &mut self.entries[number].first_poll, report);
+        let slot = self.add_slot(run, report)?;
+        if slot.poll.is_none_or(|earlier| has_failed(run.operation(earlier))) {
+            slot.poll = Some(poll);
+        }
+        Ok(())
+    }
+
+    /// A transaction with an unknown outcome has committed if one of its records was polled.
+    fn find_commit_proofs(&mut self, run: &mut Run<'a>) -> Result<(), Halt> {
         for entry in &self.entries {
             run.step()?;
-            let Entry { value, sends, send, failed, offsets, first, last, polled, .. } = *entry;
-            let key = Some(self.logs[entry.log as usize].key);
-            if sends > 0 && offsets > sends {
-                run.violation(AnomalyKind::Duplicated, key, &[send, first.1, last.1], |story| {
-                    format!(
-                        "{value} stands at {offsets} offsets but was sent {sends} times at most: at {}, {}; and at {}, {}.",
-                        first.0,
-                        story.whole(first.1),
-                        last.0,
-                        story.whole(last.1)
-                    )
-                });
-            }
-            if polled == NONE {
-                continue;
-            }
-            let over = completed(run.operation(polled));
-            let is_in_time = |send: u32| send != NONE && run.operation(send).invoke_index <= over;
-            if is_in_time(send) {
-                continue;
-            }
-            if is_in_time(failed) {
-                run.violation(AnomalyKind::AbortedRead, key, &[failed, polled], |story| {
-                    format!("{}, with {value} in it; but {}.", story.whole(polled), story.whole(failed))
-                });
-            } else {
-                run.violation(AnomalyKind::Unexpected, key, &[polled], |story| {
-                    format!("{}, although nobody had tried to send {value} by then.", story.whole(polled))
-                });
+            if let (Some(send), Some(poll)) = (entry.only_send(), entry.first_poll)
+                && !is_ok(run.operation(send))
+            {
+                keep_earlier(run, &mut self.commit_proofs[self.transactions[send as usize] as usize], poll);
             }
         }
         Ok(())
     }
 
-    /// Reports acknowledged records that no poll returned.
-    pub(super) fn check_lost(&self, run: &mut Run<'a>) -> Result<(), Halt> {
-        for place in 0..run.order.len() {
+    fn add_committed_sends(&mut self, run: &mut Run<'a>) -> Result<(), Halt> {
+        for index in 0..run.order.len() {
             run.step()?;
-            let position = run.order[place];
-            let operation = run.operation(position);
-            let (Call::Send { key, value }, Outcome::Ok(returned)) = (&operation.call, &operation.outcome) else {
-                continue;
-            };
-            let Some(log) = self.keys.get(key).map(|log| log as u32) else { continue };
-            let Some(number) = self.values.get((log, value)) else { continue };
-            let entry = &self.entries[number];
-            if entry.offsets_polled > 0 {
-                run.count("acknowledged-polled", 1);
-            }
-            let offset = match plain(returned) {
-                Returned::Offset(offset) => Some(*offset),
-                _ => None,
-            };
-            let is_polled = offset.is_some_and(|offset| self.is_polled(log, offset, number));
-            if is_polled || entry.offsets_polled >= entry.acknowledged {
-                continue;
-            }
-            let Log { end, polled, .. } = self.logs[log as usize];
-            if offset.is_some_and(|offset| polled != NONE && offset < end) {
-                run.violation(AnomalyKind::Lost, Some(key), &[position, polled], |story| {
-                    let (sent, came) = (story.whole(position), story.whole(polled));
-                    format!("{sent}; no poll brought it, although one came to offset {end}: {came}.")
-                });
-            } else {
-                run.remark(AnomalyKind::Unseen, Some(key), &[position], |story| {
-                    format!("{}; no poll came to it.", story.whole(position))
-                });
+            let send = run.order[index];
+            let Some(entry) = self.committed_entry(run, send) else { continue };
+            self.entries[entry as usize].committed += 1;
+            if let Some(offset) = run.operation(send).sent_offset() {
+                let report = Report { operation: send, entry, offset };
+                self.add_slot(run, report)?.report = report;
             }
         }
         Ok(())
     }
 
-    /// Whether a poll returned the value at the offset.
-    fn is_polled(&self, log: u32, offset: u64, number: usize) -> bool {
-        let Some(slot) = self.offsets.get((log, offset)) else { return false };
-        if self.slots[slot].entry == number as u32 {
-            return self.slots[slot].is_polled;
+    fn sort(&mut self, run: &mut Run<'a>) -> Result<(), Halt> {
+        run.hold(self.slots.len() * size_of::<Report>())?;
+        let mut sorted = Vec::with_capacity(self.slots.len());
+        for Slot { report, poll } in &self.slots {
+            run.step()?;
+            let entry = &mut self.entries[report.entry as usize];
+            if let Some(free) = entry.first_reports.get_mut(entry.offsets as usize) {
+                *free = Some(*report);
+            }
+            entry.offsets += 1;
+            entry.consumed += u32::from(poll.is_some_and(|poll| !has_failed(run.operation(poll))));
+            sorted.push(*report);
         }
-        let conflict = self.conflicts.get((slot as u32, number as u32));
-        conflict.is_some_and(|conflict| self.conflicts_polled[conflict])
+        sorted.sort_unstable_by_key(|report| (self.location(*report), report.entry));
+        self.sorted = sorted;
+        Ok(())
     }
 
-    /// The slots sorted by log and offset, and the rank of each slot.
-    pub(super) fn ranks(&self, run: &mut Run<'a>) -> Result<Ranks, Halt> {
-        let mut slots: Vec<u32> = run.filled(self.slots.len(), 0)?;
-        slots.iter_mut().zip(0..).for_each(|(slot, number)| *slot = number);
-        slots.sort_unstable_by_key(|slot| self.place(*slot));
-        let mut rank_of = run.filled(self.slots.len(), 0)?;
-        for (rank, slot) in slots.iter().enumerate() {
-            rank_of[*slot as usize] = rank as u32;
+    pub(super) fn logs(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// The number of a log; `None` if nothing was sent to it or polled from it.
+    pub(super) fn log(&self, key: &'a Key) -> Option<usize> {
+        self.log_numbers.get(key)
+    }
+
+    pub(super) fn entry(&self, entry: u32) -> &Entry<'a> {
+        &self.entries[entry as usize]
+    }
+
+    pub(super) fn key(&self, entry: u32) -> &'a Key {
+        self.keys[self.entry(entry).log as usize]
+    }
+
+    /// The log and the offset.
+    pub(super) fn location(&self, report: Report) -> (u32, u64) {
+        (self.entry(report.entry).log, report.offset)
+    }
+
+    pub(super) fn slot(&self, entry: u32, offset: u64) -> Option<Slot> {
+        self.slot_numbers.get((entry, offset)).map(|number| self.slots[number])
+    }
+
+    /// The first step of the transaction that an operation is part of.
+    pub(super) fn transaction(&self, operation: u32) -> u32 {
+        self.transactions[operation as usize]
+    }
+
+    /// The poll that shows that a send with an unknown outcome committed.
+    pub(super) fn commit_proof(&self, send: u32) -> Option<Report> {
+        self.commit_proofs[self.transaction(send) as usize]
+    }
+
+    /// The entry of the operation, if it is a send that is known to have committed.
+    pub(super) fn committed_entry(&self, run: &Run<'a>, position: u32) -> Option<u32> {
+        let operation = run.operation(position);
+        let Call::Send { key, value } = &operation.call else { return None };
+        let is_committed = is_ok(operation) || self.commit_proof(position).is_some();
+        is_committed.then(|| self.entry_numbers.get((key, value))).flatten().map(|entry| entry as u32)
+    }
+
+    /// The records that an operation polled.
+    pub(super) fn polled(&self, run: &Run<'a>, poll: u32) -> impl Iterator<Item = Report> + use<'_, 'a> {
+        run.operation(poll).polled_records().unwrap_or_default().iter().filter_map(move |record| {
+            let entry = self.entry_numbers.get((&record.key, &record.value))? as u32;
+            Some(Report { operation: poll, entry, offset: record.offset })
+        })
+    }
+
+    /// The first known record of the same log that lies between two records.
+    pub(super) fn between(&self, lower: Report, higher: Report) -> Option<Report> {
+        if higher.offset.saturating_sub(lower.offset) < 2 {
+            return None;
         }
-        Ok(Ranks { slots, rank_of })
+        let next = self.sorted.partition_point(|report| self.location(*report) <= self.location(lower));
+        self.sorted.get(next).copied().filter(|next| self.location(*next) < self.location(higher))
+    }
+
+    /// The operations that prove a report: for a send with an unknown outcome also the poll that shows its commit.
+    pub(super) fn evidence(&self, run: &Run<'a>, reports: &[Report]) -> Vec<u32> {
+        let proofs = reports.iter().filter_map(|report| self.needed_proof(run.story, *report));
+        reports.iter().copied().chain(proofs).map(|report| report.operation).collect()
+    }
+
+    fn needed_proof(&self, story: Story<'_>, report: Report) -> Option<Report> {
+        let is_send = matches!(story.operations[report.operation as usize].call, Call::Send { .. });
+        self.commit_proof(report.operation).filter(|_| is_send)
+    }
+
+    /// "process 3 polled 7 from offset 2 of x, from 1.204 s to 1.210 s". Leaves out the other records of a poll.
+    pub(super) fn describe(&self, story: Story<'_>, report: Report) -> String {
+        let (value, key) = (self.entry(report.entry).value, self.key(report.entry));
+        let (process, offset) = (story.process(report.operation), report.offset);
+        let did = match story.operations[report.operation as usize].call {
+            Call::Send { .. } => format!("{process} sent {value} to offset {offset} of {key}"),
+            _ => format!("{process} polled {value} from offset {offset} of {key}"),
+        };
+        let described = story.with_outcome(&did, report.operation);
+        match self.needed_proof(story, report) {
+            Some(proof) => format!("{described} (its transaction committed: {})", self.describe(story, proof)),
+            None => described,
+        }
     }
 }
 
-impl Entry<'_> {
-    fn stands_at(&mut self, offset: u64, by: u32, is_poll: bool) {
-        if self.offsets == 0 {
-            self.first = (offset, by);
-        }
-        self.last = (offset, by);
-        self.offsets += 1;
-        self.offsets_polled += u32::from(is_poll);
+/// Keeps the poll that completed first.
+fn keep_earlier(run: &Run<'_>, kept: &mut Option<Report>, poll: Report) {
+    let time = |poll: Report| received_by(run.operation(poll.operation));
+    if kept.is_none_or(|kept| time(poll) < time(kept)) {
+        *kept = Some(poll);
     }
-}
-
-/// The order of all known records.
-pub(super) struct Ranks {
-    pub(super) slots: Vec<u32>,
-    pub(super) rank_of: Vec<u32>,
 }

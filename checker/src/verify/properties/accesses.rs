@@ -34,7 +34,7 @@ pub(super) fn accesses(operation: &Operation) -> Vec<(&Key, Access<'_>)> {
         (Call::Append { value, .. }, _) => Some(Access::Add(value)),
         (_, Some(Returned::Value(value))) => Some(Access::Read(value)),
         (_, Some(Returned::List(list))) => Some(Access::List(list)),
-        (Call::Add { value, .. } | Call::Send { value, .. }, _) => Some(Access::Add(value)),
+        (Call::Add { value, .. }, _) => Some(Access::Add(value)),
         _ => None,
     };
     operation.call.key().zip(access).into_iter().collect()

@@ -1,95 +1,268 @@
 //! Logs with consumers.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
-use rashomon_history::{Call, Key, Outcome, Record, Returned, Value};
+use rashomon_history::{Call, Key, Operation, Outcome, Record, Value};
 
 use super::super::clock::Clock;
-use super::accesses::first_tries;
-use super::{History, over, returned};
+use super::History;
 
-/// The number of offsets that have a value, and of those that were polled; of sends, and of acknowledged ones.
-#[derive(Clone, Copy, Default)]
-struct Counts {
-    offsets: usize,
-    polled: usize,
-    sends: usize,
-    acknowledged: usize,
+/// What the history shows. Transactions are given by their indexes.
+struct Logs<'h, 'a> {
+    transactions: Vec<History<'h, 'a>>,
+    /// The transaction of each send of a value that did not fail.
+    senders: HashMap<(&'a Key, &'a Value), Vec<usize>>,
+    /// For each transaction that is known to have committed, the event from which on that is known.
+    committed: HashMap<usize, u64>,
+    /// The values at each offset, and the offsets of each value.
+    values: BTreeMap<(&'a Key, u64), HashSet<&'a Value>>,
+    offsets: HashMap<(&'a Key, &'a Value), HashSet<u64>>,
 }
 
-/// Whether a log has two values at one offset, a value more often than it was sent, or one that nobody had tried to send
-/// by then; whether polls passed an acknowledged record that no poll returned; or whether a process got offsets in the
-/// wrong order.
+/// Whether the history has one of the violations in `docs/LOGS.md`.
 pub(super) fn are_broken(all: History<'_, '_>, clock: &Clock) -> bool {
-    let tried: Vec<_> = all.iter().copied().filter(|one| !matches!(one.outcome, Outcome::Fail(_))).collect();
-    let tries = first_tries(&tried);
-    let polled = |operation| match returned(operation) {
-        Some(Returned::Records(records)) => records.as_slice(),
-        _ => &[],
-    };
-    // The value at each offset, and whether a poll returned it.
-    let mut log: BTreeMap<(&Key, u64), (&Value, bool)> = BTreeMap::new();
-    let mut ends: HashMap<&Key, u64> = HashMap::new();
-    let mut values: HashMap<(&Key, &Value), Counts> = HashMap::new();
-    let mut last_sent: HashMap<(u64, &Key), u64> = HashMap::new();
-    for operation in clock.each(&tried) {
-        for Record { key, offset, value } in polled(operation) {
-            let there = log.entry((key, *offset)).or_insert((value, true));
-            there.1 = true;
-            let end = ends.entry(key).or_default();
-            *end = (*end).max(*offset);
-            if there.0 != value || tries.get(&(key, value)).is_none_or(|tried| over(operation) < *tried) {
-                return true;
-            }
-        }
-        let Call::Send { key, value } = &operation.call else { continue };
-        let counts = values.entry((key, value)).or_default();
-        counts.sends += 1;
-        counts.acknowledged += usize::from(returned(operation).is_some());
-        if let Some(Returned::Offset(offset)) = returned(operation) {
-            let before = last_sent.insert((operation.process.0, key), *offset);
-            if log.entry((key, *offset)).or_insert((value, false)).0 != value
-                || before.is_some_and(|last| last >= *offset)
-            {
-                return true;
-            }
-        }
-    }
-    for ((key, _), (value, is_polled)) in clock.each(&log) {
-        let counts = values.entry((key, value)).or_default();
-        counts.offsets += 1;
-        counts.polled += usize::from(*is_polled);
-    }
-    let is_lost = |((key, offset), (value, is_polled)): (&(&Key, u64), &(&Value, bool))| {
-        let Counts { polled, acknowledged, .. } = values[&(*key, *value)];
-        !is_polled && polled < acknowledged && ends.get(key).is_some_and(|end| offset < end)
-    };
-    values.values().any(|counts| counts.sends > 0 && counts.offsets > counts.sends)
-        || clock.each(&log).any(is_lost)
-        || skip_or_go_back(all, &log, clock)
+    let logs = Logs::of(all, clock);
+    let is_duplicated = |(record, offsets): (_, &HashSet<u64>)| offsets.len() > logs.senders_of(record).len();
+    logs.values.values().any(|values| values.len() > 1)
+        || logs.offsets.iter().any(|(record, offsets)| is_duplicated((*record, offsets)))
+        || logs.have_uncommitted_polls(clock)
+        || logs.have_reordered_sends(clock)
+        || logs.have_wrong_consumers(clock)
 }
 
-/// Whether a process polled an offset that does not follow the one before, although it did not start anew.
-fn skip_or_go_back(all: History<'_, '_>, log: &BTreeMap<(&Key, u64), (&Value, bool)>, clock: &Clock) -> bool {
-    // Operations of one process that were invoked at the same time are a transaction. A failed one may have polled.
-    let has_transactions =
-        all.windows(2).any(|pair| (pair[0].process, pair[0].invoke_index) == (pair[1].process, pair[1].invoke_index));
-    // How often each process started anew, and whether it is a subscriber: then its group may move it at any time.
-    let mut starts: HashMap<u64, (usize, bool)> = HashMap::new();
-    let mut last: HashMap<(u64, &Key), (u64, usize, u64)> = HashMap::new();
-    clock.each(all).any(|operation| {
-        let (starts, is_subscriber) = starts.entry(operation.process.0).or_default();
-        match (&operation.call, &operation.outcome) {
-            (Call::Assign { keys }, Outcome::Ok(_)) => (*starts, *is_subscriber) = (*starts + 1, keys.is_empty()),
-            (Call::Poll { .. }, Outcome::Fail(_)) if has_transactions => *starts += 1,
-            _ => {}
+fn polled(operation: &Operation) -> &[Record] {
+    operation.polled_records().unwrap_or_default()
+}
+
+fn end(operation: &Operation) -> u64 {
+    operation.complete_index.unwrap_or(u64::MAX)
+}
+
+fn is_ok(operation: &Operation) -> bool {
+    matches!(operation.outcome, Outcome::Ok(_))
+}
+
+fn has_failed(operation: &Operation) -> bool {
+    matches!(operation.outcome, Outcome::Fail(_))
+}
+
+/// The state of a process. `assigned` is empty unless it chose its logs.
+#[derive(Default)]
+struct Consumer<'a> {
+    assigned: &'a [Key],
+    is_subscriber: bool,
+    from_beginning: HashSet<&'a Key>,
+    last: HashMap<&'a Key, u64>,
+}
+
+/// What shows that a record that no consumer got is lost.
+#[derive(Default)]
+struct Passes<'a> {
+    /// The offsets at which polls that did not fail returned each value.
+    consumed: HashMap<(&'a Key, &'a Value), HashSet<u64>>,
+    /// The highest offset of each log with the end of the first poll that returned it, and the highest offset of
+    /// consumers that started at the beginning.
+    highest: HashMap<&'a Key, (u64, u64)>,
+    highest_from_beginning: HashMap<&'a Key, u64>,
+    /// The invocations of the last final poll, and of the first poll with unknown records; `None` stands for all logs.
+    final_polls: HashMap<&'a Key, u64>,
+    unknown_polls: HashMap<Option<&'a Key>, u64>,
+}
+
+impl<'h, 'a> Logs<'h, 'a> {
+    fn of(all: History<'h, 'a>, clock: &Clock) -> Self {
+        let transactions: Vec<History<'h, 'a>> =
+            all.chunk_by(|one, next| one.process == next.process && next.log_details().continues_transaction).collect();
+        let mut senders: HashMap<_, Vec<usize>> = HashMap::new();
+        let mut committed: HashMap<usize, u64> = HashMap::new();
+        for (index, steps) in clock.each(&transactions).enumerate() {
+            for step in steps.iter().filter(|step| !has_failed(step)) {
+                if let Call::Send { key, value } = &step.call {
+                    senders.entry((key, value)).or_default().push(index);
+                }
+            }
+            if is_ok(steps[0]) {
+                committed.insert(index, end(steps[0]));
+            }
         }
-        let Some(Returned::Records(records)) = returned(operation) else { return false };
-        records.iter().any(|Record { key, offset, .. }| {
-            let now = (operation.invoke_index, *starts, *offset);
-            let Some((invoked, start, before)) = last.insert((operation.process.0, key), now) else { return false };
-            let goes_on = start == *starts && (invoked == operation.invoke_index || !*is_subscriber);
-            goes_on && (*offset <= before || log.range((key, before + 1)..(key, *offset)).next().is_some())
+        let mut logs = Self { transactions, senders, committed, values: BTreeMap::new(), offsets: HashMap::new() };
+        let mut known = Vec::new();
+        for poll in clock.each(all) {
+            for Record { key, offset, value } in polled(poll) {
+                known.push((key, *offset, value));
+                if let [sender] = *logs.senders_of((key, value))
+                    && !is_ok(logs.transactions[sender][0])
+                {
+                    let since = logs.committed.entry(sender).or_insert(u64::MAX);
+                    *since = end(poll).min(*since);
+                }
+            }
+        }
+        known
+            .extend(logs.committed_sends().filter_map(|(_, send, key, value)| Some((key, send.sent_offset()?, value))));
+        for &(key, offset, value) in clock.each(&known) {
+            logs.values.entry((key, offset)).or_default().insert(value);
+            logs.offsets.entry((key, value)).or_default().insert(offset);
+        }
+        logs
+    }
+
+    fn senders_of(&self, record: (&'a Key, &'a Value)) -> &[usize] {
+        self.senders.get(&record).map_or(&[], Vec::as_slice)
+    }
+
+    /// By invocation, each with its transaction.
+    fn committed_sends(&self) -> impl Iterator<Item = (usize, &'a Operation, &'a Key, &'a Value)> {
+        let committed = self.transactions.iter().enumerate().filter(|(index, _)| self.committed.contains_key(index));
+        committed.flat_map(|(index, steps)| {
+            steps.iter().filter_map(move |&step| match &step.call {
+                Call::Send { key, value } => Some((index, step, key, value)),
+                _ => None,
+            })
         })
-    })
+    }
+
+    /// Commits each transaction as early as possible: after its invocation, and after all that it polled from. Returns
+    /// whether that is too late for some poll, or some transactions wait for each other.
+    fn have_uncommitted_polls(&self, clock: &Clock) -> bool {
+        let mut earliest: Vec<u64> = self.transactions.iter().map(|steps| steps[0].invoke_index).collect();
+        let mut waits = vec![0_usize; earliest.len()];
+        let mut readers: Vec<Vec<(usize, u64)>> = vec![Vec::new(); earliest.len()];
+        for (reader, steps) in clock.each(&self.transactions).enumerate() {
+            for (poll, record) in steps.iter().flat_map(|poll| polled(poll).iter().map(move |record| (poll, record))) {
+                match *self.senders_of((&record.key, &record.value)) {
+                    [sender] => {
+                        waits[reader] += 1;
+                        readers[sender].push((reader, end(poll)));
+                    }
+                    [first, ..] if earliest[first] <= end(poll) => {}
+                    _ => return true,
+                }
+            }
+        }
+        let mut ready: Vec<usize> = (0..waits.len()).filter(|index| waits[*index] == 0).collect();
+        while let Some(sender) = ready.pop() {
+            for &(reader, polled_by) in &readers[sender] {
+                if polled_by < earliest[sender] {
+                    return true;
+                }
+                earliest[reader] = earliest[reader].max(earliest[sender]);
+                waits[reader] -= 1;
+                ready.extend((waits[reader] == 0).then_some(reader));
+            }
+        }
+        waits.iter().any(|waits| *waits > 0)
+    }
+
+    fn have_reordered_sends(&self, clock: &Clock) -> bool {
+        let mut last: HashMap<(u64, &Key), (usize, u64)> = HashMap::new();
+        clock.each(self.committed_sends()).any(|(index, send, key, value)| {
+            let polled_at = self.offsets.get(&(key, value)).filter(|_| self.senders_of((key, value)).len() == 1);
+            let Some(offset) = send.sent_offset().or_else(|| polled_at?.iter().next().copied()) else { return false };
+            last.insert((send.process.0, key), (index, offset)).is_some_and(|(earlier, before)| {
+                offset <= before && (earlier == index || is_ok(self.transactions[earlier][0]))
+            })
+        })
+    }
+
+    /// Whether a consumer went back or skipped a record, or all consumers missed one.
+    fn have_wrong_consumers(&self, clock: &Clock) -> bool {
+        let subscribes = |step: &&Operation| matches!(&step.call, Call::Assign { keys } if keys.is_empty());
+        let is_subscriber = self.transactions.iter().any(|steps| steps.iter().any(subscribes));
+        let mut consumers: HashMap<u64, Consumer<'a>> = HashMap::new();
+        let mut passes = Passes::default();
+        for steps in clock.each(&self.transactions) {
+            let new = || Consumer { is_subscriber, ..Consumer::default() };
+            let consumer = consumers.entry(steps[0].process.0).or_insert_with(new);
+            let rebalanced = &steps[0].log_details().rebalanced;
+            consumer.keep(|key| !rebalanced.contains(key));
+            let mut reached: HashMap<&Key, u64> = HashMap::new();
+            for &step in *steps {
+                consumer.assign(step);
+                passes.add(step, consumer);
+                for Record { key, offset, .. } in polled(step).iter().filter(|one| !rebalanced.contains(&one.key)) {
+                    let kept = consumer.last.get(key).copied().filter(|_| !consumer.is_subscriber);
+                    if let Some(before) = reached.insert(key, *offset).or(kept)
+                        && (*offset <= before || self.values.range((key, before + 1)..(key, *offset)).next().is_some())
+                    {
+                        return true;
+                    }
+                }
+            }
+            if is_ok(steps[0]) {
+                consumer.last.extend(reached);
+            } else if !has_failed(steps[0]) && steps.iter().any(|step| matches!(step.call, Call::Poll { .. })) {
+                consumer.keep(|_| false);
+            }
+        }
+        self.have_lost_records(&passes, clock)
+    }
+
+    fn have_lost_records(&self, passes: &Passes<'a>, clock: &Clock) -> bool {
+        let mut committed: HashMap<(&Key, &Value), usize> = HashMap::new();
+        self.committed_sends().for_each(|(_, _, key, value)| *committed.entry((key, value)).or_default() += 1);
+        let steps = self.transactions.iter().flat_map(|steps| steps.iter());
+        let returned: HashSet<_> = steps.flat_map(|step| polled(step)).map(|one| (&one.key, &one.value)).collect();
+        clock.each(self.committed_sends()).any(|(index, send, key, value)| {
+            let is_missed_at_end = passes.final_polls.get(key).is_some_and(|invoked| self.committed[&index] < *invoked);
+            let Some(offset) = send.sent_offset() else { return is_missed_at_end && !returned.contains(&(key, value)) };
+            let is_consumed = passes
+                .consumed
+                .get(&(key, value))
+                .is_some_and(|offsets| offsets.contains(&offset) || offsets.len() >= committed[&(key, value)]);
+            let unknown = [None, Some(key)].into_iter().filter_map(|key| passes.unknown_polls.get(&key)).min();
+            let is_passed = passes.highest.get(key).is_some_and(|(highest, polled_by)| {
+                offset < *highest && unknown.is_none_or(|invoked| polled_by < invoked)
+            });
+            let is_passed_from_beginning = passes.highest_from_beginning.get(key).is_some_and(|high| offset < *high);
+            !is_consumed && (is_missed_at_end || is_passed || is_passed_from_beginning)
+        })
+    }
+}
+
+impl<'a> Consumer<'a> {
+    /// Forgets the positions in all other logs.
+    fn keep(&mut self, is_kept: impl Fn(&Key) -> bool) {
+        self.last.retain(|key, _| is_kept(key));
+        self.from_beginning.retain(|key| is_kept(key));
+    }
+
+    fn assign(&mut self, step: &'a Operation) {
+        let (Call::Assign { keys }, false) = (&step.call, has_failed(step)) else { return };
+        let assigned = if is_ok(step) { keys.as_slice() } else { &[] };
+        let keeps = step.log_details().keeps_positions;
+        let continues = keeps && !self.is_subscriber;
+        self.keep(|key| continues && assigned.contains(key));
+        if !keeps {
+            self.from_beginning.extend(assigned);
+        }
+        (self.assigned, self.is_subscriber) = (assigned, assigned.is_empty());
+    }
+}
+
+impl<'a> Passes<'a> {
+    fn add(&mut self, poll: &'a Operation, consumer: &Consumer<'a>) {
+        let (Call::Poll { keys }, false) = (&poll.call, has_failed(poll)) else { return };
+        let keys = if keys.is_empty() { consumer.assigned } else { keys };
+        if poll.polled_records().is_none() {
+            for key in keys.iter().map(Some).chain(keys.is_empty().then_some(None)) {
+                self.unknown_polls.entry(key).or_insert(poll.invoke_index);
+            }
+        }
+        if poll.is_final && is_ok(poll) {
+            let complete = keys.iter().filter(|key| consumer.from_beginning.contains(key));
+            self.final_polls.extend(complete.map(|key| (key, poll.invoke_index)));
+        }
+        for Record { key, offset, value } in polled(poll) {
+            self.consumed.entry((key, value)).or_default().insert(*offset);
+            let highest = self.highest.entry(key).or_insert((*offset, end(poll)));
+            if highest.0 < *offset {
+                *highest = (*offset, end(poll));
+            }
+            if consumer.from_beginning.contains(key) {
+                let highest = self.highest_from_beginning.entry(key).or_default();
+                *highest = (*highest).max(*offset);
+            }
+        }
+    }
 }

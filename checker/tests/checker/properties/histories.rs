@@ -23,6 +23,7 @@ pub(super) fn operation(process: u64, call: Call, outcome: Outcome, invoked: u64
         completed: Some(TimeNs(completed * MILLISECOND)),
         invoke_index: invoked,
         complete_index: Some(completed),
+        log: None,
     }
 }
 

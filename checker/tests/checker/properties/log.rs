@@ -1,13 +1,12 @@
-//! Logs: the test finds every anomaly by its definition, from the whole history.
+//! Logs without transactions, in which values repeat: the test counts anomalies by their definitions. For the others,
+//! `check` compares the verdict with that of the verifier.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_checker::properties::Property;
 use rashomon_history::{Call, Key, Operation, Outcome, Record, Returned, Value};
 
-use super::histories::{
-    Tally, check, count, is_earlier, is_failed, is_ok, operation, outcome, over, sessions, shuffle, verdict,
-};
+use super::histories::{Tally, check, count, is_failed, operation, outcome, over, sessions, shuffle};
 use crate::source::Source;
 
 fn random(source: &mut Source) -> Vec<Operation> {
@@ -48,7 +47,7 @@ fn random(source: &mut Source) -> Vec<Operation> {
                 (Call::Poll { keys: vec![key] }, outcome(source, Returned::Records(records), 5, 5))
             }
             _ => {
-                let outcome = outcome(source, Returned::Done, 5, 30);
+                let outcome = outcome(source, Returned::Done, 0, 30);
                 if matches!(outcome, Outcome::Ok(_)) {
                     ends[process as usize] = [source.below(3) as usize, 0];
                 }
@@ -114,30 +113,14 @@ fn anomalies(history: &[Operation], log: &str) -> BTreeMap<&'static str, u64> {
             (false, false) => add("unexpected", 1),
         }
     }
-    let end = polled.iter().map(|(_, record)| record.offset).max();
-    for (_, value, offset) in sends().filter(|(send, ..)| is_ok(send)) {
-        let seen: BTreeSet<u64> =
-            polled.iter().filter(|(_, record)| record.value == *value).map(|(_, record)| record.offset).collect();
-        let acknowledged = sends().filter(|(send, other, _)| *other == value && is_ok(send)).count();
-        let is_seen = offset.is_some_and(|offset| seen.contains(&offset)) || seen.len() >= acknowledged;
-        let is_passed = offset.is_some_and(|offset| end.is_some_and(|end| offset < end));
-        add("lost", u64::from(!is_seen && is_passed));
-        add("unseen", u64::from(!is_seen && !is_passed));
-        add("seen", u64::from(!seen.is_empty()));
-    }
-    for (later, _, offset) in sends() {
-        let before = sends().filter(|(earlier, _, before)| is_earlier(earlier, later) && before.is_some());
-        let last = before.max_by_key(|(earlier, ..)| earlier.invoke_index).and_then(|(.., before)| before);
-        let goes_back = matches!((last, offset), (Some(before), Some(offset)) if offset <= before);
-        add("nonmonotonic-send", u64::from(goes_back));
-    }
     for process in 0..3 {
         let mut own: Vec<&Operation> = history.iter().filter(|operation| operation.process.0 == process).collect();
         own.sort_by_key(|operation| operation.invoke_index);
         let mut last: Option<u64> = None;
         for operation in own {
-            if is_ok(operation) && matches!(operation.call, Call::Assign { .. }) {
-                last = None;
+            match (&operation.call, &operation.outcome) {
+                (Call::Assign { .. }, Outcome::Ok(_)) | (Call::Poll { .. }, Outcome::Info(_)) => last = None,
+                _ => {}
             }
             for record in records(operation).iter().filter(|record| record.key.as_str() == log) {
                 if let Some(last) = last {
@@ -161,36 +144,12 @@ fn logs_are_held_against_their_definitions() {
         let report = check(&Property::Log, &history);
         let (left, right) = (anomalies(&history, "a"), anomalies(&history, "b"));
         let of = |name: &str| left.get(name).unwrap_or(&0) + right.get(name).unwrap_or(&0);
-        let names = [
-            "inconsistent-offset",
-            "duplicated",
-            "aborted-read",
-            "unexpected",
-            "lost",
-            "nonmonotonic-send",
-            "nonmonotonic-poll",
-            "poll-skip",
-        ];
-        for name in names.into_iter().chain(["unseen"]) {
+        let names =
+            ["inconsistent-offset", "duplicated", "aborted-read", "unexpected", "nonmonotonic-poll", "poll-skip"];
+        for name in names {
             assert_eq!(count(&report, name), of(name), "{name} of {history:#?}\n{report:#?}");
             *seen.entry(name).or_insert(0) += usize::from(of(name) > 0);
         }
-        let acknowledged = history.iter().filter(|send| is_ok(send) && matches!(send.call, Call::Send { .. }));
-        let first = acknowledged.clone().map(over).min();
-        let offsets = acknowledged.filter(|send| matches!(send.outcome, Outcome::Ok(Returned::Offset(_)))).count();
-        let is_later = |poll: &Operation| first.is_some_and(|first| first < poll.invoke_index);
-        let is_polled_later =
-            history.iter().any(|poll| is_ok(poll) && matches!(poll.call, Call::Poll { .. }) && is_later(poll));
-        let expected = if names.iter().any(|name| of(name) > 0) {
-            "invalid"
-        } else if offsets > 1 && !is_polled_later {
-            "valid"
-        } else if of("seen") == 0 {
-            "unknown"
-        } else {
-            "valid"
-        };
-        assert_eq!(verdict(&report), expected, "{history:#?}");
         tally.add(&report);
     }
     eprintln!("{seen:?}");

@@ -132,8 +132,8 @@ fn a_record_that_all_polls_went_past_is_lost() {
     assert_eq!(told(&report), [(AnomalyKind::Lost, vec![1, 4]), (AnomalyKind::PollSkip, vec![1, 3, 4])]);
     assert_eq!(
         report.anomalies[0].explanation,
-        "process 1 sent 11 to k, to offset 1, from 0.002 s to 0.003 s; no poll brought it, although one came to offset 2: \
-         process 2 called poll k, which returned [k@2: 12], from 0.008 s to 0.009 s."
+        "process 1 sent 11 to offset 1 of k, from 0.002 s to 0.003 s. No poll returned this record, although process 2 \
+         polled 12 from offset 2 of k, from 0.008 s to 0.009 s."
     );
     // A process that assigns itself logs again can start at any offset.
     let assign = (2, Call::Assign { keys: vec!["k".into()] }, Returned::Done);
@@ -145,8 +145,8 @@ fn a_record_that_all_polls_went_past_is_lost() {
 }
 
 #[test]
-fn a_record_that_no_poll_came_to_is_unseen_but_allowed() {
-    let history = in_turn(&[send(1, 10, 0), send(1, 11, 1), poll(2, &[(0, 10)])]);
+fn a_record_that_was_sent_after_the_last_poll_is_unseen_but_allowed() {
+    let history = in_turn(&[send(1, 10, 0), poll(2, &[(0, 10)]), send(1, 11, 1)]);
     let report = check(&Property::Log, &history);
     assert!(report.verdict.is_valid() && report.anomalies.is_empty());
     assert_eq!((report.allowed[0].kind, count(&report, "unseen")), (AnomalyKind::Unseen, 1));
@@ -160,8 +160,8 @@ fn two_values_at_one_offset_are_told_with_both_who_say_so() {
     assert_eq!(kinds, [AnomalyKind::Unexpected, AnomalyKind::InconsistentOffset]);
     assert_eq!(
         report.anomalies[1].explanation,
-        "process 1 sent 10 to k, to offset 0, from 0.000 s to 0.001 s, with 10 at offset 0; but process 2 called poll \
-         k, which returned [k@0: 99], from 0.002 s to 0.003 s, with 99 at offset 0."
+        "Offset 0 of k has two values: process 1 sent 10 to offset 0 of k, from 0.000 s to 0.001 s; but process 2 \
+         polled 99 from offset 0 of k, from 0.002 s to 0.003 s."
     );
 }
 

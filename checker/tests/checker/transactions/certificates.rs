@@ -173,6 +173,7 @@ fn recorded(transactions: &[Small]) -> Vec<Operation> {
             completed: Some(TimeNs(completed)),
             invoke_index: invoked,
             complete_index: Some(completed),
+            log: None,
         }
     };
     transactions.iter().map(operation).collect()

@@ -34,6 +34,7 @@ impl Recording {
             completed: Some(TimeNs(completed * 1_000_000)),
             invoke_index: invoked,
             complete_index: Some(completed),
+            log: None,
         });
         self.moment += 1;
     }

@@ -1,0 +1,122 @@
+//! Committed records that no consumer got.
+//!
+//! Such a record is lost if a consumer came past it, or if a final poll did not return it. An empty poll alone proves
+//! nothing: the consumer may lag, or wait for an open transaction. Then the verdict is unknown.
+
+use super::super::report::{AnomalyKind, PropertyWhy};
+use super::super::run::{Doubt, Halt, Run, completed};
+use super::super::story::Story;
+use super::consumers::Progress;
+use super::records::{Records, Report};
+use super::{has_failed, is_ok, received_by};
+
+/// A committed send whose record no poll returned, except polls that failed.
+#[derive(Clone, Copy)]
+struct Missing {
+    send: u32,
+    entry: u32,
+    offset: Option<u64>,
+    failed_poll: Option<u32>,
+}
+
+/// Reports missing records. Returns a doubt if it is unknown whether some of them are lost.
+pub(super) fn check<'a>(run: &mut Run<'a>, records: &Records<'a>, progress: &[Progress]) -> Result<Doubt, Halt> {
+    let (mut first_overdue, mut overdue) = (None, 0_u64);
+    for index in 0..run.order.len() {
+        run.step()?;
+        let send = run.order[index];
+        let Some(entry) = records.committed_entry(run, send) else { continue };
+        run.count("committed", 1);
+        run.count("committed-polled", u64::from(records.entry(entry).first_poll.is_some()));
+        let Some(missing) = Missing::of(run, records, send, entry) else { continue };
+        let progress = &progress[records.entry(entry).log as usize];
+        let committed_by = match records.commit_proof(send) {
+            Some(proof) => received_by(run.operation(proof.operation)),
+            None => completed(run.operation(send)),
+        };
+        let is_later = |poll: &u32| committed_by < run.operation(*poll).invoke_index;
+        let is_overdue = progress.last_poll.as_ref().is_some_and(is_later);
+        let final_poll = progress.last_final_poll.filter(is_later);
+        if let Some(higher) = missing.passed_by(run, progress) {
+            missing.report_lost(run, records, higher.operation, |story| records.describe(story, higher));
+        } else if let Some(poll) = final_poll {
+            missing.report_lost(run, records, poll, |story| {
+                let process = story.process(poll);
+                story.with_outcome(&format!("{process} read the log from its beginning, with a final poll"), poll)
+            });
+        } else {
+            run.remark(AnomalyKind::Unseen, Some(records.key(entry)), &[send], |story| {
+                format!("{}; no successful poll returned this record.", missing.describe(story, records))
+            });
+            if is_overdue {
+                overdue += 1;
+                first_overdue.get_or_insert(missing);
+            }
+        }
+    }
+    Ok(first_overdue.map(|first| {
+        PropertyWhy::undecided(format!(
+            "{overdue} of {} committed records were never polled, although consumers polled later. The first: {}. \
+             They are lost, or the consumers lag. To decide, assign the logs from the beginning, poll until nothing \
+             is left, and mark these polls as final",
+            run.counted("committed"),
+            first.describe(run.story, records)
+        ))
+    }))
+}
+
+impl Missing {
+    fn of<'a>(run: &Run<'a>, records: &Records<'a>, send: u32, entry: u32) -> Option<Self> {
+        let (offset, value) = (run.operation(send).sent_offset(), records.entry(entry));
+        let poll = offset.and_then(|offset| records.slot(entry, offset)?.poll);
+        let is_missing = match offset {
+            // A value that was polled at another offset is duplicated, not lost.
+            Some(_) => poll.is_none_or(|poll| has_failed(run.operation(poll))) && value.consumed < value.committed,
+            None => value.first_poll.is_none(),
+        };
+        is_missing.then_some(Self { send, entry, offset, failed_poll: poll })
+    }
+
+    /// A record with a higher offset that no consumer can have reached before this record was consumed.
+    fn passed_by(self, run: &Run<'_>, progress: &Progress) -> Option<Report> {
+        let offset = self.offset?;
+        // Other consumers start at the position of their group, which a poll with unknown records may have moved.
+        let is_certain = |higher: &Report| {
+            let polled_by = received_by(run.operation(higher.operation));
+            progress.first_unknown_poll.is_none_or(|unknown| polled_by < run.operation(unknown).invoke_index)
+        };
+        let candidates = [progress.highest_from_beginning, progress.highest.filter(is_certain)];
+        candidates.into_iter().flatten().find(|higher| offset < higher.offset)
+    }
+
+    fn report_lost<'a>(
+        self,
+        run: &mut Run<'a>,
+        records: &Records<'a>,
+        poll: u32,
+        describe_poll: impl FnOnce(Story<'a>) -> String,
+    ) {
+        let proof = records.commit_proof(self.send).map(|proof| proof.operation);
+        let evidence: Vec<u32> = [self.send, poll].into_iter().chain(proof).chain(self.failed_poll).collect();
+        let (kind, polls) = match self.failed_poll {
+            // The record is in the log, but the position moved past it without a commit.
+            Some(_) => (AnomalyKind::PollSkip, "Only polls that failed"),
+            None if is_ok(run.operation(self.send)) => (AnomalyKind::Lost, "No poll"),
+            None => (AnomalyKind::Partial, "No poll"),
+        };
+        run.violation(kind, Some(records.key(self.entry)), &evidence, |story| {
+            let (sent, polled) = (self.describe(story, records), describe_poll(story));
+            format!("{sent}. {polls} returned this record, although {polled}.")
+        });
+    }
+
+    fn describe(self, story: Story<'_>, records: &Records<'_>) -> String {
+        match (self.offset, records.commit_proof(self.send)) {
+            (Some(offset), _) => records.describe(story, Report { operation: self.send, entry: self.entry, offset }),
+            (None, Some(proof)) => {
+                format!("{} (its transaction committed: {})", story.whole(self.send), records.describe(story, proof))
+            }
+            (None, None) => story.whole(self.send),
+        }
+    }
+}
