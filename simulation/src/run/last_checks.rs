@@ -14,17 +14,25 @@ use crate::world::Token;
 
 /// Their tokens count down from here, so that a late response does not count for the next probe.
 const WRITE_PROBES: Token = Token(u64::MAX - 3);
+/// A probe without a response is repeated after this fraction of the time limit.
+const MIN_WRITE_ATTEMPTS: u64 = 4;
 
 impl<S: SimulatedSystem> Run<'_, S> {
     /// One of these nodes must accept a write.
     pub(super) fn demand_write(&mut self, nodes: &BTreeSet<NodeId>) {
         let Some(write) = S::write_probe(self.plan).filter(|_| !self.lifecycle.majority_lost) else { return };
-        let token = Token(self.probe_token.0.min(WRITE_PROBES.0) - 1);
-        (self.probe_token, self.probe_answered, self.probe_refusal) = (token, false, None);
+        (self.probe_answered, self.probe_refusal) = (false, None);
         let bound_us = self.liveness_bound_us();
-        for _ in 0..bound_us / PROBE_US {
+        let give_up = self.now().after(bound_us);
+        while self.now() < give_up {
+            let token = Token(self.probe_token.0.min(WRITE_PROBES.0) - 1);
+            (self.probe_token, self.open_probes) = (token, nodes.len());
             nodes.iter().for_each(|node| self.cluster.ask(*node, token, write.clone()));
-            if self.go_on_until(PROBE_US, |run| run.probe_answered) || self.is_over() || !self.can_work() {
+            self.go_on_until(PROBE_US, |run| run.probe_answered);
+            // Probes that are sent faster than a slow network replicates them pile up in the logs, until all of them time out.
+            let timeout_us = (bound_us / MIN_WRITE_ATTEMPTS).min(give_up.since(self.now()));
+            self.go_on_until(timeout_us, |run| run.probe_answered || run.open_probes == 0);
+            if self.probe_answered || self.is_over() || !self.can_work() {
                 return;
             }
         }

@@ -73,6 +73,8 @@ pub(super) struct Run<'a, S: SimulatedSystem> {
     /// The response to the last probe, see [`super::settle`].
     pub(super) probe_answered: bool,
     pub(super) probe_token: Token,
+    /// The write probes of the last attempt that have no response yet.
+    pub(super) open_probes: usize,
     /// The last refusal of a probe, except for redirects.
     pub(super) probe_refusal: Option<String>,
     /// The nodes that are already cut off when the liveness phase starts.
@@ -115,6 +117,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
             final_reads_made: Vec::new(),
             probe_answered: false,
             probe_token: READ_PROBE,
+            open_probes: 0,
             probe_refusal: None,
             isolated: BTreeSet::new(),
             plan,

@@ -243,6 +243,7 @@ impl<S: SimulatedSystem> Run<'_, S> {
     }
 
     pub(super) fn probed(&mut self, result: Result<ResponseOf<S>, Lost>) {
+        self.open_probes = self.open_probes.saturating_sub(1);
         let Ok(response) = result else { return };
         self.probe_answered |= S::is_answer(&response);
         let response = self.shared.respond(response);

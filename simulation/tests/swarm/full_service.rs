@@ -54,12 +54,18 @@ fn reads(request: &KvRequest, prefix: &str) -> bool {
     matches!(request, KvRequest::Query(Query::Read { key }) if key.to_string().starts_with(prefix))
 }
 
+fn is_write_probe(request: &KvRequest) -> bool {
+    const KEY: &[u8] = b"rashomon-probe";
+    matches!(request, KvRequest::Command(command) if command.windows(KEY.len()).any(|part| part == KEY))
+}
+
 /// Each flaw, and the violation that it must cause.
-const FLAWS: [(Drops, Option<&str>); 4] = [
+const FLAWS: [(Drops, Option<&str>); 5] = [
     (|_| false, None),
     (|request| reads(request, "client-probe"), Some("client-stuck")),
     (|request| reads(request, "explored"), Some("request-hangs")),
     (|request| matches!(request, KvRequest::TransferLeadership { .. }), Some("no-transfer")),
+    (is_write_probe, Some("no-write")),
 ];
 
 struct FlawedStore;
@@ -104,6 +110,10 @@ impl SimulatedSystem for FlawedStore {
 
     fn client_probe(_: &Plan, _: u64) -> Vec<Call> {
         vec![Call::Read { key: "client-probe".into() }]
+    }
+
+    fn write_probe(plan: &Plan) -> Option<KvRequest> {
+        Correct::write_probe(plan)
     }
 
     fn is_answer(response: &KvResponse) -> bool {

@@ -3,4 +3,5 @@
 mod detection;
 mod full_service;
 mod random_plans;
+mod slow_network;
 mod tuning;
