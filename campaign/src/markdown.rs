@@ -29,7 +29,7 @@ pub fn markdown(summary: &Summary) -> String {
             text += &format!("\n### {title}\n\n{entries}");
         }
     }
-    text += "\n### All combinations\n\n| | combination | verdict | lost writes | runs | result |\n|---|---|---|---|---|---|\n";
+    text += "\n### All combinations\n\n| | combination | verdict | checked | lost writes | runs | result |\n|---|---|---|---|---|---|---|\n";
     text.extend(summary.combinations.iter().take(ROWS).map(row));
     if let Some(more @ 1..) = summary.combinations.len().checked_sub(ROWS) {
         text += &format!("\n{more} more are in `summary.json`.\n");
@@ -59,9 +59,10 @@ fn row(combination: &CombinationSummary) -> String {
     };
     let lost = combination.lost_writes.map_or(String::new(), |writes| format!("{:.1} %", writes.percent()));
     format!(
-        "| {mark} | {} | {} | {lost} | {} | {} |\n",
+        "| {mark} | {} | {} | {} | {lost} | {} | {} |\n",
         code(&combination.combination.title()).replace('|', r"\|"),
         combination.verdict,
+        escape(&combination.checked.join(", ")),
         combination.finished_runs(),
         escape(&clip(&combination.explanation, EXPLANATION_CHARS)),
     )

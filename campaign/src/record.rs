@@ -18,6 +18,9 @@ pub struct RunRecord {
     pub summary: String,
     /// The reason for the verdict, in one paragraph.
     pub reason: String,
+    /// The consistency levels and properties that were checked: `read-committed`, `bank`, ...
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checked: Vec<String>,
     /// The kind of the first violation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,

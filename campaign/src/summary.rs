@@ -1,5 +1,6 @@
 //! The result of a campaign, as it is saved in `summary.json`.
 
+use std::collections::HashSet;
 use std::fmt;
 
 use jiff::SignedDuration;
@@ -112,6 +113,9 @@ pub struct CombinationSummary {
     pub verdict: Verdict,
     /// The reason for the outcome in a sentence; empty if there is nothing to say.
     pub explanation: String,
+    /// The consistency levels and properties that its runs have checked.
+    #[serde(default)]
+    pub checked: Vec<String>,
     /// The number of runs by result.
     pub runs: RunCounts,
     /// The first invalid run. If there is none, the first one without a verdict, or else the first unknown one.
@@ -211,6 +215,7 @@ impl CombinationSummary {
             is_new: first_seen.as_ref().is_some_and(|seen| seen.began == began),
             first_seen,
             first_failure: failure.cloned(),
+            checked: distinct(finished.iter().flat_map(|run| &run.checked)),
             lost_writes: lost_writes(&finished),
             seconds: finished.iter().map(|run| run.seconds).sum(),
         }
@@ -251,6 +256,12 @@ impl RunCounts {
             _ => Verdict::Unknown,
         }
     }
+}
+
+/// Each name once, in the order of their first appearance.
+pub(crate) fn distinct<'a>(names: impl Iterator<Item = &'a String>) -> Vec<String> {
+    let mut listed = HashSet::new();
+    names.filter(|name| listed.insert(*name)).cloned().collect()
 }
 
 /// The lost writes of all runs with a verdict. `None` if the number of an invalid run is not known.

@@ -31,6 +31,7 @@ fn record(plan: &Plan, seed: u64, outcome: RunOutcome, summary: &str) -> RunReco
         outcome,
         summary: summary.into(),
         reason: summary.into(),
+        checked: vec!["read-committed".into()],
         kind: None,
         lost_writes: None,
         command: format!("rashomon test redis --seed {seed}"),

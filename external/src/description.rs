@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Protocol, logs};
 pub use error::DescriptionError;
-pub use parts::{File, Install, Process, Setup, Version};
+pub use parts::{File, Install, Process, Setup, SystemVersion, Version};
 pub use probe::Probe;
 pub use setting::{Setting, SettingType};
 
@@ -35,6 +35,9 @@ pub struct Description {
     /// One sentence for lists and reports.
     #[serde(default)]
     pub about: String,
+    /// The version of the system, for reports; by default the output of the command in `install.version`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<SystemVersion>,
     /// How clients talk to it.
     pub protocol: Protocol,
     /// The workloads that it supports; the first is the default.
@@ -123,6 +126,14 @@ impl Description {
     /// The folder of the TOML file, if it was read from one.
     pub(crate) fn folder(&self) -> Option<&Path> {
         self.folder.as_deref()
+    }
+
+    /// The command that prints the version of the system.
+    pub(crate) fn version_command(&self) -> Option<&Vec<String>> {
+        match self.version.as_ref()? {
+            SystemVersion::Command(command) => Some(command),
+            SystemVersion::Text(_) => None,
+        }
     }
 
     /// A word of a command: a path relative to the TOML file becomes an absolute one.

@@ -39,12 +39,12 @@ pub fn default_patterns() -> Vec<String> {
     PATTERNS.map(str::to_owned).into()
 }
 
-/// Finds the lines of a log that contain one of the texts: the first ones, if there are many.
+/// Finds the lines in the first `size` bytes of a log that contain one of the texts: the first ones, if there are many.
 ///
 /// # Errors
 /// The file can't be read.
-pub fn scan(log: &Path, patterns: &[String]) -> io::Result<Vec<LogMatch>> {
-    let mut log = BufReader::new(File::open(log)?);
+pub fn scan(log: &Path, size: u64, patterns: &[String]) -> io::Result<Vec<LogMatch>> {
+    let mut log = BufReader::new(File::open(log)?.take(size));
     let (mut matches, mut bytes, mut line) = (Vec::new(), Vec::new(), 0);
     while matches.len() < MATCHES_MAX {
         bytes.clear();
@@ -74,10 +74,10 @@ mod tests {
         let long = "x".repeat(300_000);
         std::fs::write(&log, format!("started\n{long}panic: too late\npanic: boom\n\nWARNING: DATA RACE\nno panic"))
             .unwrap();
-        let found = scan(&log, &default_patterns()).unwrap();
+        let found = scan(&log, u64::MAX, &default_patterns()).unwrap();
         let expected = [(3, "panic: boom"), (5, "WARNING: DATA RACE")];
         assert_eq!(found, expected.map(|(line, text)| LogMatch { line, text: text.into() }));
-        assert_eq!(scan(&log, &[]).unwrap(), []);
-        assert!(scan(&folder.path().join("none"), &[]).is_err());
+        assert_eq!(scan(&log, u64::MAX, &[]).unwrap(), []);
+        assert!(scan(&folder.path().join("none"), u64::MAX, &[]).is_err());
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rashomon_harness::{
     Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, LockSettings, Plan, Setting, Settings,
-    SetupCommand, Sizes, System, SystemError, has_leases,
+    SetupCommand, Sizes, System, SystemError, has_leases, version_in,
 };
 use rashomon_history::Call;
 use rashomon_nemesis::FaultKind;
@@ -19,7 +19,11 @@ use rashomon_workloads::{COPY, Parameters, Workload};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::description::SystemVersion;
 use crate::{Description, DescriptionError, Installer, Programs, Protocol};
+
+/// The time limit for the command that prints the version.
+const VERSION_DEADLINE: Duration = Duration::from_secs(30);
 
 /// A system that a TOML file describes.
 #[derive(Debug)]
@@ -206,6 +210,21 @@ impl System for DescribedSystem {
 
     fn programs(&self, plan: &Plan) -> Option<String> {
         self.installed(plan).ok().map(ToString::to_string)
+    }
+
+    fn version(&self, plan: &Plan) -> Option<String> {
+        match &self.description.version {
+            Some(SystemVersion::Text(version)) => Some(version.clone()),
+            Some(SystemVersion::Command(_)) => None,
+            None => version_in(self.installed(plan).ok()?.version()),
+        }
+    }
+
+    fn version_command(&self, cluster: &Cluster<'_>) -> Result<Option<SetupCommand>, SystemError> {
+        let host = &cluster.hosts[0];
+        let Some(command) = self.template(cluster, host)?.version()? else { return Ok(None) };
+        let command = self.node_command(self.installed(cluster.plan)?, &command, &host.data);
+        Ok(Some(SetupCommand { node: host.node, command, within: VERSION_DEADLINE }))
     }
 
     fn ready_deadline(&self) -> Duration {

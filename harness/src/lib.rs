@@ -23,6 +23,7 @@ mod simulation;
 mod simulation_settings;
 mod system;
 mod tunable;
+mod version;
 
 pub use access::{Access, AccessError, Login, http_client};
 pub use check_result::CheckResult;
@@ -46,3 +47,4 @@ pub use simulation::{Check, Lifecycle, RandomContext, Simulated, SimulationLimit
 pub use simulation_settings::{DiskOptions, NetworkOptions, RaftSettings, Simulation, Traffic, Trigger};
 pub use system::{RunResult, StoppedNode, System, SystemError, SystemRef};
 pub use tunable::Tunable;
+pub use version::version_in;

@@ -146,6 +146,19 @@ pub trait System: fmt::Debug + Send + Sync {
         None
     }
 
+    /// The version of the system, for reports and lists of runs: `15.4`.
+    fn version(&self, _plan: &Plan) -> Option<String> {
+        None
+    }
+
+    /// A command that prints the version. It runs after the [`setup`](System::setup), and overrides [`version`](System::version).
+    ///
+    /// # Errors
+    /// Why the command can't be determined.
+    fn version_command(&self, _cluster: &Cluster<'_>) -> Result<Option<SetupCommand>, SystemError> {
+        Ok(None)
+    }
+
     /// How long the cluster may take to become ready after its start, and after the last fault.
     fn ready_deadline(&self) -> Duration {
         Duration::from_secs(15)

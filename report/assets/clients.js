@@ -7,6 +7,8 @@ class Columns {
   static BAR = 5;
   /** The shades of `cells`, the most important last. The outcomes follow. */
   static PALE = 1;
+  /** The nodes that are collected for a lane: two are named, and a third one shows that there are more. */
+  static NODES = 3;
 
   constructor(operations, fits, view, rows, latency) {
     const width = Math.ceil(view.right - view.left);
@@ -15,9 +17,11 @@ class Columns {
     this.rates = OUTCOMES.map(() => new Uint32Array(Math.ceil(width / Columns.BAR)));
     this.latencies = new Uint8Array(latency ? this.dots * latency.rows : 0);
     this.cells = new Uint8Array(width * rows.count);
+    /** By lane: the first nodes that responded to its visible operations, followed by 0. */
+    this.nodes = new Uint16Array(rows.of.length * Columns.NODES);
     this.first = operations.firstAt(view.from);
-    const { start, end, ended, outcome, lane, count } = operations;
-    const { cells, rates, latencies, dots } = this, { from: begin, scale } = view;
+    const { start, end, ended, outcome, lane, node, count } = operations;
+    const { cells, rates, latencies, dots, nodes } = this, { from: begin, scale } = view;
     let i = this.first;
     for (; i < count && start[i] <= view.to; i++) {
       if (end[i] < begin) continue;
@@ -29,6 +33,9 @@ class Columns {
         for (let cell = row + (start[i] > begin ? (start[i] - begin) * scale | 0 : 0); cell <= last; cell++) {
           if (cells[cell] < shade) cells[cell] = shade;
         }
+        for (let slot = lane[i] * Columns.NODES, left = Columns.NODES; left-- && nodes[slot] !== node[i]; slot++) {
+          if (!nodes[slot]) { nodes[slot] = node[i]; break; }
+        }
       }
       if (!fits[i] || !ended[i] || to >= width) continue;
       rates[outcome[i]][to / Columns.BAR | 0]++;
@@ -39,6 +46,11 @@ class Columns {
     }
     /** The operation after the last visible one. */
     this.after = i;
+  }
+
+  /** The numbers of the nodes that responded to the visible operations of a lane. */
+  nodesOf(lane) {
+    return [...this.nodes.subarray(lane * Columns.NODES, (lane + 1) * Columns.NODES)].filter(Boolean);
   }
 }
 
@@ -73,12 +85,19 @@ class ClientTrack {
     lanes.forEach((lane, row) => { this.rows.of[lane] = row; });
   }
 
-  /** Names of rows, with their distance from the top. */
-  names(isShort) {
+  /** Names of rows, with their distance from the top: the client, and the nodes that responded in the visible period. */
+  names(isShort, columns) {
     const { lanes, heights, tops, count } = this.rows;
     const small = heights.findIndex((height) => height < 12);
     const named = small < 0 ? lanes : lanes.slice(0, small);
-    const names = named.map((lane, row) => [(isShort ? 'c' : 'client ') + this.operations.clients[lane], tops[row] + heights[row] / 2 + 4]);
+    const name = (lane) => {
+      const visible = columns.nodesOf(lane);
+      const nodes = (visible.length ? visible : [this.operations.firstNodes[lane]]).map((node) => this.operations.run.nodes[node]).filter(Boolean);
+      const listed = nodes.slice(0, isShort ? 1 : Columns.NODES - 1).sort();
+      const client = (isShort ? 'c' : 'client ') + this.operations.clients[lane];
+      return nodes.length ? `${client}${isShort ? ' ' : ' · '}${listed.join(' ')}${nodes.length > listed.length ? '…' : ''}` : client;
+    };
+    const names = named.map((lane, row) => [name(lane), tops[row] + heights[row] / 2 + 4]);
     return small < 0 ? names : [...names, [isShort ? '…' : `${count - small} clients`, tops[small] + 10]];
   }
 
@@ -165,7 +184,8 @@ class ClientTrack {
   paintMark(context, i, y, height, x, end, limit) {
     const middle = y + height / 2;
     const badge = end - x > 60 ? x + 10 : Math.min(end + 11, limit - 9);
-    const label = fitting(this.operations.text(i), limit - badge - 14);
+    const node = this.operations.run.nodes[this.operations.node[i]];
+    const label = fitting((node ? `${node}: ` : '') + this.operations.text(i), limit - badge - 14);
     const right = badge + 12 + label.length * CHAR_PX;
     context.fillStyle = color('paper');
     context.fillRect(x, y, right - x, height);

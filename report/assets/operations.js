@@ -65,6 +65,8 @@ class Operations {
     for (let i = 0; i < this.count; i++) over.set(this.process[i], mayShare || this.outcome[i] === 2 ? this.end[i] : Infinity);
     const lanes = new Map(), free = [];
     this.clients = [];
+    /** By lane: the node of its first operation. */
+    this.firstNodes = [];
     this.lane = new Uint32Array(this.count);
     for (let i = 0; i < this.count; i++) {
       const process = this.process[i];
@@ -75,6 +77,7 @@ class Operations {
           if (end <= this.start[i] && (lane < 0 || end > free[lane])) lane = other;
         });
         if (lane < 0) lane = this.clients.push(process) - 1;
+        this.firstNodes[lane] ??= this.node[i];
         free[lane] = over.get(process);
         lanes.set(process, lane);
         // Others take the lane of a process without further operations only if there are many, such as those of final reads.

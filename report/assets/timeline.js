@@ -68,8 +68,9 @@ class Timeline {
       top = track.top + track.height + Timeline.GAP;
     }
     const context = sized(this.canvas, width, top);
-    const view = this.view = new View(this.from, this.to, narrow ? 26 : 92, width);
-    const columns = new Columns(this.operations, this.fits, view, this.clients.rows, this.latency);
+    const roomForNodes = this.run.nodes.length > 1 ? 36 : 0;
+    const view = this.view = new View(this.from, this.to, (narrow ? 26 : 92) + roomForNodes, width);
+    const columns = this.columns = new Columns(this.operations, this.fits, view, this.clients.rows, this.latency);
     context.font = FONT;
     this.paintNames(context, narrow);
     context.save();
@@ -90,7 +91,7 @@ class Timeline {
       if (narrow) context.fillText(track.name, 2, track.top - 4);
       else if (track.name) context.fillText(fitting(track.name, 88), 0, track.top + 12);
     }
-    for (const [name, y] of this.clients.names(narrow)) context.fillText(name, 0, this.clients.top + y);
+    for (const [name, y] of this.clients.names(narrow, this.columns)) context.fillText(name, 0, this.clients.top + y, this.view.left - 2);
   }
 
   paintAxis(context, view, height) {

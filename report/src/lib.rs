@@ -32,5 +32,5 @@ pub use statistics::{Leadership, Statistics};
 pub use terminal::{TerminalOptions, terminal_summary};
 pub use verdict::{
     Anomaly, CheckerReport, Fate, Guard, LogLine, Missing, OperationRecord, OutcomeKind, RelatedFault, Remark,
-    SCHEMA_VERSION, Verdict, VerdictFile,
+    SCHEMA_VERSION, Verdict, VerdictFile, checked_guarantees,
 };

@@ -16,3 +16,19 @@ pub fn fault_color(kind: &str) -> &'static str {
         _ => "fault-other",
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::STYLES;
+
+    #[test]
+    fn no_fault_has_the_green_of_a_pass() {
+        let definitions: Vec<&str> = STYLES.split("--fault-").filter(|rest| rest.contains(": #")).skip(1).collect();
+        assert_eq!(definitions.len(), 20, "ten kinds, light and dark");
+        for definition in definitions {
+            let (name, color) = definition.split_once(": #").unwrap();
+            let [red, green, blue] = [0, 2, 4].map(|at| u8::from_str_radix(&color[at..at + 2], 16).unwrap());
+            assert!(green < red.max(blue), "{name} is green");
+        }
+    }
+}

@@ -134,6 +134,7 @@ pub(crate) fn stale_read() -> (VerdictFile, History) {
     let file = VerdictFile {
         schema_version: SCHEMA_VERSION,
         rashomon_version: "0.1.0".into(),
+        system_version: Some("3.4.23".into()),
         verdict: Verdict::Invalid,
         summary: "1 of 1 reads returned an old value".into(),
         reason: explanation.into(),
@@ -142,6 +143,7 @@ pub(crate) fn stale_read() -> (VerdictFile, History) {
         command: "rashomon test raft --workload register --seed 7".into(),
         checkers: vec![CheckerReport {
             name: "cas-register".into(),
+            consistency: Some("linearizable".into()),
             verdict: Verdict::Invalid,
             algorithm: "unique-values".into(),
             seconds: 0.25,

@@ -1,5 +1,7 @@
 //! `verdict.json`, the result of a run for programs. `docs/VERDICT.md` describes every field.
 
+use std::collections::BTreeSet;
+
 use rashomon_history::{Operation, Outcome, ProcessId, TimeNs};
 use serde::{Deserialize, Serialize};
 
@@ -103,6 +105,9 @@ pub struct VerdictFile {
     pub schema_version: u32,
     /// The version of Rashomon that wrote the file.
     pub rashomon_version: String,
+    /// The version of the system under test, if it is known: `15.4`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub system_version: Option<String>,
     /// The verdict of the run.
     pub verdict: Verdict,
     /// The result in one sentence that needs no background: `6,507 of 10,096 acknowledged elements were lost`.
@@ -151,6 +156,9 @@ pub struct Remark {
 pub struct CheckerReport {
     /// The model or property: `cas-register`, `set`, ...
     pub name: String,
+    /// The consistency level that was checked: `linearizable`, `read-committed`, ... `None` for properties, which have no levels.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub consistency: Option<String>,
     /// The verdict of this check.
     pub verdict: Verdict,
     /// The algorithm that found the answer.
@@ -167,6 +175,16 @@ pub struct CheckerReport {
     pub verified: Option<bool>,
     /// The reason for the verdict. Empty if `valid` needs no explanation.
     pub reason: String,
+}
+
+/// What the checks with a result have checked, each once: consistency levels first, then the names of properties.
+#[must_use]
+pub fn checked_guarantees(checkers: &[CheckerReport]) -> Vec<String> {
+    let decided = || checkers.iter().filter(|checker| checker.verdict != Verdict::Unknown);
+    let levels = decided().filter_map(|checker| checker.consistency.as_ref());
+    let properties = decided().filter(|checker| checker.consistency.is_none()).map(|checker| &checker.name);
+    let mut listed = BTreeSet::new();
+    levels.chain(properties).filter(|name| listed.insert(*name)).cloned().collect()
 }
 
 /// A line that a server logged.
@@ -327,6 +345,23 @@ mod tests {
         history.ok(0, "n1", 0, 1, "read", "x", &format!("[{}1]", "1, ".repeat(100_000)));
         let record = OperationRecord::from(&history.build().operations()[0]);
         assert!(record.text.starts_with("read x: [1, 1") && record.text.len() < 10_100, "{}", record.text.len());
+    }
+
+    #[test]
+    fn only_checks_with_a_result_count_as_checked() {
+        let checker = |name: &str, consistency: Option<&str>, verdict| CheckerReport {
+            name: name.into(),
+            consistency: consistency.map(Into::into),
+            verdict,
+            ..crate::tests::stale_read().0.checkers.remove(0)
+        };
+        let checkers = [
+            checker("bank", None, Verdict::Valid),
+            checker("fencing", None, Verdict::Unknown),
+            checker("rw-register", Some("read-committed"), Verdict::Valid),
+            checker("list-append", Some("read-committed"), Verdict::Invalid),
+        ];
+        assert_eq!(checked_guarantees(&checkers), ["read-committed", "bank"]);
     }
 
     #[test]

@@ -42,6 +42,7 @@ fn long_runs_have_small_reports() {
     let verdict = VerdictFile {
         schema_version: SCHEMA_VERSION,
         rashomon_version: "0.1.0".into(),
+        system_version: None,
         verdict: Verdict::Invalid,
         summary: String::new(),
         reason: String::new(),

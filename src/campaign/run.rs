@@ -12,7 +12,7 @@ use anyhow::{Context, Result};
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use rashomon_campaign::{Combination, LostWrites, RunOutcome, RunRecord, elapsed};
 use rashomon_report::describe::clip;
-use rashomon_report::{Verdict, VerdictFile};
+use rashomon_report::{Verdict, VerdictFile, checked_guarantees};
 
 use super::Store;
 use super::arguments::{arguments, command};
@@ -104,6 +104,7 @@ fn result(status: ExitStatus, verdict: Option<VerdictFile>, messages: &str, comm
         outcome,
         summary,
         reason,
+        checked: Vec::new(),
         kind: None,
         lost_writes: None,
         command: command(),
@@ -115,6 +116,7 @@ fn result(status: ExitStatus, verdict: Option<VerdictFile>, messages: &str, comm
         // A violation counts even if the run was killed after it had been saved.
         (code, Some(verdict)) if matches!(code, Some(0..=2)) || verdict.verdict == Verdict::Invalid => RunRecord {
             lost_writes: LostWrites::of(&verdict),
+            checked: checked_guarantees(&verdict.checkers),
             kind: verdict.anomalies.first().map(|anomaly| anomaly.kind.clone()),
             command: verdict.command,
             ..record(verdict.verdict.into(), verdict.summary, verdict.reason)

@@ -14,7 +14,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::hosts::{HostsInjector, access, connect};
 use super::injector::ClusterInjector;
-use super::setup::{await_first_node, run_setup};
+use super::setup::{await_first_node, read_version, run_setup};
 use crate::clients::{ClientPauses, Nodes, system_error};
 
 /// Where the nodes are.
@@ -95,6 +95,14 @@ impl RunningCluster {
         match &self.servers {
             Servers::Started { sandbox, hosts, .. } => run_setup(&Cluster { plan, hosts, folder }, sandbox),
             Servers::Foreign(_) => Ok(()),
+        }
+    }
+
+    /// The version that the system's command prints, if it has one. Blocks the thread.
+    pub(crate) fn read_version(&self, plan: &Plan, folder: &Path) -> Result<Option<String>> {
+        match &self.servers {
+            Servers::Started { sandbox, hosts, .. } => read_version(&Cluster { plan, hosts, folder }, sandbox),
+            Servers::Foreign(_) => Ok(None),
         }
     }
 

@@ -1,10 +1,13 @@
 //! The steps between the start of the nodes and a working cluster.
 
+use std::fs::File;
+use std::io::Read;
+use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use rashomon_harness::{Access, Cluster, SetupCommand, http_client};
+use rashomon_harness::{Access, Cluster, SetupCommand, http_client, version_in};
 use rashomon_nemesis::Node;
 use rashomon_sandbox::{Sandbox, last_lines};
 
@@ -14,6 +17,8 @@ use crate::clients::system_error;
 const CHECK_EVERY: Duration = Duration::from_millis(10);
 /// How long the other nodes wait for the first one.
 const FIRST_NODE_DEADLINE: Duration = Duration::from_secs(5);
+/// How much of the output of a command is searched for the version.
+const MAX_VERSION_BYTES: u64 = 4096;
 
 /// Waits until the first node responds, if the others must be started after it. If that node ends or never responds,
 /// the error is reported later, when all nodes should be ready.
@@ -35,12 +40,24 @@ pub(super) async fn await_first_node(cluster: &Cluster<'_>, has_ended: impl Fn()
 /// log.
 pub(super) fn run_setup(cluster: &Cluster<'_>, sandbox: &Sandbox) -> Result<()> {
     let commands = cluster.plan.system.setup(cluster).map_err(|error| system_error(&error))?;
-    commands.iter().try_for_each(|setup| run_command(setup, sandbox))
+    commands.iter().try_for_each(|setup| run_command(setup, sandbox, "setup.log").map(drop))
 }
 
-fn run_command(setup: &SetupCommand, sandbox: &Sandbox) -> Result<()> {
+/// Runs the command that prints the version of the system, if there is one.
+pub(super) fn read_version(cluster: &Cluster<'_>, sandbox: &Sandbox) -> Result<Option<String>> {
+    let command = cluster.plan.system.version_command(cluster).map_err(|error| system_error(&error))?;
+    let Some(command) = command else { return Ok(None) };
+    let log = run_command(&command, sandbox, "version.log")?;
+    let mut output = Vec::new();
+    let read = File::open(&log).and_then(|file| file.take(MAX_VERSION_BYTES).read_to_end(&mut output));
+    read.with_context(|| format!("reading {}", log.display()))?;
+    Ok(version_in(&String::from_utf8_lossy(&output)))
+}
+
+/// Returns the path of the file with the output of the command.
+fn run_command(setup: &SetupCommand, sandbox: &Sandbox, log_name: &str) -> Result<PathBuf> {
     let SetupCommand { node, command, within } = setup;
-    let log = sandbox.data_folder(Node(node.0))?.with_file_name("setup.log");
+    let log = sandbox.data_folder(Node(node.0))?.with_file_name(log_name);
     let mut child = sandbox.spawn_beside(Node(node.0), command, &log)?;
     let began = Instant::now();
     let status: Option<ExitStatus> = loop {
@@ -51,7 +68,7 @@ fn run_command(setup: &SetupCommand, sandbox: &Sandbox) -> Result<()> {
         std::thread::sleep(CHECK_EVERY);
     };
     let how = match status {
-        Some(status) if status.success() => return Ok(()),
+        Some(status) if status.success() => return Ok(log),
         Some(status) => status.to_string(),
         None => {
             // It may have just ended.

@@ -1,6 +1,7 @@
 //! Finds the runs in a results folder, and reads what lists of runs show.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -8,8 +9,8 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
-use rashomon_report::Verdict;
-use serde::Deserialize;
+use rashomon_report::{Verdict, checked_guarantees};
+use serde::{Deserialize, Deserializer};
 
 use super::RunFolder;
 
@@ -23,9 +24,16 @@ pub(crate) struct FoundRun {
     pub(crate) faults: Vec<String>,
     /// The planted bug.
     pub(crate) bug: Option<String>,
-    /// The version of Rashomon.
-    pub(crate) version: String,
+    /// The settings of the system, the changed ones first.
+    pub(crate) settings: Vec<FoundSetting>,
     pub(crate) state: RunState,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct FoundSetting {
+    /// `isolation=serializable`.
+    pub(crate) text: String,
+    pub(crate) is_default: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -45,7 +53,16 @@ pub(crate) struct FoundVerdict {
     pub(crate) summary: String,
     pub(crate) command: String,
     #[serde(default)]
+    pub(crate) system_version: Option<String>,
+    /// The consistency levels and properties that were checked.
+    #[serde(default, rename = "checkers", deserialize_with = "checked")]
+    pub(crate) checked: Vec<String>,
+    #[serde(default)]
     began: Option<String>,
+}
+
+fn checked<'de, D: Deserializer<'de>>(checkers: D) -> Result<Vec<String>, D::Error> {
+    Vec::deserialize(checkers).map(|checkers| checked_guarantees(&checkers))
 }
 
 /// The part of `plan.json` that lists show. Its names are the same in all versions.
@@ -53,8 +70,9 @@ pub(crate) struct FoundVerdict {
 struct FoundPlan {
     #[serde(rename = "plan_version")]
     _version: u32,
-    rashomon_version: String,
     system: FoundSystem,
+    #[serde(default)]
+    settings: BTreeMap<String, String>,
     workload: String,
     #[serde(default)]
     nemesis: Vec<String>,
@@ -72,6 +90,36 @@ enum FoundSystem {
 #[derive(Deserialize)]
 struct Description {
     name: String,
+    #[serde(default)]
+    settings: BTreeMap<String, DeclaredSetting>,
+}
+
+#[derive(Deserialize)]
+struct DeclaredSetting {
+    #[serde(alias = "usual")]
+    default: String,
+}
+
+impl FoundPlan {
+    fn settings(&self) -> Vec<FoundSetting> {
+        let defaults: BTreeMap<String, String> = match &self.system {
+            FoundSystem::BuiltIn(name) => {
+                let system = rashomon_systems::all().into_iter().find(|system| system.name() == name);
+                let settings = system.into_iter().flat_map(|system| system.settings());
+                settings.map(|setting| (setting.name, setting.default)).collect()
+            }
+            FoundSystem::Described { description } => {
+                description.settings.iter().map(|(name, setting)| (name.clone(), setting.default.clone())).collect()
+            }
+        };
+        let setting = |(name, value)| FoundSetting {
+            text: format!("{name}={value}"),
+            is_default: defaults.get(name) == Some(value),
+        };
+        let mut settings: Vec<FoundSetting> = self.settings.iter().map(setting).collect();
+        settings.sort_by_key(|setting| setting.is_default);
+        settings
+    }
 }
 
 impl FoundRun {
@@ -86,19 +134,24 @@ impl FoundRun {
         let began = verdict.as_ref().and_then(|verdict| verdict.began.as_ref()?.parse().ok());
         Some(Self {
             began: began.or_else(|| Timestamp::try_from(path.metadata().ok()?.modified().ok()?).ok())?,
+            settings: plan.settings(),
             system: match plan.system {
-                FoundSystem::BuiltIn(name) | FoundSystem::Described { description: Description { name } } => name,
+                FoundSystem::BuiltIn(name) | FoundSystem::Described { description: Description { name, .. } } => name,
             },
             workload: plan.workload,
             faults: plan.nemesis,
             bug: plan.bug,
-            version: plan.rashomon_version,
             state: match verdict {
                 _ if is_running => RunState::Running,
                 Some(verdict) => RunState::Finished(verdict),
                 None => RunState::Aborted,
             },
         })
+    }
+
+    /// The version of the system under test, if the verdict names it.
+    pub(crate) fn version(&self) -> Option<&str> {
+        self.verdict()?.system_version.as_deref()
     }
 
     pub(crate) fn verdict(&self) -> Option<&FoundVerdict> {

@@ -43,6 +43,8 @@ pub(super) struct Seen {
     /// By process: the number of its client.
     pub(super) clients: Vec<u64>,
     pub(super) logs: Logs,
+    /// The version that the system's command has printed.
+    pub(super) system_version: Option<String>,
     pub(super) surroundings: Vec<(&'static str, String)>,
 }
 
@@ -53,14 +55,15 @@ pub(super) fn conclude(plan: &Plan, folder: &RunFolder, place: &Place, seen: &Se
     let history = read_history(&folder.history()).context("reading back what was recorded")?;
     let operations = history.operations();
     let mut results = check(plan, operations, CHECK_TIME)?;
-    results.extend(logs::check(plan, folder));
-    let Seen { began, lifecycle, leaders, statuses, violation, clients, logs, surroundings } = seen;
+    results.extend(logs::check(plan, folder, &seen.logs));
+    let Seen { began, lifecycle, leaders, statuses, violation, clients, logs, system_version, surroundings } = seen;
     results.extend(violation.as_ref().map(CheckResult::of_violation));
     let violated = violation.as_ref().map(|violation| TimeNs(violation.at.0 * 1000));
     results.extend(stored_data::check(plan, folder, statuses));
     let evidence = Evidence { plan, history: &history, operations, leaders, clients, lifecycle, violated, began };
     let mut verdict = judge(&evidence, results, Vec::new());
     verdict.log_lines = verdict.anomalies.first().map_or_else(Vec::new, |first| logs.around(first));
+    verdict.system_version = system_version.clone().or(verdict.system_version);
     folder.compress_large_files();
     let files = patiently(|| {
         write_json(&folder.verdict(), &verdict)?;
@@ -136,7 +139,7 @@ pub(super) fn write_report(
         }
     }
     let page = render(&ReportInput {
-        title: &format!("{} {}", plan.system.name(), plan.workload),
+        title: &title(plan, verdict),
         verdict,
         history,
         plan: &rows,
@@ -145,4 +148,13 @@ pub(super) fn write_report(
         lease_ttl: Some(plan.guarantees().ttl).filter(|ttl| !ttl.is_zero()),
     });
     write_file(&folder.report(), &page)
+}
+
+/// What was tested: `postgres 15.4 · append-txn · isolation=read-committed`.
+fn title(plan: &Plan, verdict: &VerdictFile) -> String {
+    let version = verdict.system_version.as_ref().map_or(String::new(), |version| format!(" {version}"));
+    let settings = plan.changed_settings().into_iter().map(|(name, value)| format!("{name}={value}"));
+    let settings: Vec<String> = settings.chain(plan.bug.iter().map(|bug| format!("bug {bug}"))).collect();
+    let separator = if settings.is_empty() { "" } else { " · " };
+    format!("{}{version} · {}{separator}{}", plan.system.name(), plan.workload, settings.join(", "))
 }

@@ -47,6 +47,8 @@ pub(crate) fn judge(evidence: &Evidence<'_>, results: Vec<CheckResult>, idle: Ve
     VerdictFile {
         schema_version: SCHEMA_VERSION,
         rashomon_version: env!("CARGO_PKG_VERSION").into(),
+        // Hosts of the user may run another version than this machine.
+        system_version: plan.hosts.is_none().then(|| plan.system.version(plan)).flatten(),
         verdict,
         summary,
         reason: reason(plan, verdict, &checkers, &guards, &statistics),

@@ -60,9 +60,11 @@ impl LogWatch {
         Self { logs, task }
     }
 
-    /// The logs so far.
-    pub(super) fn logs(&self) -> Logs {
-        Logs(self.logs.lock().unwrap_or_else(PoisonError::into_inner).clone())
+    /// The logs up to now. Later lines are not part of them.
+    pub(super) fn finish(self, recorder: &Recorder) -> Logs {
+        let mut logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        logs.iter_mut().for_each(|log| log.look(recorder));
+        Logs(logs)
     }
 }
 
@@ -73,6 +75,12 @@ impl Drop for LogWatch {
 }
 
 impl Logs {
+    /// The size of a node's log before the teardown, in bytes.
+    pub(super) fn size(&self, node: Node) -> u64 {
+        let log = self.0.iter().find(|log| log.node == node.to_string());
+        log.and_then(|log| log.sizes.last()).map_or(0, |(_, size)| *size)
+    }
+
     /// The lines that the nodes of a violation wrote close to its operations and its faults, in order of time.
     pub(super) fn around(&self, anomaly: &Anomaly) -> Vec<LogLine> {
         let operations = &anomaly.operations;
@@ -178,6 +186,23 @@ mod tests {
         texts.sort_unstable();
         assert_eq!(texts, ["line 48", "line 49", "line 50", "line 51", "line 52"]);
         assert!(log.around(&[(TimeNs(60_000_000_000), TimeNs(60_000_000_000))]).unwrap().is_empty());
+    }
+
+    #[tokio::test]
+    async fn lines_from_the_teardown_are_no_evidence() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("n1/node.log");
+        fs::create_dir(folder.path().join("n1")).unwrap();
+        let recorder = Arc::new(Recorder::create(&folder.path().join("history.jsonl")).unwrap());
+        let watch = LogWatch::start(folder.path(), 1, &recorder);
+        fs::write(&path, "panic: in the run\n").unwrap();
+        let logs = watch.finish(&recorder);
+        fs::write(&path, "panic: in the run\npanic: the other nodes are gone\n").unwrap();
+
+        let lines = logs.0[0].around(&[(TimeNs(0), recorder.now())]).unwrap();
+        assert_eq!(lines.iter().map(|(_, line)| line.text.as_str()).collect::<Vec<_>>(), ["panic: in the run"]);
+        let matches = rashomon_external::logs::scan(&path, logs.size(Node(1)), &["panic:".into()]).unwrap();
+        assert_eq!(matches.len(), 1, "{matches:?}");
     }
 
     #[test]

@@ -4,10 +4,11 @@ use rashomon_external::logs::{LogMatch, scan};
 use rashomon_harness::{CheckResult, Environment, Plan};
 use rashomon_nemesis::Node;
 
+use super::log_times::Logs;
 use crate::results::RunFolder;
 
 /// The result of the check `log`, if it found something. Logs that can't be read are skipped.
-pub(super) fn check(plan: &Plan, folder: &RunFolder) -> Option<CheckResult> {
+pub(super) fn check(plan: &Plan, folder: &RunFolder, logs: &Logs) -> Option<CheckResult> {
     let patterns = plan.system.fail_on_log();
     if patterns.is_empty() || plan.environment != Environment::Sandbox {
         return None;
@@ -17,7 +18,7 @@ pub(super) fn check(plan: &Plan, folder: &RunFolder) -> Option<CheckResult> {
         let line = move |found: LogMatch| {
             format!("{node} wrote on line {} of nodes/{node}/node.log: {}", found.line, found.text)
         };
-        scan(&log, patterns).unwrap_or_default().into_iter().map(line)
+        scan(&log, logs.size(node), patterns).unwrap_or_default().into_iter().map(line)
     });
     let lines: Vec<String> = lines.collect();
     (!lines.is_empty()).then(|| CheckResult::of_log(&lines))

@@ -78,6 +78,7 @@ async fn run_through(
 
     progress.phase("set up");
     let (run, ready_after) = Run::set_up(plan, folder, place, stop, progress).await?;
+    let system_version = run.read_version(folder).await?;
 
     let inspection = Inspection::start(&run);
     let mut lifecycle = Lifecycle::default();
@@ -98,6 +99,8 @@ async fn run_through(
 
     progress.phase("tear down");
     let Run { cluster, watch, log_watch, drive, .. } = run;
+    // What servers log while they are stopped is caused by the teardown, so it is no evidence.
+    let logs = log_watch.finish(&drive.recorder());
     let mut violation = None;
     let inspected = inspection.violation().await.context("inspecting the servers").map(|found| violation = found);
     let leaders = watch.leaders();
@@ -122,7 +125,8 @@ async fn run_through(
             statuses,
             violation,
             clients: drive.clients(),
-            logs: log_watch.logs(),
+            logs,
+            system_version,
             surroundings,
         },
     )

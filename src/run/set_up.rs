@@ -65,6 +65,13 @@ impl<'a> Run<'a> {
         if self.plan.system.has_custom_clients() { self.try_client().await } else { Ok(()) }
     }
 
+    /// The version that the system's command prints, if it has one.
+    pub(super) async fn read_version(&self, folder: &RunFolder) -> Result<Option<String>> {
+        let (cluster, plan, nodes) = (Arc::clone(&self.cluster), self.plan.clone(), folder.nodes());
+        let version = tokio::task::spawn_blocking(move || cluster.read_version(&plan, &nodes)).await?;
+        version.context("running the command in `version`")
+    }
+
     async fn wait_until(&self, holds: impl Fn(&Watch) -> bool) -> Result<()> {
         let (began, deadline) = (Instant::now(), self.plan.system.ready_deadline());
         let mut give_up = began + deadline;

@@ -12,8 +12,13 @@ use super::page::page;
 use super::pages::pages;
 use super::query::{COLUMNS, Column, Query, verdict};
 use super::response::{Response, with};
+use crate::results::FoundRun;
 
 const RUNS_PER_PAGE: usize = 100;
+/// The settings in a row, unless more were changed.
+const SHOWN_SETTINGS: usize = 3;
+/// A word with more characters may not fit into its column.
+const LONG_WORD: usize = 20;
 /// Seconds after which the browser loads an incomplete list again.
 const RELOAD_S: &str = "1";
 
@@ -43,18 +48,20 @@ fn list(listing: &Listing, query: &Query) -> Markup {
                 span { (counted(runs.len(), "run")) }
                 form id="compare" action="/compare" { button { "Compare selected runs" } }
             }
-            table.runs {
-                thead {
-                    tr {
-                        th { span.hidden { "Select" } }
-                        (heading(query, "", "Started (UTC)"))
-                        @for column in COLUMNS.iter().take(3) { (heading(query, column.name, column.title)) }
-                        th { "Result" }
-                        @for column in COLUMNS.iter().skip(3) { (heading(query, column.name, column.title)) }
-                        th { span.hidden { "Download" } }
+            div.scroll tabindex="0" role="group" aria-label="Table of runs" {
+                table.runs {
+                    thead {
+                        tr {
+                            th { span.hidden { "Select" } }
+                            (heading(query, "", "Started (UTC)"))
+                            // A planted bug is shown with the settings.
+                            @for column in COLUMNS.iter().filter(|column| column.name != "bug") { (heading(query, column.name, column.title)) }
+                            th { "Result" }
+                            th { span.hidden { "Download" } }
+                        }
                     }
+                    tbody { @for run in shown { (row(run)) } }
                 }
-                tbody { @for run in shown { (row(run)) } }
             }
             @if last_page > 1 {
                 nav aria-label="Pages" {
@@ -116,20 +123,47 @@ fn row(listed: &ListedRun) -> Markup {
         "invalid" => "bad",
         _ => "doubt",
     };
-    let began = run.began.strftime("%Y-%m-%d %H:%M:%S").to_string();
+    let [day, time] = ["%Y-%m-%d", "%H:%M:%S"].map(|format| run.began.strftime(format).to_string());
     let is_finished = run.verdict().is_some();
     html! {
         tr {
             td.select { @if is_finished { input type="checkbox" form="compare" name="run" value=(listed.path) aria-label={ "Select " (listed.path) }; } }
-            td.began { a href=(link_to_run(listed)) title=(listed.path) { (began) } }
-            td { (clip(&run.system, 60)) }
-            td { (clip(&run.workload, 60)) }
+            td.began { a href=(link_to_run(listed)) title=(listed.path) { span { (day) } " " span { (time) } } }
+            td.system { (word(&run.system)) }
+            td { @if let Some(version) = run.version() { (word(version)) } }
+            td.settings { (settings(run)) }
+            td { (word(&run.workload)) }
+            td { @for fault in &run.faults { (word(fault)) " " } }
             td { strong class=(class) { (verdict(run)) } }
-            td.result { (run.verdict().map_or("in progress".into(), |found| clip(&found.summary, 300))) }
-            td { (run.faults.join(", ")) }
-            td { (run.bug.as_deref().unwrap_or_default()) }
-            td { (run.version) }
+            td.result {
+                @if let Some(found) = run.verdict() {
+                    (clip(&found.summary, 300))
+                    @if !found.checked.is_empty() { div.note { "checked: " (clip(&found.checked.join(", "), 200)) } }
+                } @else {
+                    "in progress"
+                }
+            }
             td { a href=(link("archive", &listed.path)) download aria-label={ "Download " (listed.path) } { "Download" } }
         }
     }
+}
+
+/// The planted bug and the changed settings. Defaults follow while there is room.
+fn settings(run: &FoundRun) -> Markup {
+    let changed = run.settings.iter().filter(|setting| !setting.is_default).count();
+    let (shown, hidden) = run.settings.split_at(changed.max(SHOWN_SETTINGS).min(run.settings.len()));
+    let hidden: Vec<&str> = hidden.iter().map(|setting| setting.text.as_str()).collect();
+    html! {
+        @if let Some(bug) = &run.bug { (word(&format!("bug {bug}"))) " " }
+        @for setting in shown {
+            @if setting.is_default { span.default { (word(&setting.text)) } } @else { (word(&setting.text)) } " "
+        }
+        @if !hidden.is_empty() { span.default.word title=(clip(&hidden.join(", "), 500)) { "+" (hidden.len()) " more" } }
+    }
+}
+
+/// A name that is never broken across lines. The style sheet cuts off a long one, so it also gets a tooltip.
+fn word(text: &str) -> Markup {
+    let text = clip(text, 200);
+    html! { span.word title=[(text.len() > LONG_WORD).then_some(&text)] { (text) } }
 }

@@ -16,13 +16,14 @@ pub(super) struct Column {
     pub(super) values: fn(&FoundRun) -> Vec<&str>,
 }
 
-pub(super) const COLUMNS: [Column; 6] = [
+pub(super) const COLUMNS: [Column; 7] = [
     Column { name: "system", title: "System", values: |run| vec![run.system.as_str()] },
+    Column { name: "version", title: "Version", values: |run| run.version().into_iter().collect() },
+    Column { name: "setting", title: "Settings", values: |run| run.settings.iter().map(|one| &*one.text).collect() },
     Column { name: "workload", title: "Workload", values: |run| vec![run.workload.as_str()] },
-    Column { name: "verdict", title: "Verdict", values: |run| vec![verdict(run)] },
     Column { name: "fault", title: "Faults", values: |run| run.faults.iter().map(String::as_str).collect() },
+    Column { name: "verdict", title: "Verdict", values: |run| vec![verdict(run)] },
     Column { name: "bug", title: "Planted bug", values: |run| run.bug.as_deref().into_iter().collect() },
-    Column { name: "version", title: "Version", values: |run| vec![run.version.as_str()] },
 ];
 
 /// The verdict of a run, or `running`.

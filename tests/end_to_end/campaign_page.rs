@@ -107,6 +107,27 @@ fn combinations_are_sorted_and_filtered_with_the_mouse_and_the_keyboard() {
 }
 
 #[test]
+fn a_pass_names_the_level_that_was_checked() {
+    let folder = tempfile::tempdir().unwrap();
+    let campaign = "[[runs]]\nsystem = 'txn'\nsimulate = true\nseed = 1\ntime-limit = '1s'\nnemesis = 'none'\n\
+                    workload = 'append-txn'\nset = { isolation = 'serializable' }\n\
+                    consistency = ['read-committed', 'serializable']";
+    std::fs::write(folder.path().join("levels.toml"), campaign).unwrap();
+    let answer: Answer = rashomon(&["campaign", "levels.toml"]).current_dir(folder.path()).output().unwrap().into();
+    assert_eq!(answer.code, Some(0), "{}{}", answer.stdout, answer.stderr);
+    let results = folder.path().join("results/campaigns/levels/latest");
+    assert!(std::fs::read_to_string(results.join("summary.md")).unwrap().contains("| valid | read-committed, "));
+    let Some(mut browser) = Browser::start() else { return };
+    browser.open_file(&results.join("report.html"));
+    let levels = |cell: &str| {
+        format!("[...document.querySelectorAll('{cell} .checked:first-child')].map((level) => level.innerText)")
+    };
+    for cell in ["td.sum", "td.checks"] {
+        assert_eq!(browser.evaluate(&levels(cell)), json!(["read-committed", "serializable"]), "{cell}");
+    }
+}
+
+#[test]
 fn known_failures_have_a_history() {
     let folder = tempfile::tempdir().unwrap();
     run(folder.path());

@@ -117,6 +117,24 @@ fn operations_are_described_to_the_mouse_the_keyboard_and_touch() {
 }
 
 #[test]
+fn lanes_name_their_nodes() {
+    let folder = tempfile::tempdir().unwrap();
+    let moved = r#"{"time":42000000,"process":0,"type":"invoke","f":"read","key":"x","node":"n3"}
+{"time":43000000,"process":0,"type":"ok","f":"read","key":"x","value":2,"node":"n3"}
+"#;
+    let page = report_of(&format!("{STALE_READ}{moved}"), folder.path());
+    let Some(mut browser) = Browser::start() else { return };
+    open(&mut browser, &page);
+    let mut names = |from: f64, to: f64, is_short: bool| {
+        let names = format!("timeline.clients.names({is_short}, timeline.columns).map(([name]) => name)");
+        browser.evaluate(&format!("timeline.show({from}, {to}), timeline.paint(), {names}"))
+    };
+    assert_eq!(names(0.0, 0.043, false), json!(["client 0 · n1 n3", "client 1 · n2"]));
+    assert_eq!(names(0.0, 0.043, true), json!(["c0 n1…", "c1 n2"]));
+    assert_eq!(names(0.041, 0.043, false), json!(["client 0 · n3", "client 1 · n2"]), "those of the visible period");
+}
+
+#[test]
 fn a_link_opens_an_operation() {
     let folder = tempfile::tempdir().unwrap();
     let page = report_of(STALE_READ, folder.path());

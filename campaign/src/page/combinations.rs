@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use rashomon_report::describe::{clip, count, sentence};
 use rashomon_report::{Verdict, verdict_class};
 
-use super::name::{faults, share};
+use super::name::{checked, faults, share};
 use super::{Page, Tested, is_known_failure, report};
 use crate::{CombinationSummary, Expectation, Outcome, RunOutcome, RunRecord};
 
@@ -39,7 +39,7 @@ impl Page<'_> {
                         thead {
                             tr {
                                 th { "Verdict" } th { "System" } th { "Settings" } th { "Workload" } th { "Faults" } th { "Writes lost" }
-                                th { "Runs" } th { "Explanation" }
+                                th { "Runs" } th { "Checked" } th { "Explanation" }
                             }
                         }
                         tbody { @for (tested, groups) in all.iter().zip(&groups) { (self.row(tested, &groups.join(" "))) } }
@@ -63,6 +63,7 @@ impl Page<'_> {
                     @if let Some(writes) = lost { (share(writes)) @if writes.lost > 0 { div.note { (count(writes.lost)) " of " (count(writes.acknowledged)) } } }
                 }
                 td.runs data-sort=(summary.runs.invalid) { (runs(summary)) (self.links(summary)) }
+                td.checks { (checked(&summary.checked)) }
                 td.text { @if !explanation.is_empty() { (clip(&sentence(explanation), 400)) } }
             }
         }

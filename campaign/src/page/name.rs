@@ -14,6 +14,8 @@ pub(super) struct Name<'a> {
     /// The settings of the system, and its planted bug.
     pub(super) settings: String,
     pub(super) has_bug: bool,
+    /// The level in the option `consistency`.
+    pub(super) consistency: Option<&'a str>,
     /// `None` if each run chooses one at random.
     pub(super) workload: Option<&'a str>,
     /// `None` for the default.
@@ -49,6 +51,10 @@ impl<'a> Name<'a> {
                 ("bug", OptionValue::Text(value)) => {
                     name.has_bug = true;
                     settings.push(format!("bug {value}"));
+                }
+                ("consistency", OptionValue::Text(level)) => {
+                    name.consistency = Some(level);
+                    others.push(format!("consistency {level}"));
                 }
                 ("workload", _) => {}
                 ("nemesis", OptionValue::Text(value)) => name.faults = Some(value),
@@ -89,6 +95,11 @@ pub(super) fn faults(faults: Option<&str>) -> Markup {
             }
         }
     }
+}
+
+/// The consistency levels and properties that were checked. A line never breaks inside a name.
+pub(super) fn checked(names: &[String]) -> Markup {
+    html! { @for (number, name) in names.iter().enumerate() { @if number > 0 { ", " } span.checked { (clip(name, 40)) } } }
 }
 
 /// The share of lost writes: `84.1 %`.

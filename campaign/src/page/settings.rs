@@ -4,17 +4,19 @@ use maud::{Markup, html};
 use rashomon_report::describe::{clip, ellipsis, sentence};
 use rashomon_report::{Verdict, verdict_class};
 
-use super::name::{faults, share};
+use super::name::{checked, faults, share};
 use super::{Page, Tested, mark};
 use crate::LostWrites;
+use crate::summary::distinct;
 
 /// How much of an explanation is shown, in characters.
 const EXPLANATION_CHARS: usize = 90;
 
-/// A system with its settings.
+/// A system with its settings. The same settings may pass one consistency level and fail another, so each level has its row.
 struct Row<'a> {
     system: &'a str,
     settings: &'a str,
+    consistency: Option<&'a str>,
     results: Vec<&'a Tested<'a>>,
 }
 
@@ -28,9 +30,13 @@ impl Page<'_> {
             if !columns.contains(&name.faults) {
                 columns.push(name.faults);
             }
-            match rows.iter_mut().find(|row| row.system == name.system && row.settings == name.settings) {
+            let (system, settings, consistency) = (name.system, name.settings.as_str(), name.consistency);
+            match rows
+                .iter_mut()
+                .find(|row| (row.system, row.settings, row.consistency) == (system, settings, consistency))
+            {
                 Some(row) => row.results.push(tested),
-                None => rows.push(Row { system: name.system, settings: &name.settings, results: vec![tested] }),
+                None => rows.push(Row { system, settings, consistency, results: vec![tested] }),
             }
         }
         let systems = rows.iter().enumerate();
@@ -56,7 +62,7 @@ impl Page<'_> {
                             }
                         }
                     }
-                    p.note { "Safe means that these runs found no violation. More runs, faults and workloads make it more certain." }
+                    p.note { "Safe means that these runs found no violation of what was checked. More runs, faults and workloads make it more certain." }
                 }
             }
         }
@@ -65,10 +71,11 @@ impl Page<'_> {
 
 impl Row<'_> {
     fn markup(&self, columns: &[Option<&str>]) -> Markup {
+        let names = distinct(self.results.iter().flat_map(|tested| &tested.summary.checked));
         html! {
             tr {
                 th scope="row" { @if self.settings.is_empty() { "default" } @else { (clip(self.settings, 200)) } }
-                td.sum { (self.sum()) }
+                td.sum { (self.sum()) @if !names.is_empty() { div.note { "checked: " (checked(&names)) } } }
                 @for column in columns {
                     td.results data-faults=(column.unwrap_or("default faults")) {
                         @for tested in self.results.iter().filter(|tested| tested.name.faults == *column) { (result(tested)) }

@@ -128,7 +128,7 @@ impl Description {
         let places = Place::examples(self.nodes);
         for place in &places {
             let template = Template::new(self, settings, &places, place, Path::new("/"));
-            let filled = template.files().and(template.commands()).and(template.setup());
+            let filled = template.files().and(template.commands()).and(template.setup()).and(template.version());
             let url = filled.and(template.first_answers_at()).map_err(|error| error.to_string())?;
             url.map_or(Ok(()), |url| check_url("first_answers_at", &url))?;
         }

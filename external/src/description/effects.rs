@@ -44,6 +44,7 @@ impl Description {
         for setup in &self.setup {
             lines.push(format!("run to set up{}: {}", on(&setup.on), self.line(&setup.command)));
         }
+        lines.extend(self.version_command().map(|command| format!("run to get the version: {}", self.line(command))));
         for probe in self.ready.iter().chain(&self.leader) {
             lines.push(match probe {
                 Probe::Command(command) => format!("run as a probe: {}", self.line(command)),
@@ -68,7 +69,7 @@ impl Description {
     /// The variables in `pass_environment`, and those that a command names for a shell. Never our own secrets.
     fn passed_names(&self) -> BTreeSet<&str> {
         let processes = self.processes.iter().flat_map(|process| &process.command);
-        let setup = self.setup.iter().flat_map(|setup| &setup.command);
+        let setup = self.setup.iter().map(|setup| &setup.command).chain(self.version_command()).flatten();
         let probes = self.ready.iter().chain(&self.leader).flat_map(Probe::templates);
         let named = processes.chain(setup).chain(probes).chain(&self.client).flat_map(|word| named_variables(word));
         let names = named.chain(self.pass_environment.iter().map(String::as_str));

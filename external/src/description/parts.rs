@@ -56,6 +56,19 @@ pub struct Version {
     pub wants: String,
 }
 
+/// The version of the system under test.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(
+    untagged,
+    expecting = "expected a version in quotes, such as \"15.4\", or a command, such as [\"./server\", \"--version\"]"
+)]
+pub enum SystemVersion {
+    /// The version itself.
+    Text(String),
+    /// A command that prints it: program and arguments, each a template.
+    Command(Vec<String>),
+}
+
 /// A file of a node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

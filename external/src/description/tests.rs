@@ -131,6 +131,15 @@ fn paths_are_relative_to_the_file() {
 }
 
 #[test]
+fn the_command_for_the_version_is_checked_and_shown() {
+    let with = |version: &str| Description::parse(&format!("version = {version}\n{HTTP}"), "kv.toml");
+    assert!(with("['kv', '-V']").unwrap().run_effects().contains(&"run to get the version: kv -V".into()));
+    assert_eq!(with("'15.4'").unwrap().version, Some(SystemVersion::Text("15.4".into())));
+    assert!(with("15.4").unwrap_err().to_string().contains("expected a version in quotes"));
+    assert!(with("['{{ nothing }}']").unwrap_err().to_string().contains("in version"));
+}
+
+#[test]
 fn each_protocol_needs_its_fields() {
     let problem = |line: &str, instead: &str| {
         assert!(HTTP.contains(line));

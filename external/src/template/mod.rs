@@ -169,6 +169,17 @@ impl<'a> Template<'a> {
         self.description.setup.iter().enumerate().map(fill).collect()
     }
 
+    /// The command that prints the version of the system.
+    ///
+    /// # Errors
+    /// What is wrong.
+    pub fn version(&self) -> Result<Option<Command>, TemplateError> {
+        let fill = |command: &Vec<String>| {
+            Ok(Command { words: self.words("version", command)?, environment: BTreeMap::new() })
+        };
+        self.description.version_command().map(fill).transpose()
+    }
+
     fn words(&self, place: &str, templates: &[String]) -> Result<Vec<String>, TemplateError> {
         let mut words = Vec::new();
         for template in templates {

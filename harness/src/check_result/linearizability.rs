@@ -3,6 +3,7 @@
 use rashomon_checker::{self as checker, Kind, Proven, Report, Verdict as Checked, Witness};
 use rashomon_history::Operation;
 use rashomon_report::{Anomaly, CheckerReport, Fate, Verdict};
+use rashomon_workloads::AskedConsistency;
 
 use super::mixed_keys::mixed_keys;
 use super::{CheckResult, NO_ANSWER, NO_VIOLATION, missing_between, records};
@@ -41,6 +42,7 @@ pub(super) fn linearizability(name: &str, report: &Report, operations: &[Operati
         summary,
         checker: CheckerReport {
             name: name.into(),
+            consistency: Some(AskedConsistency::Linearizable.to_string()),
             verdict,
             algorithm: report.algorithm.to_string(),
             seconds: report.statistics.check_seconds,
@@ -62,6 +64,7 @@ fn what_happened(witness: &Witness, operations: &[Operation]) -> String {
 
 pub(super) fn sequential(name: &str, report: &Report, operations: &[Operation]) -> CheckResult {
     let mut result = linearizability(name, report, operations);
+    result.checker.consistency = Some(AskedConsistency::Sequential.to_string());
     result.checker.algorithm = format!("{}, sequential consistency", report.algorithm);
     if let Checked::Unknown { why, help, .. } = &report.verdict {
         result.checker.reason = format!("{why}; what would help: {}", help.join("; "));

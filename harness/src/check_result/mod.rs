@@ -116,6 +116,7 @@ impl CheckResult {
             summary: summary.into(),
             checker: CheckerReport {
                 name: "log".into(),
+                consistency: None,
                 verdict: Verdict::Invalid,
                 algorithm: "search for the texts of fail_on_log".into(),
                 seconds: 0.0,
@@ -153,6 +154,7 @@ const NO_ANSWER: &str = "the check gave no answer";
 fn from_outside(check: Check, verdict: Verdict, reason: String) -> CheckerReport {
     CheckerReport {
         name: check.name().into(),
+        consistency: None,
         verdict,
         algorithm: check.method().into(),
         seconds: 0.0,

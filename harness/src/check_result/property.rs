@@ -40,6 +40,7 @@ pub(super) fn property(report: &PropertyReport, operations: &[Operation]) -> Che
         summary,
         checker: CheckerReport {
             name: report.property.into(),
+            consistency: None,
             verdict,
             algorithm: "one pass".into(),
             seconds: report.statistics.check_seconds,

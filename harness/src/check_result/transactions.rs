@@ -25,6 +25,7 @@ pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &
         summary,
         checker: CheckerReport {
             name: name.into(),
+            consistency: Some(report.consistency.to_string()),
             verdict,
             algorithm: format!("dependency graph, {}", report.consistency),
             seconds: report.statistics.check_seconds,

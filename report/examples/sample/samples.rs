@@ -150,6 +150,7 @@ fn verdict(statistics: &Statistics, witness: Vec<OperationRecord>) -> VerdictFil
     VerdictFile {
         schema_version: SCHEMA_VERSION,
         rashomon_version: env!("CARGO_PKG_VERSION").into(),
+        system_version: None,
         verdict,
         summary: summary.into(),
         reason,
@@ -160,6 +161,7 @@ fn verdict(statistics: &Statistics, witness: Vec<OperationRecord>) -> VerdictFil
             .into(),
         checkers: vec![CheckerReport {
             name: "cas-register".into(),
+            consistency: Some("linearizable".into()),
             verdict: if witness.is_empty() { Verdict::Valid } else { Verdict::Invalid },
             algorithm: "unique-values".into(),
             seconds: 0.084,

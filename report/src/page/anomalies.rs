@@ -1,4 +1,4 @@
-//! The violations, grouped by kind. Each one opens to its explanation and the operations that prove it.
+//! The violations, grouped by kind. The first proof is open, and further examples of a kind take one row together.
 
 use std::borrow::Cow;
 
@@ -7,14 +7,18 @@ use rashomon_history::TimeNs;
 
 use super::Page;
 use super::details::shortened;
-use crate::describe::{between, clip, count, process_of};
+use crate::describe::{between, clip, counted, ellipsis, process_of, sentence};
 use crate::verdict::{Anomaly, OperationRecord, OutcomeKind};
 
-const MAX_ANOMALIES: usize = 50;
+/// Examples of one kind.
+const MAX_EXAMPLES: usize = 20;
+const MAX_KINDS: usize = 12;
 /// Operations listed for one anomaly.
 const MAX_OPERATIONS: usize = 100;
 /// Characters of the text of an operation.
 const MAX_TEXT: usize = 400;
+/// Characters of an explanation in the row of a further example.
+const ROW_CHARS: usize = 130;
 
 /// `stale read of r5`.
 pub(super) fn name(anomaly: &Anomaly) -> Cow<'_, str> {
@@ -28,7 +32,7 @@ impl Page<'_> {
     pub(super) fn anomalies(&self) -> Markup {
         let anomalies = &self.input.verdict.anomalies;
         let mut groups: Vec<(&str, Vec<(usize, &Anomaly)>)> = Vec::new();
-        for (number, anomaly) in anomalies.iter().enumerate().take(MAX_ANOMALIES) {
+        for (number, anomaly) in anomalies.iter().enumerate() {
             match groups.iter_mut().find(|(kind, _)| *kind == anomaly.kind) {
                 Some((_, group)) => group.push((number, anomaly)),
                 None => groups.push((&anomaly.kind, vec![(number, anomaly)])),
@@ -38,29 +42,41 @@ impl Page<'_> {
             @if !anomalies.is_empty() {
                 section id="violations" aria-labelledby="violations-title" {
                     h2 id="violations-title" { "Violations" }
-                    @for (kind, group) in &groups {
-                        @let total = anomalies.iter().filter(|anomaly| anomaly.kind == *kind).count();
-                        h3 { (clip(kind, 80)) @if total > 1 { " " span.note { (count(total as u64)) } } }
-                        @for (number, anomaly) in group { (self.anomaly(*number, anomaly)) }
-                    }
-                    (shortened(MAX_ANOMALIES, anomalies.len(), "verdict.json"))
+                    @for (kind, group) in groups.iter().take(MAX_KINDS) { h3 { (clip(kind, 80)) } (self.examples(group)) }
+                    (shortened(MAX_KINDS, groups.len(), "verdict.json"))
                 }
             }
         }
     }
 
-    /// The picture of a cycle explains more than its operations, so the first one is open.
-    fn anomaly(&self, number: usize, anomaly: &Anomaly) -> Markup {
-        let title = if anomaly.summary.is_empty() { anomaly.kind.as_str() } else { anomaly.summary.as_str() };
+    /// Violations of one kind, with their positions in the verdict.
+    fn examples(&self, group: &[(usize, &Anomaly)]) -> Markup {
+        let Some(((number, first), others)) = group.split_first() else { return html! {} };
+        html! {
+            (self.anomaly(*number, first, if first.summary.is_empty() { &first.kind } else { &first.summary }))
+            @if !others.is_empty() {
+                details.more {
+                    summary { (counted(others.len(), "more example")) }
+                    // Their summaries are alike; their explanations name the values.
+                    @for (number, other) in others.iter().take(MAX_EXAMPLES) {
+                        (self.anomaly(*number, other, &ellipsis(&other.explanation, ROW_CHARS)))
+                    }
+                    (shortened(MAX_EXAMPLES, others.len(), "verdict.json"))
+                }
+            }
+        }
+    }
+
+    fn anomaly(&self, number: usize, anomaly: &Anomaly, title: &str) -> Markup {
         let began = anomaly.operations.iter().map(|operation| operation.invoked_ns).max();
         html! {
-            details.anomaly open[number == 0 && anomaly.cycle.is_some()] {
+            details.anomaly open[number == 0] {
                 summary {
                     @if let Some(began) = began.filter(|_| self.has_times()) { span.when { (began) } " " }
-                    @if let Some(key) = &anomaly.key { code { (clip(key, 60)) } " " }
+                    @if let Some(key) = &anomaly.key { code.key { (clip(key, 60)) } " " }
                     (clip(title, 300))
                 }
-                p.explanation { (clip(&anomaly.explanation, 4000)) }
+                p.explanation { (clip(&sentence(&anomaly.explanation), 4000)) }
                 (self.cycle(anomaly, &format!("cycle-{}", number + 1)))
                 (self.operation_list(&anomaly.operations))
             }

@@ -2,7 +2,7 @@ use maud::{Markup, html};
 
 use super::Page;
 use crate::describe::{clip, count, duration, sentence};
-use crate::verdict::Verdict;
+use crate::verdict::{Verdict, checked_guarantees};
 
 /// A number below the verdict.
 struct Tile {
@@ -21,15 +21,17 @@ impl Page<'_> {
             Verdict::Unknown => "?",
         };
         let (figure, rest) = damage(&file.summary);
+        let checked = checked_guarantees(&file.checkers);
         html! {
             header class={ "verdict " (file.verdict.as_str()) } {
-                p.run { (self.input.title) @if let Some(began) = &file.began { " · " time datetime=(began) { (began.replace('T', " ").replace('Z', " UTC")) } } }
+                p.run { (clip(self.input.title, 400)) @if let Some(began) = &file.began { " · " time datetime=(began) { (began.replace('T', " ").replace('Z', " UTC")) } } }
                 h1 {
                     span.badge { span aria-hidden="true" { (mark) } " " (file.verdict.as_str()) } " "
                     @if !figure.is_empty() { span.figure { (figure) } " " }
                     span.damage { (clip(rest, 400)) }
                 }
                 @if let Some(reason) = self.reason() { p.reason { (clip(&reason, 2000)) } }
+                @if !checked.is_empty() { p.note { "Checked: " (clip(&checked.join(", "), 400)) } }
                 @for remark in &file.remarks {
                     div.remark {
                         p.title { (clip(&remark.title, 200)) }

@@ -87,8 +87,8 @@ impl Page<'_> {
             (self.header())
             main {
                 (self.timeline())
-                (self.server_logs())
                 (self.anomalies())
+                (self.server_logs())
                 (self.messages())
                 (self.tiles())
                 (self.performance())

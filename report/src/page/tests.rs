@@ -42,6 +42,7 @@ fn an_invalid_run_shows_the_reason_the_operations_and_the_command() {
     let text = visible(&page);
     for expected in [
         "✕ invalid",
+        "Checked: linearizable",
         "n2 was cut off from the other nodes (partition #0) but still answered: a client read 1.",
         "0.036 sn2lost the leader",
         "Process 1 read 1 although the write of 2 was acknowledged before the read began.",
@@ -294,4 +295,24 @@ fn a_history_without_times_has_a_report_without_times() {
     for hidden in ["ok/s", " ms", "0.000 s", "p99", "Latency"] {
         assert!(!text.contains(hidden), "{hidden:?} is in:\n{text}");
     }
+}
+
+#[test]
+fn violations_of_one_kind_take_one_row_and_the_first_proof_is_open() {
+    let (mut file, history) = stale_read();
+    let first = file.anomalies[0].clone();
+    file.anomalies.resize(60, first.clone());
+    file.anomalies.push(crate::Anomaly {
+        kind: "lost-update".into(),
+        summary: "an update was lost".into(),
+        ..first.clone()
+    });
+    let page = page(&file, &history);
+    let (_, section) = page.split_once("id=\"violations\"").unwrap();
+    let (section, _) = section.split_once("</section>").unwrap();
+    let (shown, folded) = section.split_once("<details class=\"more\">").unwrap();
+    assert!(shown.contains("<details class=\"anomaly\" open>") && shown.contains(&first.explanation), "{shown}");
+    assert_eq!(section.matches(&first.summary).count(), 1, "{section}");
+    assert!(folded.starts_with("<summary>59 more examples") && !folded.contains(" open>"), "{folded}");
+    assert!(folded.contains("<h3>lost-update</h3>"), "a frequent kind hides no other: {folded}");
 }

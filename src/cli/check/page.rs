@@ -15,6 +15,7 @@ pub(super) fn page(file: &str, history: &History, operations: &[Operation], chec
     let verdict = VerdictFile {
         schema_version: SCHEMA_VERSION,
         rashomon_version: env!("CARGO_PKG_VERSION").into(),
+        system_version: None,
         verdict: checker.verdict,
         summary,
         reason: match checker.reason.as_str() {

@@ -57,6 +57,10 @@ impl<P: Protocol> System for Store<P> {
         P::ABOUT
     }
 
+    fn version(&self, _plan: &Plan) -> Option<String> {
+        Some(env!("CARGO_PKG_VERSION").into())
+    }
+
     fn workloads(&self) -> &[Workload] {
         Workload::KEY_VALUE
     }

@@ -57,6 +57,10 @@ impl System for LockService {
         "a lock service on our own Raft: leases, queues, fencing tokens; its last node is a store that the locks guard"
     }
 
+    fn version(&self, _plan: &Plan) -> Option<String> {
+        Some(env!("CARGO_PKG_VERSION").into())
+    }
+
     fn workloads(&self) -> &[Workload] {
         Workload::LOCKS
     }

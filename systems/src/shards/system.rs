@@ -43,6 +43,10 @@ impl System for Shards {
         "a key-value store with transactions, in shards that move between Raft groups while clients use them"
     }
 
+    fn version(&self, _plan: &Plan) -> Option<String> {
+        Some(env!("CARGO_PKG_VERSION").into())
+    }
+
     fn workloads(&self) -> &[Workload] {
         static ALL: LazyLock<Vec<Workload>> = LazyLock::new(|| [Workload::KEY_VALUE, Workload::TRANSACTIONS].concat());
         &ALL

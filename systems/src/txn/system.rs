@@ -35,6 +35,10 @@ impl System for Transactions {
         "transactions over shards with two-phase or three-phase commit; the first node coordinates, or the first three"
     }
 
+    fn version(&self, _plan: &Plan) -> Option<String> {
+        Some(env!("CARGO_PKG_VERSION").into())
+    }
+
     fn workloads(&self) -> &[Workload] {
         Workload::TRANSACTIONS
     }

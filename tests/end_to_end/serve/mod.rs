@@ -276,6 +276,59 @@ fn the_pages_work_in_a_browser_on_any_screen() {
     browser.expect_clean_page();
 }
 
+/// The words in the table of runs that a line break splits.
+const BROKEN_WORDS: &str = r"(() => {
+    const broken = [], texts = document.createTreeWalker(document.querySelector('.runs tbody'), NodeFilter.SHOW_TEXT);
+    while (texts.nextNode()) {
+        const isSentence = texts.currentNode.parentElement.closest('.result');
+        for (const word of texts.currentNode.data.matchAll(isSentence ? /\w+/g : /\S+/g)) {
+            const range = new Range();
+            range.setStart(texts.currentNode, word.index);
+            range.setEnd(texts.currentNode, word.index + word[0].length);
+            if (new Set([...range.getClientRects()].map((box) => box.top)).size > 1) broken.push(word[0]);
+        }
+    }
+    return broken;
+})()";
+
+#[test]
+fn the_list_shows_the_version_and_the_settings_of_a_system_in_whole_words() {
+    if !crate::own_server::has(&["python3"]) {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    fs::copy("tests/end_to_end/odd_server.py", folder.path().join("odd_server.py")).unwrap();
+    let description = fs::read_to_string("tests/end_to_end/odd_server.toml").unwrap();
+    let description =
+        description.replace("\"odd\"", "\"postgres-replicas\"\nversion = ['echo', 'Server v15.4 on {{ name }}']");
+    let file = folder.path().join("odd.toml");
+    fs::write(&file, description).unwrap();
+    let run = Run::new(&[file.to_str().unwrap(), "--set", "stale=yes", "--time-limit", "2s", "--nemesis", "none"]);
+    assert_eq!(run.verdict()["system_version"], "15.4");
+    let report = fs::read_to_string(run.folder().join("report.html")).unwrap();
+    assert!(report.contains("postgres-replicas 15.4 · register · stale=yes"));
+
+    let (results, _) = place(&run);
+    copy(&run.folder(), &results.join("other/run"), |verdict| {
+        verdict["system_version"] = "16.0".into();
+        verdict["summary"] = "a read returned an old value; ".repeat(10).into();
+    });
+    let server = Server::start(&results, "127.0.0.1:0");
+    assert!(server.list("?version=15.4&setting=stale%3Dyes").contains("1 run<"));
+    assert!(server.list("?setting=stale%3Dno").contains("No run matches"));
+    let Some(mut browser) = Browser::start() else { return };
+    for width in [1600, 1130, 420] {
+        browser.resize(width, 800);
+        browser.open(&format!("http://{}/?sort=version", server.address));
+        assert_eq!(browser.evaluate(BROKEN_WORDS), serde_json::json!([]), "at {width} pixels");
+        browser.expect_clean_page();
+    }
+    let row = browser.evaluate("document.querySelector('.runs tbody tr').textContent");
+    for expected in ["15.4", "stale=yes odd=none", "checked: linearizable"] {
+        assert!(row.as_str().unwrap().contains(expected), "{expected:?} is not in {row}");
+    }
+}
+
 #[test]
 fn the_report_of_a_campaign_is_linked_and_leads_to_its_runs() {
     let folder = tempfile::tempdir().unwrap();
