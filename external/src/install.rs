@@ -58,6 +58,8 @@ impl Installer {
         let root = self.root(install);
         match here {
             Ok(programs) => Ok(programs),
+            // The program would hang again.
+            Err(problem @ InstallError::Timeout { .. }) if !own.is_empty() => Err(problem),
             Err(problem) if !root.join(MANIFEST).is_file() => Err(problem),
             Err(_) => Programs::seek(install, own, &root)?.checked(install, own),
         }

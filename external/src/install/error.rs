@@ -56,6 +56,16 @@ pub enum InstallError {
         /// How it ended, and the end of its output.
         problem: String,
     },
+    /// A command was killed at its deadline.
+    #[error(
+        "`{command}` was still running after {seconds} s, so it was killed; run it yourself to see what it waits for"
+    )]
+    Timeout {
+        /// The command.
+        command: String,
+        /// The deadline.
+        seconds: u64,
+    },
     /// An operation on files failed.
     #[error("can't {doing}: {error}")]
     Io {
@@ -72,7 +82,9 @@ impl InstallError {
     pub fn is_fixed_by_install(&self) -> bool {
         match self {
             Self::Missing { .. } | Self::MissingFile { .. } | Self::WrongVersion { .. } | Self::Failed { .. } => true,
-            Self::NoCache | Self::NotOne { .. } | Self::NotRunnable { .. } | Self::Io { .. } => false,
+            Self::NoCache | Self::NotOne { .. } | Self::NotRunnable { .. } | Self::Timeout { .. } | Self::Io { .. } => {
+                false
+            }
         }
     }
 

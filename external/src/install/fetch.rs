@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use rashomon_command::remove_own_secrets;
+use rashomon_command::{RunError, remove_own_secrets};
 
 use super::InstallError;
 
@@ -164,7 +164,10 @@ pub(super) fn output_of(command: &mut Command, deadline: Duration) -> Result<Str
     let failed = |command: &Command, problem: String| InstallError::Failed { command: line_of(command), problem };
     // The output that is parsed below is in English.
     let ran = rashomon_command::run(command.env("LC_ALL", "C"), deadline);
-    let output = ran.map_err(|error| failed(command, error.to_string()))?;
+    let output = ran.map_err(|error| match error {
+        RunError::Timeout(_) => InstallError::Timeout { command: line_of(command), seconds: deadline.as_secs() },
+        RunError::Io(error) => failed(command, error.to_string()),
+    })?;
     let both = format!("{}{}", output.stdout, output.stderr).trim().to_owned();
     if output.status.success() {
         return Ok(both);
@@ -190,6 +193,12 @@ mod tests {
                     Inst redis-tools [5:7.0.14-1] (5:7.0.15-1~deb12u7 Debian-Security:12/oldstable-security [amd64]) []\n\
                     Conf libjemalloc2 (5.3.0-1 Debian:12.14/oldstable [amd64])\n";
         assert_eq!(missing_packages(plan), ["libjemalloc2=5.3.0-1", "redis-tools=5:7.0.15-1~deb12u7"]);
+    }
+
+    #[test]
+    fn a_command_that_hangs_is_killed() {
+        let error = output_of(Command::new("sleep").arg("600"), Duration::from_secs(1)).unwrap_err();
+        assert!(error.to_string().starts_with("`sleep 600` was still running after 1 s"), "{error}");
     }
 
     #[test]
