@@ -3,7 +3,7 @@
 CARGO ?= cargo
 TOOLS = target/tools/installed
 
-.PHONY: demo install dist test bench lint lint-pipelines fuzz mutants packages build
+.PHONY: demo install dist test known-servers bench lint lint-pipelines fuzz mutants packages build
 
 demo: packages build
 	./target/release/rashomon test --out results
@@ -48,6 +48,10 @@ test: packages
 	target/debug/rashomon install || echo 'the tests of real systems are skipped'
 	$(CARGO) test --workspace --doc
 	$(CARGO) test --workspace --tests --no-fail-fast
+
+# Each server with known behavior, with three seeds, as root and as an ordinary user. `make test` runs each once.
+known-servers: packages
+	RASHOMON_ALL_SEEDS=1 RUST_TEST_THREADS=5 $(CARGO) test --workspace --test end_to_end known_servers
 
 bench: build
 	scripts/bench

@@ -99,6 +99,9 @@ pub struct Description {
     /// A run fails if the log of a node contains one of these texts.
     #[serde(default = "logs::default_patterns")]
     pub fail_on_log: Vec<String>,
+    /// Whether the processes of a node are traced, to notice crashes. Commands that use ptrace themselves need `false`.
+    #[serde(default = "yes")]
+    pub trace: bool,
     /// The programs that have to be installed.
     #[serde(default, skip_serializing_if = "Install::is_empty")]
     pub install: Install,

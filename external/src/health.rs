@@ -8,6 +8,8 @@ use minijinja::Value;
 use rashomon_harness::{Access, http_client};
 use serde_json::Value as Json;
 use tokio::net::TcpStream;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::Description;
@@ -20,15 +22,16 @@ use crate::template::fill;
 
 /// The time between two runs of a command.
 const COMMAND_EVERY: Duration = Duration::from_millis(250);
-/// The time limit for one URL or command. The caller sets shorter ones.
+/// The time between two requests to a URL.
+const URL_EVERY: Duration = Duration::from_millis(50);
+/// The first time limit for a URL or a command. A slow one gets twice as long as it last took.
 const DEADLINE: Duration = Duration::from_secs(5);
 
 pub(crate) struct NodeProbe {
-    http: reqwest::Client,
     nodes: Arc<[SocketAddr]>,
     home: usize,
-    ready: Option<Question>,
-    leader: Option<Question>,
+    ready: Option<Poller>,
+    leader: Option<Poller>,
     began: Instant,
     /// The time since which the node leads, in milliseconds. If two nodes claim to lead, the later one counts.
     leads_since: Option<u64>,
@@ -37,7 +40,7 @@ pub(crate) struct NodeProbe {
 /// A probe that is ready to be used.
 enum Question {
     Url { url: String, pointer: String },
-    Command { program: Program, next: Instant },
+    Command(Program),
 }
 
 impl Question {
@@ -55,14 +58,12 @@ impl Question {
                 let (url, pointer) = url.split_once('#').unwrap_or((&url, ""));
                 Self::Url { url: url.into(), pointer: pointer.into() }
             }
-            Probe::Command(_) => {
-                Self::Command { program: Program::new(description, &words, config), next: Instant::now() }
-            }
+            Probe::Command(_) => Self::Command(Program::new(description, &words, config)),
         })
     }
 
     /// The answer; `None` if the URL returns an error, or the command fails.
-    async fn ask(&mut self, http: &reqwest::Client) -> Option<Json> {
+    async fn ask(&self, http: &reqwest::Client, deadline: Duration) -> Option<Json> {
         match self {
             Self::Url { url, pointer } => {
                 let mut response = http.get(url.as_str()).send().await.ok()?;
@@ -74,13 +75,54 @@ impl Question {
                 let json: Json = serde_json::from_str(&text).unwrap_or_else(|_| text.trim().into());
                 json.pointer(pointer).cloned()
             }
-            Self::Command { program, next } => {
-                sleep_until(*next).await;
-                *next = Instant::now() + COMMAND_EVERY;
-                let line = program.first_line(DEADLINE).await?;
+            Self::Command(program) => {
+                let line = program.first_line(deadline).await?;
                 Some(serde_json::from_str(&line).unwrap_or_else(|_| line.trim().into()))
             }
         }
+    }
+}
+
+/// Repeats a question in the background, so that a slow answer does not make the node look dead.
+struct Poller {
+    question: Arc<Question>,
+    http: reqwest::Client,
+    /// The task and its latest answer, while the node accepts connections.
+    running: Option<(JoinHandle<()>, watch::Receiver<Option<Json>>)>,
+}
+
+impl Poller {
+    /// The latest answer. The first call starts the polling.
+    fn latest(&mut self) -> Option<Json> {
+        let (_, latest) = self.running.get_or_insert_with(|| {
+            let (sender, latest) = watch::channel(None);
+            (tokio::spawn(poll(Arc::clone(&self.question), self.http.clone(), sender)), latest)
+        });
+        latest.borrow().clone()
+    }
+
+    /// Stops the polling, and forgets the answer.
+    fn stop(&mut self) {
+        if let Some((task, _)) = self.running.take() {
+            task.abort();
+        }
+    }
+}
+
+impl Drop for Poller {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
+async fn poll(question: Arc<Question>, http: reqwest::Client, latest: watch::Sender<Option<Json>>) {
+    let interval = if matches!(*question, Question::Command(_)) { COMMAND_EVERY } else { URL_EVERY };
+    let mut deadline = DEADLINE;
+    loop {
+        let started_at = Instant::now();
+        latest.send_replace(timeout(deadline, question.ask(&http, deadline)).await.ok().flatten());
+        deadline = DEADLINE.max(started_at.elapsed() * 2);
+        sleep_until(started_at + interval).await;
     }
 }
 
@@ -97,30 +139,35 @@ enum Leader {
 impl NodeProbe {
     pub(crate) fn new(description: &Description, config: &ClientConfig) -> Result<Self, ClientConfigError> {
         let values = of_node(&config.nodes, config.home, &config.settings);
-        let question = |probe: &Option<Probe>| {
-            probe.as_ref().map(|probe| Question::new(probe, description, config, &values)).transpose()
+        let http = http_client(&Access::default()).build().map_err(ClientConfigError::new)?;
+        let poller = |probe: &Probe| {
+            let question = Arc::new(Question::new(probe, description, config, &values)?);
+            Ok::<_, ClientConfigError>(Poller { question, http: http.clone(), running: None })
         };
         Ok(Self {
-            http: http_client(&Access::default()).build().map_err(ClientConfigError::new)?,
             nodes: Arc::clone(&config.nodes),
             home: config.home,
-            ready: question(&description.ready)?,
-            leader: question(&description.leader)?,
+            ready: description.ready.as_ref().map(poller).transpose()?,
+            leader: description.leader.as_ref().map(poller).transpose()?,
             began: Instant::now(),
             leads_since: None,
         })
     }
 
     async fn ask(&mut self) -> Option<NodeStatus> {
-        TcpStream::connect(self.nodes[self.home]).await.ok()?;
+        if TcpStream::connect(self.nodes[self.home]).await.is_err() {
+            self.ready.iter_mut().chain(&mut self.leader).for_each(Poller::stop);
+            self.leads_since = None;
+            return None;
+        }
         let is_ready = match &mut self.ready {
-            Some(ready) => ready.ask(&self.http).await.is_some_and(|answer| answer != Json::Bool(false)),
+            Some(ready) => ready.latest().is_some_and(|answer| answer != Json::Bool(false)),
             None => true,
         };
         let Some(leader) = &mut self.leader else {
             return Some(NodeStatus { commit_index: 0, role: Role::Standalone, term: 0, leader: None, is_ready });
         };
-        let answer = leader.ask(&self.http).await.unwrap_or(Json::Null);
+        let answer = leader.latest().unwrap_or(Json::Null);
         let leader = leader_of(&answer, &self.nodes, self.home);
         if leader != Leader::Node(self.home) {
             self.leads_since = None;
@@ -162,7 +209,7 @@ fn leader_of(answer: &Json, nodes: &[SocketAddr], home: usize) -> Leader {
 
 impl HealthProbe for NodeProbe {
     fn status(&mut self) -> Future<'_, Option<NodeStatus>> {
-        Box::pin(async { timeout(DEADLINE, self.ask()).await.ok().flatten() })
+        Box::pin(self.ask())
     }
 }
 

@@ -11,17 +11,20 @@ const LINE_BYTES_MAX: u64 = 64 << 10;
 /// Matches that are returned for one log.
 const MATCHES_MAX: usize = 20;
 
-/// What Go, Rust, C, C++ and many servers write before they crash, and what race detectors write.
-const PATTERNS: [&str; 9] = [
-    "panic:",
-    "panicked at",
-    "fatal error:",
-    "FATAL",
-    "DATA RACE",
-    "data race",
-    "AddressSanitizer",
-    "Assertion `",
-    "Segmentation fault",
+/// What runtimes, sanitizers and PostgreSQL write when a program crashes. Log levels such as FATAL are no crashes: servers also
+/// use them for rejected connections.
+const PATTERNS: [&str; 11] = [
+    "^panic: ",
+    "^fatal error: ",
+    "^WARNING: DATA RACE",
+    "^Fatal Python error: ",
+    "^# A fatal error has been detected by the Java Runtime",
+    "' panicked at ",
+    ") panicked at ",
+    "ERROR: AddressSanitizer: ",
+    "WARNING: ThreadSanitizer: ",
+    ": Assertion `",
+    " PANIC:  ",
 ];
 
 /// A line that contains one of the texts.
@@ -39,7 +42,8 @@ pub fn default_patterns() -> Vec<String> {
     PATTERNS.map(str::to_owned).into()
 }
 
-/// Finds the lines in the first `size` bytes of a log that contain one of the texts: the first ones, if there are many.
+/// Finds the lines in the first `size` bytes of a log that contain one of the texts: the first ones, if there are many. A text that
+/// begins with `^` must be at the beginning of the line.
 ///
 /// # Errors
 /// The file can't be read.
@@ -53,7 +57,9 @@ pub fn scan(log: &Path, size: u64, patterns: &[String]) -> io::Result<Vec<LogMat
         }
         line += 1;
         let text = String::from_utf8_lossy(&bytes);
-        if patterns.iter().any(|pattern| text.contains(pattern.as_str())) {
+        if patterns.iter().any(|pattern| {
+            pattern.strip_prefix('^').map_or_else(|| text.contains(pattern), |start| text.starts_with(start))
+        }) {
             matches.push(LogMatch { line, text: shortened(text.trim_end(), 500) });
         }
         if !bytes.ends_with(b"\n") {
@@ -79,5 +85,29 @@ mod tests {
         assert_eq!(found, expected.map(|(line, text)| LogMatch { line, text: text.into() }));
         assert_eq!(scan(&log, u64::MAX, &[]).unwrap(), []);
         assert!(scan(&folder.path().join("none"), u64::MAX, &[]).is_err());
+    }
+
+    #[test]
+    fn the_default_patterns_match_crashes_and_no_log_levels() {
+        let crashes = [
+            "thread 'main' panicked at src/main.rs:2:5:",
+            "thread 'main' (4711) panicked at src/main.rs:2:5:",
+            "fatal error: concurrent map writes",
+            "server: db.c:7: put: Assertion `size > 0' failed.",
+            "==7==ERROR: AddressSanitizer: heap-use-after-free",
+            "2026-01-01 10:00:00.000 UTC [7] PANIC:  could not locate a valid checkpoint record",
+        ];
+        let harmless = [
+            "2026-01-01 10:00:00.000 UTC [7] FATAL:  the database system is starting up",
+            "log levels: DEBUG INFO WARN ERROR FATAL PANIC",
+            "config on_panic: abort",
+            "non-fatal error: connection reset",
+            "built with AddressSanitizer, and without data race detection",
+            "installing a handler for Segmentation fault",
+        ];
+        let log = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&log, [harmless, crashes].concat().join("\n")).unwrap();
+        let found = scan(log.path(), u64::MAX, &default_patterns()).unwrap();
+        assert_eq!(found.iter().map(|found| found.text.as_str()).collect::<Vec<_>>(), crashes);
     }
 }

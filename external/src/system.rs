@@ -191,6 +191,16 @@ impl System for DescribedSystem {
         matches!(self.description.protocol, Protocol::Process | Protocol::Http)
     }
 
+    fn is_optional(&self, f: &str) -> bool {
+        let http = self.description.http.as_deref();
+        self.has_custom_clients()
+            && match f {
+                "cas" => http.is_none_or(|http| http.cas.is_none()),
+                "keep-alive" => http.is_none_or(|http| http.keep_alive.is_none()),
+                _ => false,
+            }
+    }
+
     fn supports_access(&self) -> bool {
         !self.has_custom_clients()
     }

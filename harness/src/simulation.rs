@@ -220,4 +220,10 @@ pub struct Lifecycle {
     pub majority_lost: bool,
     /// Servers that ended by themselves, each with what is known about it.
     pub deaths: Vec<String>,
+    /// Why a real cluster has not recovered.
+    pub not_recovered: Option<String>,
+    /// The nodes in whose name operations succeeded while they were paused or dead.
+    pub bypassed: Vec<String>,
+    /// Whether only the first process of each node was watched for crashes.
+    pub is_untraced: bool,
 }

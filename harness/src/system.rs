@@ -118,6 +118,11 @@ pub trait System: fmt::Debug + Send + Sync {
         true
     }
 
+    /// Whether the system may reject all calls of this type, such as `cas`. Then a run without a successful one can be valid.
+    fn is_optional(&self, f: &str) -> bool {
+        self.has_custom_clients() && matches!(f, "cas" | "keep-alive")
+    }
+
     /// Whether clients can log in and use TLS on hosts of the user: [`ClientConfig::access`].
     fn supports_access(&self) -> bool {
         false

@@ -86,6 +86,12 @@ impl ActiveFaults {
         Some(Ended { kind: action.kind(), commands, why_nothing, action })
     }
 
+    /// The action of an active fault.
+    #[must_use]
+    pub fn action(&self, number: u64) -> Option<&Action> {
+        self.active.get(&number)
+    }
+
     /// Reports that a command at the begin of fault `number` failed. Its nodes may be running or not.
     pub fn not_begun(&mut self, number: u64) {
         self.failed.insert(number);

@@ -7,8 +7,8 @@
 //! [`ActiveFaults`] translates the begin and end of a fault into [`FaultCommand`]s, depending on the other active faults. It has
 //! no side effects, so simulated and real clusters behave alike.
 //!
-//! [`Nemesis`] runs a schedule in real time. It uses a [`FaultInjector`], which confirms that each fault took effect, and records
-//! all faults in the history. [`linux`] contains the building blocks of an injector: network namespaces, iptables, signals and
+//! [`Nemesis`] runs a schedule in real time. It uses a [`FaultInjector`], confirms the [`Effect`] of each fault on the system, and
+//! records all faults in the history. [`linux`] contains the building blocks of an injector: network namespaces, iptables, signals and
 //! clocks.
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
@@ -36,6 +36,6 @@ pub use fault::{
 pub use grudge::{Direction, Grudge};
 pub use kind::{FaultKind, Place, SelectionError, UnknownFaultKind};
 pub use node::{Node, list_nodes};
-pub use runner::{FaultInjector, InjectError, KindSummary, Nemesis, NemesisError, Summary};
+pub use runner::{Effect, FaultInjector, InjectError, KindSummary, Nemesis, NemesisError, Observer, Summary};
 pub use schedule::{RangeMs, Schedule, ScheduleError, ScheduleOptions, ScheduledFault};
 pub use timeline::{Step, StepKind};

@@ -177,6 +177,7 @@ pub(crate) fn stale_read() -> (VerdictFile, History) {
             operations: witness,
             ..Anomaly::default()
         }],
+        not_tested: Vec::new(),
         log_lines: vec![LogLine { node: "n2".into(), time_ns: TimeNs(36 * MS), text: "lost the leader".into() }],
         guards: vec![Guard { name: "enough operations succeeded".into(), held: true, detail: "3 of 1".into() }],
         statistics: Statistics::of(

@@ -134,6 +134,9 @@ pub struct VerdictFile {
     pub log_lines: Vec<LogLine>,
     /// Conditions that a run must meet to be called `valid`.
     pub guards: Vec<Guard>,
+    /// What the run did not test, one sentence each: `the leader was never killed`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_tested: Vec<String>,
     /// Counts, rates and latencies.
     pub statistics: Statistics,
 }

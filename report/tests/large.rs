@@ -52,6 +52,7 @@ fn long_runs_have_small_reports() {
         checkers: Vec::new(),
         witness,
         anomalies: Vec::new(),
+        not_tested: Vec::new(),
         log_lines: Vec::new(),
         guards: Vec::new(),
         statistics: Statistics::of(&history, &[]),

@@ -39,6 +39,8 @@ pub enum SandboxError {
     Signal { node: Node, error: SignalError },
     #[error("{node}: {error}")]
     Clock { node: Node, error: ClockError },
+    #[error("can't change the clock of {node}: its processes are not traced; see `trace` in docs/EXTENDING.md")]
+    ClockWithoutTrace { node: Node },
     #[error("{node} is still there {deadline_ms} ms after SIGKILL")]
     NotDead { node: Node, deadline_ms: u128 },
 }
@@ -69,6 +71,7 @@ impl SandboxError {
             | Self::NotRunning { .. }
             | Self::Signal { .. }
             | Self::Clock { .. }
+            | Self::ClockWithoutTrace { .. }
             | Self::NotDead { .. } => None,
         }
     }

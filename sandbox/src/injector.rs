@@ -1,22 +1,29 @@
 //! The faults that a nemesis can inject into the nodes of a sandbox.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::UdpSocket;
+use std::sync::PoisonError;
+use std::time::{Duration, Instant};
 
-use rashomon_nemesis::linux::cut;
-use rashomon_nemesis::{FaultCommand, FaultInjector, Grudge, InjectError, Node, list_nodes};
+use rashomon_nemesis::{Direction, FaultCommand, FaultInjector, Grudge, InjectError, Node, list_nodes};
 
 use super::node::NodeProcess;
+use super::sandbox::at_once;
 use super::{Sandbox, SandboxError};
 
 impl FaultInjector for Sandbox {
     fn cut(&self, grudge: &Grudge) -> Result<String, InjectError> {
-        Ok(cut(&self.iptables, &self.hosts, grudge)?)
+        Ok(self.partitions.lock().unwrap_or_else(PoisonError::into_inner).cut(&self.hosts, grudge)?)
+    }
+
+    fn dropped_packets(&self, grudge: &Grudge) -> Result<Option<u64>, InjectError> {
+        Ok(Some(self.partitions.lock().unwrap_or_else(PoisonError::into_inner).dropped(&self.hosts, grudge)?))
     }
 
     fn kill(&self, nodes: &BTreeSet<Node>) -> Result<String, InjectError> {
-        let processes = self.processes_of(nodes)?;
-        self.kill_all(processes.iter().copied())?;
-        Ok(format!("{} {} dead", list_nodes(nodes), are(nodes)))
+        let processes = at_once(self.processes_of(nodes)?, |node| node.check_running().and_then(|()| node.kill()))?;
+        let plural = if processes == 1 { "" } else { "es" };
+        Ok(format!("{} {} dead ({processes} process{plural})", list_nodes(nodes), are(nodes)))
     }
 
     fn start(&self, nodes: &BTreeSet<Node>) -> Result<String, InjectError> {
@@ -33,10 +40,7 @@ impl FaultInjector for Sandbox {
     }
 
     fn pause(&self, nodes: &BTreeSet<Node>) -> Result<String, InjectError> {
-        let mut threads = 0;
-        for process in self.processes_of(nodes)? {
-            threads += process.pause()?;
-        }
+        let threads = at_once(self.processes_of(nodes)?, NodeProcess::pause)?;
         let plural = if threads == 1 { "" } else { "s" };
         Ok(format!("{} paused ({threads} thread{plural})", list_nodes(nodes)))
     }
@@ -68,6 +72,25 @@ impl FaultInjector for Sandbox {
 }
 
 impl Sandbox {
+    /// Checks that partitions work on this machine: n1 must drop a packet of n2. Returns a description.
+    ///
+    /// # Errors
+    /// The rules can't be changed, or have no effect.
+    pub fn try_partition(&self) -> Result<String, InjectError> {
+        const DISCARD_PORT: u16 = 9;
+        let grudge = Grudge::around(&BTreeSet::from([Node(1)]), 2, Direction::Deaf);
+        let rules = self.cut(&grudge)?;
+        let socket = self.host(Node(2))?.namespace.inside(|| UdpSocket::bind((Self::address(Node(2)), 0)))?;
+        let deadline = Instant::now() + Duration::from_secs(5);
+        while self.dropped_packets(&grudge)? == Some(0) {
+            if Instant::now() > deadline {
+                return Err(format!("the rule \"{rules}\" has dropped no packet").into());
+            }
+            socket.send_to(&[0], (Self::address(Node(1)), DISCARD_PORT))?;
+        }
+        Ok(format!("{rules}; {}", self.cut(&Grudge::default())?))
+    }
+
     fn processes_of(&self, nodes: &BTreeSet<Node>) -> Result<Vec<&NodeProcess>, SandboxError> {
         nodes.iter().map(|node| self.process(*node)).collect()
     }

@@ -19,6 +19,9 @@
 //!    [`rashomon_nemesis::FaultInjector`]: give it to a [`rashomon_nemesis::Nemesis`].
 //! 4. [`Sandbox::shut_down`] kills all nodes. The rest disappears with the controller, however that ends.
 //!
+//! A node is every process in its network namespace, so faults also reach daemons. The controller traces these processes to learn
+//! when one of them crashes.
+//!
 //! Nothing is visible outside: network namespaces are file descriptors, and interfaces and rules exist inside them. So
 //! two runs do not disturb each other, and there is nothing to clean up. The only mount, `/proc`, is in a private mount
 //! namespace. `/run` is not changed: results may be there.

@@ -1,25 +1,29 @@
-//! One node: a process in a network namespace, its log and its data.
+//! One node: the processes in a network namespace, their log and their data.
 
 mod clock;
+mod exit;
+mod tracer;
 
 use std::ffi::OsString;
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
-use std::io::{Read, Seek, SeekFrom, Write};
+use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::iter;
-use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use nix::sys::wait::{Id, WaitPidFlag, waitid};
-use nix::unistd::Pid;
 use rashomon_nemesis::Node;
-use rashomon_nemesis::linux::{NetNamespace, ProcessGroup, WallClock};
+use rashomon_nemesis::linux::{NetNamespace, Processes, SignalError, WallClock};
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::SandboxError;
+pub use exit::UnexpectedExit;
+use tracer::Tracer;
 
 /// The command that starts a node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -32,6 +36,10 @@ pub struct NodeCommand {
     pub env: Vec<(OsString, OsString)>,
     /// The working directory [default: that of this process].
     pub folder: Option<PathBuf>,
+    /// The port for clients. The process that listens there is the server, also below a wrapper or a supervisor.
+    pub client_port: Option<u16>,
+    /// Leaves ptrace to the command, such as `strace` or `gdb`. Then only the end of the first process is noticed.
+    pub is_untraced: bool,
 }
 
 impl fmt::Display for NodeCommand {
@@ -65,72 +73,74 @@ pub fn quote(word: &str) -> String {
     if !word.is_empty() && word.chars().all(plain) { word.into() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
-/// A node that ended although it was not killed.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct UnexpectedExit {
-    /// The node.
-    pub node: Node,
-    /// How it ended: `exit status: 1`, `signal: 6 (SIGABRT)`.
-    pub status: String,
-    /// The path of its log.
-    pub log: PathBuf,
-    /// The last lines of its log.
-    pub last_lines: Vec<String>,
-}
-
-impl fmt::Display for UnexpectedExit {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ended unexpectedly ({}); the end of {}:", self.node, self.status, self.log.display())?;
-        self.last_lines.iter().try_for_each(|line| write!(f, "\n  | {line}"))
-    }
-}
-
-/// A node and its process, if it has one.
+/// A node and its processes.
 #[derive(Debug)]
 pub(super) struct NodeProcess {
     shared: Arc<Shared>,
 }
 
+/// Stopping a process needs its tracer. So no lock may be held while a signal is awaited.
 #[derive(Debug)]
 struct Shared {
     node: Node,
     folder: PathBuf,
-    life: Mutex<Life>,
+    namespace: NetNamespace,
+    processes: Processes,
+    incarnation: Mutex<Incarnation>,
     ended: Condvar,
+    /// Whether processes end because of a kill. It is reset at each start.
+    is_killed: AtomicBool,
+    /// The clock of the host on which the processes run. It outlives them.
+    clock: Mutex<WallClock>,
     exits: UnboundedSender<UnexpectedExit>,
 }
 
-#[derive(Debug)]
-struct Life {
+#[derive(Debug, Default)]
+struct Incarnation {
     command: Option<NodeCommand>,
-    starts: u32,
+    /// The number of starts so far.
+    number: u32,
     state: State,
-    /// The clock of the host on which the process runs. It outlives the process.
-    clock: WallClock,
+    is_traced: bool,
 }
 
-/// A process keeps its number until it is waited for. That only happens under the lock, when the state changes. So it
-/// is safe to send signals while holding the lock if the state is `Running`.
-#[derive(Debug)]
+/// A node runs as long as any of its processes does.
+#[derive(Clone, Copy, Debug, Default)]
 enum State {
+    #[default]
     NotStarted,
-    Running { group: ProcessGroup, killed: bool },
-    Ended { status: ExitStatus, group: ProcessGroup },
+    Running {
+        is_paused: bool,
+    },
+    Ended {
+        status: ExitStatus,
+    },
 }
 
-const KILL_DEADLINE: Duration = Duration::from_secs(5);
+const KILL_DEADLINE: Duration = Duration::from_secs(10);
 const LAST_LINES: usize = 15;
 
 impl NodeProcess {
     pub(super) fn new(
         node: Node,
         folder: PathBuf,
+        namespace: NetNamespace,
         exits: UnboundedSender<UnexpectedExit>,
     ) -> Result<Self, SandboxError> {
         let data = folder.join("data");
         fs::create_dir_all(&data).map_err(SandboxError::io(format!("make {}", data.display())))?;
-        let life = Mutex::new(Life { command: None, starts: 0, state: State::NotStarted, clock: WallClock::default() });
-        Ok(Self { shared: Arc::new(Shared { node, folder, life, ended: Condvar::new(), exits }) })
+        let shared = Shared {
+            node,
+            folder,
+            processes: Processes::in_network(&namespace),
+            namespace,
+            incarnation: Mutex::default(),
+            ended: Condvar::new(),
+            is_killed: AtomicBool::new(false),
+            clock: Mutex::default(),
+            exits,
+        };
+        Ok(Self { shared: Arc::new(shared) })
     }
 
     pub(super) fn data_folder(&self) -> PathBuf {
@@ -145,123 +155,105 @@ impl NodeProcess {
         matches!(self.shared.lock().state, State::Running { .. })
     }
 
+    pub(super) fn is_traced(&self) -> bool {
+        self.shared.lock().is_traced
+    }
+
     /// Stores the command and starts it.
-    pub(super) fn launch(&self, command: NodeCommand, namespace: &NetNamespace) -> Result<(), SandboxError> {
+    pub(super) fn launch(&self, command: NodeCommand) -> Result<(), SandboxError> {
         let file = self.shared.folder.join("command");
         fs::write(&file, format!("{command}\n")).map_err(SandboxError::io(format!("write {}", file.display())))?;
         self.shared.lock().command = Some(command);
-        self.start(namespace)
+        self.start()
     }
 
-    pub(super) fn start(&self, namespace: &NetNamespace) -> Result<(), SandboxError> {
+    pub(super) fn start(&self) -> Result<(), SandboxError> {
         let node = self.shared.node;
-        let mut life = self.shared.lock();
-        if matches!(life.state, State::Running { .. }) {
+        let incarnation = self.shared.lock();
+        if matches!(incarnation.state, State::Running { .. }) {
             return Err(SandboxError::Running { node });
         }
-        let command = life.command.clone().ok_or(SandboxError::NotLaunched { node })?;
-        let log = self.shared.open_log(life.starts + 1)?;
-        let child = spawn(&command, namespace, log)
-            .map_err(SandboxError::io(format!("start {node} with `{}`", command.words())))?;
-        life.starts += 1;
-        life.state = State::Running { group: ProcessGroup::led_by(child.id()), killed: false };
-        self.shared.watch(child, &mut life)?;
-        if !life.clock.is_right() {
-            self.shared.take_over_clock().map_err(SandboxError::io(format!("set the clock of {node}")))?;
-        }
-        Ok(())
+        let command = incarnation.command.clone().ok_or(SandboxError::NotLaunched { node })?;
+        let log = self.shared.open_log(incarnation.number + 1)?;
+        drop(incarnation);
+        let failed = SandboxError::io(format!("start {node} with `{}`", command.words()));
+        let (shared, (started, result)) = (Arc::clone(&self.shared), channel());
+        let thread = std::thread::Builder::new().name(format!("trace {node}"));
+        let spawned = thread.spawn(move || shared.run(&command, &log, &started));
+        spawned.and_then(|_| result.recv().map_err(io::Error::other)?).map_err(failed)
     }
 
-    /// Sends SIGKILL to the node and to all processes that it started.
-    pub(super) fn send_kill(&self) -> Result<(), SandboxError> {
-        let node = self.shared.node;
-        let mut life = self.shared.lock();
-        match &mut life.state {
-            State::Running { group, killed } => {
-                *killed = true;
-                group.kill().map_err(|error| SandboxError::Signal { node, error })
-            }
-            State::NotStarted | State::Ended { .. } => Err(self.shared.not_running(&life)),
+    /// Kills all processes on the node's host, and waits until they are gone. Returns their number.
+    pub(super) fn kill(&self) -> Result<usize, SandboxError> {
+        self.shared.is_killed.store(true, Ordering::SeqCst);
+        let count = self.signal(Processes::kill)?;
+        let is_running = |incarnation: &mut Incarnation| matches!(incarnation.state, State::Running { .. });
+        let waited = self.shared.ended.wait_timeout_while(self.shared.lock(), KILL_DEADLINE, is_running);
+        if waited.unwrap_or_else(PoisonError::into_inner).1.timed_out() {
+            return Err(SandboxError::NotDead { node: self.shared.node, deadline_ms: KILL_DEADLINE.as_millis() });
         }
-    }
-
-    /// Waits until the killed node and all processes that it started are gone.
-    pub(super) fn await_dead(&self) -> Result<(), SandboxError> {
-        let node = self.shared.node;
-        let running = |life: &mut Life| matches!(life.state, State::Running { .. });
-        let (life, waited) = self
-            .shared
-            .ended
-            .wait_timeout_while(self.shared.lock(), KILL_DEADLINE, running)
-            .unwrap_or_else(PoisonError::into_inner);
-        if waited.timed_out() {
-            return Err(SandboxError::NotDead { node, deadline_ms: KILL_DEADLINE.as_millis() });
-        }
-        match life.state {
-            State::Ended { group, .. } => group.await_dead().map_err(|error| SandboxError::Signal { node, error }),
-            State::NotStarted | State::Running { .. } => Ok(()),
-        }
+        Ok(count)
     }
 
     /// Pauses the node. Returns the number of paused threads.
     pub(super) fn pause(&self) -> Result<usize, SandboxError> {
-        self.with_group(|group| {
-            group.stop()?;
-            Ok(group.thread_states().values().sum())
-        })
+        self.set_paused(true)?;
+        self.signal(Processes::stop)?;
+        Ok(self.shared.processes.thread_count())
     }
 
     /// Resumes the node.
     pub(super) fn resume(&self) -> Result<(), SandboxError> {
-        self.with_group(ProcessGroup::go_on)
+        self.set_paused(false)?;
+        self.signal(Processes::resume)
     }
 
-    fn with_group<T>(
-        &self,
-        act: impl FnOnce(ProcessGroup) -> Result<T, rashomon_nemesis::linux::SignalError>,
-    ) -> Result<T, SandboxError> {
-        let life = self.shared.lock();
-        match life.state {
-            State::Running { group, .. } => {
-                act(group).map_err(|error| SandboxError::Signal { node: self.shared.node, error })
-            }
-            State::NotStarted | State::Ended { .. } => Err(self.shared.not_running(&life)),
+    fn set_paused(&self, value: bool) -> Result<(), SandboxError> {
+        if let State::Running { is_paused } = &mut self.shared.lock().state {
+            *is_paused = value;
         }
+        self.check_running()
+    }
+
+    pub(super) fn check_running(&self) -> Result<(), SandboxError> {
+        let status = match self.shared.lock().state {
+            State::Running { .. } => return Ok(()),
+            State::NotStarted => "it was not started".into(),
+            State::Ended { status } => status.to_string(),
+        };
+        Err(SandboxError::NotRunning { node: self.shared.node, status, log: self.log_path() })
+    }
+
+    fn signal<T>(&self, send: impl FnOnce(Processes) -> Result<T, SignalError>) -> Result<T, SandboxError> {
+        send(self.shared.processes).map_err(|error| SandboxError::Signal { node: self.shared.node, error })
     }
 }
 
-pub(super) fn spawn(command: &NodeCommand, namespace: &NetNamespace, log: File) -> std::io::Result<Child> {
+/// The command for a process on the host with this namespace. Its output is appended to the log.
+pub(super) fn process_on(command: &NodeCommand, namespace: &NetNamespace, log: &File) -> io::Result<Command> {
     let mut process = Command::new(&command.program);
     rashomon_command::clean_environment(&mut process)
         .args(&command.args)
         .envs(command.env.iter().map(|(name, value)| (name, value)))
         .stdin(Stdio::null())
         .stdout(log.try_clone()?)
-        .stderr(log)
-        // A separate process group: the terminal's Ctrl-C is only for the controller, and signals also reach processes
-        // that the node starts.
+        .stderr(log.try_clone()?)
+        // The terminal's Ctrl-C is only for the controller.
         .process_group(0);
     if let Some(folder) = &command.folder {
         process.current_dir(folder);
     }
-    namespace.enter_with(&mut process).spawn()
+    namespace.enter_with(&mut process);
+    Ok(process)
 }
 
 impl Shared {
-    fn lock(&self) -> MutexGuard<'_, Life> {
-        self.life.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Incarnation> {
+        self.incarnation.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn log_path(&self) -> PathBuf {
         self.folder.join("node.log")
-    }
-
-    fn not_running(&self, life: &Life) -> SandboxError {
-        let status = match &life.state {
-            State::NotStarted | State::Running { .. } => "it was not started".into(),
-            State::Ended { status, .. } => status.to_string(),
-        };
-        SandboxError::NotRunning { node: self.node, status, log: self.log_path() }
     }
 
     fn open_log(&self, start: u32) -> Result<File, SandboxError> {
@@ -271,41 +263,26 @@ impl Shared {
             writeln!(log, "--- start {start} of {} ---", self.node)?;
             Ok(log)
         };
-        open().map_err(SandboxError::io::<std::io::Error>(format!("write {}", path.display())))
+        open().map_err(SandboxError::io::<io::Error>(format!("write {}", path.display())))
     }
 
-    /// Waits for the process on a separate thread.
-    fn watch(self: &Arc<Self>, child: Child, life: &mut Life) -> Result<(), SandboxError> {
-        let shared = Arc::clone(self);
-        let pid = child.id();
-        let watching = std::thread::Builder::new()
-            .name(format!("watch {}", self.node))
-            .spawn(move || shared.await_end(child))
-            .map(drop);
-        if watching.is_err() {
-            // Its end would go unnoticed, so it must not run.
-            let _ = ProcessGroup::led_by(pid).kill();
-            life.state = State::NotStarted;
-        }
-        watching.map_err(SandboxError::io(format!("watch {}", self.node)))
-    }
-
-    fn await_end(&self, mut child: Child) {
-        let pid = Pid::from_raw(i32::try_from(child.id()).unwrap_or(i32::MAX));
-        let look = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
-        while waitid(Id::Pid(pid), look) == Err(nix::errno::Errno::EINTR) {}
-        let mut life = self.lock();
-        let status = child.wait().unwrap_or_else(|_| ExitStatus::from_raw(0));
-        let State::Running { group, killed } = life.state else { return };
-        life.state = State::Ended { status, group };
-        drop(life);
+    /// Starts the command, sends the result of that, and returns when all processes have ended. Needs a thread of its own.
+    fn run(&self, command: &NodeCommand, log: &File, started: &Sender<io::Result<()>>) {
+        // Sending can't fail: the receiver waits for the result.
+        let tracer = match Tracer::spawn(|| process_on(command, &self.namespace, log), !command.is_untraced) {
+            Ok(tracer) => tracer,
+            Err(error) => return drop(started.send(Err(error))),
+        };
+        self.is_killed.store(false, Ordering::SeqCst);
+        let mut incarnation = self.lock();
+        incarnation.number += 1;
+        incarnation.state = State::Running { is_paused: false };
+        incarnation.is_traced = tracer.is_tracing;
+        drop(incarnation);
+        let _ = started.send(Ok(()));
+        let status = self.follow(&tracer, command.client_port);
+        self.lock().state = State::Ended { status };
         self.ended.notify_all();
-        if !killed {
-            let log = self.log_path();
-            let last_lines = last_lines(&log);
-            // If there is no receiver any more, the run is over.
-            let _ = self.exits.send(UnexpectedExit { node: self.node, status: status.to_string(), log, last_lines });
-        }
     }
 }
 
@@ -340,7 +317,7 @@ mod tests {
             program: "/usr/bin/redis-server".into(),
             args: ["--port", "6379", "--requirepass", "it's secret", ""].map(OsString::from).to_vec(),
             env: vec![("LANG".into(), "C".into())],
-            folder: None,
+            ..NodeCommand::default()
         };
         assert_eq!(command.to_string(), r"LANG=C /usr/bin/redis-server --port 6379 --requirepass 'it'\''s secret' ''");
     }

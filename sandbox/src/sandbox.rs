@@ -8,18 +8,19 @@ use std::net::Ipv4Addr;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::Mutex;
 
 use rashomon_nemesis::Node;
-use rashomon_nemesis::linux::{Host, Iptables, NetNamespace, beside};
+use rashomon_nemesis::linux::{Host, NetNamespace, Partitions, beside};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-use super::node::{NodeProcess, spawn};
+use super::node::{NodeProcess, process_on};
 use super::{Inside, NodeCommand, SandboxError, UnexpectedExit};
 
 /// A sandbox with its hosts, and the processes on them.
 #[derive(Debug)]
 pub struct Sandbox {
-    pub(super) iptables: Iptables,
+    pub(super) partitions: Mutex<Partitions>,
     pub(super) hosts: BTreeMap<Node, Host>,
     processes: BTreeMap<Node, NodeProcess>,
     tcp_rto_max_ms: Option<u32>,
@@ -63,11 +64,11 @@ impl Sandbox {
         let mut processes = BTreeMap::new();
         for (node, namespace) in namespaces {
             inside.tools.iptables.hook(&namespace).map_err(|error| SandboxError::Iptables { error })?;
-            let host = Host::new(namespace, Self::address(node)).map_err(SandboxError::io(format!("bind {node}")))?;
-            hosts.insert(node, host);
-            processes.insert(node, NodeProcess::new(node, folder.join(node.to_string()), exits.clone())?);
+            hosts.insert(node, Host { namespace: namespace.clone(), address: Self::address(node) });
+            processes.insert(node, NodeProcess::new(node, folder.join(node.to_string()), namespace, exits.clone())?);
         }
-        Ok((Self { iptables: inside.tools.iptables.clone(), hosts, processes, tcp_rto_max_ms }, exits_out))
+        let partitions = Mutex::new(Partitions::new(inside.tools.iptables.clone()));
+        Ok((Self { partitions, hosts, processes, tcp_rto_max_ms }, exits_out))
     }
 
     /// The longest time between two retries of TCP, if this kernel can limit it. Part of the record of a run.
@@ -92,7 +93,7 @@ impl Sandbox {
 
     /// Starts a node for the first time. Every later start uses the same command.
     pub fn launch(&self, node: Node, command: NodeCommand) -> Result<(), SandboxError> {
-        self.process(node)?.launch(command, self.host(node)?.namespace())
+        self.process(node)?.launch(command)
     }
 
     /// Starts an additional process on a node's host. The caller must wait for it. Its output is appended to `log`.
@@ -100,27 +101,23 @@ impl Sandbox {
         let file = OpenOptions::new().create(true).append(true).open(log);
         let file = file.map_err(SandboxError::io(format!("write {}", log.display())))?;
         let doing = format!("start `{command}` beside {node}");
-        spawn(command, self.host(node)?.namespace(), file).map_err(SandboxError::io(doing))
+        let process = process_on(command, &self.host(node)?.namespace, &file);
+        process.and_then(|mut process| process.spawn()).map_err(SandboxError::io(doing))
     }
 
     /// Restarts a node that is not running.
     pub fn start_again(&self, node: Node) -> Result<(), SandboxError> {
-        self.process(node)?.start(self.host(node)?.namespace())
+        self.process(node)?.start()
     }
 
-    /// Kills all running nodes. They are not reported as unexpected exits.
+    /// Whether the processes of all nodes are traced. Otherwise a crash below a wrapper or a supervisor goes unnoticed.
+    pub fn is_traced(&self) -> bool {
+        self.processes.values().all(NodeProcess::is_traced)
+    }
+
+    /// Kills all processes of all nodes. They are not reported as unexpected exits.
     pub fn shut_down(&self) -> Result<(), SandboxError> {
-        self.kill_all(self.processes.values().filter(|process| process.is_running()))
-    }
-
-    /// Kills all of them at once, then waits for each. If one can't be killed, the others are killed anyway.
-    pub(super) fn kill_all<'a>(
-        &self,
-        processes: impl Iterator<Item = &'a NodeProcess> + Clone,
-    ) -> Result<(), SandboxError> {
-        let sent: Vec<Result<(), SandboxError>> = processes.clone().map(NodeProcess::send_kill).collect();
-        let dead: Vec<Result<(), SandboxError>> = processes.map(NodeProcess::await_dead).collect();
-        sent.into_iter().chain(dead).collect()
+        at_once(self.processes.values(), NodeProcess::kill).map(drop)
     }
 
     pub(super) fn process(&self, node: Node) -> Result<&NodeProcess, SandboxError> {
@@ -130,6 +127,17 @@ impl Sandbox {
     pub(super) fn host(&self, node: Node) -> Result<&Host, SandboxError> {
         self.hosts.get(&node).ok_or(SandboxError::UnknownNode { node })
     }
+}
+
+/// Acts on all nodes at the same time, and adds up the results. If it fails for one node, it is still done for the others.
+pub(super) fn at_once<'a>(
+    nodes: impl IntoIterator<Item = &'a NodeProcess>,
+    act: impl Fn(&NodeProcess) -> Result<usize, SandboxError> + Sync,
+) -> Result<usize, SandboxError> {
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = nodes.into_iter().map(|node| scope.spawn(|| act(node))).collect();
+        threads.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))).sum()
+    })
 }
 
 /// Connects the namespaces by a bridge in the current one: one pair of interfaces per node, `n1` at the bridge and

@@ -13,7 +13,7 @@ use nix::sys::statvfs::statvfs;
 use nix::unistd::geteuid;
 use rashomon_external::description::Install;
 use rashomon_external::{Description, Installer};
-use rashomon_nemesis::{Direction, FaultInjector, Grudge, InjectError, Node};
+use rashomon_nemesis::{FaultInjector, InjectError, Node};
 use rashomon_sandbox::{Entered, Inside, NodeCommand, Sandbox, SandboxError, enter};
 
 use super::Failure;
@@ -227,7 +227,7 @@ fn try_sandbox(inside: &Inside, folder: &Path) -> Vec<Finding> {
             "this kernel has no tcp_rto_max_ms: connections may take seconds to recover after a partition",
         ),
     });
-    findings.push(Finding::of_injector("partition", try_partition(&built)));
+    findings.push(Finding::of_injector("partition", built.try_partition()));
     findings.push(match launch(&built) {
         Ok(()) => Finding::ok("nodes", "processes run in their namespaces"),
         Err(error) => Finding::missing("nodes", &error),
@@ -236,11 +236,6 @@ fn try_sandbox(inside: &Inside, folder: &Path) -> Vec<Finding> {
     findings.push(Finding::of_injector("pause", both(built.pause(&first), || built.resume(&first))));
     findings.push(Finding::of_injector("kill", both(built.kill(&first), || built.start(&first))));
     findings
-}
-
-fn try_partition(sandbox: &Sandbox) -> Result<String, InjectError> {
-    let grudge = Grudge::around(&BTreeSet::from([Node(1)]), 2, Direction::Both);
-    both(sandbox.cut(&grudge), || sandbox.cut(&Grudge::default()))
 }
 
 fn launch(sandbox: &Sandbox) -> Result<(), SandboxError> {

@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use rashomon_harness::{Cluster, Host, Hosts, Plan, SharedState};
 use rashomon_nemesis::{FaultInjector, Node};
 use rashomon_raft::server::NodeId;
-use rashomon_sandbox::{Inside, Sandbox, UnexpectedExit, last_lines};
+use rashomon_sandbox::{Inside, NodeCommand, Sandbox, UnexpectedExit, last_lines};
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::hosts::{HostsInjector, access, connect};
@@ -46,7 +46,7 @@ pub(crate) struct WrongPort {
 }
 
 struct Exits {
-    reported: Vec<String>,
+    reported: Vec<UnexpectedExit>,
     new: UnboundedReceiver<UnexpectedExit>,
 }
 
@@ -74,6 +74,7 @@ impl RunningCluster {
             let node = host.node;
             let command = plan.system.start(&cluster, host).map_err(|error| system_error(&error));
             let command = command.with_context(|| format!("preparing {node}"))?;
+            let command = NodeCommand { client_port: Some(plan.system.port(plan, node)), ..command };
             sandbox.launch(Node(node.0), command).with_context(|| format!("starting {node}"))?;
             if node == NodeId(1) {
                 await_first_node(&cluster, || !new.is_empty()).await?;
@@ -132,12 +133,19 @@ impl RunningCluster {
         rows
     }
 
-    /// The nodes that ended although no fault killed them.
-    pub(crate) fn unexpected_exits(&self) -> Vec<String> {
+    /// Whether nodes were started whose processes are not traced.
+    pub(crate) fn is_untraced(&self) -> bool {
+        matches!(&self.servers, Servers::Started { sandbox, .. } if !sandbox.is_traced())
+    }
+
+    /// For each node, the first process that ended although no fault killed it. Later ones are mostly consequences.
+    pub(crate) fn unexpected_exits(&self) -> Vec<UnexpectedExit> {
         let Servers::Started { exits, .. } = &self.servers else { return Vec::new() };
         let mut exits = exits.lock().unwrap_or_else(PoisonError::into_inner);
         while let Ok(exit) = exits.new.try_recv() {
-            exits.reported.push(exit.to_string());
+            if !exits.reported.iter().any(|earlier| earlier.node == exit.node) {
+                exits.reported.push(exit);
+            }
         }
         exits.reported.clone()
     }
@@ -160,14 +168,13 @@ impl RunningCluster {
         sandbox.nodes().filter_map(end).collect()
     }
 
-    /// Stops all nodes that were started. Returns the nodes that had ended before.
-    pub(crate) fn stop(&self) -> Result<Vec<String>> {
-        let exits = self.unexpected_exits();
+    /// Stops all nodes that were started.
+    pub(crate) fn stop(&self) -> Result<()> {
         match &self.servers {
             Servers::Started { sandbox, .. } => sandbox.shut_down()?,
             Servers::Foreign(_) => {}
         }
-        Ok(exits)
+        Ok(())
     }
 }
 

@@ -27,6 +27,10 @@ impl FaultInjector for ClusterInjector {
         self.sandbox.cut(grudge)
     }
 
+    fn dropped_packets(&self, grudge: &Grudge) -> Result<Option<u64>, InjectError> {
+        self.sandbox.dropped_packets(grudge)
+    }
+
     fn kill(&self, nodes: &BTreeSet<Node>) -> Result<String, InjectError> {
         self.sandbox.kill(nodes)
     }

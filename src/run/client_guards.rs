@@ -2,19 +2,28 @@
 
 use std::collections::BTreeMap;
 
-use rashomon_harness::CheckResult;
+use rashomon_harness::{CheckResult, Plan};
 use rashomon_history::{Call, Operation, Outcome, Returned, Value};
 use rashomon_report::statistics::{ErrorCount, most_frequent_errors};
 use rashomon_report::{Guard, Verdict};
 
 use crate::clients::is_invalid;
 use crate::run::guards::guard;
+use crate::run::traffic::is_write;
 
 /// Fewer reads without a value show nothing about the client.
 const READS_MIN: usize = 10;
 
-/// Calls that servers need not support.
-const OPTIONAL: [&str; 2] = ["cas", "keep-alive"];
+/// Fewer calls may all be unsuccessful by chance.
+const MIN_CALLS: usize = 10;
+
+/// Similar calls of which none succeeded.
+pub(super) struct Unsuccessful {
+    /// Their number and their most frequent error.
+    pub(super) description: String,
+    /// Whether a guard fails. Otherwise they were few, or rejected by design, and are listed as not tested.
+    pub(super) is_suspicious: bool,
+}
 
 /// Responses that make no sense have an unknown outcome. They may hide violations.
 pub(super) fn valid_responses(operations: &[Operation]) -> Guard {
@@ -23,25 +32,75 @@ pub(super) fn valid_responses(operations: &[Operation]) -> Guard {
 }
 
 /// A type of operation that never succeeds shows nothing.
-pub(super) fn every_type_succeeded(operations: &[Operation]) -> Guard {
-    let mut by_type: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
-    for operation in operations.iter().filter(|operation| !operation.is_final) {
-        by_type.entry(operation.call.f()).or_default().push(operation);
-    }
-    by_type.retain(|f, _| !OPTIONAL.contains(f));
-    let failed = by_type.iter().find(|(_, operations)| operations.iter().all(|operation| error(operation).is_some()));
-    let detail = match failed {
-        Some((f, operations)) => {
-            let errors = most_frequent_errors(operations.iter().copied());
-            let ErrorCount { error, count, .. } = errors.first().cloned().unwrap_or_default();
-            format!(
-                "0 of {} calls of {f} succeeded; the most frequent error ({count} times): {error}",
-                operations.len()
-            )
-        }
-        None => by_type.keys().copied().collect::<Vec<_>>().join(", "),
+pub(super) fn every_type_succeeded(plan: &Plan, operations: &[Operation]) -> Guard {
+    let all = types_without_success(plan, operations);
+    let name = if all.iter().all(|calls| calls.is_suspicious) { "every" } else { "every required" };
+    guard_against(&format!("{name} type of operation succeeded"), all)
+}
+
+/// A node that fails all writes with errors is broken, or is not described correctly.
+pub(super) fn writes_succeeded_everywhere(operations: &[Operation]) -> Guard {
+    guard_against("no node answered all writes with errors", nodes_without_writes(operations))
+}
+
+fn guard_against(name: &str, unsuccessful: Vec<Unsuccessful>) -> Guard {
+    let suspicious = unsuccessful.into_iter().filter(|calls| calls.is_suspicious);
+    let descriptions: Vec<String> = suspicious.map(|calls| calls.description).collect();
+    guard(name, descriptions.is_empty(), descriptions.join("; "))
+}
+
+/// The types of operations that never succeeded.
+pub(super) fn types_without_success(plan: &Plan, operations: &[Operation]) -> Vec<Unsuccessful> {
+    let describe = |(f, calls): (&str, Vec<&Operation>)| Unsuccessful {
+        description: format!("0 of {} calls of {f} succeeded{}", calls.len(), most_frequent_error(&calls)),
+        is_suspicious: calls.len() >= MIN_CALLS && !(plan.system.is_optional(f) && are_rejected(&calls)),
     };
-    guard("every type of operation succeeded", failed.is_none(), detail)
+    without_success(operations, |operation| Some(operation.call.f())).map(describe).collect()
+}
+
+/// The nodes whose clients never wrote anything. Followers and replicas may reject writes by design.
+pub(super) fn nodes_without_writes(operations: &[Operation]) -> Vec<Unsuccessful> {
+    let describe = |(node, calls): (&str, Vec<&Operation>)| {
+        let is_suspicious = calls.len() >= MIN_CALLS && !are_rejected(&calls);
+        let (count, error) = (calls.len(), most_frequent_error(&calls));
+        let hint = if is_suspicious { "; if that is by design, the outcome must be `fail`: see `status`" } else { "" };
+        let description = format!("nothing was written through {node}: 0 of {count} writes succeeded{error}{hint}");
+        Unsuccessful { description, is_suspicious }
+    };
+    let by_node =
+        without_success(operations, |operation| operation.node.as_deref().filter(|_| is_write(&operation.call)));
+    by_node.map(describe).collect()
+}
+
+/// Groups the operations of the workload, and returns the groups in which none succeeded.
+fn without_success<'a>(
+    operations: &'a [Operation],
+    group: impl Fn(&'a Operation) -> Option<&'a str>,
+) -> impl Iterator<Item = (&'a str, Vec<&'a Operation>)> {
+    let mut groups: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
+    for operation in operations.iter().filter(|operation| !operation.is_final) {
+        if let Some(name) = group(operation) {
+            groups.entry(name).or_default().push(operation);
+        }
+    }
+    let has_succeeded = |operation: &&Operation| match &operation.outcome {
+        Outcome::Ok(Returned::Versioned { returned, .. }) => !matches!(**returned, Returned::NotSwapped { .. }),
+        Outcome::Ok(returned) => !matches!(returned, Returned::NotSwapped { .. }),
+        Outcome::Fail(_) | Outcome::Info(_) => false,
+    };
+    groups.into_iter().filter(move |(_, calls)| !calls.iter().any(has_succeeded))
+}
+
+/// Whether most of the calls certainly failed. Faults make the outcome of some unknown.
+fn are_rejected(calls: &[&Operation]) -> bool {
+    calls.iter().filter(|call| matches!(call.outcome, Outcome::Fail(_))).count() * 2 > calls.len()
+}
+
+fn most_frequent_error(calls: &[&Operation]) -> String {
+    let errors = most_frequent_errors(calls.iter().copied());
+    let describe =
+        |ErrorCount { error, count, .. }: &ErrorCount| format!("; the most frequent error ({count} times): {error}");
+    errors.first().map(describe).unwrap_or_default()
 }
 
 /// Turns violations into `unknown` if writes succeeded and all reads found nothing. Then a mistake in the description or in the

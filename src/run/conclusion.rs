@@ -8,11 +8,13 @@ use rashomon_harness::{CheckResult, Environment, Lifecycle, NodeStatus, Plan, Vi
 use rashomon_history::{History, Operation, TimeNs, read_history};
 use rashomon_report::lamport::Lamport;
 use rashomon_report::{Leadership, ReportInput, Verdict, VerdictFile, render};
+use rashomon_sandbox::UnexpectedExit;
 
 use super::client_guards::doubt_empty_reads;
 use super::judge::{Evidence, judge};
 use super::log_times::Logs;
-use super::{LOOK_EVERY, logs, stored_data};
+use super::recovery::NotRecovered;
+use super::{LOOK_EVERY, logs, server_failures, stored_data};
 use crate::clients::CLIENT_LOG;
 use crate::environment::{Place, RunningCluster};
 use crate::results::{RunFolder, write_file, write_json};
@@ -35,6 +37,8 @@ pub(super) struct Seen {
     /// The start of the run: UTC, RFC 3339.
     pub(super) began: String,
     pub(super) lifecycle: Lifecycle,
+    pub(super) exits: Vec<UnexpectedExit>,
+    pub(super) not_recovered: Option<NotRecovered>,
     pub(super) leaders: Vec<Leadership>,
     /// By node: its last status. Empty if the cluster did not recover.
     pub(super) statuses: Vec<Option<NodeStatus>>,
@@ -55,8 +59,9 @@ pub(super) fn conclude(plan: &Plan, folder: &RunFolder, place: &Place, seen: &Se
     let history = read_history(&folder.history()).context("reading back what was recorded")?;
     let operations = history.operations();
     let mut results = check(plan, operations, CHECK_TIME)?;
+    results.extend(server_failures::check(plan, folder, &seen.lifecycle, &seen.exits, seen.not_recovered.as_ref()));
     results.extend(logs::check(plan, folder, &seen.logs));
-    let Seen { began, lifecycle, leaders, statuses, violation, clients, logs, system_version, surroundings } = seen;
+    let Seen { began, lifecycle, leaders, statuses, violation, clients, logs, system_version, surroundings, .. } = seen;
     results.extend(violation.as_ref().map(CheckResult::of_violation));
     let violated = violation.as_ref().map(|violation| TimeNs(violation.at.0 * 1000));
     results.extend(stored_data::check(plan, folder, statuses));

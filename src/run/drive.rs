@@ -6,14 +6,15 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use rashomon_harness::Plan;
-use rashomon_history::{Call, Outcome, ProcessId, Recorder};
-use rashomon_workloads::{Asker, Generator, Pace};
+use rashomon_history::{Call, Outcome, ProcessId, Recorder, Value};
+use rashomon_workloads::{Asker, Generator, Pace, Role};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 use crate::clients::{RunClient, is_invalid};
 use crate::run::stop::Stop;
+use crate::run::traffic::{Traffic, is_write};
 
 /// How long a client without a rate waits after a failed request. Otherwise it would waste CPU time on failures.
 const REFUSED_PAUSE: Duration = Duration::from_millis(5);
@@ -30,6 +31,7 @@ pub(crate) struct Drive {
     /// Reads the complete state of a node at the end, to compare the nodes, whatever the workload.
     copy_read: Option<Call>,
     pub(crate) counts: Counts,
+    pub(super) traffic: Traffic,
 }
 
 /// Operations so far, by outcome.
@@ -65,6 +67,7 @@ impl Drive {
             operation_deadline: Duration::from_millis(plan.operation_deadline_ms),
             copy_read: plan.system.copy_read(plan),
             counts: Counts::default(),
+            traffic: Traffic::default(),
         }
     }
 
@@ -146,6 +149,17 @@ impl Drive {
         Ok(false)
     }
 
+    /// The next write of the workload whose effect a read can show. Not for locks, whose calls depend on each other.
+    pub(super) fn next_write(&self) -> Call {
+        let mut generator = self.generator();
+        loop {
+            let call = generator.next_call(Asker { client: 0, role: Role::Writer });
+            if is_write(&call) && !matches!(call, Call::Write { value: Value::Nil, .. }) {
+                return call;
+            }
+        }
+    }
+
     pub(crate) fn recorder(&self) -> Arc<Recorder> {
         Arc::clone(&self.recorder)
     }
@@ -160,7 +174,7 @@ impl Drive {
     }
 
     /// The first process of a client that does not belong to the workload.
-    fn process_of_new_client(&self) -> ProcessId {
+    pub(super) fn process_of_new_client(&self) -> ProcessId {
         let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
         let process = clients.len() as u64;
         clients.push(process);
@@ -176,7 +190,7 @@ impl Drive {
     }
 
     /// Runs one operation. Records it before the request is sent, and when it completes.
-    async fn operation(
+    pub(super) async fn operation(
         &self,
         process: &mut ProcessId,
         client: &mut RunClient,
@@ -184,8 +198,13 @@ impl Drive {
         deadline: Duration,
         is_final: bool,
     ) -> Result<Outcome> {
-        self.recorder.invoke(*process, Some(&client.home()), is_final, call).context("recording the history")?;
+        let assigned = client.home();
+        self.recorder.invoke(*process, Some(&assigned), is_final, call).context("recording the history")?;
+        let invoked_at = self.traffic.invoke(&assigned, call);
         let (outcome, node) = client.call(call, deadline).await;
+        if matches!(outcome, Outcome::Ok(_)) {
+            self.traffic.succeed(&assigned, &node, call, invoked_at);
+        }
         self.recorder.complete(*process, Some(&node), is_final, call, outcome.clone());
         self.counts.count(&outcome);
         if matches!(outcome, Outcome::Info(_)) {

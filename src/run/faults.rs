@@ -1,6 +1,7 @@
 //! The phase in which clients send requests while the nemesis injects faults.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -26,7 +27,9 @@ impl Run<'_> {
         let pauses = ClientPauses::new();
         let injector = cluster.injector(plan, pauses.clone())?;
         let servers = plan.system.layout(plan).servers;
-        let nemesis = Nemesis::new(plan.schedule.clone(), servers, injector, drive.recorder());
+        let (observed_plan, observed) = (Plan::clone(plan), Arc::clone(drive));
+        let nemesis = Nemesis::new(plan.schedule.clone(), servers, injector, drive.recorder())
+            .with_observer(Box::new(move |action, since| observed.traffic.effect(&observed_plan, action, since)));
         let mut current = nemesis.current();
         let show = async {
             while current.changed().await.is_ok() {

@@ -2,10 +2,11 @@
 
 use rashomon_harness::{Environment, Lifecycle, Plan};
 use rashomon_history::{Operation, Outcome, TimeNs};
+use rashomon_nemesis::FaultKind;
 use rashomon_report::statistics::FaultInterval;
 use rashomon_report::{Guard, Statistics};
 
-use crate::run::client_guards::{every_type_succeeded, valid_responses};
+use crate::run::client_guards::{every_type_succeeded, valid_responses, writes_succeeded_everywhere};
 
 /// The share of all requests that must succeed, in percent: a cluster that is down for most of the run shows nothing.
 const LEAST_ACKNOWLEDGED_PERCENT: u64 = 5;
@@ -27,16 +28,15 @@ pub(crate) fn guards(
         let acknowledged = statistics.operations.ok;
         return vec![guard("some operations succeeded", acknowledged > 0, format!("{acknowledged} succeeded"))];
     }
-    let mut guards = vec![not_interrupted(lifecycle), enough_acknowledged(plan, statistics)];
+    let mut guards = vec![not_interrupted(lifecycle), enough_acknowledged(plan, operations)];
     for kind in &plan.nemesis {
-        guards.push(took_effect(&kind.to_string(), statistics));
+        guards.extend(took_effect(plan, *kind, faults));
     }
     if !plan.nemesis.is_empty() {
         guards.push(asked_during_faults(plan, operations, faults));
     }
-    if plan.system.has_custom_clients() {
-        guards.push(every_type_succeeded(operations));
-    }
+    guards.push(every_type_succeeded(plan, operations));
+    guards.push(writes_succeeded_everywhere(operations));
     guards.push(valid_responses(operations));
     guards.push(no_deaths(lifecycle));
     guards.push(settled(lifecycle));
@@ -63,9 +63,10 @@ pub(super) fn fewest_successes(plan: &Plan) -> u64 {
     (asked * LEAST_ACKNOWLEDGED_PERCENT / 100).max(LEAST_ACKNOWLEDGED)
 }
 
-fn enough_acknowledged(plan: &Plan, statistics: &Statistics) -> Guard {
+fn enough_acknowledged(plan: &Plan, operations: &[Operation]) -> Guard {
     let least = fewest_successes(plan);
-    let acknowledged = statistics.operations.ok - statistics.final_reads.min(statistics.operations.ok);
+    let is_acknowledged = |operation: &&Operation| !operation.is_final && matches!(operation.outcome, Outcome::Ok(_));
+    let acknowledged = operations.iter().filter(is_acknowledged).count() as u64;
     guard(
         "enough operations succeeded",
         acknowledged >= least,
@@ -73,10 +74,30 @@ fn enough_acknowledged(plan: &Plan, statistics: &Statistics) -> Guard {
     )
 }
 
-fn took_effect(kind: &str, statistics: &Statistics) -> Guard {
-    let counts = statistics.faults.get(kind).copied().unwrap_or_default();
-    let held = counts.injected > 0 && counts.confirmed == counts.injected && counts.failed == 0;
-    guard(&format!("every {kind} took effect"), held, format!("{} of {}", counts.confirmed, counts.injected))
+/// A fault may have nothing to act on, such as a partition of a link that is not in use. It does not count, but it is no failure
+/// as long as others do.
+fn took_effect(plan: &Plan, kind: FaultKind, faults: &[FaultInterval]) -> Option<Guard> {
+    let of_kind: Vec<&FaultInterval> = faults.iter().filter(|fault| fault.kind == kind.name()).collect();
+    let confirmed = of_kind.iter().filter(|fault| fault.took_effect()).count();
+    let (every, counts) = (format!("every {kind} took effect"), format!("{confirmed} of {}", of_kind.len()));
+    if let Some((fault, reason)) = of_kind.iter().find_map(|fault| Some((fault.name(), fault.failed.as_ref()?))) {
+        return Some(guard(&every, false, format!("{counts}; {fault}: {reason}")));
+    }
+    if confirmed == of_kind.len() {
+        return Some(guard(&every, confirmed > 0, counts));
+    }
+    let name = format!("a {kind} took effect");
+    Some(match plan.hosts {
+        _ if confirmed > 0 => guard(&name, true, counts),
+        Some(_) => guard(&name, false, format!("{counts}: no client noticed one; check --{kind}-command")),
+        // Nodes need not talk to each other. The verdict lists partitions as not tested.
+        None if faults.iter().any(FaultInterval::took_effect) => return None,
+        None => guard(
+            &name,
+            false,
+            format!("{counts}: no packet was dropped, the separated nodes never talked to each other"),
+        ),
+    })
 }
 
 fn asked_during_faults(plan: &Plan, operations: &[Operation], faults: &[FaultInterval]) -> Guard {
@@ -84,7 +105,7 @@ fn asked_during_faults(plan: &Plan, operations: &[Operation], faults: &[FaultInt
         let completed = operation.completed.unwrap_or(operation.invoked);
         faults.iter().any(|fault| {
             let end = fault.ended.unwrap_or(TimeNs(u64::MAX));
-            fault.confirmed.as_ref().is_some_and(|(confirmed, _)| *confirmed <= completed && operation.invoked <= end)
+            fault.took_effect() && fault.began <= completed && operation.invoked <= end
         })
     };
     if plan.system.layout(plan).servers == 1 {
@@ -106,8 +127,8 @@ fn no_deaths(lifecycle: &Lifecycle) -> Guard {
 
 fn settled(lifecycle: &Lifecycle) -> Guard {
     let detail = match lifecycle.settled_after_ms {
-        Some(ms) => format!("all nodes were ready {ms} ms after the last fault ended"),
-        None => "it was not ready in time".into(),
+        Some(ms) => format!("it accepted a write and returned it {ms} ms after the last fault ended"),
+        None => lifecycle.not_recovered.clone().unwrap_or_else(|| "the run ended before".into()),
     };
     guard("the cluster recovered", lifecycle.settled_after_ms.is_some(), detail)
 }

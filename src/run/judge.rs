@@ -10,6 +10,7 @@ use rashomon_report::{
 use rashomon_workloads::{AskedConsistency, Workload};
 
 use crate::run::guards::guards;
+use crate::run::not_tested::not_tested;
 
 /// What the runner knows about a finished run.
 pub(crate) struct Evidence<'a> {
@@ -60,6 +61,7 @@ pub(crate) fn judge(evidence: &Evidence<'_>, results: Vec<CheckResult>, idle: Ve
         anomalies,
         log_lines: Vec::new(),
         guards,
+        not_tested: not_tested(evidence, &faults),
         statistics,
     }
 }
@@ -69,8 +71,12 @@ fn summary(results: &[CheckResult], guards: &[Guard]) -> String {
     let of = |verdict| results.iter().find(|result| result.checker.verdict == verdict);
     match of(Verdict::Invalid).or(of(Verdict::Unknown)) {
         Some(result) => result.summary.clone(),
-        None if guards.iter().all(|guard| guard.held) => "no violation was found".into(),
-        None => "no violation was found, but the run shows too little".into(),
+        None => match guards.iter().find(|guard| !guard.held) {
+            None => "no violation was found".into(),
+            Some(guard) => {
+                format!("no violation was found, but the run shows too little: \"{}\" does not hold", guard.name)
+            }
+        },
     }
 }
 

@@ -20,6 +20,7 @@ pub(super) fn check(plan: &Plan, folder: &RunFolder, logs: &Logs) -> Option<Chec
         };
         scan(&log, logs.size(node), patterns).unwrap_or_default().into_iter().map(line)
     });
-    let lines: Vec<String> = lines.collect();
-    (!lines.is_empty()).then(|| CheckResult::of_log(&lines))
+    let summary = "a server wrote an error to its log that it must never write";
+    let findings = lines.map(|line| (summary.to_owned(), line)).collect();
+    CheckResult::of_findings("log", "search for the texts of fail_on_log", "error in the log", findings)
 }

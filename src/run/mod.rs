@@ -7,17 +7,21 @@ mod client_guards;
 mod conclusion;
 mod drive;
 mod faults;
+mod final_reads;
 mod guards;
 mod inspection;
 mod judge;
 mod log_times;
 mod logs;
+mod not_tested;
 mod progress;
 mod recovery;
+mod server_failures;
 mod set_up;
 mod simulated;
 mod stop;
 mod stored_data;
+mod traffic;
 mod watch_nodes;
 
 use std::sync::Arc;
@@ -82,6 +86,7 @@ async fn run_through(
 
     let inspection = Inspection::start(&run);
     let mut lifecycle = Lifecycle::default();
+    let mut not_recovered = None;
     let observed: Result<()> = async {
         progress.phase("run");
         run.drive_under_faults().await?;
@@ -89,7 +94,10 @@ async fn run_through(
         inspection.stop();
 
         progress.phase("heal");
-        lifecycle.settled_after_ms = run.settle().await?;
+        match run.recover(ready_after).await? {
+            Ok(duration) => lifecycle.settled_after_ms = u64::try_from(duration.as_millis()).ok(),
+            Err(problem) => not_recovered = Some(problem),
+        }
 
         progress.phase("final reads");
         lifecycle.final_reads = run.final_reads(lifecycle.settled_after_ms.is_some()).await?;
@@ -106,7 +114,12 @@ async fn run_through(
     let leaders = watch.leaders();
     let statuses = if lifecycle.settled_after_ms.is_some() { watch.latest() } else { Vec::new() };
     drop(watch);
-    let stopped = cluster.stop().context("stopping the servers").map(|exits| lifecycle.deaths = exits);
+    let stopped = cluster.stop().context("stopping the servers");
+    let exits = cluster.unexpected_exits();
+    lifecycle.deaths = exits.iter().map(ToString::to_string).collect();
+    lifecycle.not_recovered = not_recovered.as_ref().map(ToString::to_string);
+    lifecycle.bypassed = drive.traffic.bypassed();
+    lifecycle.is_untraced = cluster.is_untraced();
     let recorded = patiently(|| drive.recorder().flush()).context("recording the history");
     lifecycle.is_interrupted = stop.is_requested();
     // The history up to a failure is checked, too.
@@ -121,6 +134,8 @@ async fn run_through(
         &Seen {
             began,
             lifecycle,
+            exits,
+            not_recovered,
             leaders,
             statuses,
             violation,

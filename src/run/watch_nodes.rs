@@ -57,7 +57,12 @@ impl Watch {
 
     /// Whether every node answers.
     pub(crate) fn all_answer(&self) -> bool {
-        self.latest().iter().all(Option::is_some)
+        self.first_down().is_none()
+    }
+
+    /// The name of the first node that does not answer.
+    pub(crate) fn first_down(&self) -> Option<String> {
+        self.latest().iter().position(Option::is_none).map(node_name)
     }
 
     /// Whether every node answers and is ready, and all that follow a leader follow the same one.

@@ -71,6 +71,26 @@ fn servers_that_the_user_runs_are_broken_by_commands_of_the_user_alone() {
     expect(&replayed, 0, &[]);
 }
 
+#[test]
+fn commands_that_do_nothing_are_no_faults() {
+    if !can_have("redis") {
+        return;
+    }
+    let redis = OwnRedis::start();
+    let hosts = format!("127.0.0.1:{}", redis.port);
+    for (kind, ending, state) in [("kill", "--start-command", "dead"), ("pause", "--resume-command", "paused")] {
+        let commands = [&format!("--{kind}-command"), "true", ending, "true"];
+        let arguments =
+            ["redis", "--hosts", &hosts, "--nemesis", kind, "--time-limit", "4s", "--rate", "100", "--seed", "1"];
+        let run = Run::new(&[&arguments[..], &commands].concat());
+        run.expect_verdict("unknown", 2);
+        let verdict = run.verdict();
+        assert_eq!(verdict["statistics"]["faults"][kind]["confirmed"], 0);
+        let expected = format!("an operation succeeded on n1 while it should have been {state}");
+        assert!(verdict["reason"].as_str().unwrap().contains(&expected), "{}", verdict["reason"]);
+    }
+}
+
 /// Members of etcd on hosts of a private network, and a command that makes them drop each other's packets.
 #[test]
 fn a_command_of_the_user_partitions_hosts_and_clients_notice() {

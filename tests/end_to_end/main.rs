@@ -15,6 +15,7 @@ mod etcd;
 mod explanations;
 mod histories;
 mod hosts;
+mod known_servers;
 mod leftovers;
 mod load_balancing;
 mod models;

@@ -22,10 +22,11 @@ impl DescribedSystem {
             fs::create_dir_all(folder).map_err(|error| format!("creating {}: {error}", folder.display()))?;
             fs::write(&path, content).map_err(|error| format!("writing {}: {error}", path.display()))?;
         }
-        match template.commands()?.as_slice() {
-            [single] => Ok(self.node_command(programs, single, &host.data)),
-            several => self.process_group(programs, several, &host.data),
-        }
+        let command = match template.commands()?.as_slice() {
+            [single] => self.node_command(programs, single, &host.data),
+            several => self.process_group(programs, several, &host.data)?,
+        };
+        Ok(NodeCommand { is_untraced: !self.description.trace, ..command })
     }
 
     /// The values for the templates of this node.
@@ -47,7 +48,7 @@ impl DescribedSystem {
         let mut env = self.environment(programs);
         env.extend(command.environment.iter().map(|(name, value)| (name.into(), value.into())));
         let args = args.iter().map(Into::into).collect();
-        NodeCommand { program: programs.path(program), args, env, folder: Some(data.into()) }
+        NodeCommand { program: programs.path(program), args, env, folder: Some(data.into()), ..NodeCommand::default() }
     }
 
     fn environment(&self, programs: &Programs) -> Vec<(OsString, OsString)> {
@@ -77,6 +78,7 @@ impl DescribedSystem {
             args: vec!["node".into(), "processes".into(), file.into()],
             env: self.environment(programs),
             folder: Some(data.into()),
+            ..NodeCommand::default()
         })
     }
 }

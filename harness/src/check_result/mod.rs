@@ -103,30 +103,19 @@ impl CheckResult {
         self
     }
 
-    /// The result for lines in the logs of servers that show a bug.
-    pub fn of_log(lines: &[String]) -> Self {
-        let summary = "a server wrote an error to its log that it must never write";
-        let anomaly = |line: &String| Anomaly {
-            kind: "error in the log".into(),
-            summary: summary.into(),
-            explanation: line.clone(),
-            ..Anomaly::default()
+    /// The result of a check that does not use the history, such as a search in the logs; `None` if it found nothing. Each finding
+    /// is a summary and an explanation, and becomes an anomaly of this kind.
+    pub fn of_findings(name: &str, method: &str, kind: &str, findings: Vec<(String, String)>) -> Option<Self> {
+        let summary = findings.first()?.0.clone();
+        let explanations: Vec<&str> = findings.iter().map(|(_, explanation)| explanation.as_str()).collect();
+        let checker = CheckerReport {
+            name: name.into(),
+            algorithm: method.into(),
+            ..from_outside(Check::Status, Verdict::Invalid, explanations.join("\n"))
         };
-        Self {
-            summary: summary.into(),
-            checker: CheckerReport {
-                name: "log".into(),
-                consistency: None,
-                verdict: Verdict::Invalid,
-                algorithm: "search for the texts of fail_on_log".into(),
-                seconds: 0.0,
-                operations: 0,
-                peak_memory_bytes: None,
-                verified: None,
-                reason: lines.join("\n"),
-            },
-            anomalies: lines.iter().map(anomaly).collect(),
-        }
+        let anomaly =
+            |(summary, explanation)| Anomaly { kind: kind.into(), summary, explanation, ..Anomaly::default() };
+        Some(Self { summary, checker, anomalies: findings.into_iter().map(anomaly).collect() })
     }
 
     /// The result of these checks if there was no violation until the end.

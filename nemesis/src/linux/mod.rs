@@ -1,13 +1,13 @@
-//! Building blocks of fault injectors on Linux: network namespaces, iptables, signals and clocks. Each confirms its effect.
+//! Building blocks of fault injectors on Linux: network namespaces, iptables, signals and clocks.
 
 mod clock;
 mod iptables;
 mod namespace;
-mod probe;
-mod process;
+mod partitions;
+mod processes;
 
 pub use clock::{ClockError, WallClock};
 pub use iptables::{Counter, Iptables, IptablesError, beside, render_rules};
 pub use namespace::NetNamespace;
-pub use probe::{Host, ProbeError, cut};
-pub use process::{ProcessGroup, SignalError};
+pub use partitions::{Host, PartitionError, Partitions};
+pub use processes::{Processes, SignalError};

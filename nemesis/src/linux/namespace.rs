@@ -3,15 +3,18 @@
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
+use std::sync::Arc;
 
 use nix::sched::{CloneFlags, setns, unshare};
 
 /// A network namespace with its own interfaces, addresses, routes and iptables.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct NetNamespace {
-    fd: OwnedFd,
+    fd: Arc<OwnedFd>,
+    inode: u64,
 }
 
 impl NetNamespace {
@@ -31,7 +34,13 @@ impl NetNamespace {
     /// # Errors
     /// `/proc` is not available.
     pub fn current() -> io::Result<Self> {
-        Ok(Self { fd: File::open("/proc/thread-self/ns/net")?.into() })
+        let file = File::open("/proc/thread-self/ns/net")?;
+        Ok(Self { inode: file.metadata()?.ino(), fd: Arc::new(file.into()) })
+    }
+
+    /// The number that identifies the namespace in `/proc/PID/ns/net`.
+    pub(super) fn inode(&self) -> u64 {
+        self.inode
     }
 
     /// Calls a function inside the namespace, on a temporary thread. Sockets that it creates belong to the namespace.

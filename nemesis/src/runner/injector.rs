@@ -9,14 +9,21 @@ pub type InjectError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Injects faults into a cluster. Calls may block for a few seconds at most.
 ///
-/// Each call confirms the effect and returns a description of it: `n3 drops n1, n2 (5 packets)`. If the effect can't be
-/// confirmed, the call fails.
+/// Each call returns a description of what it did: `n3 drops n1, n2`.
 pub trait FaultInjector: Send + Sync + 'static {
     /// Drops exactly these packets from now on. It replaces earlier grudges, and an empty grudge ends all partitions.
     ///
     /// # Errors
-    /// The rules could not be changed, or no packet was dropped.
+    /// The rules could not be changed.
     fn cut(&self, grudge: &Grudge) -> Result<String, InjectError>;
+
+    /// The number of packets that were ever dropped on the edges of this grudge; `None` if they can't be counted.
+    ///
+    /// # Errors
+    /// The counters could not be read.
+    fn dropped_packets(&self, _grudge: &Grudge) -> Result<Option<u64>, InjectError> {
+        Ok(None)
+    }
 
     /// Kills these nodes with `kill -9` and waits until they are dead.
     ///
@@ -39,7 +46,7 @@ pub trait FaultInjector: Send + Sync + 'static {
     /// Resumes these nodes after a pause.
     ///
     /// # Errors
-    /// A node was not running, or did not resume.
+    /// The signal could not be sent.
     fn resume(&self, nodes: &BTreeSet<Node>) -> Result<String, InjectError>;
 
     /// Moves the wall clocks of these nodes forward, even if they are down.

@@ -1,5 +1,6 @@
 //! Runs a schedule in real time.
 
+mod effect;
 mod injector;
 
 use std::collections::BTreeMap;
@@ -11,11 +12,13 @@ use std::time::Duration;
 use rashomon_history::{FaultPhase, Recorder};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+use effect::Injected;
+pub use effect::{Effect, Observer};
 pub use injector::{FaultInjector, InjectError};
 
-use crate::{ActiveFaults, Begun, FaultCommand, FaultKind, Node, Schedule, StepKind};
+use crate::{Action, ActiveFaults, Begun, FaultCommand, FaultKind, Node, Schedule, StepKind};
 
 /// A fault could not be ended. The cluster may still be affected.
 #[derive(Debug, thiserror::Error)]
@@ -40,7 +43,7 @@ pub struct KindSummary {
     /// Faults that took effect.
     #[serde(alias = "bitten")]
     pub confirmed: u64,
-    /// Faults that could not be injected, or whose effect could not be confirmed.
+    /// Faults that could not be injected, or that the system contradicted.
     pub failed: u64,
 }
 
@@ -81,6 +84,8 @@ pub struct Nemesis {
     recorder: Arc<Recorder>,
     current: watch::Sender<String>,
     active: ActiveFaults,
+    injected: BTreeMap<u64, Injected>,
+    observer: Observer,
     summary: Summary,
 }
 
@@ -93,7 +98,23 @@ impl Nemesis {
     pub fn new(schedule: Schedule, nodes: u16, injector: Arc<dyn FaultInjector>, recorder: Arc<Recorder>) -> Self {
         let kinds = schedule.kinds().into_iter().map(|kind| (kind, KindSummary::default())).collect();
         let (current, _) = watch::channel(String::new());
-        Self { schedule, injector, recorder, current, active: ActiveFaults::new(nodes), summary: Summary { kinds } }
+        Self {
+            schedule,
+            injector,
+            recorder,
+            current,
+            active: ActiveFaults::new(nodes),
+            injected: BTreeMap::new(),
+            observer: Box::new(|_, _| Effect::Observed(String::new())),
+            summary: Summary { kinds },
+        }
+    }
+
+    /// Lets an observer of the clients confirm faults. Without one, a fault is confirmed when its commands succeed. Partitions are
+    /// confirmed by their dropped packets, if the injector can count them.
+    #[must_use]
+    pub fn with_observer(self, observer: Observer) -> Self {
+        Self { observer, ..self }
     }
 
     /// A description of the active faults for a progress display; empty if there are none.
@@ -116,11 +137,15 @@ impl Nemesis {
     {
         let began = Instant::now();
         let mut stop = std::pin::pin!(stop);
-        for step in self.schedule.timeline() {
-            tokio::select! {
-                biased;
-                () = &mut stop => break,
-                () = sleep_until(began + Duration::from_millis(step.at_ms)) => {}
+        'steps: for step in self.schedule.timeline() {
+            loop {
+                let next_check = self.next_check();
+                tokio::select! {
+                    biased;
+                    () = &mut stop => break 'steps,
+                    () = sleep_until(began + Duration::from_millis(step.at_ms)) => break,
+                    () = sleep(next_check.unwrap_or_default()), if next_check.is_some() => self.check_effects().await,
+                }
             }
             match step.kind {
                 StepKind::Begin => self.begin(step.fault, &leader).await,
@@ -140,6 +165,11 @@ impl Nemesis {
         let current = if fault.wants_leader() { timeout(LEADER_DEADLINE, leader()).await.ok().flatten() } else { None };
         let Begun { kind, text, targets, commands } = self.active.begin(number, &fault, current);
         self.recorder.fault_begins(number, kind.name(), &text, targets);
+        let action = self.active.action(number).cloned();
+        let dropped_before = match &action {
+            Some(Action::Cut(grudge)) => self.dropped_packets(grudge).await,
+            _ => None,
+        };
         let result = match commands {
             Ok(commands) => {
                 let result = self.execute(commands).await;
@@ -152,29 +182,39 @@ impl Nemesis {
         };
         let summary = self.summary.kinds.entry(kind).or_default();
         summary.injected += 1;
-        let (phase, detail) = match result {
-            Ok(observed) => {
-                summary.confirmed += 1;
-                (FaultPhase::Confirmed, observed)
+        match (result, action) {
+            (Ok(description), Some(action)) => {
+                let since = std::time::Instant::now();
+                self.injected.insert(number, Injected { action, description, since, dropped_before, effect: None });
+                self.check_effects().await;
             }
-            Err(reason) => {
+            (result, _) => {
                 summary.failed += 1;
-                (FaultPhase::Failed, reason.to_string())
+                let reason = result.unwrap_or_else(|error| error.to_string());
+                self.recorder.nemesis(number, kind.name(), FaultPhase::Failed, &reason);
             }
-        };
-        self.recorder.nemesis(number, kind.name(), phase, &detail);
+        }
         self.show_current();
     }
 
     /// Another fault may prevent the cluster from adding a removed member. Then this is tried again after all other faults ended,
     /// with `is_last`.
     async fn end(&mut self, number: u64, is_last: bool) -> Result<(), NemesisError> {
+        self.check_effects().await;
         let Some(ended) = self.active.end(number) else { return Ok(()) };
         let kind = ended.kind;
+        // A resumed node answers at once. No response may appear before the end of its pause.
+        let is_recorded = matches!(ended.commands.as_slice(), [FaultCommand::Resume(_)]);
+        if is_recorded {
+            self.recorder.nemesis(number, kind.name(), FaultPhase::End, &ended.commands[0].to_string());
+        }
         let undone = match ended.commands.as_slice() {
             [] => Ok(ended.why_nothing.clone()),
             commands => self.execute(commands.to_vec()).await,
         };
+        let effect = self.injected.remove(&number).and_then(|fault| fault.effect);
+        // The commands may have started a node, and paused it again for another fault.
+        self.injected.values_mut().for_each(|fault| fault.since = std::time::Instant::now());
         let phase = match &undone {
             Ok(_) => FaultPhase::End,
             Err(reason) if kind == FaultKind::Membership && !is_last => {
@@ -185,8 +225,13 @@ impl Nemesis {
             }
             Err(_) => FaultPhase::Failed,
         };
-        let detail = undone.as_ref().map_or_else(ToString::to_string, Clone::clone);
-        self.recorder.nemesis(number, kind.name(), phase, &detail);
+        let mut detail = undone.as_ref().map_or_else(ToString::to_string, Clone::clone);
+        if let Some(Effect::Missing(reason)) = effect {
+            detail = format!("{detail}; {reason}");
+        }
+        if !is_recorded || undone.is_err() {
+            self.recorder.nemesis(number, kind.name(), phase, &detail);
+        }
         self.show_current();
         undone.map(drop).map_err(|reason| NemesisError::NotEnded { fault: number, what: kind.to_string(), reason })
     }

@@ -172,6 +172,7 @@ fn verdict(statistics: &Statistics, witness: Vec<OperationRecord>) -> VerdictFil
         }],
         witness,
         anomalies,
+        not_tested: Vec::new(),
         log_lines: Vec::new(),
         guards,
         statistics: statistics.clone(),

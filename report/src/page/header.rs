@@ -32,6 +32,12 @@ impl Page<'_> {
                 }
                 @if let Some(reason) = self.reason() { p.reason { (clip(&reason, 2000)) } }
                 @if !checked.is_empty() { p.note { "Checked: " (clip(&checked.join(", "), 400)) } }
+                @if file.verdict != Verdict::Invalid && !file.not_tested.is_empty() {
+                    div.remark {
+                        p.title { "Not tested" }
+                        ul { @for gap in file.not_tested.iter().take(20) { li { (clip(gap, 400)) } } }
+                    }
+                }
                 @for remark in &file.remarks {
                     div.remark {
                         p.title { (clip(&remark.title, 200)) }

@@ -21,7 +21,7 @@ pub struct FaultInterval {
     pub confirmed: Option<(TimeNs, String)>,
     /// When it ended; `None` if it did not end before the history does.
     pub ended: Option<TimeNs>,
-    /// Why the injection failed or the effect could not be confirmed.
+    /// Why the injection failed, or what the system did that contradicts it.
     pub failed: Option<String>,
 }
 
@@ -54,6 +54,12 @@ impl FaultInterval {
                 self.ended.get_or_insert(event.time);
             }
         }
+    }
+
+    /// Whether its effect was confirmed, and nothing contradicted that.
+    #[must_use]
+    pub fn took_effect(&self) -> bool {
+        self.confirmed.is_some() && self.failed.is_none()
     }
 
     /// Its name in explanations: `partition #4`.
@@ -93,9 +99,9 @@ pub fn fault_intervals(history: &History) -> Vec<FaultInterval> {
 pub(super) fn by_kind(history: &History) -> BTreeMap<String, FaultCounts> {
     let mut counts: BTreeMap<String, FaultCounts> = BTreeMap::new();
     for fault in fault_intervals(history) {
-        let counts = counts.entry(fault.kind).or_default();
+        let counts = counts.entry(fault.kind.clone()).or_default();
         counts.injected += 1;
-        counts.confirmed += u64::from(fault.confirmed.is_some());
+        counts.confirmed += u64::from(fault.took_effect());
         counts.failed += u64::from(fault.failed.is_some());
     }
     counts

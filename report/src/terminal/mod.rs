@@ -40,6 +40,7 @@ pub fn terminal_summary(file: &VerdictFile, options: &TerminalOptions<'_>) -> St
         summary.labelled("checker", &checker_text(checker));
     }
     summary.guards(file);
+    summary.not_tested(file);
     summary.line("");
     summary.copyable("run again", &printable(&file.command));
     for (label, path) in options.paths {
@@ -230,6 +231,13 @@ impl Summary {
                 let _ = write!(text, "; recovered {} after {fault} ended", duration(*after_ns));
             }
             self.labelled("longest gap", &text);
+        }
+    }
+
+    /// After a violation, the gaps of the run no longer matter.
+    fn not_tested(&mut self, file: &VerdictFile) {
+        for (position, gap) in file.not_tested.iter().filter(|_| file.verdict != Verdict::Invalid).enumerate() {
+            self.labelled(if position == 0 { "not tested" } else { "" }, &clip(&printable(gap), 300));
         }
     }
 

@@ -1,58 +1,40 @@
 //! The wall clock of a node, which may be wrong.
 
-use std::io;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::PoisonError;
 
+use nix::unistd::Pid;
 use rashomon_nemesis::linux::WallClock;
 
 use super::{NodeProcess, Shared, State};
 use crate::SandboxError;
 
-/// For this time after its start a node may start other processes, and become another program.
-const SETTLED_AFTER: Duration = Duration::from_secs(1);
-
 impl NodeProcess {
     /// Changes the clock of the node, whether or not it runs. Returns the number of processes that use it now.
     pub(crate) fn change_clock(&self, change: impl FnOnce(WallClock) -> WallClock) -> Result<usize, SandboxError> {
-        let mut life = self.shared.lock();
-        let clock = change(life.clock);
-        if clock == life.clock {
+        let node = self.shared.node;
+        let mut current = self.shared.clock.lock().unwrap_or_else(PoisonError::into_inner);
+        let clock = change(*current);
+        if clock == *current {
             return Ok(0);
         }
-        life.clock = clock;
-        match life.state {
-            State::Running { group, .. } => {
-                let node = self.shared.node;
-                group.set_wall_clock(&clock).map_err(|error| SandboxError::Clock { node, error })
-            }
-            State::NotStarted | State::Ended { .. } => Ok(0),
+        if !self.is_traced() {
+            return Err(SandboxError::ClockWithoutTrace { node });
         }
+        *current = clock;
+        // The tracer needs the lock, and the processes need the tracer to stop.
+        drop(current);
+        let State::Running { is_paused } = self.shared.lock().state else { return Ok(0) };
+        self.shared.processes.set_wall_clock(&clock, is_paused).map_err(|error| SandboxError::Clock { node, error })
     }
 }
 
 impl Shared {
-    /// Every program starts with the clock of the machine. So the clock is set for the new process and for the ones
-    /// that it starts or becomes, on a separate thread.
-    pub(super) fn take_over_clock(self: &Arc<Self>) -> io::Result<()> {
-        let shared = Arc::clone(self);
-        let take_over = move || {
-            let mut pause = Duration::from_millis(1);
-            while pause < SETTLED_AFTER && shared.set_clock_again() {
-                std::thread::sleep(pause);
-                pause *= 2;
-            }
-        };
-        std::thread::Builder::new().name(format!("clock of {}", self.node)).spawn(take_over).map(drop)
-    }
-
-    /// Whether there may be another process whose clock must be set.
-    fn set_clock_again(&self) -> bool {
-        let life = self.lock();
-        match life.state {
-            // It was possible before the node was down. If it fails now, the node is about to end.
-            State::Running { group, .. } => !life.clock.is_right() && group.set_wall_clock(&life.clock).is_ok(),
-            State::NotStarted | State::Ended { .. } => false,
+    /// A child inherits the clock of its parent, but every new program starts with the clock of the machine.
+    pub(super) fn set_clock_of_new_program(&self, process: Pid) {
+        let clock = self.clock.lock().unwrap_or_else(PoisonError::into_inner);
+        if !clock.is_right() {
+            // It was possible for the other processes of the node. If it fails now, the process was killed.
+            let _ = clock.set_in(process);
         }
     }
 }

@@ -50,7 +50,7 @@ fn an_unexpected_exit_is_reported_with_the_end_of_the_log() {
 }
 
 #[test]
-fn a_nemesis_confirms_every_fault_in_a_sandbox() {
+fn a_nemesis_only_confirms_faults_that_had_an_effect() {
     inside(Scenario::Nemesis).succeeds();
 }
 

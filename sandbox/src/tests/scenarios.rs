@@ -5,10 +5,9 @@ use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use rashomon_history::{Call, ProcessId, Recorder, read_history};
-use rashomon_nemesis::linux::ProcessGroup;
+use rashomon_nemesis::linux::Processes;
 use rashomon_nemesis::{
     Action, Choice, Direction, Fault, FaultInjector, FaultKind, Grudge, Nemesis, Node, RangeMs, Schedule,
     ScheduleOptions, Shape, Target,
@@ -70,8 +69,8 @@ impl Sockets {
     fn open(sandbox: &Sandbox) -> Self {
         let on_controller = UdpSocket::bind((Sandbox::CONTROLLER, PORT)).unwrap();
         let on_nodes = sandbox.hosts.iter().map(|(node, host)| {
-            let bind = || UdpSocket::bind((host.address(), PORT));
-            (*node, host.namespace().inside(bind).unwrap())
+            let bind = || UdpSocket::bind((host.address, PORT));
+            (*node, host.namespace.inside(bind).unwrap())
         });
         let sockets: BTreeMap<Node, UdpSocket> = on_nodes.chain([(CONTROLLER, on_controller)]).collect();
         for socket in sockets.values() {
@@ -131,7 +130,7 @@ fn network(inside: &Inside) {
         text.lines().filter_map(|line| Some(line.split_once(':')?.0.trim().to_owned())).collect()
     };
     let read = || std::fs::read_to_string("/proc/thread-self/net/dev");
-    let in_node = sandbox.hosts[&Node(3)].namespace().inside(read).unwrap();
+    let in_node = sandbox.hosts[&Node(3)].namespace.inside(read).unwrap();
     assert_eq!(interfaces(&in_node), ["eth0", "lo"].map(String::from).into());
     let in_controller: BTreeSet<String> = ["lo", "n1", "n2", "n3", "n4", "n5", "rashomon"].map(String::from).into();
     assert_eq!(interfaces(&read().unwrap()), in_controller);
@@ -163,7 +162,9 @@ fn partitions(inside: &Inside) {
         assert!(seen.contains(&format!("{receiver} drops ")), "{seen}");
         round += 1;
         let open = host_sockets.open_edges(grudge);
+        let before = sandbox.dropped_packets(grudge).unwrap().unwrap();
         assert_eq!(host_sockets.call(round, &open), open, "{grudge}");
+        assert_eq!(sandbox.dropped_packets(grudge).unwrap(), Some(before + grudge.edges().count() as u64));
     }
     assert_eq!(sandbox.cut(&Grudge::default()).unwrap(), "all rules are gone");
     let everybody = host_sockets.open_edges(&Grudge::default());
@@ -187,32 +188,43 @@ fn processes(inside: &Inside) {
     let sandbox = build(inside);
     for node in sandbox.nodes() {
         let data = sandbox.data_folder(node).unwrap();
-        // A child process: what a node starts is killed and paused with it. There must be no other child when the
-        // number can be read, or it is counted.
-        let script = format!("sleep 1000 & echo $$ > {}/pid; wait", data.display());
+        // A daemon in a session of its own, whose parent has ended.
+        let script = format!("(setsid sh -c 'echo $$ > {}/pid; exec sleep 1000' &); exec sleep 1000", data.display());
         sandbox.launch(node, shell(&script)).unwrap();
     }
     let first: BTreeMap<Node, u32> = sandbox.nodes().map(|node| (node, pid_of(&sandbox, node))).collect();
-    let states = |node: Node| ProcessGroup::led_by(first[&node]).thread_states();
+    let state = |node: Node| {
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", first[&node])).unwrap_or_default();
+        stat.rsplit_once(") ").and_then(|(_, fields)| fields.chars().next())
+    };
+    while sandbox.hosts.values().any(|host| Processes::in_network(&host.namespace).list().len() > 2) {
+        std::thread::sleep(Duration::from_millis(1));
+    }
 
+    // A traced process stops briefly for each signal.
+    let runs = |node: Node| {
+        (0..10_000).any(|_| {
+            std::thread::sleep(Duration::from_millis(1));
+            state(node) == Some('S')
+        })
+    };
     let minority = set(&[2, 4]);
     assert_eq!(sandbox.pause(&minority).unwrap(), "n2, n4 paused (4 threads)");
-    assert_eq!(states(Node(2)), BTreeMap::from([('T', 2)]));
-    assert!(!states(Node(1)).contains_key(&'T'));
+    assert_eq!(state(Node(2)), Some('t'));
+    assert!(runs(Node(1)));
     sandbox.resume(&minority).unwrap();
-    assert!(!states(Node(2)).contains_key(&'T'));
+    assert!(runs(Node(2)));
 
     // A paused node can be killed.
     sandbox.pause(&set(&[1])).unwrap();
-    assert_eq!(sandbox.kill(&set(&[1, 3])).unwrap(), "n1, n3 are dead");
-    assert!(kill(Pid::from_raw(i32::try_from(first[&Node(1)]).unwrap()), None).is_err());
-    assert_eq!(states(Node(3)).keys().filter(|state| **state != 'Z').count(), 0);
+    assert_eq!(sandbox.kill(&set(&[1, 3])).unwrap(), "n1, n3 are dead (4 processes)");
+    assert!([1, 3].into_iter().all(|node| matches!(state(Node(node)), None | Some('Z' | 'X'))));
     assert!(sandbox.kill(&set(&[3])).unwrap_err().to_string().contains("n3 is not running: signal: 9 (SIGKILL)"));
     assert!(sandbox.pause(&set(&[3])).is_err());
     assert_eq!(sandbox.start(&set(&[1, 2, 3])).unwrap(), "n1, n3 started again");
     assert_ne!(pid_of(&sandbox, Node(1)), first[&Node(1)]);
 
-    assert_eq!(sandbox.kill(&set(&[1, 2, 3, 4, 5])).unwrap(), "n1, n2, n3, n4, n5 are dead");
+    assert!(sandbox.kill(&set(&[1, 2, 3, 4, 5])).unwrap().starts_with("n1, n2, n3, n4, n5 are dead"));
     sandbox.start(&set(&[1, 2, 3, 4, 5])).unwrap();
     sandbox.shut_down().unwrap();
     let log = std::fs::read_to_string(folder_of_this_process().join("n1/node.log")).unwrap();
@@ -242,7 +254,13 @@ fn clocks(inside: &Inside) {
     let (wrong, right) = (Node(1), Node(2));
     for node in [wrong, right] {
         let folder = sandbox.data_folder(node).unwrap();
-        sandbox.launch(node, shell(&format!("cd {} && exec perl -e \"{CLOCK_SCRIPT}\"", folder.display()))).unwrap();
+        // A daemon that starts long after the node.
+        sandbox
+            .launch(
+                node,
+                shell(&format!("cd {} && sleep 1.2 && exec setsid -f perl -e \"{CLOCK_SCRIPT}\"", folder.display())),
+            )
+            .unwrap();
         assert!((-2..=0).contains(&ahead_secs(&sandbox, node)));
     }
     assert_eq!(
@@ -257,21 +275,21 @@ fn clocks(inside: &Inside) {
 
     sandbox.kill(&set(&[1])).unwrap();
     sandbox.start(&set(&[1])).unwrap();
-    let began = Instant::now();
-    while !both_are_as_they_should() {
-        assert!(began.elapsed() < Duration::from_secs(10), "the clock of n1 is right again after a restart");
-    }
+    assert!(both_are_as_they_should(), "the clock of n1 is right again after a restart");
     sandbox.shut_down().unwrap();
 }
 
 fn unexpected_exit(inside: &Inside) {
-    let (sandbox, mut exits) = Sandbox::build(inside, 2, &folder_of_this_process()).unwrap();
+    let (sandbox, mut exits) = Sandbox::build(inside, 3, &folder_of_this_process()).unwrap();
     sandbox.launch(Node(1), shell("sleep 1000")).unwrap();
     sandbox.launch(Node(2), shell("echo my last words; echo to stderr >&2; exit 3")).unwrap();
     let exit = exits.blocking_recv().unwrap();
-    assert_eq!((exit.node, exit.status.as_str()), (Node(2), "exit status: 3"));
+    assert_eq!((exit.node, exit.status.code()), (Node(2), Some(3)));
     assert_eq!(exit.last_lines, ["--- start 1 of n2 ---", "my last words", "to stderr"]);
     assert!(exit.to_string().contains("n2 ended unexpectedly (exit status: 3)"), "{exit}");
+    // Helpers may fail or be stopped, but not crash.
+    sandbox.launch(Node(3), shell("false; sh -c 'kill -TERM $$'; perl -e 'kill SEGV => $$'; sleep 1000")).unwrap();
+    assert!(exits.blocking_recv().unwrap().summary().starts_with("process perl of n3 ended unexpectedly (signal: 11"));
     sandbox.shut_down().unwrap();
     assert!(exits.try_recv().is_err(), "n1 was killed by us");
     let command = std::fs::read_to_string(folder_of_this_process().join("n1/command")).unwrap();
@@ -305,9 +323,13 @@ fn nemesis(inside: &Inside) {
     let summary = runtime.block_on(nemesis.run(leads, std::future::pending())).unwrap();
     let told: Vec<String> = read_history(&path).unwrap().nemesis().map(|event| format!("{event:?}")).collect();
     for (kind, seen) in &summary.kinds {
-        assert!(seen.injected > 0 && seen.confirmed == seen.injected, "{kind}: {seen:?}: {told:#?}");
+        // These nodes send no packets.
+        let confirmed = if *kind == FaultKind::Partition { 0 } else { seen.injected };
+        assert!(seen.injected > 0 && (seen.confirmed, seen.failed) == (confirmed, 0), "{kind}: {seen:?}: {told:#?}");
     }
-    assert_eq!(told.len(), schedule.entries.len() * 3);
+    let partitions = usize::try_from(summary.kinds[&FaultKind::Partition].injected).unwrap();
+    assert_eq!(told.iter().filter(|event| event.contains("no packet of the servers was dropped")).count(), partitions);
+    assert_eq!(told.len(), schedule.entries.len() * 3 - partitions);
     let host_sockets = Sockets::open(&sandbox);
     let everybody = host_sockets.open_edges(&Grudge::default());
     assert_eq!(host_sockets.call(1, &everybody), everybody);

@@ -28,6 +28,7 @@ pub(super) fn page(file: &str, history: &History, operations: &[Operation], chec
         witness: anomalies.first().map(|anomaly| anomaly.operations.clone()).unwrap_or_default(),
         checkers: vec![checker],
         anomalies,
+        not_tested: Vec::new(),
         log_lines: Vec::new(),
         guards: Vec::new(),
         statistics: Statistics::of_operations(history, operations, &[]),

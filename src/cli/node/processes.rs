@@ -1,5 +1,4 @@
-//! `rashomon node processes`: the processes of one node of a real system. They share a process group with this
-//! process, so that they are killed, paused and resumed together.
+//! `rashomon node processes`: the processes of one node of a real system. If one of them ends, the node has ended.
 
 use std::fs;
 use std::path::PathBuf;

@@ -15,8 +15,10 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use super::process::threads;
-use super::{ProcessGroup, SignalError};
+use nix::unistd::Pid;
+
+use super::processes::{folder, threads};
+use super::{Processes, SignalError};
 use vdso::{Mapping, Vdso};
 pub use wall_clock::WallClock;
 
@@ -49,15 +51,14 @@ const DEADLINE: Duration = Duration::from_secs(10);
 /// On a busy machine, a resumed thread needs some time before it runs again.
 const LONGEST_PAUSE: Duration = Duration::from_millis(32);
 
-impl ProcessGroup {
-    /// Sets the wall clock of all current processes of the group, and returns their number. The processes are stopped for some
-    /// milliseconds, and then resumed unless they were already stopped.
+impl Processes {
+    /// Sets the wall clock of all current processes, and returns their number. The processes are stopped for some
+    /// milliseconds, and then resumed unless they are paused.
     ///
     /// # Errors
     /// [`ClockError`], after some seconds at the latest.
-    pub fn set_wall_clock(self, clock: &WallClock) -> Result<usize, ClockError> {
+    pub fn set_wall_clock(self, clock: &WallClock, is_paused: bool) -> Result<usize, ClockError> {
         let vdso = Vdso::of_this_machine()?;
-        let was_stopped = self.thread_states().keys().all(|state| !matches!(state, 'R' | 'S' | 'D'));
         self.stop()?;
         let began = Instant::now();
         let mut pause = Duration::from_millis(1);
@@ -67,7 +68,7 @@ impl ProcessGroup {
                     break Err(ClockError::Busy { deadline_ms: DEADLINE.as_millis() });
                 }
                 Ok(None) => {
-                    self.go_on()?;
+                    self.resume()?;
                     sleep(pause);
                     pause = (pause * 2).min(LONGEST_PAUSE);
                     self.stop()?;
@@ -76,33 +77,41 @@ impl ProcessGroup {
                 Err(error) => break Err(error),
             }
         };
-        if !was_stopped {
-            self.go_on()?;
+        if !is_paused {
+            self.resume()?;
         }
         set
     }
 
     /// Returns `None` without any changes if a thread is executing the code that must be changed.
     fn set_while_stopped(self, vdso: &Vdso, clock: &WallClock) -> Result<Option<usize>, ClockError> {
-        let processes: Vec<(PathBuf, Mapping)> = self
-            .processes()
-            // Processes that have ended have no memory.
-            .filter_map(|process| Mapping::of(&process).map(|mapping| (process, mapping)))
-            .collect();
+        // Processes that have ended have no memory.
+        let mapped = |process| Mapping::of(&folder(process)).map(|mapping| (process, mapping));
+        let processes: Vec<(Pid, Mapping)> = self.list().into_iter().filter_map(mapped).collect();
         if processes
             .iter()
-            .any(|(process, mapping)| threads(process).any(|thread| is_executing(&thread, vdso, mapping)))
+            .any(|(process, mapping)| threads(*process).any(|thread| is_executing(&thread, vdso, mapping)))
         {
             return Ok(None);
         }
-        for (process, mapping) in &processes {
-            let write = || {
-                let memory = OpenOptions::new().write(true).open(process.join("mem"))?;
-                vdso.writes(clock, mapping)?.into_iter().try_for_each(|(at, bytes)| memory.write_all_at(&bytes, at))
-            };
-            write().map_err(|error| ClockError::Memory { process: process.clone(), error })?;
-        }
+        processes.iter().try_for_each(|(process, _)| clock.set_in(*process))?;
         Ok(Some(processes.len()))
+    }
+}
+
+impl WallClock {
+    /// Sets the clock of a stopped process, in which no thread is reading the clock.
+    ///
+    /// # Errors
+    /// [`ClockError`].
+    pub fn set_in(&self, process: Pid) -> Result<(), ClockError> {
+        let (vdso, process) = (Vdso::of_this_machine()?, folder(process));
+        let Some(mapping) = Mapping::of(&process) else { return Ok(()) };
+        let write = || {
+            let memory = OpenOptions::new().write(true).open(process.join("mem"))?;
+            vdso.writes(self, &mapping)?.into_iter().try_for_each(|(at, bytes)| memory.write_all_at(&bytes, at))
+        };
+        write().map_err(|error| ClockError::Memory { process: process.clone(), error })
     }
 }
 

@@ -1,10 +1,10 @@
 use std::io::{BufRead, BufReader, Write};
 use std::ops::RangeInclusive;
-use std::os::unix::process::CommandExt;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::*;
+use crate::linux::processes::thread_states;
 
 /// Prints the time from three functions and the monotonic clock in microseconds.
 const CLOCK_SCRIPT: &str = "$| = 1; while (<STDIN>) { printf qq(%.0f %.0f %.0f %.0f\\n), map { $_ * 1e6 } \
@@ -13,7 +13,7 @@ const CLOCK_SCRIPT: &str = "$| = 1; while (<STDIN>) { printf qq(%.0f %.0f %.0f %
 fn perl(program: &str) -> Command {
     let mut command = Command::new("perl");
     command.args(["-MTime::HiRes=clock_gettime,CLOCK_REALTIME,CLOCK_MONOTONIC", "-e", program]);
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
+    command.stdin(Stdio::piped()).stdout(Stdio::piped());
     command
 }
 
@@ -30,8 +30,8 @@ impl ClockProcess {
         Self { child, ask, answers }
     }
 
-    fn group(&self) -> ProcessGroup {
-        ProcessGroup::led_by(self.child.id())
+    fn processes(&self) -> Processes {
+        Processes::below(self.child.id())
     }
 
     /// `clock_gettime`, `gettimeofday`, `time` and the monotonic clock.
@@ -69,12 +69,12 @@ fn now_us() -> i64 {
 fn a_clock_jumps_and_returns_only_in_one_process() {
     let (mut wrong, mut right) = (ClockProcess::start(), ClockProcess::start());
     let monotonic = wrong.times()[3];
-    assert_eq!(wrong.group().set_wall_clock(&WallClock::default().jumped(3_600_000)).unwrap(), 1);
+    assert_eq!(wrong.processes().set_wall_clock(&WallClock::default().jumped(3_600_000), false).unwrap(), 1);
     let ahead = wrong.ahead_us();
     assert!(ahead.contains(&3_600_000_000), "{ahead:?}");
     assert!((0..3_000_000_000).contains(&(wrong.times()[3] - monotonic)), "the monotonic clock is not affected");
     assert!(right.ahead_us().contains(&0));
-    wrong.group().set_wall_clock(&WallClock::default()).unwrap();
+    wrong.processes().set_wall_clock(&WallClock::default(), false).unwrap();
     assert!(wrong.ahead_us().contains(&0));
 }
 
@@ -83,7 +83,7 @@ fn a_clock_runs_at_another_rate() {
     let mut process = ClockProcess::start();
     for rate_ppm in [100_000, -100_000] {
         let clock = WallClock::default().at_rate(rate_ppm);
-        process.group().set_wall_clock(&clock).unwrap();
+        process.processes().set_wall_clock(&clock, false).unwrap();
         let began = clock.since_ns / 1000;
         // The error must become larger than the duration of a measurement.
         while now_us() < began + 50_000 {
@@ -101,10 +101,10 @@ fn a_clock_runs_at_another_rate() {
 #[test]
 fn a_stopped_process_stays_stopped() {
     let mut process = ClockProcess::start();
-    process.group().stop().unwrap();
-    process.group().set_wall_clock(&WallClock::default().jumped(1000)).unwrap();
-    assert_eq!(process.group().thread_states().into_keys().collect::<Vec<_>>(), ['T']);
-    process.group().go_on().unwrap();
+    process.processes().stop().unwrap();
+    process.processes().set_wall_clock(&WallClock::default().jumped(1000), true).unwrap();
+    assert_eq!(thread_states(process.processes().list()[0]).collect::<String>(), "T");
+    process.processes().resume().unwrap();
     assert!(process.ahead_us().contains(&1_000_000));
 }
 
@@ -113,11 +113,11 @@ fn a_stopped_process_stays_stopped() {
 fn a_process_that_constantly_reads_the_clock_survives() {
     let mut reader = perl("$| = 1; print qq(\\n); clock_gettime(CLOCK_REALTIME) while 1").spawn().unwrap();
     BufReader::new(reader.stdout.as_mut().unwrap()).read_line(&mut String::new()).unwrap();
-    let group = ProcessGroup::led_by(reader.id());
+    let processes = Processes::below(reader.id());
     for ahead_ms in 0..50 {
-        group.set_wall_clock(&WallClock::default().jumped(ahead_ms)).unwrap();
+        processes.set_wall_clock(&WallClock::default().jumped(ahead_ms), false).unwrap();
     }
     assert!(reader.try_wait().unwrap().is_none(), "the process is still running");
-    group.kill().unwrap();
+    processes.kill().unwrap();
     reader.wait().unwrap();
 }

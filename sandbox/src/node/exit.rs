@@ -1,0 +1,129 @@
+//! Decides which ends of processes are unexpected.
+//!
+//! Helpers, workers and daemonizing parents come and go. A node has a problem if
+//!
+//! - any of its processes dies of a signal that means a bug, such as SIGSEGV,
+//! - its first process or its server fails: the server is the last process that listens on the port for clients,
+//! - or all of its processes have ended.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::os::unix::process::ExitStatusExt;
+use std::path::PathBuf;
+use std::process::ExitStatus;
+use std::sync::atomic::Ordering;
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use nix::libc::{SIGABRT, SIGBUS, SIGFPE, SIGHUP, SIGILL, SIGINT, SIGKILL, SIGSEGV, SIGSYS, SIGTERM, SIGTRAP};
+use nix::unistd::Pid;
+use rashomon_nemesis::Node;
+
+use super::tracer::{Event, Exit, Tracer};
+use super::{Shared, last_lines};
+use crate::listening::listeners;
+
+const POLL_EVERY: Duration = Duration::from_millis(50);
+
+/// A process of a node that ended although no fault killed it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct UnexpectedExit {
+    /// The node.
+    pub node: Node,
+    /// The name of the process, if it is not the one that the command of the node started.
+    pub process: Option<String>,
+    /// How it ended.
+    pub status: ExitStatus,
+    /// The path of the node's log.
+    pub log: PathBuf,
+    /// The last lines of the log.
+    pub last_lines: Vec<String>,
+}
+
+impl UnexpectedExit {
+    /// Whether another process ended it, such as the out-of-memory killer or a supervisor.
+    #[must_use]
+    pub fn is_from_outside(&self) -> bool {
+        matches!(self.status.signal(), Some(SIGKILL | SIGTERM | SIGINT | SIGHUP))
+    }
+
+    /// One sentence without the log: `process postgres of n1 ended unexpectedly (signal: 11 (SIGSEGV))`.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        let process = self.process.as_ref().map(|name| format!("process {name} of ")).unwrap_or_default();
+        format!("{process}{} ended unexpectedly ({})", self.node, self.status)
+    }
+}
+
+impl fmt::Display for UnexpectedExit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}; the end of {}:", self.summary(), self.log.display())?;
+        self.last_lines.iter().try_for_each(|line| write!(f, "\n  | {line}"))
+    }
+}
+
+impl Shared {
+    /// Follows the processes of the node until all have ended, and reports unexpected exits. Returns the status of the first
+    /// process.
+    pub(super) fn follow(&self, tracer: &Tracer, client_port: Option<u16>) -> ExitStatus {
+        let servers = Mutex::new(BTreeSet::new());
+        let servers = || servers.lock().unwrap_or_else(PoisonError::into_inner);
+        let find_servers = || -> BTreeSet<Pid> {
+            client_port.map(|port| listeners(&self.namespace, self.processes, port)).unwrap_or_default()
+        };
+        let (mut first_status, mut is_reported) = (ExitStatus::default(), false);
+        let mut on_exit = |Exit { process, status, name }| {
+            let is_first = process == tracer.first;
+            if is_first {
+                first_status = status;
+            }
+            if self.is_killed.load(Ordering::SeqCst) {
+                return;
+            }
+            let mut servers = servers();
+            let was_server = servers.remove(&process) && {
+                *servers = find_servers();
+                servers.is_empty()
+            };
+            let is_bug =
+                matches!(status.signal(), Some(SIGSEGV | SIGABRT | SIGBUS | SIGILL | SIGFPE | SIGSYS | SIGTRAP));
+            if is_bug || !status.success() && (is_first || was_server) {
+                is_reported = true;
+                self.report((!is_first).then_some(name), status);
+            }
+        };
+        std::thread::scope(|scope| {
+            let (_running, ended) = channel::<()>();
+            let (servers, find_servers) = (&servers, &find_servers);
+            // The server may open its port at any time, and again after a supervisor has restarted it.
+            scope.spawn(move || {
+                while ended.recv_timeout(POLL_EVERY) == Err(RecvTimeoutError::Timeout) {
+                    let mut servers = servers();
+                    if servers.is_empty() {
+                        *servers = find_servers();
+                    }
+                }
+            });
+            tracer.run(|event| match event {
+                Event::Executed(process) => self.set_clock_of_new_program(process),
+                Event::Exited(exit) => on_exit(exit),
+            });
+        });
+        // The end of a daemon that is not traced can only be polled.
+        while !tracer.is_tracing && !self.processes.list().is_empty() {
+            std::thread::sleep(POLL_EVERY);
+        }
+        if !is_reported && !self.is_killed.load(Ordering::SeqCst) {
+            self.report(None, first_status);
+        }
+        first_status
+    }
+
+    fn report(&self, process: Option<String>, status: ExitStatus) {
+        let log = self.log_path();
+        let last_lines = last_lines(&log);
+        // If there is no receiver any more, the run is over.
+        let _ = self.exits.send(UnexpectedExit { node: self.node, process, status, log, last_lines });
+    }
+}

@@ -1,0 +1,155 @@
+//! Follows all processes of a node with ptrace(2).
+//!
+//! Only the parent of a process learns how it ended, and wrappers and supervisors don't pass that on. A tracer learns it, too, and
+//! needs no rights. System calls are not traced: a process only stops briefly for signals, forks and new programs.
+
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::process::{Command, ExitStatus};
+use std::{fs, io};
+
+use nix::errno::Errno;
+use nix::libc::{self, c_int, c_long};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+/// The processes that the calling thread has started. All calls must come from that thread, and it must start no others.
+pub(super) struct Tracer {
+    /// The process that was started.
+    pub(super) first: Pid,
+    /// Whether its descendants are followed. Otherwise only the end of the first process is reported.
+    pub(super) is_tracing: bool,
+}
+
+/// What happened to a process.
+pub(super) enum Event {
+    /// It has loaded a program, and is stopped before the first instruction.
+    Executed(Pid),
+    /// It has ended.
+    Exited(Exit),
+}
+
+/// The end of a process.
+pub(super) struct Exit {
+    pub(super) process: Pid,
+    pub(super) status: ExitStatus,
+    /// The name of its program; empty if it succeeded.
+    pub(super) name: String,
+}
+
+const OPTIONS: c_int =
+    libc::PTRACE_O_TRACEFORK | libc::PTRACE_O_TRACEVFORK | libc::PTRACE_O_TRACECLONE | libc::PTRACE_O_TRACEEXEC;
+/// Processes and threads, but only children and tracees of this thread.
+const OWN: c_int = libc::__WALL | libc::__WNOTHREAD;
+
+impl Tracer {
+    /// Starts a command. It is not traced if `wants_trace` is false, or if this machine forbids ptrace.
+    pub(super) fn spawn(command: impl Fn() -> io::Result<Command>, wants_trace: bool) -> io::Result<Self> {
+        if wants_trace {
+            let mut traced = command()?;
+            // SAFETY: between fork and exec, the closure makes one system call, and neither locks nor allocates.
+            #[expect(unsafe_code, reason = "a child asks to be traced between fork and exec")]
+            unsafe {
+                traced.pre_exec(|| Ok(ptrace(libc::PTRACE_TRACEME as _, Pid::from_raw(0), 0)?));
+            }
+            // If the error is not that of ptrace, it comes again below.
+            if let Ok(child) = traced.spawn() {
+                let first = Pid::from_raw(child.id().cast_signed());
+                let is_tracing = seize(first).is_ok();
+                // A traced process only continues in `run`.
+                kill(first, Signal::SIGCONT)?;
+                return Ok(Self { first, is_tracing });
+            }
+        }
+        Ok(Self { first: Pid::from_raw(command()?.spawn()?.id().cast_signed()), is_tracing: false })
+    }
+
+    /// Lets the processes run, and reports what happens until all have ended. Traced processes may wait for `report`.
+    pub(super) fn run(&self, mut report: impl FnMut(Event)) {
+        if self.is_tracing {
+            report(Event::Executed(self.first));
+        }
+        while let Some((process, is_failure)) = peek() {
+            // The name disappears when the process is reaped.
+            let name = if is_failure { name_of(process) } else { Some(String::new()) };
+            let Ok(Some(status)) = wait(process, libc::WNOHANG) else { continue };
+            if !libc::WIFSTOPPED(status) {
+                if let Some(name) = name {
+                    report(Event::Exited(Exit { process, status: ExitStatus::from_raw(status), name }));
+                }
+                continue;
+            }
+            let signal = libc::WSTOPSIG(status);
+            let (request, signal) = match status >> 16 {
+                0 => (libc::PTRACE_CONT, signal),
+                // A pause: the thread stays stopped until SIGCONT.
+                libc::PTRACE_EVENT_STOP if signal != libc::SIGTRAP => (libc::PTRACE_LISTEN, 0),
+                libc::PTRACE_EVENT_EXEC => {
+                    report(Event::Executed(process));
+                    (libc::PTRACE_CONT, 0)
+                }
+                _ => (libc::PTRACE_CONT, 0),
+            };
+            // This only fails if the thread was killed meanwhile.
+            let _ = ptrace(request as _, process, signal);
+        }
+    }
+}
+
+/// Attaches again with `PTRACE_SEIZE`, without which SIGSTOP and SIGCONT don't work. The process stays stopped at its start.
+fn seize(process: Pid) -> nix::Result<()> {
+    wait(process, 0)?;
+    ptrace(libc::PTRACE_DETACH as _, process, libc::SIGSTOP)?;
+    wait(process, libc::WUNTRACED)?;
+    ptrace(libc::PTRACE_SEIZE as _, process, OPTIONS)
+}
+
+/// The name of a process; `None` for a thread, whose process is reported separately.
+fn name_of(process: Pid) -> Option<String> {
+    let status = fs::read(format!("/proc/{process}/status")).unwrap_or_default();
+    let status = String::from_utf8_lossy(&status);
+    let field = |name| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
+    (field("Tgid:") == field("Pid:")).then(|| field("Name:").unwrap_or_default().to_owned())
+}
+
+// The wrappers of nix fail on real-time signals, which glibc and Go send to their own threads.
+
+fn ptrace(request: c_long, process: Pid, data: c_int) -> nix::Result<()> {
+    // SAFETY: none of the requests that are used here reads or writes memory.
+    #[expect(unsafe_code, reason = "nix has no wrapper for all signals and for PTRACE_LISTEN")]
+    let result = unsafe {
+        libc::syscall(libc::SYS_ptrace, request, c_long::from(process.as_raw()), 0 as c_long, c_long::from(data))
+    };
+    Errno::result(result).map(drop)
+}
+
+/// Consumes the next change of a thread, and returns its status as in waitpid(2); `None` if there is none with `WNOHANG`.
+fn wait(thread: Pid, flags: c_int) -> nix::Result<Option<c_int>> {
+    let mut status = 0;
+    loop {
+        // SAFETY: the pointer is valid during the call.
+        #[expect(unsafe_code, reason = "nix has no wrapper for all signals")]
+        match Errno::result(unsafe { libc::waitpid(thread.as_raw(), &raw mut status, OWN | flags) }) {
+            Err(Errno::EINTR) => {}
+            result => return result.map(|changed| (changed != 0).then_some(status)),
+        }
+    }
+}
+
+/// Waits for the next change without consuming it. Returns the thread, and whether it has ended without success; `None` if no
+/// thread is left.
+#[expect(unsafe_code, reason = "nix has no wrapper for all signals")]
+fn peek() -> Option<(Pid, bool)> {
+    loop {
+        // SAFETY: `siginfo_t` is plain data, the pointer is valid during the call, and waitid(2) sets the fields that are read.
+        let (result, code, thread, status) = unsafe {
+            let mut info: libc::siginfo_t = std::mem::zeroed();
+            let result = libc::waitid(libc::P_ALL, 0, &raw mut info, libc::WEXITED | libc::WNOWAIT | OWN);
+            (result, info.si_code, info.si_pid(), info.si_status())
+        };
+        match Errno::result(result) {
+            Ok(_) => return Some((Pid::from_raw(thread), code != libc::CLD_TRAPPED && status != 0)),
+            Err(Errno::EINTR) => {}
+            Err(_) => return None,
+        }
+    }
+}

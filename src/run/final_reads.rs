@@ -1,0 +1,57 @@
+//! The last requests of a run: read everything once more, at every node.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use rashomon_harness::Plan;
+use tokio::time::Instant;
+
+use super::faults::warm_up;
+use super::{LOOK_EVERY, Run};
+use crate::clients::RunClient;
+
+/// The time limit for all final reads of all nodes.
+const FINAL_READS_DEADLINE: Duration = Duration::from_secs(15);
+/// The same if the cluster did not recover.
+const BROKEN_READS_DEADLINE: Duration = Duration::from_secs(2);
+/// The time limit for one call that shows whether a node has unfinished work.
+const PROBE_DEADLINE: Duration = Duration::from_millis(500);
+
+impl Run<'_> {
+    /// Reads every object at every node. Returns how many reads succeeded, and how many there were.
+    pub(super) async fn final_reads(&self, is_settled: bool) -> Result<(u64, u64)> {
+        let Self { plan, drive, .. } = self;
+        let _following = self.progress.follow(drive);
+        let deadline = Instant::now() + if is_settled { FINAL_READS_DEADLINE } else { BROKEN_READS_DEADLINE };
+        let (answered, wanted) = drive
+            .final_reads(warm_up(plan, self.readers()?).await?, deadline, |read| {
+                plan.system.has_final_read(read) && !plan.is_read_last(read)
+            })
+            .await?;
+        let mut quiet_readers = self.readers()?;
+        while is_settled && Instant::now() < deadline && !is_quiet(plan, &mut quiet_readers).await {
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+        let (last_answered, last_wanted) =
+            drive.final_reads(self.readers()?, deadline, |read| plan.is_read_last(read)).await?;
+        Ok((answered + last_answered, wanted + last_wanted))
+    }
+
+    /// One reader for each node that receives the final reads.
+    pub(super) fn readers(&self) -> Result<Vec<RunClient>> {
+        let homes = self.plan.system.layout(self.plan).homes;
+        homes.into_iter().map(|home| RunClient::reader(self.plan, home, &self.nodes)).collect()
+    }
+}
+
+/// Whether final reads may begin: no node has unfinished work.
+pub(super) async fn is_quiet(plan: &Plan, readers: &mut [RunClient]) -> bool {
+    let Some(read) = plan.system.unfinished_work() else { return true };
+    for reader in readers {
+        let answer = reader.answer(&read, PROBE_DEADLINE).await;
+        if !answer.is_some_and(|answer| plan.system.is_finished(&answer)) {
+            return false;
+        }
+    }
+    true
+}

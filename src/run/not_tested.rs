@@ -1,0 +1,93 @@
+//! What a run did not test. A pass says nothing about it.
+
+use std::collections::BTreeSet;
+
+use rashomon_harness::Environment;
+use rashomon_nemesis::{FaultKind, Node};
+use rashomon_report::describe::counted;
+use rashomon_report::statistics::FaultInterval;
+
+use super::client_guards::{Unsuccessful, nodes_without_writes, types_without_success};
+use super::judge::Evidence;
+
+/// One sentence for each gap, the most specific first. A swarm of simulated runs has its own list.
+pub(super) fn not_tested(evidence: &Evidence<'_>, faults: &[FaultInterval]) -> Vec<String> {
+    let Evidence { plan, operations, lifecycle, .. } = *evidence;
+    if plan.environment == Environment::Simulation {
+        return Vec::new();
+    }
+    let mut gaps = Vec::new();
+    for kind in &plan.nemesis {
+        let of_kind: Vec<&FaultInterval> = faults.iter().filter(|fault| fault.kind == kind.name()).collect();
+        gaps.extend(without_effect(evidence, *kind, &of_kind));
+        gaps.extend(spared_nodes(evidence, *kind, &of_kind));
+    }
+    let rejected =
+        |all: Vec<Unsuccessful>| all.into_iter().filter(|calls| !calls.is_suspicious).map(|calls| calls.description);
+    gaps.extend(rejected(types_without_success(plan, operations)));
+    gaps.extend(rejected(nodes_without_writes(operations)));
+    if plan.system.has_custom_clients() && !lifecycle.bypassed.is_empty() {
+        gaps.push(format!(
+            "clients of {} used other nodes while theirs was down, and did not name them in \"node\"",
+            lifecycle.bypassed.join(", ")
+        ));
+    }
+    if lifecycle.is_untraced {
+        gaps.push("crashes below the first process of a node can't be noticed: the processes were not traced".into());
+    }
+    let mut others = plan.system.faults(plan.workload, plan.environment);
+    others.retain(|kind| !plan.nemesis.contains(kind) && (*kind != FaultKind::Partition || servers(evidence) > 1));
+    let others: String = others.iter().map(|kind| format!("{kind}, ")).collect();
+    gaps.push(format!("these faults were not injected: {others}power loss (a kill keeps data that was not synced)"));
+    gaps
+}
+
+fn servers(evidence: &Evidence<'_>) -> u16 {
+    evidence.plan.system.layout(evidence.plan).servers
+}
+
+/// Faults that were injected, but did nothing to the system.
+fn without_effect(evidence: &Evidence<'_>, kind: FaultKind, faults: &[&FaultInterval]) -> Option<String> {
+    let idle = faults.iter().filter(|fault| fault.confirmed.is_none() && fault.failed.is_none()).count();
+    let all = counted(faults.len(), kind.name());
+    (idle > 0).then(|| match evidence.plan.hosts {
+        Some(_) => format!("no client noticed {idle} of {all}"),
+        None if idle < faults.len() => format!("{idle} of {all} only cut links that the servers did not use"),
+        None => "partitions dropped no packet: there was no traffic between the nodes that they separated".into(),
+    })
+}
+
+/// The leader, or else the nodes, that no fault of this kind has hit.
+fn spared_nodes(evidence: &Evidence<'_>, kind: FaultKind, faults: &[&FaultInterval]) -> Vec<String> {
+    let verb = match kind {
+        FaultKind::Kill => "killed",
+        FaultKind::Pause => "paused",
+        FaultKind::Partition => "cut off from another node",
+        _ => return Vec::new(),
+    };
+    let faults: Vec<&FaultInterval> = faults.iter().copied().filter(|fault| fault.took_effect()).collect();
+    if faults.is_empty() || servers(evidence) == 1 {
+        return Vec::new();
+    }
+    let mut gaps = Vec::new();
+    if evidence.leaders.is_empty() {
+        let hit: BTreeSet<&String> = faults.iter().flat_map(|fault| &fault.targets.nodes).collect();
+        let all = Node::all(servers(evidence)).map(|node| node.to_string());
+        let spared: Vec<String> = all.filter(|node| !hit.contains(node)).collect();
+        if !spared.is_empty() {
+            gaps.push(format!("{} {} never {verb}", spared.join(", "), if spared.len() == 1 { "was" } else { "were" }));
+        }
+    } else {
+        let hits_leader = |fault: &&FaultInterval| {
+            let leader = evidence.leaders.iter().rfind(|leader| leader.time_ns <= fault.began);
+            leader.is_some_and(|leader| fault.targets.nodes.contains(&leader.node))
+        };
+        if !faults.iter().any(hits_leader) {
+            gaps.push(format!("the leader was never {verb}"));
+        }
+    }
+    if kind == FaultKind::Kill && faults.iter().all(|fault| fault.targets.nodes.len() < servers(evidence).into()) {
+        gaps.push("no kill hit all nodes at once".into());
+    }
+    gaps
+}

@@ -1,0 +1,69 @@
+//! Violations that are not in the history: servers that crash, and clusters that don't come back.
+
+use std::os::unix::process::ExitStatusExt;
+
+use nix::sys::statvfs::statvfs;
+use rashomon_harness::{CheckResult, Lifecycle, Plan};
+use rashomon_history::shortened;
+use rashomon_sandbox::UnexpectedExit;
+
+use super::recovery::NotRecovered;
+use crate::results::RunFolder;
+
+/// With less free space, a server may fail because of the machine.
+const MIN_FREE_BYTES: u64 = 16 << 20;
+const DISK_FULL: &str = "No space left on device";
+/// The end of a log must fit into the summary on the terminal.
+const MAX_LOG_CHARS: usize = 1200;
+const MAX_LINE_CHARS: usize = 200;
+
+/// The results of the checks `crash` and `liveness`, if they found something. Problems of the machine are left to the guards.
+pub(super) fn check(
+    plan: &Plan,
+    folder: &RunFolder,
+    lifecycle: &Lifecycle,
+    exits: &[UnexpectedExit],
+    not_recovered: Option<&NotRecovered>,
+) -> Option<CheckResult> {
+    let mut errors = exits.iter().flat_map(|exit| &exit.last_lines).chain(&lifecycle.failure);
+    let is_disk_full = errors.any(|line| line.contains(DISK_FULL))
+        || statvfs(&folder.nodes()).is_ok_and(|disk| disk.blocks_available() * disk.fragment_size() < MIN_FREE_BYTES);
+    if is_disk_full {
+        return None;
+    }
+    // What has stopped this run may also have asked the servers to exit.
+    let is_crash = |exit: &&UnexpectedExit| {
+        !exit.is_from_outside() && (exit.status.signal().is_some() || !lifecycle.is_interrupted)
+    };
+    let crashes: Vec<(String, String)> = exits.iter().filter(is_crash).map(describe).collect();
+    if !crashes.is_empty() {
+        return CheckResult::of_findings("crash", "exit status of the processes of each node", "crash", crashes);
+    }
+    let not_recovered = not_recovered.filter(|problem| problem.is_violation)?;
+    let seconds = plan.system.ready_deadline().as_secs();
+    let when = if plan.nemesis.is_empty() { "the workload" } else { "all faults" };
+    let summary =
+        format!("the cluster did not recover within {seconds} s after {when} ended: {}", not_recovered.problem);
+    let setting =
+        if plan.system.has_custom_clients() { " If the system needs more time, increase ready_s." } else { "" };
+    let explanation =
+        format!("This is a violation of liveness: {}.{setting}", not_recovered.to_string().trim_end_matches('.'));
+    CheckResult::of_findings(
+        "liveness",
+        "a read and a write after all faults",
+        "no recovery",
+        vec![(summary, explanation)],
+    )
+}
+
+/// The summary of a crash, and the end of the log.
+fn describe(exit: &UnexpectedExit) -> (String, String) {
+    let mut lines: Vec<String> = exit.last_lines.iter().map(|line| shortened(line, MAX_LINE_CHARS)).collect();
+    while lines.iter().map(|line| line.len() + 3).sum::<usize>() > MAX_LOG_CHARS {
+        lines.remove(0);
+    }
+    let end: String = lines.iter().map(|line| format!("\n| {line}")).collect();
+    let explanation =
+        format!("No fault caused this: {}. The end of nodes/{}/node.log:{end}", exit.summary(), exit.node);
+    (format!("a server crashed: {}", exit.summary()), explanation)
+}

@@ -1,0 +1,154 @@
+//! What the clients of each node currently get from it. This shows whether a fault has an effect.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use rashomon_harness::Plan;
+use rashomon_history::{Call, MicroOp};
+use rashomon_nemesis::{Action, Effect, Node};
+
+/// A node that serves none of its requests for this time is unavailable.
+const UNAVAILABLE_AFTER: Duration = Duration::from_millis(200);
+/// The same for writes during a partition. Writes also fail or wait without any fault, so it is longer.
+const UNWRITABLE_AFTER: Duration = Duration::from_millis(500);
+/// A command of the user may return shortly before it takes effect.
+const COMMAND_DELAY: Duration = Duration::from_millis(100);
+
+/// The traffic of all nodes, by name.
+#[derive(Default)]
+pub(super) struct Traffic(Mutex<BTreeMap<String, NodeTraffic>>);
+
+/// The traffic of one node.
+#[derive(Clone, Copy, Default)]
+pub(super) struct NodeTraffic {
+    /// The latest invocation among the operations that succeeded on the node.
+    last_success: Option<Instant>,
+    /// The first request of its clients since the last success.
+    waiting_since: Option<Instant>,
+    /// The first write of its clients since the last successful one.
+    write_waiting_since: Option<Instant>,
+    /// Whether any operation of its clients has succeeded.
+    pub(super) has_served: bool,
+    /// Whether a write of its clients has succeeded.
+    pub(super) has_written: bool,
+    /// Whether an operation succeeded in its name while it was certainly paused or dead.
+    is_bypassed: bool,
+}
+
+/// Whether a call changes the state. A compare-and-set does not count: it may be rejected by a system that works.
+pub(super) fn is_write(call: &Call) -> bool {
+    match call {
+        Call::Txn { ops } => ops.iter().any(|op| !matches!(op, MicroOp::Read { .. })),
+        Call::Write { .. }
+        | Call::Append { .. }
+        | Call::Add { .. }
+        | Call::Increment { .. }
+        | Call::Enqueue { .. }
+        | Call::Send { .. }
+        | Call::Transfer { .. }
+        | Call::Acquire { .. } => true,
+        _ => false,
+    }
+}
+
+/// Whether a client may complete the call without its server.
+fn may_be_local(call: &Call) -> bool {
+    use Call::{Assign, KeepAlive, OpenSession, Poll, Release};
+    matches!(call, OpenSession { .. } | KeepAlive { .. } | Release { .. } | Assign { .. } | Poll { .. })
+}
+
+impl Traffic {
+    /// Records a request of a client that is assigned to this node. Returns the time of the invocation.
+    pub(super) fn invoke(&self, assigned: &str, call: &Call) -> Instant {
+        let now = Instant::now();
+        if !may_be_local(call) {
+            let mut nodes = self.lock();
+            let node = nodes.entry(assigned.into()).or_default();
+            node.waiting_since.get_or_insert(now);
+            if is_write(call) {
+                node.write_waiting_since.get_or_insert(now);
+            }
+        }
+        now
+    }
+
+    /// Records a successful operation.
+    pub(super) fn succeed(&self, assigned: &str, responder: &str, call: &Call, invoked_at: Instant) {
+        if may_be_local(call) {
+            return;
+        }
+        let mut nodes = self.lock();
+        let node = nodes.entry(responder.into()).or_default();
+        node.last_success = node.last_success.max(Some(invoked_at));
+        let node = nodes.entry(assigned.into()).or_default();
+        (node.waiting_since, node.has_served) = (None, true);
+        if is_write(call) {
+            (node.write_waiting_since, node.has_written) = (None, true);
+        }
+    }
+
+    pub(super) fn of(&self, node: &str) -> NodeTraffic {
+        self.lock().get(node).copied().unwrap_or_default()
+    }
+
+    /// The nodes whose clients used another node without saying so.
+    pub(super) fn bypassed(&self) -> Vec<String> {
+        self.lock().iter().filter(|(_, node)| node.is_bypassed).map(|(name, _)| name.clone()).collect()
+    }
+
+    /// The effect of an action that has been active since this time.
+    pub(super) fn effect(&self, plan: &Plan, action: &Action, since: Instant) -> Effect {
+        let (nodes, state, option) = match action {
+            Action::Kill(nodes) => (nodes, "dead", "--kill-command"),
+            Action::Pause(nodes) => (nodes, "paused", "--pause-command"),
+            Action::Cut(_) => {
+                let writes = self.waiting(&action.touched(), |node| node.write_waiting_since, since, UNWRITABLE_AFTER);
+                return match writes {
+                    Some(node) => Effect::Observed(format!("no write succeeds through {node}")),
+                    None => Effect::Missing("no client noticed it".into()),
+                };
+            }
+            _ => return Effect::Observed(String::new()),
+        };
+        let is_on_hosts = plan.hosts.is_some();
+        let certain_at = if is_on_hosts { since + COMMAND_DELAY } else { since };
+        if let Some(node) = nodes.iter().find(|node| self.of(&node.to_string()).last_success > Some(certain_at)) {
+            let problem = format!("an operation succeeded on {node} while it should have been {state}");
+            if is_on_hosts {
+                return Effect::Contradicted(format!(
+                    "{problem}: check that {option} reaches all of its processes, that nothing restarts them, and that a client \
+                     which uses another node names that node"
+                ));
+            }
+            if nodes.len() == usize::from(plan.system.layout(plan).servers) {
+                return Effect::Contradicted(format!("{problem}: the client answers without a server"));
+            }
+            // In the sandbox the node is certainly down, so the response came from another one.
+            self.lock().entry(node.to_string()).or_default().is_bypassed = true;
+        }
+        if !is_on_hosts {
+            return Effect::Observed(String::new());
+        }
+        match self.waiting(nodes, |node| node.waiting_since, since, UNAVAILABLE_AFTER) {
+            Some(node) => Effect::Observed(format!("no operation succeeds on {node}")),
+            None => Effect::Missing("no client noticed it".into()),
+        }
+    }
+
+    /// One of these nodes whose clients have waited for at least this duration after `since`.
+    fn waiting(
+        &self,
+        nodes: &BTreeSet<Node>,
+        waiting_since: impl Fn(NodeTraffic) -> Option<Instant>,
+        since: Instant,
+        duration: Duration,
+    ) -> Option<Node> {
+        let has_waited = |start: Instant| start.max(since).elapsed() >= duration;
+        nodes.iter().copied().find(|node| waiting_since(self.of(&node.to_string())).is_some_and(has_waited))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, NodeTraffic>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,234 @@
+//! Small servers whose behavior is known, started in the ways in which people start servers. Each must get the right verdict.
+//!
+//! By default each server runs once, as root or as an ordinary user. `make known-servers` runs each with three seeds as both.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::LazyLock;
+
+use serde_json::Value;
+
+use crate::own_server::has;
+use crate::rashomon::{BINARY, Run};
+use crate::unprivileged::OrdinaryUser;
+
+const FOLDER: &str = "tests/end_to_end/known_servers";
+
+static GO_SERVER: LazyLock<PathBuf> = LazyLock::new(|| {
+    let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("known-go-server");
+    let built = Command::new("go").args(["build", "-o"]).arg(&program).arg("server.go").current_dir(FOLDER).status();
+    assert!(built.unwrap().success());
+    program
+});
+
+/// A server, how it is tested, and what must come out.
+#[derive(Clone, Copy)]
+struct Case {
+    /// See `server.py`. With the prefix `go-`, see `server.go`.
+    behavior: &'static str,
+    /// See `launch.sh`.
+    launch: &'static str,
+    nodes: u16,
+    workload: &'static str,
+    nemesis: &'static str,
+    /// More lines for the description, at the top and in `[http]`.
+    lines: [&'static str; 2],
+    verdict: &'static str,
+    /// Texts in `verdict.json`.
+    texts: &'static [&'static str],
+}
+
+const fn case(behavior: &'static str, launch: &'static str, nemesis: &'static str) -> Case {
+    Case { behavior, launch, nodes: 1, workload: "set", nemesis, lines: ["", ""], verdict: "valid", texts: &[] }
+}
+
+impl Case {
+    const fn on_three_nodes(self) -> Self {
+        Self { nodes: 3, ..self }
+    }
+
+    const fn with_registers(self) -> Self {
+        Self { workload: "register", ..self }
+    }
+
+    const fn with(self, top: &'static str, http: &'static str) -> Self {
+        Self { lines: [top, http], ..self }
+    }
+
+    const fn is(self, verdict: &'static str, texts: &'static [&'static str]) -> Self {
+        Self { verdict, texts, ..self }
+    }
+}
+
+macro_rules! cases {
+    ($($name:ident: $case:expr;)*) => {
+        $(#[test]
+        fn $name() {
+            $case.check(stringify!($name));
+        })*
+    };
+}
+
+const LOST: &[&str] = &["acknowledged elements were lost"];
+const NO_WRITE: &[&str] = &["\"liveness\"", "did not recover within", "no write succeeds"];
+const SEGFAULT: &[&str] = &["a server crashed", "SIGSEGV", "| about to crash"];
+
+cases! {
+    correct_plain: case("correct", "plain", "kill,pause").is("valid", &["not injected: clock, power loss"]);
+    correct_wrapped: case("correct", "wrapped", "kill,pause").with_registers().is("valid", &["calls of cas succeeded"]);
+    correct_daemonized: case("correct", "daemonized", "kill,pause");
+    correct_entry_point: case("correct", "entry-point", "kill,pause");
+    correct_supervised: case("correct", "supervised", "kill,pause");
+    correct_cluster: case("correct", "wrapped", "partition,kill,pause").on_three_nodes();
+    correct_with_fatal_in_its_log: case("logs-fatal", "plain", "none");
+    lossy_plain: case("memory", "plain", "kill").is("invalid", LOST);
+    lossy_wrapped: case("memory", "wrapped", "kill").is("invalid", LOST);
+    lossy_daemonized: case("memory", "daemonized", "kill").is("invalid", LOST);
+    lossy_entry_point: case("memory", "entry-point", "kill").is("invalid", LOST);
+    lossy_supervised: case("memory", "supervised", "kill").is("invalid", LOST);
+    stuck_read_only: case("read-only-after-restart", "plain", "kill").is("invalid", NO_WRITE);
+    stuck_before_listening: case("never-starts-again", "wrapped", "kill").is("invalid", &["n1 does not answer"]);
+    slow_requests: case("slow", "wrapped", "none").with_registers();
+    crash_plain: case("segfault", "plain", "none").is("invalid", SEGFAULT);
+    crash_supervised: case("segfault", "supervised", "none").is("invalid", SEGFAULT);
+    nodes_that_never_talk: case("shared-file", "plain", "partition").on_three_nodes().is("unknown", &["no packet"]);
+    cas_that_never_succeeds: case("correct", "plain", "none").with_registers().with("", "cas = \"POST /cas/{{ key }}\"")
+        .is("unknown", &["calls of cas succeeded", "HTTP 404"]);
+    node_that_fails_all_writes: case("node-fails-writes", "plain", "none").on_three_nodes()
+        .is("unknown", &["nothing was written through n3"]);
+
+    correct_with_job_control: case("correct", "job-control", "pause");
+    correct_in_nested_namespaces: case("correct", "nested", "kill,pause,clock");
+    correct_with_failing_helpers: case("forks-helpers", "piped", "kill,pause");
+    correct_with_read_only_followers: case("read-only-followers", "daemonized", "pause").on_three_nodes()
+        .is("valid", &["nothing was written through n2"]);
+    correct_without_tracing: case("correct", "daemonized", "kill,pause").with("trace = false", "").is("valid", &["not traced"]);
+    correct_and_restarted_by_design: case("exit-0", "supervised", "none");
+    correct_with_a_slow_leader_command: case("correct", "plain", "none").on_three_nodes()
+        .with("leader = [\"sh\", \"-c\", \"sleep 2; echo n1\"]", "");
+    correct_in_go: case("go-correct", "supervised", "kill,pause,clock");
+    lossy_in_go: case("go-memory", "daemonized", "kill").is("invalid", LOST);
+    lossy_in_nested_namespaces: case("memory", "nested", "kill").is("invalid", LOST);
+    lossy_unless_shut_down: case("saves-on-shutdown", "wrapped", "kill").is("invalid", LOST);
+    lossy_after_restart: case("drops-after-restart", "entry-point", "kill").is("invalid", LOST);
+    stuck_with_an_open_port: case("hangs-after-restart", "supervised", "kill").is("invalid", &["no read succeeds"]);
+    stuck_without_any_fault: case("writes-deadlock", "daemonized", "none").is("invalid", NO_WRITE);
+    stuck_follower: case("follower-fails-after-restart", "plain", "kill").on_three_nodes().is("invalid", &["no longer serves reads"]);
+    stuck_in_a_restart_loop: case("exits-at-restart", "supervised", "kill").is("invalid", &["n1 does not answer"]);
+    slow_to_start: case("starts-slowly", "entry-point", "kill");
+    slow_after_restart: case("slow-after-restart", "supervised", "kill");
+    crash_of_a_daemon: case("segfault", "entry-point", "none").is("invalid", SEGFAULT);
+    crash_of_a_worker: case("worker-aborts", "plain", "none").is("invalid", &["process python3 of n1", "SIGABRT"]);
+    crash_with_an_exit_code: case("exit-1", "supervised", "none").is("invalid", &["a server crashed", "exit status: 1"]);
+    crash_at_restart: case("exits-at-restart", "piped", "kill").is("invalid", &["a server crashed", "the journal is corrupt"]);
+    crash_in_go: case("go-panic", "supervised", "none").is("invalid", &["a server crashed", "exit status: 2"]);
+    killed_from_outside: case("killed", "supervised", "none").is("unknown", &["SIGKILL"]);
+}
+
+impl Case {
+    fn check(self, name: &str) {
+        let go_behavior = self.behavior.strip_prefix("go-");
+        if !has(&["/usr/bin/python3"]) || go_behavior.is_some() && !has(&["go"]) {
+            return;
+        }
+        let folder = tempfile::tempdir_in("/var/tmp").unwrap();
+        fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
+        for file in ["launch.sh", "server.py"] {
+            fs::copy(Path::new(FOLDER).join(file), folder.path().join(file)).unwrap();
+        }
+        if go_behavior.is_some() {
+            fs::copy(&*GO_SERVER, folder.path().join("server")).unwrap();
+        }
+        let description = folder.path().join("known.toml");
+        fs::write(&description, self.description(go_behavior)).unwrap();
+
+        let is_complete = std::env::var_os("RASHOMON_ALL_SEEDS").is_some();
+        let users = if is_complete { vec![false, true] } else { vec![name.len().is_multiple_of(2)] };
+        for is_ordinary in users {
+            let user = is_ordinary.then(OrdinaryUser::new).flatten();
+            for seed in if is_complete { 1..=3 } else { 1..=1 } {
+                let mut command = user.as_ref().map_or_else(|| Command::new(BINARY), OrdinaryUser::rashomon);
+                command.arg("test").arg(&description).args(["--workload", self.workload, "--nemesis", self.nemesis]);
+                // In a cluster, operations must succeed during faults, so these are longer.
+                let (seconds_per_kind, duration) = if self.nodes > 1 { (4, "1500ms") } else { (2, "700ms") };
+                let limit = format!("{}s", 2 + seconds_per_kind * self.nemesis.split(',').count());
+                command.args(["--seed", &seed.to_string(), "--time-limit", &limit, "--rate", "80", "--clients", "6"]);
+                if self.nemesis != "none" {
+                    command.args(["--fault-gap", "1s", "--fault-duration", duration]);
+                }
+                println!("seed {seed}, as {}", if user.is_some() { "an ordinary user" } else { "this user" });
+                self.check_run(&Run::by(command, &[]));
+            }
+        }
+    }
+
+    fn description(self, go_behavior: Option<&str>) -> String {
+        let Self { behavior, launch, nodes, lines: [top, http], .. } = self;
+        let server = match go_behavior {
+            Some(behavior) => format!(r#""./server", "{behavior}", "{{{{ ip }}}}""#),
+            None => {
+                format!(r#""/usr/bin/python3", "./server.py", "{behavior}", "{{{{ ip }}}}", "{{{{ nodes[0].ip }}}}""#)
+            }
+        };
+        let ready_s = if self.verdict == "invalid" { 12 } else { 60 };
+        format!(
+            r#"
+name = "known"
+protocol = "http"
+workloads = ["set", "register"]
+port = 8000
+nodes = {nodes}
+ready_s = {ready_s}
+command = ["./launch.sh", "{launch}", {server}]
+{top}
+[http]
+read = "GET /{{{{ key }}}}"
+write = "PUT /{{{{ key }}}}"
+add = "POST /{{{{ key }}}}"
+{http}
+"#
+        )
+    }
+
+    fn check_run(self, run: &Run) {
+        let code = ["valid", "invalid", "unknown"].iter().position(|verdict| *verdict == self.verdict).unwrap();
+        run.expect_verdict(self.verdict, i32::try_from(code).unwrap());
+        let verdict = run.verdict().to_string();
+        for text in self.texts {
+            assert!(verdict.contains(text), "verdict.json should say {text:?}:\n{}", run.answer.stdout);
+        }
+        assert_eq!(successes_on_stopped_nodes(&run.history()), 0);
+    }
+}
+
+/// The operations that began and succeeded on a node while it was paused, or between its kill and its restart.
+fn successes_on_stopped_nodes(history: &str) -> usize {
+    // By fault: its nodes, and the position of its confirmation. By process: the position of its invocation.
+    let mut faults: BTreeMap<String, (Value, usize)> = BTreeMap::new();
+    let mut invoked: BTreeMap<String, usize> = BTreeMap::new();
+    let mut count = 0;
+    for (position, line) in history.lines().enumerate() {
+        let event: Value = serde_json::from_str(line).unwrap();
+        let (process, fault) = (event["process"].to_string(), event["fault"].to_string());
+        match (event["f"].as_str(), event["phase"].as_str(), event["type"].as_str()) {
+            (Some("kill" | "pause"), Some("begin"), _) => {
+                assert!(event["targets"]["nodes"].is_array(), "{event}");
+                faults.insert(fault, (event["targets"]["nodes"].clone(), usize::MAX));
+            }
+            (Some("kill" | "pause"), Some("confirmed"), _) => faults.get_mut(&fault).unwrap().1 = position,
+            (_, Some(_), _) => drop(faults.remove(&fault)),
+            (_, None, Some("invoke")) => drop(invoked.insert(process, position)),
+            (_, None, Some("ok")) => {
+                let is_inside = |(nodes, since): &&(Value, usize)| {
+                    invoked[&process] > *since && nodes.as_array().unwrap().contains(&event["node"])
+                };
+                count += faults.values().filter(is_inside).count();
+            }
+            _ => {}
+        }
+    }
+    count
+}
