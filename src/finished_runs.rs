@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use rashomon_harness::Plan;
-use rashomon_history::{History, read_history};
+use rashomon_history::{History, ReadOptions};
 use rashomon_report::describe::duration;
 use rashomon_report::{Compared, VerdictFile};
 
-use crate::plan_file::PlanFile;
-use crate::results::read_verdict;
+use crate::plan_file;
+use crate::results::no_links;
 
 /// Runs that are compared with each other.
 pub(crate) struct FinishedRuns(Vec<FinishedRun>);
@@ -25,7 +25,7 @@ struct FinishedRun {
 }
 
 impl FinishedRuns {
-    /// Reads the runs from their folders.
+    /// Reads the runs from their folders, whose paths must be canonical. Links are not followed.
     pub(crate) fn read(folders: &[PathBuf]) -> Result<Self> {
         let mut runs = folders.iter().map(|folder| FinishedRun::read(folder)).collect::<Result<Vec<_>>>()?;
         let mut taken = BTreeSet::new();
@@ -57,9 +57,11 @@ impl FinishedRuns {
 
 impl FinishedRun {
     fn read(folder: &Path) -> Result<Self> {
-        let plan = PlanFile::read(folder)?.plan;
-        let verdict = read_verdict(folder)?;
-        let history = read_history(folder).with_context(|| format!("reading the history of {}", folder.display()))?;
+        let plan = read_run_plan(folder)?;
+        let path = folder.join("verdict.json");
+        let verdict =
+            serde_json::from_slice(&read(&path)?).with_context(|| format!("{} is not a verdict", path.display()))?;
+        let history = read_run_history(folder, &ReadOptions::default())?;
         Ok(Self { folder: folder.to_owned(), name: name(&plan), plan, verdict, history })
     }
 
@@ -76,6 +78,25 @@ impl FinishedRun {
         );
         Compared { name: name.clone(), what, verdict, history, cuts_clients: plan.faults.cuts_clients, link }
     }
+}
+
+/// Reads the plan of a run without following links.
+pub(crate) fn read_run_plan(folder: &Path) -> Result<Plan> {
+    let path = folder.join("plan.json");
+    plan_file::parse(&String::from_utf8_lossy(&read(&path)?))
+        .with_context(|| format!("{} is not a plan that can be run", path.display()))
+}
+
+/// Reads the history of a run without following links.
+pub(crate) fn read_run_history(folder: &Path, options: &ReadOptions) -> Result<History> {
+    let reading = || format!("reading the history of {}", folder.display());
+    let paths = ["history.jsonl", "history.jsonl.gz", "history.jsonl.zst"].map(|name| folder.join(name));
+    let path = paths.iter().find(|path| path.symlink_metadata().is_ok()).unwrap_or(&paths[0]);
+    options.read_from(path, no_links::open_file(path).with_context(reading)?).with_context(reading)
+}
+
+fn read(path: &Path) -> Result<Vec<u8>> {
+    no_links::read(path).with_context(|| format!("reading {}", path.display()))
 }
 
 /// The system, its settings that differ from the default, and its planted bug.

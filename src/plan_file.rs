@@ -69,7 +69,8 @@ impl PlanFile {
     }
 }
 
-fn parse(text: &str) -> Result<Plan> {
+/// Reads the text of a plan.
+pub(crate) fn parse(text: &str) -> Result<Plan> {
     let mut value: Value = serde_json::from_str(text).context("it is not JSON")?;
     check_version(&value)?;
     update(&mut value);

@@ -3,11 +3,12 @@
 mod clean;
 mod disk_space;
 mod find;
+pub(crate) mod no_links;
 mod removed_runs;
 mod secrets;
 
 use std::fs::{self, File};
-use std::io::Read;
+use std::io::{Read, Write};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
@@ -111,8 +112,8 @@ impl RunFolder {
         }
         for node in fs::read_dir(&nodes).with_context(|| format!("reading {}", nodes.display()))?.flatten() {
             let data = node.path().join("data");
-            if data.exists() {
-                fs::remove_dir_all(&data).with_context(|| format!("removing {}", data.display()))?;
+            if no_links::is_folder(&data) {
+                no_links::remove_folder(&data).with_context(|| format!("removing {}", data.display()))?;
             }
         }
         Ok(())
@@ -168,7 +169,8 @@ pub(crate) fn write_file(path: &Path, text: &str) -> Result<()> {
 pub(crate) fn write_bytes(path: &Path, bytes: &[u8]) -> Result<()> {
     let name = path.file_name().with_context(|| format!("{} does not name a file", path.display()))?;
     let fresh = path.with_file_name(format!(".{}-{}.tmp", name.to_string_lossy(), std::process::id()));
-    let written = fs::write(&fresh, bytes).and_then(|()| fs::rename(&fresh, path));
+    let written =
+        no_links::create(&fresh).and_then(|mut file| file.write_all(bytes)).and_then(|()| fs::rename(&fresh, path));
     if written.is_err() {
         let _ = fs::remove_file(&fresh);
     }

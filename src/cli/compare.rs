@@ -80,7 +80,9 @@ pub(crate) fn run(args: &CompareArgs) -> Result<ExitCode, Failure> {
     }
     let is_run = |what: &String| Path::new(what).join("plan.json").is_file();
     let Ran { folders, home, missing } = if args.what.iter().all(is_run) {
-        let folders = args.what.iter().map(PathBuf::from).collect();
+        let folders =
+            args.what.iter().map(|run| Path::new(run).canonicalize().with_context(|| format!("finding {run}")));
+        let folders = folders.collect::<Result<_>>().map_err(Failure::Input)?;
         Ran { folders, home: args.out.clone(), missing: Vec::new() }
     } else if let Some(mixed) = args.what.iter().find(|what| is_run(what)) {
         return Err(Failure::Input(anyhow!(

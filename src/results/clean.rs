@@ -1,8 +1,7 @@
 //! Removes old runs.
 
 use std::collections::HashSet;
-use std::fs;
-use std::io::{self, ErrorKind};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -12,10 +11,14 @@ use rashomon_report::Verdict;
 
 use super::disk_space::disk_usage;
 use super::find::{Found, FoundRun, RunState};
+use super::no_links;
 use super::removed_runs::mark_removed;
+use crate::clients::CLIENT_LOG;
 
-/// What a run writes to its folder.
-const FILES: [&str; 6] = ["history.jsonl", "history.jsonl.gz", "nodes", "report.html", "verdict.json", "plan.json"];
+/// The files that a run writes to its folder. The plan is removed last, so that an interrupted `clean` finds the run again.
+const FILES: [&str; 5] = ["history.jsonl", "history.jsonl.gz", "report.html", "verdict.json", "plan.json"];
+/// The files that a run writes to the folder of a node, besides the server's `data`. Logs may be compressed.
+const NODE_FILES: [&str; 5] = ["command", "processes.json", "node.log", "setup.log", CLIENT_LOG];
 
 /// Which runs to remove.
 #[derive(Clone, Copy, Debug)]
@@ -40,14 +43,19 @@ pub(crate) struct Cleaning {
 impl Cleaning {
     /// Finds the old runs in a results folder. The run to which `latest` points and those that are still running are kept.
     pub(crate) fn find(results: &Path, old: Old) -> Result<Self> {
-        let found = Found::search(results).with_context(|| format!("reading {}", results.display()))?;
-        let limit = Timestamp::now() - old.keep;
+        let reading = || format!("reading {}", results.display());
+        let results = results.canonicalize().with_context(reading)?;
+        let found = Found::search(&results).with_context(reading)?;
+        let limit = Timestamp::now().checked_sub(old.keep).unwrap_or(Timestamp::MIN);
         let latest = results.join("latest").canonicalize().ok();
         let mut cleaning = Self { reports: found.pages, ..Self::default() };
         for folder in found.runs {
             let Some(run) = FoundRun::read(&folder).filter(|run| run.began < limit) else { continue };
+            if !is_original(&folder, &run) {
+                continue;
+            }
             let is_valid = run.verdict().is_some_and(|verdict| verdict.verdict == Verdict::Valid);
-            if matches!(run.state, RunState::Running) || folder.canonicalize().ok() == latest {
+            if matches!(run.state, RunState::Running) || Some(&folder) == latest.as_ref() {
                 continue;
             }
             if is_valid || old.failed {
@@ -64,7 +72,7 @@ impl Cleaning {
     /// Removes the runs, but no other files in their folders, and the links to them in reports. Returns the first error, after trying all
     /// of them.
     pub(crate) fn remove(&self) -> Result<()> {
-        let runs: HashSet<PathBuf> = self.runs.iter().filter_map(|(folder, _)| folder.canonicalize().ok()).collect();
+        let runs: HashSet<PathBuf> = self.runs.iter().map(|(folder, _)| folder.clone()).collect();
         let marked = self.reports.iter().map(|report| mark_removed(report, &runs));
         let remove =
             |(folder, _): &(PathBuf, u64)| remove(folder).with_context(|| format!("removing {}", folder.display()));
@@ -77,15 +85,41 @@ impl Cleaning {
     }
 }
 
+/// Whether the folder has the name that Rashomon gave it. Otherwise the user has copied or moved the files there.
+fn is_original(folder: &Path, run: &FoundRun) -> bool {
+    let names: Vec<&str> = folder.iter().rev().take(3).map(|name| name.to_str().unwrap_or_default()).collect();
+    let [name, group, above] = names[..] else { return false };
+    let seed = run.seed.to_string();
+    if above == "runs" && name == seed {
+        return true;
+    }
+    // `<time>-<seed>`, with `-shrunk` for the result of `shrink`. A number after a dot makes the name unique.
+    let name = name.rsplit_once('.').filter(|(_, number)| is_number(number)).map_or(name, |(name, _)| name);
+    let name = if run.verdict().is_some() { name.trim_end_matches("-shrunk") } else { name };
+    let time = name.strip_suffix(&format!("Z-{seed}")).and_then(|time| time.split_once('T'));
+    time.is_some_and(|(day, time)| is_number(day) && is_number(time))
+        && group == format!("{}-{}", run.system, run.workload)
+}
+
+fn is_number(text: &str) -> bool {
+    text.parse::<u64>().is_ok()
+}
+
 fn remove(run: &Path) -> io::Result<()> {
-    for file in FILES.map(|name| run.join(name)) {
-        match if file.is_dir() { fs::remove_dir_all(&file) } else { fs::remove_file(&file) } {
-            Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-            _ => {}
+    let nodes = run.join("nodes");
+    let is_node =
+        |folder: &PathBuf| folder.file_name().and_then(|name| name.to_str()?.strip_prefix('n')).is_some_and(is_number);
+    for node in no_links::folders_in(&nodes).into_iter().filter(is_node) {
+        if no_links::is_folder(&node.join("data")) {
+            no_links::remove_folder(&node.join("data"))?;
         }
+        for name in NODE_FILES {
+            no_links::remove_file(&node.join(name))?;
+            no_links::remove_file(&node.join(format!("{name}.gz")))?;
+        }
+        no_links::remove_if_empty(&node)?;
     }
-    match fs::remove_dir(run) {
-        Err(error) if error.kind() == ErrorKind::DirectoryNotEmpty => Ok(()),
-        removed => removed,
-    }
+    no_links::remove_if_empty(&nodes)?;
+    FILES.iter().try_for_each(|name| no_links::remove_file(&run.join(name)))?;
+    no_links::remove_if_empty(run)
 }

@@ -1,6 +1,6 @@
 //! Reduces the disk space of finished runs. `docs/ARCHITECTURE.md` describes the rules.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{self, Read};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
@@ -10,6 +10,7 @@ use flate2::write::GzEncoder;
 use nix::fcntl::{FallocateFlags, OFlag, fallocate};
 
 use super::RunFolder;
+use super::no_links::{self, files_below};
 
 /// Larger histories and logs are compressed.
 const LARGE_BYTES: u64 = 1 << 20;
@@ -48,9 +49,9 @@ impl RunFolder {
 fn compress(path: &Path) -> io::Result<()> {
     let packed = with_suffix(path, ".gz");
     let unfinished = with_suffix(path, ".gz.tmp");
-    let written = File::create(&unfinished).and_then(|file| {
+    let written = no_links::create(&unfinished).and_then(|file| {
         let mut encoder = GzEncoder::new(file, Compression::default());
-        io::copy(&mut File::open(path)?, &mut encoder)?;
+        io::copy(&mut no_links::open_file(path)?, &mut encoder)?;
         encoder.finish()
     });
     let replaced = written.and_then(|_| fs::rename(&unfinished, packed)).and_then(|()| fs::remove_file(path));
@@ -85,19 +86,6 @@ fn free_zeros(path: &Path) -> io::Result<()> {
     file.set_modified(modified)
 }
 
-/// The regular files in a folder, and in this many levels of folders below it. Links are not followed.
-pub(super) fn files_below(folder: &Path, levels: usize) -> Vec<PathBuf> {
-    let mut files = Vec::new();
-    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-        match entry.file_type() {
-            Ok(kind) if kind.is_file() => files.push(entry.path()),
-            Ok(kind) if kind.is_dir() && levels > 0 => files.extend(files_below(&entry.path(), levels - 1)),
-            _ => {}
-        }
-    }
-    files
-}
-
 /// The disk space that a folder takes, in bytes.
 pub(super) fn disk_usage(folder: &Path) -> u64 {
     let used = |file: &PathBuf| file.symlink_metadata().map_or(0, |metadata| metadata.blocks() * 512);
@@ -106,6 +94,8 @@ pub(super) fn disk_usage(folder: &Path) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use std::fs::File;
+
     use super::*;
 
     #[test]

@@ -12,7 +12,7 @@ use nix::fcntl::{Flock, FlockArg};
 use rashomon_report::{Verdict, checked_guarantees};
 use serde::{Deserialize, Deserializer};
 
-use super::RunFolder;
+use super::{RunFolder, no_links};
 
 /// A run, as lists show it.
 #[derive(Clone, Debug)]
@@ -20,6 +20,7 @@ pub(crate) struct FoundRun {
     pub(crate) began: Timestamp,
     pub(crate) system: String,
     pub(crate) workload: String,
+    pub(crate) seed: u64,
     /// The requested kinds of faults.
     pub(crate) faults: Vec<String>,
     /// The planted bug.
@@ -74,6 +75,7 @@ struct FoundPlan {
     #[serde(default)]
     settings: BTreeMap<String, String>,
     workload: String,
+    seed: u64,
     #[serde(default)]
     nemesis: Vec<String>,
     #[serde(default)]
@@ -123,22 +125,23 @@ impl FoundPlan {
 }
 
 impl FoundRun {
-    /// Reads a run. `None` if the folder is not that of a run.
+    /// Reads a run. `None` if the folder is not that of a run, or if its path has a link.
     pub(crate) fn read(folder: &Path) -> Option<Self> {
         let path = folder.join("plan.json");
-        let plan: FoundPlan = serde_json::from_slice(&fs::read(&path).ok()?).ok()?;
+        let plan: FoundPlan = serde_json::from_slice(&no_links::read(&path).ok()?).ok()?;
         // Asked before the verdict is read: the run may end in between.
         let is_running = is_running(folder);
-        let verdict = fs::read(folder.join("verdict.json")).ok();
+        let verdict = no_links::read(&folder.join("verdict.json")).ok();
         let verdict: Option<FoundVerdict> = verdict.and_then(|text| serde_json::from_slice(&text).ok());
         let began = verdict.as_ref().and_then(|verdict| verdict.began.as_ref()?.parse().ok());
         Some(Self {
-            began: began.or_else(|| Timestamp::try_from(path.metadata().ok()?.modified().ok()?).ok())?,
+            began: began.or_else(|| Timestamp::try_from(path.symlink_metadata().ok()?.modified().ok()?).ok())?,
             settings: plan.settings(),
             system: match plan.system {
                 FoundSystem::BuiltIn(name) | FoundSystem::Described { description: Description { name, .. } } => name,
             },
             workload: plan.workload,
+            seed: plan.seed,
             faults: plan.nemesis,
             bug: plan.bug,
             state: match verdict {
@@ -178,7 +181,7 @@ impl Found {
         let mut unread = Vec::new();
         found.look_into(results, &mut unread)?;
         while let Some(folder) = unread.pop() {
-            if folder.join("plan.json").is_file() {
+            if folder.join("plan.json").symlink_metadata().is_ok_and(|file| !file.is_dir()) {
                 found.runs.push(folder);
             } else {
                 // Folders of other users may be unreadable, and others may have just been removed.
@@ -219,7 +222,7 @@ impl RunFolder {
 
 fn is_running(folder: &Path) -> bool {
     let lock = |folder| Flock::lock(folder, FlockArg::LockSharedNonblock);
-    File::open(folder).is_ok_and(|folder| matches!(lock(folder), Err((_, Errno::EWOULDBLOCK))))
+    no_links::open(folder).is_ok_and(|folder| matches!(lock(folder), Err((_, Errno::EWOULDBLOCK))))
 }
 
 #[cfg(test)]

@@ -1,19 +1,19 @@
 //! Links to removed runs in the reports of campaigns and comparisons.
 
 use std::collections::HashSet;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use percent_encoding::percent_decode_str;
 use rashomon_report::GENERATOR;
 
-use super::write_file;
+use super::{no_links, write_file};
 
 /// Replaces the links to these runs by their text, followed by "(removed)". The runs must still exist, with canonical paths.
 pub(super) fn mark_removed(report: &Path, runs: &HashSet<PathBuf>) -> Result<()> {
     // Foreign files may have the same name.
-    let Some(page) = fs::read_to_string(report).ok().filter(|page| page.contains(GENERATOR)) else { return Ok(()) };
+    let page = no_links::read(report).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+    let Some(page) = page.filter(|page| page.contains(GENERATOR)) else { return Ok(()) };
     let is_removed = |link: &str| {
         let target = report.with_file_name(&*percent_decode_str(link).decode_utf8_lossy());
         target.ends_with("report.html")

@@ -9,7 +9,7 @@ use nix::fcntl::OFlag;
 use rashomon_command::Secrets;
 
 use super::RunFolder;
-use super::disk_space::files_below;
+use super::no_links::files_below;
 
 impl RunFolder {
     /// Masks the secrets in the history, and in this many levels of folders below `nodes/`. Logs are in the first level.

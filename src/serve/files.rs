@@ -1,21 +1,19 @@
 //! Files of runs, and whole runs as archives.
 
-use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
-use std::path::{Component, Path};
+use std::path::Path;
 use std::process::Stdio;
 
 use hyper::StatusCode;
 use hyper::header::{CONTENT_DISPOSITION, CONTENT_ENCODING, CONTENT_SECURITY_POLICY};
-use nix::fcntl::{OFlag, openat};
-use nix::sys::stat::Mode;
 use tokio::process::Command;
 
 use super::index::RunIndex;
-use super::links::run_folder;
+use super::links::{resolve, run_folder};
 use super::page::Problem;
 use super::response::{HTML, Response, content, with};
+use crate::results::no_links;
 
 /// Reports have scripts. In a sandbox without an origin they can't read cookies, and they may not load anything.
 pub(super) const REPORT_POLICY: &str = "sandbox allow-scripts; default-src 'none'; style-src 'unsafe-inline'; \
@@ -26,11 +24,11 @@ const MARKS: [&str; 2] = ["plan.json", "summary.json"];
 /// Sends a file of a run, a campaign or a comparison.
 pub(super) fn show(index: &RunIndex, path: &str) -> Result<Response, Problem> {
     let missing = || Problem::not_found("There is no such file");
-    let file = open(index.results(), path).map_err(|_| missing())?;
-    let is_file = file.metadata().is_ok_and(|metadata| metadata.is_file());
-    let has_mark = |folder: &Path| MARKS.iter().any(|mark| index.results().join(folder).join(mark).is_file());
+    let file = resolve(index, path).and_then(|path| no_links::open_file(&path).ok()).ok_or_else(missing)?;
+    let has_mark =
+        |folder: &Path| MARKS.iter().any(|mark| no_links::open_file(&index.results().join(folder).join(mark)).is_ok());
     let is_result = path.ends_with("comparison.html") || Path::new(path).ancestors().skip(1).any(has_mark);
-    if !is_file || !is_result {
+    if !is_result {
         return Err(missing());
     }
     let name = path.strip_suffix(".gz").unwrap_or(path);
@@ -49,18 +47,6 @@ pub(super) fn show(index: &RunIndex, path: &str) -> Result<Response, Problem> {
     })
 }
 
-/// Opens a file or a folder below `folder`. Follows no links, which a server under test may have created.
-pub(super) fn open(folder: &Path, path: &str) -> io::Result<File> {
-    let mut opened = File::open(folder)?;
-    for part in Path::new(path).components() {
-        let Component::Normal(name) = part else { return Err(io::ErrorKind::NotFound.into()) };
-        // Opening a pipe must not wait for a writer.
-        let flags = OFlag::O_RDONLY | OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK | OFlag::O_CLOEXEC;
-        opened = openat(&opened, name, flags, Mode::empty())?.into();
-    }
-    Ok(opened)
-}
-
 /// Sends a run as an archive.
 pub(super) fn archive(index: &RunIndex, path: &str) -> Result<Response, Problem> {
     run_folder(index, path)?;
@@ -68,9 +54,11 @@ pub(super) fn archive(index: &RunIndex, path: &str) -> Result<Response, Problem>
     let failed = |error: io::Error| {
         Problem::new(StatusCode::INTERNAL_SERVER_ERROR, format!("Packing the run with `tar` failed: {error}"))
     };
-    let folder = open(index.results(), parent).map_err(failed)?;
+    let folder = no_links::open(&index.results().join(parent)).map_err(failed)?;
     let mut tar = Command::new("tar")
         .args(["--create", "--gzip", "--sparse", "--", name])
+        // It could make `tar` follow links.
+        .env_remove("TAR_OPTIONS")
         // The folder that was just opened, even if its path now leads elsewhere.
         .current_dir(format!("/proc/self/fd/{}", folder.as_raw_fd()))
         .stdin(Stdio::null())

@@ -1,12 +1,12 @@
 //! Links to runs and their files, and the way back from a link to a folder.
 
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::files;
 use super::index::{ListedRun, RunIndex};
 use super::page::Problem;
+use crate::results::no_links;
 
 const ENCODED: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~').remove(b'/');
 
@@ -34,9 +34,13 @@ pub(super) fn relative(results: &Path, file: &Path) -> Option<String> {
     file.strip_prefix(results).ok()?.to_str().map(str::to_owned)
 }
 
+/// The path that a link names. `None` if it could lead out of the results.
+pub(super) fn resolve(index: &RunIndex, path: &str) -> Option<PathBuf> {
+    Path::new(path).components().all(|part| matches!(part, Component::Normal(_))).then(|| index.results().join(path))
+}
+
 /// The folder of a run, if the path from a link names one.
 pub(super) fn run_folder(index: &RunIndex, path: &str) -> Result<PathBuf, Problem> {
-    let plan = files::open(index.results(), &format!("{path}/plan.json"));
-    plan.map_err(|_| Problem::not_found("There is no such run"))?;
-    Ok(index.results().join(path))
+    let is_run = |folder: &PathBuf| !path.is_empty() && no_links::open_file(&folder.join("plan.json")).is_ok();
+    resolve(index, path).filter(is_run).ok_or_else(|| Problem::not_found("There is no such run"))
 }

@@ -11,8 +11,8 @@ use rashomon_report::Verdict;
 use rashomon_report::describe::clip;
 use serde::{Deserialize, Serialize};
 
-use crate::plan_file::PlanFile;
-use crate::results::{FoundRun, RunState};
+use crate::finished_runs::{read_run_history, read_run_plan};
+use crate::results::{FoundRun, RunState, no_links};
 use crate::run::check;
 
 /// The chart shows this many seconds.
@@ -123,7 +123,7 @@ impl Follower {
 
     fn read_lines(&mut self) {
         if self.history.is_none() {
-            self.history = File::open(self.folder.join("history.jsonl")).ok().map(BufReader::new);
+            self.history = no_links::open_file(&self.folder.join("history.jsonl")).ok().map(BufReader::new);
         }
         while let Some(history) = &mut self.history {
             match history.read_until(b'\n', &mut self.line) {
@@ -175,9 +175,9 @@ impl Follower {
 
     /// Checks the history so far. A violation in it is also one of the complete history.
     fn find_violation(&self) -> Option<String> {
-        let plan = PlanFile::read(&self.folder).ok()?.plan;
+        let plan = read_run_plan(&self.folder).ok()?;
         let budget = ReadBudget { time: Some(CHECK_TIME), memory_bytes: Some(CHECK_MEMORY_BYTES) };
-        let history = ReadOptions { budget, ..ReadOptions::default() }.read(&self.folder).ok()?;
+        let history = read_run_history(&self.folder, &ReadOptions { budget, ..ReadOptions::default() }).ok()?;
         let results = check(&plan, history.operations(), CHECK_TIME).ok()?;
         let violated = results.into_iter().find(|result| result.checker.verdict == Verdict::Invalid)?;
         let explanation = violated.anomalies.first().map_or("", |anomaly| &anomaly.explanation);

@@ -1,6 +1,7 @@
 //! `rashomon clean`, and what runs leave on the disk.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
@@ -21,36 +22,81 @@ fn only_old_runs_are_removed_and_failing_ones_only_on_request() {
         file["verdict"] = verdict.into();
         fs::write(to.join("verdict.json"), file.to_string()).unwrap();
     };
-    copy("raft-set/old", "2020-01-01T00:00:00Z", "valid");
-    copy("raft-set/failed", "2020-01-01T00:00:00Z", "invalid");
-    copy("raft-set/new", "2999-01-01T00:00:00Z", "valid");
+    let group = folder.parent().unwrap().file_name().unwrap().to_str().unwrap();
+    let [old, failed, new] = [1, 2, 3].map(|day| format!("{group}/2020010{day}T000000Z-1"));
+    copy(&old, "2020-01-01T00:00:00Z", "valid");
+    copy(&failed, "2020-01-01T00:00:00Z", "invalid");
+    copy(&new, "2999-01-01T00:00:00Z", "valid");
     fs::create_dir_all(results.join("terraform")).unwrap();
     fs::write(results.join("terraform/plan.json"), r#"{"format_version":"1.2"}"#).unwrap();
 
-    fs::write(results.join("raft-set/failed/notes.md"), "precious").unwrap();
+    fs::write(results.join(&failed).join("notes.md"), "precious").unwrap();
 
     let clean = |more: &[&str]| {
         let answer = ask(&[&["clean", results.to_str().unwrap(), "--keep", "30d"], more].concat());
         assert_eq!(answer.code, Some(0), "{}", answer.stderr);
         answer.stdout
     };
-    let exist = || {
-        ["raft-set/old", "raft-set/failed", "raft-set/new", "terraform"]
-            .map(|name| results.join(name).join("plan.json").exists())
-    };
+    let exist = || [&old, &failed, &new, "terraform"].map(|name| results.join(name).join("plan.json").exists());
     let printed = clean(&["--dry-run"]);
-    assert!(printed.contains("raft-set/old") && printed.contains("would remove 1 run,"), "{printed}");
+    assert!(printed.contains(&old) && printed.contains("would remove 1 run,"), "{printed}");
     assert_eq!(exist(), [true, true, true, true]);
     let printed = clean(&[]);
     assert!(printed.contains("removed 1 run,") && printed.contains("kept 1 old run"), "{printed}");
     assert_eq!(exist(), [false, true, true, true]);
     assert!(clean(&["--failed"]).contains("removed 1 run,"));
     assert_eq!(exist(), [false, false, true, true]);
-    assert!(!results.join("raft-set/old").exists());
-    assert_eq!(fs::read_to_string(results.join("raft-set/failed/notes.md")).unwrap(), "precious");
+    assert!(!results.join(&old).exists());
+    assert_eq!(fs::read_to_string(results.join(&failed).join("notes.md")).unwrap(), "precious");
     let all = ask(&["clean", results.to_str().unwrap(), "--keep", "0s"]);
     assert_eq!(all.code, Some(0), "{}", all.stderr);
     assert!(folder.exists(), "the run to which `latest` points is kept");
+}
+
+#[test]
+fn copies_links_and_files_of_the_user_are_kept() {
+    let run = Run::new(&["raft", "--simulate", "--seed", "1", "--time-limit", "1s"]);
+    let folder = run.folder();
+    let (group, name) = (folder.parent().unwrap(), folder.file_name().unwrap().to_str().unwrap());
+    let results = group.parent().unwrap();
+    fs::remove_file(results.join("latest")).unwrap();
+    let write = |path: &Path| {
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, "precious").unwrap();
+        path.to_owned()
+    };
+    let copy = |to: &Path, files: &[&str]| {
+        fs::create_dir_all(to).unwrap();
+        for file in files {
+            fs::copy(folder.join(file), to.join(file)).unwrap();
+        }
+        to.join("plan.json")
+    };
+    let all = ["plan.json", "verdict.json", "history.jsonl"];
+    let outside = tempfile::tempdir().unwrap();
+    let kept = [
+        copy(&results.join("plans"), &["plan.json"]),
+        write(&results.join("plans/nodes/mine.conf")),
+        copy(&results.join("archive").join(name), &all),
+        copy(&group.join(format!("{name}-backup")), &all),
+        write(&folder.join("nodes/notes.md")),
+        write(&folder.join("nodes/n1/notes.md")),
+        write(&folder.join("history.jsonl.gz/notes.md")),
+        write(&outside.path().join("n1/node.log")),
+        write(&outside.path().join("n1/data/wal")),
+    ];
+    let removed =
+        [write(&folder.join("nodes/n1/node.log")), write(&folder.join("nodes/n1/data/wal")), folder.join("plan.json")];
+    let linked = group.join("20200101T000000Z-1");
+    copy(&linked, &all);
+    symlink(outside.path(), linked.join("nodes")).unwrap();
+    symlink(outside.path().join("n1"), folder.join("nodes/n2")).unwrap();
+    symlink(outside.path(), folder.join("nodes/n1/data/link")).unwrap();
+
+    let answer = ask(&["clean", results.to_str().unwrap(), "--keep", "0s", "--failed"]);
+    assert!(answer.stdout.contains("removed 2 runs,"), "{}{}", answer.stdout, answer.stderr);
+    kept.iter().for_each(|file| assert!(file.exists(), "{}", file.display()));
+    removed.iter().for_each(|file| assert!(!file.exists(), "{}", file.display()));
 }
 
 #[test]

@@ -150,6 +150,33 @@ fn nothing_outside_of_the_results_is_served() {
 }
 
 #[test]
+fn no_page_reads_a_file_of_a_run_through_a_link() {
+    let (run, results, path) = simulated(&["--seed", "3", "--time-limit", "1s"]);
+    // Files that would be accepted if they were in the results.
+    let outside = tempfile::tempdir().unwrap();
+    copy(&run.folder(), outside.path(), |verdict| verdict["summary"] = "secret".into());
+    let files = ["plan.json", "verdict.json", "history.jsonl"];
+    for file in files {
+        let folder = results.join("linked").join(file);
+        copy(&run.folder(), &folder, |_| {});
+        fs::remove_file(folder.join(file)).unwrap();
+        symlink(outside.path().join(file), folder.join(file)).unwrap();
+    }
+    let server = Server::start(&results, "127.0.0.1:0");
+    let list = server.list("");
+    assert!(list.contains("2 runs") && !list.contains("secret"), "{list}");
+    for file in files {
+        let page = server.get(&format!("/compare?run={path}&run=linked/{file}"));
+        assert!([404, 422].contains(&page.status), "{file}: {}", page.text());
+    }
+    assert_eq!(server.events("linked/history.jsonl", |_| true)["total"][0], 0);
+    assert_eq!(server.events("linked/verdict.json", |_| true)["phase"], "ended without a verdict");
+    let archive = server.get("/archive/linked/verdict.json").body;
+    let unpacked = std::io::read_to_string(flate2::read::GzDecoder::new(&archive[..])).unwrap();
+    assert!(unpacked.contains("plan_version") && !unpacked.contains("secret"));
+}
+
+#[test]
 fn other_machines_need_the_token_and_foreign_names_are_refused() {
     let (_run, results, path) = simulated(&["--seed", "4"]);
     let server = Server::start(&results, "0.0.0.0:0");
