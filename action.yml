@@ -49,7 +49,8 @@ runs:
       shell: bash
       env:
         ARGS: ${{ inputs.args }}
-      run: eval "rashomon $ARGS"
+      # With exec, rashomon gets the signal when the job is cancelled.
+      run: eval "exec rashomon $ARGS"
     - name: Save the known failures
       if: always() && startsWith(inputs.args, 'campaign')
       uses: actions/cache/save@v4

@@ -4,8 +4,10 @@ use std::io;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::thread;
+use std::time::Duration;
 
 use anyhow::Result;
 use nix::sys::prctl;
@@ -13,12 +15,13 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::{Pid, getppid};
 
-use crate::interrupt::on_interrupt_do;
+use crate::interrupt::on_interrupts_do;
 
 /// How long a run may take to shut down in order.
 const SHUTDOWN: Duration = Duration::from_secs(30);
 
-/// Starts runs, also several at the same time. SIGINT and SIGTERM are passed on to them, and they shut down in order.
+/// Starts runs, also several at the same time. SIGINT and SIGTERM are passed on to them, and they shut down in order. A second signal
+/// ends them at once, so that the caller can still write its results.
 pub(crate) struct ChildRuns {
     is_stopped: Arc<AtomicBool>,
     current: Current,
@@ -30,9 +33,8 @@ struct Current(Arc<Mutex<Vec<Run>>>);
 
 struct Run {
     pid: Pid,
-    /// When the run gets a signal.
-    deadline: Option<Instant>,
-    signal: Signal,
+    /// The signal that the run gets when this process dies.
+    at_our_death: Signal,
 }
 
 impl Current {
@@ -47,14 +49,21 @@ impl Current {
             let _ = kill(run.pid, Signal::SIGTERM);
         }
     }
+
+    /// Ends all runs, as the death of this process does.
+    fn abort(&self) {
+        for run in self.lock().iter() {
+            let _ = kill(run.pid, run.at_our_death);
+        }
+    }
 }
 
 impl ChildRuns {
     /// Listens for signals from now on.
     pub(crate) fn new() -> Result<Self> {
         let current = Current::default();
-        let running = current.clone();
-        let is_stopped = on_interrupt_do(move || running.stop())?;
+        let (stopped, aborted) = (current.clone(), current.clone());
+        let is_stopped = on_interrupts_do(move || stopped.stop(), move || aborted.abort())?;
         Ok(Self { is_stopped, current })
     }
 
@@ -79,36 +88,38 @@ impl ChildRuns {
         self.run_until(command, Signal::SIGTERM, None)
     }
 
-    /// Like `run`, but with a time limit, which another thread enforces with [`ChildRuns::stop_overdue`].
+    /// Like `run`, but after the time limit the command gets a SIGTERM, and it is killed if it does not shut down.
     pub(crate) fn run_within(&self, command: &mut Command, limit: Duration) -> io::Result<ExitStatus> {
-        self.run_until(command, Signal::SIGKILL, Some(Instant::now() + limit))
-    }
-
-    /// Stops the runs that have exceeded their time limit, and kills those that don't shut down.
-    pub(crate) fn stop_overdue(&self) {
-        let now = Instant::now();
-        for run in self.current.lock().iter_mut().filter(|run| run.deadline.is_some_and(|deadline| deadline <= now)) {
-            let _ = kill(run.pid, run.signal);
-            run.signal = Signal::SIGKILL;
-            run.deadline = Some(now + SHUTDOWN);
-        }
+        self.run_until(command, Signal::SIGKILL, Some(limit))
     }
 
     fn run_until(
         &self,
         command: &mut Command,
         at_our_death: Signal,
-        deadline: Option<Instant>,
+        limit: Option<Duration>,
     ) -> io::Result<ExitStatus> {
         end_with_this_process(command, at_our_death);
         let mut child = command.spawn()?;
         let pid = Pid::from_raw(i32::try_from(child.id()).map_err(io::Error::other)?);
-        self.current.lock().push(Run { pid, deadline, signal: Signal::SIGTERM });
+        self.current.lock().push(Run { pid, at_our_death });
         if self.is_stopped() {
             let _ = kill(pid, Signal::SIGTERM);
         }
         // The process id is not reused before `child.wait`.
-        while waitid(Id::Pid(pid), WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT) == Err(nix::errno::Errno::EINTR) {}
+        thread::scope(|scope| {
+            let (_running, ended) = mpsc::channel::<()>();
+            if let Some(limit) = limit {
+                scope.spawn(move || {
+                    for (wait, signal) in [(limit, Signal::SIGTERM), (SHUTDOWN, Signal::SIGKILL)] {
+                        if ended.recv_timeout(wait) == Err(RecvTimeoutError::Timeout) {
+                            let _ = kill(pid, signal);
+                        }
+                    }
+                });
+            }
+            while waitid(Id::Pid(pid), WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT) == Err(nix::errno::Errno::EINTR) {}
+        });
         self.current.lock().retain(|run| run.pid != pid);
         child.wait()
     }

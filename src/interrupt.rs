@@ -2,11 +2,17 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Returns a flag that the first SIGINT or SIGTERM sets. The second signal ends the process.
+/// Signals within this time count as one: `timeout` sends its signal to its child and to the group of its child.
+const SAME_SIGNAL: Duration = Duration::from_millis(500);
+/// How long the process may take to write its results after the second signal. GitHub Actions kills it 2.5 s after that signal.
+const WRITE_RESULTS: Duration = Duration::from_secs(2);
+
+/// Returns a flag that the first SIGINT or SIGTERM sets. The second signal ends the process within [`WRITE_RESULTS`].
 ///
 /// # Errors
 /// As [`on_interrupt_do`].
@@ -17,8 +23,19 @@ pub(crate) fn on_interrupt() -> Result<Arc<AtomicBool>> {
 /// Like [`on_interrupt`]. The first signal also calls `act`.
 ///
 /// # Errors
-/// The system can't start a thread or install a signal handler.
+/// As [`on_interrupts_do`].
 pub(crate) fn on_interrupt_do(act: impl Fn() + Send + 'static) -> Result<Arc<AtomicBool>> {
+    on_interrupts_do(act, || {})
+}
+
+/// Like [`on_interrupt`]. The first signal also calls `stop`, and the second one `abort`.
+///
+/// # Errors
+/// The system can't start a thread or install a signal handler.
+pub(crate) fn on_interrupts_do(
+    stop: impl Fn() + Send + 'static,
+    abort: impl Fn() + Send + 'static,
+) -> Result<Arc<AtomicBool>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("listening for Ctrl-C")?;
     let (mut interrupt, mut terminate) = {
         let _inside = runtime.enter();
@@ -28,16 +45,26 @@ pub(crate) fn on_interrupt_do(act: impl Fn() + Send + 'static) -> Result<Arc<Ato
     let flag = Arc::new(AtomicBool::new(false));
     let raised = Arc::clone(&flag);
     let listen = async move {
+        let mut first_at: Option<Instant> = None;
         loop {
             tokio::select! {
                 _ = interrupt.recv() => {}
                 _ = terminate.recv() => {}
             }
-            if raised.swap(true, Ordering::Relaxed) {
-                std::process::exit(255);
+            match first_at {
+                None => {
+                    raised.store(true, Ordering::Relaxed);
+                    stop();
+                    errln!("stopping: results so far are kept; press Ctrl-C again to stop immediately");
+                    first_at = Some(Instant::now());
+                }
+                Some(first_at) if first_at.elapsed() < SAME_SIGNAL => {}
+                Some(_) => {
+                    abort();
+                    tokio::time::sleep(WRITE_RESULTS).await;
+                    std::process::exit(255);
+                }
             }
-            act();
-            errln!("stopping: results so far are kept; press Ctrl-C again to stop immediately");
         }
     };
     let thread = std::thread::Builder::new().name("signals".into());

@@ -102,6 +102,9 @@ impl Expectation {
 }
 
 impl Combination {
+    /// The maximum number of runs. With it, the number of runs of a campaign can't overflow.
+    pub const MAX_COUNT: u64 = 1_000_000_000_000;
+
     /// A combination with one run. Options without effect are left out.
     pub(crate) fn new(system: String, mut options: Vec<TestOption>, at: usize) -> Self {
         options.retain(|option| option.value != OptionValue::Flag(false));
@@ -144,6 +147,12 @@ impl Combination {
     pub fn seeds(&self) -> impl Iterator<Item = u64> + use<> {
         let first = self.first_seed;
         (0..self.count).map(move |number| first.wrapping_add(number))
+    }
+
+    /// Whether one of the runs has this seed.
+    #[must_use]
+    pub fn has_seed(&self, seed: u64) -> bool {
+        seed.wrapping_sub(self.first_seed) < self.count
     }
 
     /// Whether the runs are simulated.

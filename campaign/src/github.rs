@@ -6,13 +6,13 @@ use crate::{Outcome, Summary};
 #[must_use]
 pub fn annotations(summary: &Summary) -> String {
     let mut lines = String::new();
-    if summary.stopped.is_some() {
-        lines += &format!("::warning title={}::{}\n", escape_title(&summary.name), escape(&summary.totals()));
+    if summary.stopped.is_some() && !summary.is_complete() {
+        lines += &format!("::error title={}::{}\n", escape_title(&summary.name), escape(&summary.totals()));
     }
     for combination in summary.combinations.iter().filter(|combination| combination.needs_attention()) {
         let level = match combination.outcome {
-            Outcome::Passed | Outcome::Unknown | Outcome::Error => "warning",
-            Outcome::UnexpectedPass | Outcome::Violation => "error",
+            Outcome::Passed | Outcome::Unknown => "warning",
+            Outcome::Error | Outcome::UnexpectedPass | Outcome::Violation => "error",
         };
         let command = combination.first_failure.as_ref().map_or(String::new(), |run| format!("\n{}", run.command));
         let message = escape(&format!("{}{command}", combination.explanation));

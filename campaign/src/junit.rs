@@ -12,17 +12,17 @@ use crate::{CombinationSummary, Outcome, Summary};
 #[error("writing the summary as JUnit XML: {0}")]
 pub struct JunitError(#[from] quick_junit::SerializeError);
 
-/// One suite per system, and one test case per combination. Combinations with an unknown result are skipped. Runs without a verdict are
-/// errors, not failures.
+/// One suite per system, and one test case per combination. Missing runs and runs without a verdict are errors, not
+/// failures. An unknown result is an error if `fail_on_unknown` is set, and skipped otherwise. So the report is green only if the exit code is 0.
 ///
 /// # Errors
 /// The report can't be written as XML.
-pub fn junit(summary: &Summary) -> Result<String, JunitError> {
+pub fn junit(summary: &Summary, fail_on_unknown: bool) -> Result<String, JunitError> {
     let mut suites: BTreeMap<&str, TestSuite> = BTreeMap::new();
     for combination in &summary.combinations {
         let system = combination.combination.system_name();
         let suite = suites.entry(system).or_insert_with(|| TestSuite::new(system));
-        suite.add_test_case(case(combination));
+        suite.add_test_case(case(combination, fail_on_unknown));
     }
     let mut report = Report::new(&summary.name);
     report.set_time(duration(summary.seconds)).add_test_suites(suites.into_values());
@@ -34,11 +34,11 @@ fn text(text: &str) -> String {
     text.replace(['\u{fffe}', '\u{ffff}'], "")
 }
 
-fn case(combination: &CombinationSummary) -> TestCase {
+fn case(combination: &CombinationSummary, fail_on_unknown: bool) -> TestCase {
     let mut status = match combination.outcome {
         Outcome::Passed => TestCaseStatus::success(),
-        Outcome::Unknown => TestCaseStatus::skipped(),
-        Outcome::Error => TestCaseStatus::non_success(NonSuccessKind::Error),
+        Outcome::Unknown if !fail_on_unknown => TestCaseStatus::skipped(),
+        Outcome::Unknown | Outcome::Error => TestCaseStatus::non_success(NonSuccessKind::Error),
         Outcome::UnexpectedPass | Outcome::Violation => TestCaseStatus::non_success(NonSuccessKind::Failure),
     };
     if combination.outcome != Outcome::Passed {

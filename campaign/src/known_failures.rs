@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{PastCampaign, Plan, Records, RunOutcome, RunRecord};
+use crate::{Combination, PastCampaign, Plan, Records, RunOutcome, RunRecord};
 
 /// How many seeds are kept for each failure: the most recent ones.
 const SEEDS: usize = 20;
@@ -90,6 +90,11 @@ impl KnownFailures {
     /// The violations of a combination.
     pub(crate) fn of<'a>(&'a self, combination: &'a str) -> impl Iterator<Item = &'a KnownFailure> {
         self.failures.iter().filter(move |known| known.combination == combination)
+    }
+
+    /// A violation of the combination in the version that is tested now.
+    pub(crate) fn in_version<'a>(&'a self, combination: &'a Combination) -> Option<&'a KnownFailure> {
+        self.of(&combination.id).find(|known| known.last_seen.version == combination.version)
     }
 
     /// The first campaign that found the violation of this run.

@@ -54,7 +54,8 @@ fn entry(combination: &CombinationSummary) -> String {
 fn row(combination: &CombinationSummary) -> String {
     let mark = match combination.outcome {
         Outcome::Passed => "\u{2705}",
-        Outcome::Unknown | Outcome::Error => "\u{2754}",
+        Outcome::Unknown => "\u{2754}",
+        Outcome::Error => "\u{2757}",
         Outcome::UnexpectedPass | Outcome::Violation => "\u{274c}",
     };
     let lost = combination.lost_writes.map_or(String::new(), |writes| format!("{:.1} %", writes.percent()));
@@ -116,14 +117,16 @@ impl Summary {
             (counts.violation, "failed with a violation"),
             (counts.unexpected_pass, "passed unexpectedly"),
             (counts.unknown, "unknown"),
-            (counts.error, "without a verdict"),
+            (counts.error, "incomplete"),
         ];
         let parts: Vec<String> =
             parts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")).collect();
         let stopped = self.stopped.as_ref().map_or(String::new(), |why| format!(" ({why})"));
-        let runs = self.finished_runs();
+        let runs: u64 = self.combinations.iter().map(|summary| summary.combination.count).sum();
+        let finished =
+            if self.finished_runs() < runs { format!("{} of ", self.finished_runs()) } else { String::new() };
         format!(
-            "{} of {} combinations; {runs} run{} in {}{stopped}",
+            "{} of {} combinations; {finished}{runs} run{} in {}{stopped}",
             parts.join(", "),
             self.combinations.len(),
             if runs == 1 { "" } else { "s" },

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, HashMap};
 
 use crate::{Combination, Plan, RunOutcome, RunRecord};
 
-/// The finished runs of a campaign. If a run was recorded twice, the last record counts.
+/// The finished runs of a campaign. If a run was recorded twice, a violation counts, or else the first verdict.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Records {
-    /// By combination and seed.
-    runs: HashMap<String, BTreeMap<u64, RunRecord>>,
+    /// By combination and version, and then by seed.
+    runs: HashMap<(String, String), BTreeMap<u64, RunRecord>>,
     elapsed_seconds: f64,
 }
 
@@ -27,10 +27,10 @@ impl Records {
         (records, complete)
     }
 
-    /// Whether this record of another machine is better than the one that is here, if there is one. A violation is kept in any case.
+    /// Whether this record is better than the one that is here, if there is one. A violation is kept in any case.
     #[must_use]
     pub fn lacks(&self, record: &RunRecord) -> bool {
-        let known = self.runs.get(&record.combination).and_then(|runs| runs.get(&record.seed));
+        let known = self.runs.get(&key(record)).and_then(|runs| runs.get(&record.seed));
         match known.map(|known| known.outcome) {
             None => true,
             Some(RunOutcome::Invalid) => false,
@@ -39,22 +39,30 @@ impl Records {
         }
     }
 
+    /// Whether this run found a violation, in any version of the system.
+    #[must_use]
+    pub fn has_violation(&self, combination: &str, seed: u64) -> bool {
+        let versions = self.runs.iter().filter(|((id, _), _)| id == combination);
+        versions.filter_map(|(_, runs)| runs.get(&seed)).any(|run| run.outcome == RunOutcome::Invalid)
+    }
+
     /// Removes the runs without a verdict, which are worth another try.
     pub fn forget_errors(&mut self) {
         self.runs.values_mut().for_each(|runs| runs.retain(|_, run| run.outcome != RunOutcome::Error));
     }
 
-    /// Adds a finished run.
+    /// Adds a finished run, unless there is a better record of it.
     pub fn add(&mut self, record: RunRecord) {
         self.elapsed_seconds = self.elapsed_seconds.max(record.elapsed_seconds);
-        self.runs.entry(record.combination.clone()).or_default().insert(record.seed, record);
+        if self.lacks(&record) {
+            self.runs.entry(key(&record)).or_default().insert(record.seed, record);
+        }
     }
 
     /// The finished runs of a combination by seed. Runs of another version of the system are left out.
     pub fn of<'a>(&'a self, combination: &'a Combination) -> impl Iterator<Item = &'a RunRecord> {
-        let runs = self.runs.get(&combination.id);
-        let runs = combination.seeds().filter_map(move |seed| runs?.get(&seed));
-        runs.filter(move |record| record.version == combination.version)
+        let runs = self.runs.get(&(combination.id.clone(), combination.version.clone()));
+        runs.into_iter().flat_map(BTreeMap::values).filter(|run| combination.has_seed(run.seed))
     }
 
     /// The finished runs of a plan.
@@ -79,4 +87,8 @@ impl Records {
     pub fn elapsed_seconds(&self) -> f64 {
         self.elapsed_seconds
     }
+}
+
+fn key(record: &RunRecord) -> (String, String) {
+    (record.combination.clone(), record.version.clone())
 }

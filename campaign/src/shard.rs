@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Combination, Plan};
 
+/// The maximum number of shards. `merge` looks for each one.
+const MAX_SHARDS: u64 = 10_000;
+
 /// One of several parts of a campaign that have the same size.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
@@ -18,14 +21,14 @@ pub struct Shard {
 
 /// A text is not a shard.
 #[derive(Debug, thiserror::Error)]
-#[error("must look like 2/5, which is the second of five shards")]
+#[error("must look like 2/5, which is the second of five shards; there can be up to {MAX_SHARDS}")]
 pub struct ShardError;
 
 impl Shard {
     /// Shard `number`, from 1 on, of `count`. `None` if there is no such shard.
     #[must_use]
     pub fn new(number: u64, count: u64) -> Option<Self> {
-        (1..=count).contains(&number).then_some(Self { number, count })
+        ((1..=count).contains(&number) && count <= MAX_SHARDS).then_some(Self { number, count })
     }
 
     /// All shards of the campaign that this one belongs to.

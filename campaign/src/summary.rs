@@ -9,7 +9,8 @@ use rashomon_report::describe::duration;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Combination, Expectation, KnownFailures, LostWrites, Plan, Records, RunOutcome, RunRecord, Shard, Sighting,
+    Combination, Expectation, KnownFailure, KnownFailures, LostWrites, Plan, Records, RunOutcome, RunRecord, Shard,
+    Sighting,
 };
 
 /// The result of a campaign. `docs/CAMPAIGNS.md` describes every field.
@@ -50,6 +51,16 @@ pub enum Stopped {
     Interrupted,
     /// Not all results of its shards were found.
     MissingResults,
+    /// It is still running, or it was killed. The same command continues it.
+    Unfinished,
+}
+
+impl Stopped {
+    /// Whether the same command continues the campaign.
+    #[must_use]
+    pub fn is_resumable(self) -> bool {
+        matches!(self, Self::Interrupted | Self::Unfinished)
+    }
 }
 
 impl fmt::Display for Stopped {
@@ -58,6 +69,7 @@ impl fmt::Display for Stopped {
             Self::TimeBudget => "the time budget was used up",
             Self::Interrupted => "the campaign was interrupted",
             Self::MissingResults => "results are missing",
+            Self::Unfinished => "the campaign is still running, or was killed",
         })
     }
 }
@@ -68,13 +80,13 @@ impl fmt::Display for Stopped {
 pub enum Outcome {
     /// The verdict is as expected.
     Passed,
-    /// No violation was found, but a run shows too little, or was not started.
+    /// No violation was found, but a run shows too little.
     Unknown,
-    /// A run has no verdict: a server did not start, the disk was full, the run took too long, ...
+    /// A run is missing or has no verdict: a server did not start, the disk was full, the run took too long, ...
     Error,
     /// A violation is expected, but none was found.
     UnexpectedPass,
-    /// A violation that is not expected.
+    /// A violation that is not expected. An earlier campaign may have found it in the same version.
     Violation,
 }
 
@@ -118,7 +130,7 @@ pub struct CombinationSummary {
     pub checked: Vec<String>,
     /// The number of runs by result.
     pub runs: RunCounts,
-    /// The first invalid run. If there is none, the first one without a verdict, or else the first unknown one.
+    /// The first run with an unexpected violation. If there is none: the first without a verdict, the first invalid or the first unknown one.
     pub first_failure: Option<RunRecord>,
     /// The first campaign that found the violation of this run.
     pub first_seen: Option<Sighting>,
@@ -174,6 +186,12 @@ impl Summary {
         }
     }
 
+    /// Whether every run has a verdict.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.combinations.iter().all(|combination| combination.runs.is_complete())
+    }
+
     /// The number of finished runs.
     #[must_use]
     pub fn finished_runs(&self) -> u64 {
@@ -192,7 +210,7 @@ impl CombinationSummary {
         stopped: Option<Stopped>,
     ) -> Self {
         let finished: Vec<&RunRecord> = records.of(combination).collect();
-        let count = |outcome| finished.iter().filter(|run| run.outcome == outcome).count() as u64;
+        let count = |outcome| finished.iter().filter(|run| counted_as(run, combination) == outcome).count() as u64;
         let runs = RunCounts {
             valid: count(RunOutcome::Valid),
             invalid: count(RunOutcome::Invalid),
@@ -201,16 +219,21 @@ impl CombinationSummary {
             error: count(RunOutcome::Error),
             not_run: combination.count - finished.len() as u64,
         };
-        let outcome = runs.outcome(combination);
-        let first = |outcome| finished.iter().find(|run| run.outcome == outcome).copied();
-        let failure = first(RunOutcome::Invalid).or(first(RunOutcome::Error)).or(first(RunOutcome::Unknown));
-        let failure = failure.or(first(RunOutcome::Idle).filter(|_| runs.valid == 0));
-        let first_seen = failure.and_then(|run| known.first_seen(run)).cloned();
+        // Real runs differ in their timing, so runs that pass don't refute a violation.
+        let earlier =
+            known.in_version(combination).filter(|_| combination.expect == Expectation::Valid && runs.invalid == 0);
+        let outcome = if earlier.is_some() { Outcome::Violation } else { runs.outcome(combination) };
+        let first = |outcome| finished.iter().find(|run| counted_as(run, combination) == outcome).copied();
+        let failure = first(RunOutcome::Error).filter(|_| outcome == Outcome::Error);
+        let failure = failure.or(first(RunOutcome::Invalid)).or(first(RunOutcome::Unknown));
+        let failure = failure.or(first(RunOutcome::Idle).filter(|_| runs.valid == 0)).filter(|_| earlier.is_none());
+        let first_seen = earlier.map(|earlier| &earlier.first_seen).or_else(|| known.first_seen(failure?)).cloned();
         Self {
             combination: combination.clone(),
             outcome,
             verdict: runs.verdict(),
-            explanation: explanation(combination, outcome, failure, &runs, stopped),
+            explanation: earlier
+                .map_or_else(|| explanation(combination, outcome, failure, &runs, stopped), explain_earlier),
             runs,
             is_new: first_seen.as_ref().is_some_and(|seen| seen.began == began),
             first_seen,
@@ -230,17 +253,25 @@ impl CombinationSummary {
     /// Whether it failed or is unknown, and not only because runs are missing.
     #[must_use]
     pub fn needs_attention(&self) -> bool {
-        self.outcome != Outcome::Passed && (self.first_failure.is_some() || self.runs.not_run == 0)
+        match self.outcome {
+            Outcome::Passed => false,
+            Outcome::Error => self.runs.error > 0 || self.runs.unknown > 0,
+            Outcome::Unknown | Outcome::UnexpectedPass | Outcome::Violation => true,
+        }
     }
 }
 
 impl RunCounts {
+    fn is_complete(&self) -> bool {
+        self.error == 0 && self.not_run == 0
+    }
+
     fn outcome(&self, combination: &Combination) -> Outcome {
         match combination.expect {
             Expectation::Valid if self.invalid > 0 => Outcome::Violation,
+            _ if !self.is_complete() => Outcome::Error,
             Expectation::Invalid | Expectation::Any if self.invalid > 0 => Outcome::Passed,
-            _ if self.error > 0 => Outcome::Error,
-            _ if self.unknown > 0 || self.not_run > 0 => Outcome::Unknown,
+            _ if self.unknown > 0 => Outcome::Unknown,
             // What this shard lacks may be in another one.
             _ if combination.in_other_shards > 0 => Outcome::Passed,
             _ if self.valid == 0 => Outcome::Unknown,
@@ -264,6 +295,13 @@ pub(crate) fn distinct<'a>(names: impl Iterator<Item = &'a String>) -> Vec<Strin
     names.filter(|name| listed.insert(*name)).cloned().collect()
 }
 
+/// The outcome of a run for its combination. A crash does not pass as the violation that is expected or allowed, unless a bug was planted.
+fn counted_as(run: &RunRecord, combination: &Combination) -> RunOutcome {
+    let has_bug = combination.options.iter().any(|option| option.name == "bug");
+    let is_crash = run.kind.as_deref() == Some("crash");
+    if is_crash && combination.expect != Expectation::Valid && !has_bug { RunOutcome::Error } else { run.outcome }
+}
+
 /// The lost writes of all runs with a verdict. `None` if the number of an invalid run is not known.
 fn lost_writes(finished: &[&RunRecord]) -> Option<LostWrites> {
     let judged = finished.iter().filter(|run| match run.outcome {
@@ -284,19 +322,28 @@ fn explanation(
     stopped: Option<Stopped>,
 ) -> String {
     let expected = combination.reason.as_ref().map_or(String::new(), |reason| format!(": {reason}"));
-    match (outcome, failure) {
-        (Outcome::UnexpectedPass, _) => format!("no violation was found, but one is expected{expected}"),
-        (Outcome::Unknown, Some(run)) => run.reason.clone(),
-        (_, Some(run)) => run.summary.clone(),
-        (_, None) if stopped == Some(Stopped::MissingResults) && runs.not_run > 0 => {
+    let missing = match stopped {
+        Some(Stopped::MissingResults) => {
             format!("the results of {} of {} runs are missing", runs.not_run, combination.count)
         }
-        (_, None) if runs.not_run > 0 => {
-            let why = stopped.map_or(String::new(), |why| format!(": {why}"));
-            format!("{} of {} runs were not started{why}", runs.not_run, combination.count)
-        }
+        Some(reason) => format!("{} of {} runs did not finish: {reason}", runs.not_run, combination.count),
+        None => format!("{} of {} runs did not finish", runs.not_run, combination.count),
+    };
+    match (outcome, failure) {
+        (Outcome::UnexpectedPass, _) => format!("no violation was found, but one is expected{expected}"),
+        (Outcome::Error, _) if runs.error == 0 => missing,
+        (Outcome::Unknown, Some(run)) => run.reason.clone(),
+        (_, Some(run)) => run.summary.clone(),
         (_, None) => String::new(),
     }
+}
+
+fn explain_earlier(failure: &KnownFailure) -> String {
+    let seed = failure.seeds.last().map_or(String::new(), |seed| format!(" with seed {seed}"));
+    format!(
+        "an earlier run{seed} found a violation in the same version ({}): {}. If that was a false alarm, remove it from the history file of the campaign",
+        failure.last_seen.began, failure.summary
+    )
 }
 
 /// A time for people: `12.3 s`, `4m 12s`.

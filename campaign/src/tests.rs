@@ -57,7 +57,11 @@ fn the_outcome_follows_from_the_runs_and_the_expected_verdict() {
     assert_eq!(outcome(valid, &[Valid, Valid, Valid]), Outcome::Passed);
     assert_eq!(outcome(valid, &[Valid, Error, Invalid]), Outcome::Violation);
     assert_eq!(outcome(valid, &[Valid, Error, Unknown]), Outcome::Error);
-    assert_eq!(outcome(valid, &[Valid, Valid]), Outcome::Unknown, "a run is missing");
+    assert_eq!(outcome(valid, &[Valid, Valid]), Outcome::Error, "a run is missing");
+    for expect in [invalid, any] {
+        assert_eq!(outcome(expect, &[Invalid, Invalid]), Outcome::Error, "a run is missing");
+        assert_eq!(outcome(expect, &[Invalid, Error, Invalid]), Outcome::Error);
+    }
     assert_eq!(outcome(valid, &[Idle, Valid, Idle]), Outcome::Passed);
     assert_eq!(outcome(valid, &[Idle, Idle, Idle]), Outcome::Unknown, "nothing was checked");
     assert_eq!(outcome(invalid, &[Valid, Invalid, Valid]), Outcome::Passed);
@@ -68,17 +72,86 @@ fn the_outcome_follows_from_the_runs_and_the_expected_verdict() {
 }
 
 #[test]
+fn runs_that_did_not_finish_or_pass_are_shown_in_each_format() {
+    use RunOutcome::{Error, Invalid, Unknown, Valid};
+    let cases: [(_, &[RunOutcome], _); 3] = [
+        (Expectation::Valid, &[Valid], "2 of 3 runs did not finish: the time budget was used up"),
+        (Expectation::Invalid, &[Invalid, Invalid], "1 of 3 runs did not finish"),
+        (Expectation::Any, &[Invalid, Error, Valid], "the text of the run"),
+    ];
+    for (expect, outcomes, text) in cases {
+        let summary = summary(expect, outcomes, "the text of the run");
+        let (junit, markdown) = (junit(&summary, false).unwrap(), markdown(&summary));
+        assert!(junit.contains(&format!("<error message=\"{text}")), "{junit}");
+        assert!(markdown.contains(text) && markdown.contains("1 incomplete of 1"), "{markdown}");
+        assert!(!summary.is_complete() && annotations(&summary).starts_with("::error"), "{text}");
+    }
+    let unknown = summary(Expectation::Valid, &[Valid, Unknown, Valid], "no kill took effect");
+    assert!(junit(&unknown, true).unwrap().contains("<error message=\"no kill"));
+    assert!(junit(&unknown, false).unwrap().contains("<skipped message=\"no kill"));
+}
+
+#[test]
+fn a_crash_does_not_pass_as_an_expected_violation() {
+    let outcomes = Expectation::ALL.map(|expect| {
+        let (plan, mut records) = (plan(expect), Records::default());
+        for seed in 7..10 {
+            records.add(RunRecord { kind: Some("crash".into()), ..record(&plan, seed, RunOutcome::Invalid, "") });
+        }
+        Summary::new(&plan, &records, &KnownFailures::default(), None).outcome
+    });
+    assert_eq!(outcomes, [Outcome::Violation, Outcome::Error, Outcome::Error]);
+}
+
+#[test]
+fn a_violation_counts_until_the_version_changes() {
+    let first = plan(Expectation::Valid);
+    let mut records = Records::default();
+    records.add(record(&first, 7, RunOutcome::Invalid, "a write was lost"));
+    records.add(RunRecord { version: "2".into(), ..record(&first, 7, RunOutcome::Valid, "") });
+    records.add(record(&first, 7, RunOutcome::Valid, ""));
+    let mut known = KnownFailures::default();
+    known.add(&first, &records);
+
+    let retry = |version: &str| {
+        let mut plan = Plan { began: "2026-01-02T00:00:00.000Z".into(), ..first.clone() };
+        (plan.combinations[0].first_seed, plan.combinations[0].version) = (100, version.into());
+        let mut records = Records::default();
+        for seed in 100..103 {
+            records.add(RunRecord { version: version.into(), ..record(&plan, seed, RunOutcome::Valid, "") });
+        }
+        Summary::new(&plan, &records, &known, None)
+    };
+    let junit = junit(&retry(""), true).unwrap();
+    assert!(junit.contains("<failure message=\"an earlier run with seed 7") && junit.contains("was lost"), "{junit}");
+    assert_eq!(retry("2").outcome, Outcome::Passed);
+}
+
+#[test]
+fn a_huge_matrix_is_rejected_before_it_is_built() {
+    let lists: String = ('a'..='z').map(|name| format!("{name} = [1, 2, 3, 4, 5, 6, 7, 8], ")).collect();
+    for (line, problem) in [
+        (format!("set = {{ {lists} last = 1 }}"), "more than 10000 combinations"),
+        (format!("count = {}", i64::MAX), "count must be at most"),
+    ] {
+        let file = CampaignFile::parse(&format!("[[runs]]\nsystem = 'a'\n{line}"), "a.toml", &["set".into()], 1);
+        assert!(file.unwrap_err().to_string().contains(problem), "{line}");
+    }
+    assert!("1/9000000000".parse::<Shard>().is_err());
+}
+
+#[test]
 fn text_from_servers_is_escaped_in_each_format() {
     let text = "lost\n::error::<script> | http://example.com \u{1b}[2J\u{ffff}";
     let summary = summary(Expectation::Valid, &[RunOutcome::Invalid; 3], text);
     let annotations = annotations(&summary);
     assert!(annotations.starts_with("::error title=redis::lost%0A"), "{annotations}");
     assert_eq!(annotations.lines().count(), 1, "{annotations}");
-    for (format, text) in [("Markdown", markdown(&summary)), ("JUnit", junit(&summary).unwrap())] {
+    for (format, text) in [("Markdown", markdown(&summary)), ("JUnit", junit(&summary, true).unwrap())] {
         assert!(text.contains("&lt;script&gt;") && !text.contains("<script>"), "{format}: {text}");
         assert!(!text.contains('\u{1b}'), "{format}: {text}");
     }
-    assert!(!junit(&summary).unwrap().contains('\u{ffff}'), "XML does not allow it");
+    assert!(!junit(&summary, true).unwrap().contains('\u{ffff}'), "XML does not allow it");
     assert!(!markdown(&summary).contains("http://"), "no link");
     let page = crate::page(&summary, &Records::default(), &KnownFailures::default());
     assert!(page.contains("&lt;script&gt; |") && !page.contains("<script> |"), "{page}");
@@ -195,7 +268,7 @@ fn a_shard_does_not_judge_what_other_shards_may_have_found() {
     records.add(record(&whole, 7, RunOutcome::Valid, ""));
     let outcome = |plan: &Plan| Summary::new(plan, &records, &KnownFailures::default(), None).outcome;
     assert_eq!(outcome(&shard), Outcome::Passed);
-    assert_eq!(outcome(&whole), Outcome::Unknown);
+    assert_eq!(outcome(&whole), Outcome::Error);
     assert!(!records.lacks(&record(&whole, 7, RunOutcome::Unknown, "")));
     assert!(
         records.lacks(&record(&whole, 7, RunOutcome::Invalid, "")),

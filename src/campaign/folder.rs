@@ -2,14 +2,16 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{Read, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow};
 use jiff::Timestamp;
-use nix::fcntl::{Flock, FlockArg};
+use nix::fcntl::{Flock, FlockArg, OFlag};
 use rashomon_campaign::{Plan, Records, RunRecord, Shard, Stopped, Summary};
 use serde::de::DeserializeOwned;
 
+use super::run::unrecorded_violations;
 use crate::results::{point_latest, unused_folder, write_json};
 
 pub(super) const PLAN: &str = "campaign.json";
@@ -34,7 +36,7 @@ pub(crate) fn unfinished(home: &Path, file: &Path, shard: Option<Shard>) -> Opti
     });
     let (path, plan) = campaigns.max_by_key(|(path, plan)| (plan.began.clone(), path.clone()))?;
     let summary: Option<Summary> = read_json(&path.join(SUMMARY));
-    summary.is_none_or(|summary| summary.stopped == Some(Stopped::Interrupted)).then_some((path, plan))
+    summary.is_none_or(|summary| summary.stopped.is_some_and(Stopped::is_resumable)).then_some((path, plan))
 }
 
 fn read_json<T: DeserializeOwned>(path: &Path) -> Option<T> {
@@ -42,23 +44,20 @@ fn read_json<T: DeserializeOwned>(path: &Path) -> Option<T> {
 }
 
 impl CampaignFolder {
-    /// Creates the folder of a new campaign in `home`, and points `latest` to it.
+    /// Creates the folder of a new campaign in `home`.
     pub(crate) fn create(home: &Path, plan: &Plan) -> Result<Self> {
         fs::create_dir_all(home).with_context(|| format!("creating {}", home.display()))?;
         let began: Timestamp = plan.began.parse().with_context(|| format!("the campaign began at {:?}", plan.began))?;
         let shard = plan.shard.map_or(String::new(), |shard| format!("-{}", shard.file_name()));
         let path = unused_folder(home, &format!("{}{shard}", began.strftime("%Y%m%dT%H%M%SZ")))?;
-        let (folder, _) = Self::open(path, plan)?;
-        if let Ok(path) = folder.path.canonicalize() {
-            point_latest(home, &path);
-        }
-        Ok(folder)
+        Self::open(path, plan).map(|(folder, _)| folder)
     }
 
-    /// Opens the folder of an interrupted campaign. Returns its finished runs, too.
+    /// Opens the folder of an interrupted campaign, and points `latest` to it. Returns its finished runs, too.
     pub(crate) fn open(path: PathBuf, plan: &Plan) -> Result<(Self, Records)> {
         let file = path.join(RUNS);
-        let opened = OpenOptions::new().create(true).read(true).append(true).open(&file);
+        let opened =
+            OpenOptions::new().create(true).read(true).append(true).custom_flags(OFlag::O_NOFOLLOW.bits()).open(&file);
         let opened = opened.with_context(|| format!("opening {}", file.display()))?;
         let mut runs = Flock::lock(opened, FlockArg::LockExclusiveNonblock)
             .map_err(|(_, error)| anyhow!("the campaign in {} is already running ({error})", path.display()))?;
@@ -67,8 +66,22 @@ impl CampaignFolder {
         let (mut records, complete) = Records::read(&text);
         records.forget_errors();
         runs.set_len(complete as u64).with_context(|| format!("repairing {}", file.display()))?;
-        write_json(&path.join(PLAN), plan)?;
-        Ok((Self { path, runs }, records))
+        let mut folder = Self { path, runs };
+        if let Some(previous) = read_json(&folder.path.join(PLAN)) {
+            let violations = unrecorded_violations(&folder.path, &previous, &records);
+            folder.add(&violations)?;
+            violations.into_iter().for_each(|run| records.add(run));
+        }
+        write_json(&folder.path.join(PLAN), plan)?;
+        folder.make_latest();
+        Ok((folder, records))
+    }
+
+    /// Points `latest` to this campaign.
+    pub(crate) fn make_latest(&self) {
+        if let (Some(home), Ok(path)) = (self.path.parent(), self.path.canonicalize()) {
+            point_latest(home, &path);
+        }
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -86,8 +99,8 @@ impl CampaignFolder {
         written.with_context(|| format!("recording a run in {}", self.path.join(RUNS).display()))
     }
 
-    /// Writes the summary. If the campaign was not interrupted, this ends it.
-    pub(crate) fn finish(&self, summary: &Summary) -> Result<()> {
+    /// Writes the summary. This ends the campaign, unless the summary says that it can be resumed.
+    pub(crate) fn write_summary(&self, summary: &Summary) -> Result<()> {
         write_json(&self.path.join(SUMMARY), summary)
     }
 }

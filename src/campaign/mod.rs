@@ -3,12 +3,15 @@
 
 mod arguments;
 mod check;
+mod code_files;
 mod folder;
 mod run;
 mod runner;
 mod store;
+mod version;
 
 pub(crate) use check::check;
 pub(crate) use folder::{CampaignFolder, unfinished};
-pub(crate) use runner::{Limits, Runner, pending};
+pub(crate) use runner::{Limits, PendingRuns, Runner};
 pub(crate) use store::Store;
+pub(crate) use version::{set_versions, version};

@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read, Seek};
-use std::os::unix::process::CommandExt;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
 use std::thread;
@@ -10,22 +10,25 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use nix::sys::memfd::{MFdFlags, memfd_create};
-use rashomon_campaign::{Combination, LostWrites, RunOutcome, RunRecord, elapsed};
+use rashomon_campaign::{Combination, LostWrites, Plan, Records, RunOutcome, RunRecord, elapsed};
 use rashomon_report::describe::clip;
 use rashomon_report::{Verdict, VerdictFile, checked_guarantees};
 
 use super::Store;
 use super::arguments::{arguments, command};
 use crate::child_runs::ChildRuns;
+use crate::results::{no_links, read_verdict};
 
 /// The maximum length of an error message, in characters.
 const ERROR_CHARS: usize = 1000;
+/// The beginning of an error of `rashomon test`. The output of a build may come before it.
+const ERROR_PREFIX: &str = "rashomon: ";
 /// How long processes of a killed campaign may take to disappear.
 const LEFTOVERS: Duration = Duration::from_secs(10);
 
 /// A run that is not finished yet.
 #[derive(Clone, Copy)]
-pub(crate) struct PendingRun<'a> {
+pub(super) struct PendingRun<'a> {
     pub(super) combination: &'a Combination,
     pub(super) seed: u64,
 }
@@ -60,8 +63,7 @@ impl PendingRun<'_> {
         let status = children.run_within(&mut child, place.timeout).context("starting a run")?;
         let took = began.elapsed();
 
-        let verdict = fs::read(folder.join("verdict.json")).ok();
-        let verdict: Option<VerdictFile> = verdict.and_then(|text| serde_json::from_slice(&text).ok());
+        let verdict = read_verdict(&folder).ok();
         let is_idle = combination.is_simulated() && verdict.as_ref().is_some_and(did_nothing);
         let mut result = RunRecord {
             combination: combination.id.clone(),
@@ -89,6 +91,29 @@ impl PendingRun<'_> {
             _ => Ok(Some(result)),
         }
     }
+}
+
+/// The violations that runs of this plan saved in the folder of the campaign, but that the campaign did not record before it was killed.
+pub(super) fn unrecorded_violations(campaign: &Path, plan: &Plan, records: &Records) -> Vec<RunRecord> {
+    let of_run = |combination: &Combination, seed: u64| {
+        let relative = format!("runs/{}/{seed}", combination.id);
+        let verdict = read_verdict(&campaign.join(&relative)).ok().filter(|run| run.verdict == Verdict::Invalid)?;
+        Some(RunRecord {
+            combination: combination.id.clone(),
+            version: combination.version.clone(),
+            seed,
+            folder: Some(relative),
+            ..result(ExitStatus::default(), Some(verdict), "", String::new)
+        })
+    };
+    let mut found = Vec::new();
+    for combination in &plan.combinations {
+        let folders = fs::read_dir(campaign.join("runs").join(&combination.id)).into_iter().flatten().flatten();
+        let seeds = folders.filter_map(|folder| folder.file_name().to_str()?.parse().ok());
+        let seeds = seeds.filter(|seed| !records.has_violation(&combination.id, *seed));
+        found.extend(seeds.filter_map(|seed| of_run(combination, seed)));
+    }
+    found
 }
 
 fn did_nothing(verdict: &VerdictFile) -> bool {
@@ -126,9 +151,12 @@ fn result(status: ExitStatus, verdict: Option<VerdictFile>, messages: &str, comm
             record(RunOutcome::Invalid, summary, messages.into())
         }
         _ => {
-            let first =
-                messages.lines().find(|line| !line.is_empty()).map(|line| line.trim_start_matches("rashomon: "));
-            let summary = first.map_or_else(|| format!("the run ended with {status}"), str::to_owned);
+            let error = messages.lines().find_map(|line| line.strip_prefix(ERROR_PREFIX));
+            let summary = match (status.signal(), error) {
+                (Some(signal), _) => format!("the run was killed by signal {signal}"),
+                (None, Some(error)) => error.to_owned(),
+                (None, None) => format!("the run ended without a verdict ({status})"),
+            };
             record(RunOutcome::Error, summary, messages.into())
         }
     }
@@ -138,7 +166,7 @@ fn result(status: ExitStatus, verdict: Option<VerdictFile>, messages: &str, comm
 fn remove(folder: &Path) -> Result<()> {
     let began = Instant::now();
     loop {
-        match fs::remove_dir_all(folder) {
+        match no_links::remove_folder(folder) {
             Ok(()) => return Ok(()),
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             Err(error) if began.elapsed() > LEFTOVERS => {
@@ -150,20 +178,24 @@ fn remove(folder: &Path) -> Result<()> {
 }
 
 /// The messages of a run. They are kept in memory, so that they are complete even if the disk is full.
-struct Messages(File);
+pub(super) struct Messages(File);
 
 impl Messages {
-    fn new() -> io::Result<Self> {
+    pub(super) fn new() -> io::Result<Self> {
         Ok(Self(memfd_create("messages", MFdFlags::MFD_CLOEXEC)?.into()))
     }
 
-    fn writer(&self) -> io::Result<File> {
+    pub(super) fn writer(&self) -> io::Result<File> {
         self.0.try_clone()
     }
 
-    fn read(&mut self) -> String {
-        let mut text = Vec::new();
-        let read = self.0.rewind().and_then(|()| self.0.read_to_end(&mut text));
-        read.map_or(String::new(), |_| clip(String::from_utf8_lossy(&text).trim(), ERROR_CHARS).into_owned())
+    /// The messages from the first error on, or all of them if there is none.
+    pub(super) fn read(&mut self) -> String {
+        let mut bytes = Vec::new();
+        // What was read before an error is still useful.
+        let _ = self.0.rewind().and_then(|()| self.0.read_to_end(&mut bytes));
+        let text = format!("\n{}", String::from_utf8_lossy(&bytes));
+        let start = text.find(&format!("\n{ERROR_PREFIX}")).unwrap_or(0);
+        clip(text[start..].trim(), ERROR_CHARS).into_owned()
     }
 }

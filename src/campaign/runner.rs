@@ -1,9 +1,9 @@
 //! Runs what is left of a campaign: first the simulated runs on all cores, then the real ones, which need the machine for themselves.
 
-use std::collections::HashSet;
+use std::collections::{HashSet, VecDeque};
 use std::path::Path;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -14,7 +14,7 @@ use super::Store;
 use super::run::{PendingRun, Place};
 use crate::child_runs::ChildRuns;
 
-/// How often time limits are checked.
+/// How often the caller is called while no run finishes.
 const TICK: Duration = Duration::from_millis(500);
 
 /// The limits of a campaign.
@@ -31,48 +31,64 @@ pub(crate) struct Limits {
 pub(crate) struct Runner<'a> {
     place: Place<'a>,
     limits: Limits,
-    children: ChildRuns,
+    children: &'a ChildRuns,
     began: Instant,
     /// How long the campaign ran before it was interrupted.
     before: Duration,
 }
 
 /// The runs that are not finished: first the first seed of each combination, then the second, so that all combinations get their share if
-/// the time is short.
-pub(crate) fn pending<'a>(plan: &'a Plan, records: &Records) -> Vec<PendingRun<'a>> {
-    let of = |combination: &'a Combination| {
-        let finished: HashSet<u64> = records.of(combination).map(|run| run.seed).collect();
-        let runs = combination.seeds().enumerate().filter(move |(_, seed)| !finished.contains(seed));
-        runs.map(move |(number, seed)| (number, PendingRun { combination, seed }))
-    };
-    let mut runs: Vec<_> = plan.combinations.iter().flat_map(of).collect();
-    runs.sort_by_key(|(number, run)| (!run.combination.is_simulated(), *number));
-    runs.into_iter().map(|(_, run)| run).collect()
+/// the time is short. There may be billions, so they are created one by one.
+pub(crate) struct PendingRuns<'a>(VecDeque<Box<dyn Iterator<Item = PendingRun<'a>> + Send + 'a>>);
+
+impl<'a> PendingRuns<'a> {
+    /// The simulated runs, and the real ones.
+    pub(crate) fn of(plan: &'a Plan, records: &Records) -> [Self; 2] {
+        let runs = |combination: &'a Combination| {
+            let finished: HashSet<u64> = records.of(combination).map(|run| run.seed).collect();
+            let seeds = combination.seeds().filter(move |seed| !finished.contains(seed));
+            Box::new(seeds.map(move |seed| PendingRun { combination, seed })) as _
+        };
+        [true, false].map(|is_simulated| {
+            Self(plan.combinations.iter().filter(|one| one.is_simulated() == is_simulated).map(runs).collect())
+        })
+    }
+
+    fn pop(&mut self) -> Option<PendingRun<'a>> {
+        loop {
+            let mut runs = self.0.pop_front()?;
+            if let Some(run) = runs.next() {
+                self.0.push_back(runs);
+                return Some(run);
+            }
+        }
+    }
 }
 
 impl<'a> Runner<'a> {
-    /// Listens for Ctrl-C from now on. `folder` is that of the campaign, `home` that of its file.
+    /// `folder` is the canonical path of the campaign's folder, `home` the folder of its file.
     pub(crate) fn new(
         folder: &'a Path,
         home: &'a Path,
         store: Option<&'a Store>,
+        children: &'a ChildRuns,
         limits: Limits,
         before: Duration,
-    ) -> Result<Self> {
+    ) -> Self {
         let place = Place { folder, home, timeout: limits.run_timeout, store };
-        Ok(Self { place, limits, children: ChildRuns::new()?, began: Instant::now(), before })
+        Self { place, limits, children, began: Instant::now(), before }
     }
 
-    /// Runs all of them, and returns why some were not run. `finished` gets each result as soon as it is there. If it fails, all runs stop.
+    /// Runs all of them, and returns why some were not run. `progress` gets each result as soon as it is there, and `None` from time to
+    /// time. If it fails, all runs stop.
     pub(crate) fn run(
         &self,
-        runs: &[PendingRun<'_>],
-        mut finished: impl FnMut(RunRecord) -> Result<()>,
+        [simulated, real]: [PendingRuns<'_>; 2],
+        mut progress: impl FnMut(Option<RunRecord>) -> Result<()>,
     ) -> Result<Option<Stopped>> {
-        let real = runs.partition_point(|run| run.combination.is_simulated());
         let cores = thread::available_parallelism().map_or(1, usize::from);
-        for (runs, jobs) in [(&runs[..real], cores), (&runs[real..], 1)] {
-            let left = self.run_some(runs, self.limits.jobs.unwrap_or(jobs), &mut finished)?;
+        for (runs, jobs) in [(simulated, cores), (real, 1)] {
+            let left = self.run_some(runs, self.limits.jobs.unwrap_or(jobs), &mut progress)?;
             if self.children.is_stopped() {
                 return Ok(Some(Stopped::Interrupted));
             }
@@ -86,59 +102,59 @@ impl<'a> Runner<'a> {
     /// Returns whether some runs were not started.
     fn run_some(
         &self,
-        runs: &[PendingRun<'_>],
+        runs: PendingRuns<'_>,
         jobs: usize,
-        finished: &mut dyn FnMut(RunRecord) -> Result<()>,
+        progress: &mut dyn FnMut(Option<RunRecord>) -> Result<()>,
     ) -> Result<bool> {
-        let next = AtomicUsize::new(0);
+        let runs = Mutex::new(runs);
+        let next = || runs.lock().unwrap_or_else(PoisonError::into_inner).pop();
         let (sender, results) = mpsc::channel();
         let work = |sender: mpsc::Sender<_>| {
             while !self.children.is_stopped() && !self.is_out_of_time() {
-                let Some(run) = runs.get(next.fetch_add(1, Ordering::Relaxed)) else { return };
-                let result = run.run(self.place, &self.children).map(|record| {
-                    record.map(|record| RunRecord { elapsed_seconds: self.elapsed().as_secs_f64(), ..record })
-                });
-                let saved = match (self.place.store, &result) {
-                    (Some(store), Ok(Some(record))) => store.add(self.place.folder, record),
-                    _ => Ok(()),
-                };
-                // If it was not saved, the result still counts here.
-                if sender.send(result).is_err() || saved.is_err_and(|error| sender.send(Err(error)).is_err()) {
+                let Some(run) = next() else { return };
+                if let Err(error) = self.run_one(run, &sender) {
+                    // The receiver lives longer than this thread.
+                    let _ = sender.send(Err(error));
                     return;
                 }
             }
         };
         thread::scope(|scope| {
-            for _ in 0..jobs.min(runs.len()) {
+            for _ in 0..jobs {
                 let sender = sender.clone();
                 scope.spawn(|| work(sender));
             }
             drop(sender);
-            let collected = self.collect(&results, finished);
-            if collected.is_err() {
-                self.children.stop();
-            }
-            collected
+            self.collect(&results, progress)
         })?;
-        Ok(next.into_inner() < runs.len())
+        Ok(next().is_some())
     }
 
+    fn run_one(&self, run: PendingRun<'_>, results: &mpsc::Sender<Result<RunRecord>>) -> Result<()> {
+        let Some(record) = run.run(self.place, self.children)? else { return Ok(()) };
+        let record = RunRecord { elapsed_seconds: self.elapsed().as_secs_f64(), ..record };
+        // The result counts here even if the store fails or hangs.
+        let _ = results.send(Ok(record.clone()));
+        self.place.store.map_or(Ok(()), |store| store.add(self.place.folder, &record))
+    }
+
+    /// Returns the first error when all runs have ended: those that an error stops may still find a violation.
     fn collect(
         &self,
-        results: &mpsc::Receiver<Result<Option<RunRecord>>>,
-        finished: &mut dyn FnMut(RunRecord) -> Result<()>,
+        results: &mpsc::Receiver<Result<RunRecord>>,
+        progress: &mut dyn FnMut(Option<RunRecord>) -> Result<()>,
     ) -> Result<()> {
+        let mut collected = Ok(());
         loop {
-            match results.recv_timeout(TICK) {
-                Ok(result) => {
-                    if let Some(record) = result? {
-                        finished(record)?;
-                    }
-                }
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return Ok(()),
+            let handled = match results.recv_timeout(TICK) {
+                Ok(result) => result.and_then(|record| progress(Some(record))),
+                Err(RecvTimeoutError::Timeout) => progress(None),
+                Err(RecvTimeoutError::Disconnected) => return collected,
+            };
+            if handled.is_err() && collected.is_ok() {
+                self.children.stop();
+                collected = handled;
             }
-            self.children.stop_overdue();
         }
     }
 

@@ -26,10 +26,17 @@ pub(crate) fn run_each(first_seed: u64, count: u64, fail_on_unknown: bool) -> Re
             // The arguments are wrong for every seed.
             return Ok(ExitCode::from(254));
         }
-        tally.add(seed, status);
+        if !is_cut_short(&runs, status) {
+            tally.add(seed, status);
+        }
     }
     outln!("{}", tally.summary(count));
     Ok(ExitCode::from(tally.exit_code(count, fail_on_unknown)))
+}
+
+/// Whether a run ended without a result because it was interrupted. Such a run counts as missing.
+pub(super) fn is_cut_short(runs: &ChildRuns, status: ExitStatus) -> bool {
+    runs.is_stopped() && !matches!(status.code(), Some(0 | 1))
 }
 
 /// The results of several runs. Each has a number: its seed, or the number of the try.
@@ -60,7 +67,7 @@ impl Tally {
         let mut summary =
             format!("{} valid, {} invalid, {} unknown of {count} runs", self.valid, self.invalid.len(), self.unknown);
         if self.runs() < count {
-            summary += &format!("; stopped: {} were not started", count - self.runs());
+            summary += &format!("; stopped: {} did not finish", count - self.runs());
         }
         if !self.invalid.is_empty() {
             let seeds: Vec<String> = self.invalid.iter().map(ToString::to_string).collect();
@@ -72,13 +79,12 @@ impl Tally {
         summary
     }
 
-    /// Invalid runs take precedence over failed ones, and those over unknown ones. Runs that were not started are
-    /// unknown.
+    /// Invalid runs take precedence over failed ones, and those over unknown ones. Missing runs never give 0.
     pub(super) fn exit_code(&self, count: u64, fail_on_unknown: bool) -> u8 {
         match self {
             Self { invalid, .. } if !invalid.is_empty() => 1,
             Self { failed, .. } if !failed.is_empty() => 255,
-            Self { unknown, .. } if fail_on_unknown && (*unknown > 0 || self.runs() < count) => 2,
+            Self { unknown, .. } if self.runs() < count || (fail_on_unknown && *unknown > 0) => 2,
             _ => 0,
         }
     }
@@ -130,9 +136,9 @@ mod tests {
         assert_eq!(code(&[0, 2], 2, true), 2);
         assert_eq!(code(&[0, 2], 2, false), 0);
         assert_eq!(code(&[0, 0], 2, true), 0);
-        assert_eq!(code(&[0, 0], 3, true), 2, "what was not run is unknown");
+        assert_eq!(code(&[0, 0], 3, false), 2, "a run is missing");
         let summary = tally(&[0, 1, 255]).summary(5);
         assert!(summary.contains("1 invalid") && summary.contains("invalid: seed 8"), "{summary}");
-        assert!(summary.contains("2 were not started") && summary.contains("no verdict: seed 9"), "{summary}");
+        assert!(summary.contains("2 did not finish") && summary.contains("no verdict: seed 9"), "{summary}");
     }
 }

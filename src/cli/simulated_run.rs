@@ -12,8 +12,8 @@ use rashomon_simulation::swarm::{SwarmOptions, SwarmReport, look, random_plan, r
 
 use serde_json::json;
 
-use crate::cli::Failure;
 use crate::cli::output::Output;
+use crate::cli::{Failure, exit};
 use crate::interrupt::on_interrupt;
 use crate::results::RunFolder;
 use crate::run::{judge_simulated, write_simulated};
@@ -77,7 +77,8 @@ pub(crate) fn run_many(
         let summary = json!({ "verdict": verdict, "runs": report.runs, "first_seed": first_seed, "command": command });
         files = RunFolder::of_many(output.folder(), choices.system.name(), first_seed, &summary).map(drop);
     }
-    output.exit(verdict, files)
+    // Missing runs never give 0.
+    if is_stopped { exit::of_run(verdict, files, true) } else { output.exit(verdict, files) }
 }
 
 /// Invalid takes precedence over unknown. The result is also unknown if the runs were stopped, if no operation

@@ -13,7 +13,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::child_runs::ChildRuns;
-use crate::cli::many::Tally;
+use crate::cli::many::{Tally, is_cut_short};
 use crate::repeat::{Rate, Repeated, repeat};
 use crate::results::{RunFolder, write_json};
 
@@ -87,6 +87,10 @@ impl Tries<'_> {
             let out = self.folder.path().join(number.to_string());
             let repeated = repeat(self.children, &self.folder.plan(), &out, Stdio::inherit())?;
             longest = longest.max(began.elapsed());
+            let is_invalid = repeated.verdict.as_ref().is_some_and(|verdict| verdict.verdict == Verdict::Invalid);
+            if is_cut_short(self.children, repeated.status) && !is_invalid {
+                break;
+            }
             tally.add(number, repeated.status);
             let result = self.result(&repeated);
             if !self.is_quiet {
@@ -140,7 +144,9 @@ impl Tried {
 
     /// The exit code, as for many runs.
     pub(super) fn exit_code(&self, fail_on_unknown: bool) -> u8 {
-        self.tally.exit_code(self.planned, fail_on_unknown)
+        // A run may have been killed after it had saved its violation.
+        let has_violation = self.count(Shown::Same) + self.count(Shown::Another) > 0;
+        if has_violation { Verdict::Invalid.exit_code() } else { self.tally.exit_code(self.planned, fail_on_unknown) }
     }
 
     /// The contents of `tries.json`. `docs/VERDICT.md` describes every field.
@@ -173,6 +179,9 @@ impl Tried {
             if self.count(result) > 0 {
                 summary += &format!("; {} {result}", self.count(result));
             }
+        }
+        if let missing @ 1.. = self.planned - runs as u64 {
+            summary += &format!("; stopped: {missing} did not finish");
         }
         summary
     }

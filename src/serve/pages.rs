@@ -1,6 +1,5 @@
 //! Reports about several runs: campaigns with their results, and comparisons.
 
-use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -11,6 +10,7 @@ use rashomon_report::describe::clip;
 use rashomon_report::verdict_class;
 
 use super::links::link;
+use crate::results::no_links;
 
 /// Older reports are shown after a click.
 const SHOWN: usize = 5;
@@ -35,7 +35,7 @@ struct Campaign {
 
 impl ListedPage {
     pub(super) fn read(results: &Path, path: String) -> Self {
-        let summary = fs::read(results.join(&path).with_file_name("summary.json")).ok();
+        let summary = no_links::read(&results.join(&path).with_file_name("summary.json")).ok();
         let summary: Option<Summary> = summary.and_then(|text| serde_json::from_slice(&text).ok());
         Self { path, campaign: summary.as_ref().map(Campaign::of) }
     }
@@ -69,7 +69,7 @@ impl Campaign {
             class: verdict_class(summary.outcome.verdict()),
             outcome: summary.outcome.title(),
             totals: summary.totals(),
-            is_interrupted: summary.stopped == Some(Stopped::Interrupted),
+            is_interrupted: summary.stopped.is_some_and(Stopped::is_resumable),
         }
     }
 }

@@ -22,7 +22,7 @@ impl Campaign {
         campaign
     }
 
-    fn write(&self, text: &str) {
+    pub(crate) fn write(&self, text: &str) {
         fs::write(self.0.path().join("nightly.toml"), text).unwrap();
     }
 
@@ -189,7 +189,8 @@ fn a_campaign_that_is_killed_three_times_has_the_same_summary_as_an_undisturbed_
         assert!(eventually(Duration::from_secs(120), || disturbed.finished_runs() >= runs), "runs are recorded");
         child.kill().unwrap();
         child.wait().unwrap();
-        assert!(!disturbed.file("summary.json").exists());
+        assert_eq!(disturbed.summary()["stopped"], "unfinished");
+        assert!(fs::read_to_string(disturbed.file("junit.xml")).unwrap().contains("<error message="));
     }
     let finished = disturbed.finished_runs();
     let answer: Answer = disturbed.command(&[]).output().unwrap().into();

@@ -5,6 +5,7 @@ mod arguments;
 mod browser;
 mod bugs;
 mod campaign_page;
+mod campaign_results;
 mod campaigns;
 mod cases;
 mod clean;

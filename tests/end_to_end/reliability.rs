@@ -8,6 +8,9 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
 use crate::leftovers::{Host, eventually, expect_nothing_left, signal};
 use crate::rashomon::{Answer, BINARY, ask, can_build_sandboxes, rashomon, read_json};
 use crate::real_systems::can_have;
@@ -44,7 +47,7 @@ fn await_driving(results: &Path) {
 fn a_swarm_that_is_stopped_early_is_unknown() {
     let results = tempfile::tempdir().unwrap();
     let mut command = rashomon(&["test", "raft", "--world", "sim", "--count", "100000", "--seed", "1", "--out"]);
-    command.arg(results.path());
+    command.arg(results.path()).arg("--fail-on-unknown=false");
     let child = spawn(command);
     let listens = || {
         let threads = fs::read_dir(format!("/proc/{}/task", child.id())).into_iter().flatten().flatten();
@@ -52,7 +55,10 @@ fn a_swarm_that_is_stopped_early_is_unknown() {
         names.any(|name| name.trim() == "signals")
     };
     assert!(eventually(Duration::from_secs(60), listens), "the swarm listens for signals");
-    signal(i32::try_from(child.id()).unwrap(), "-INT");
+    // `timeout` sends its signal twice.
+    for how in [Signal::SIGINT, Signal::SIGTERM] {
+        kill(Pid::from_raw(i32::try_from(child.id()).unwrap()), how).unwrap();
+    }
     expect(&finish(child), 2, &["stopped; continue with --seed "]);
 }
 
@@ -76,7 +82,7 @@ fn a_series_of_runs_that_is_killed_leaves_nothing_and_one_that_is_stopped_report
         let answer = finish(child);
         expect_nothing_left(results.path(), &before);
         if how == "-TERM" && arguments[0] == "test" {
-            expect(&answer, 2, &["0 valid, 0 invalid, 1 unknown of 2 runs; stopped: 1 were not started"]);
+            expect(&answer, 2, &["0 valid, 0 invalid, 0 unknown of 2 runs; stopped: 2 did not finish"]);
         }
     }
 }

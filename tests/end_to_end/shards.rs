@@ -44,7 +44,7 @@ fn kill_after(command: &mut Command, finished: impl FnMut() -> bool) {
 }
 
 /// Merges the results in these places to the folder of this campaign.
-fn merge(campaign: &Campaign, places: &[&str], code: i32) -> Answer {
+pub(crate) fn merge(campaign: &Campaign, places: &[&str], code: i32) -> Answer {
     let mut command = rashomon(&["campaign", "merge"]);
     command.args(places).current_dir(campaign.path()).env_remove("GITHUB_ACTIONS").env_remove("GITHUB_STEP_SUMMARY");
     let answer: Answer = command.output().unwrap().into();
@@ -86,14 +86,14 @@ fn merged_shards_have_the_same_summary_as_one_undisturbed_campaign() {
     // A shard twice, another campaign, and a folder without results.
     fs::rename(other.path().join("results"), killed.path().join("results/other")).unwrap();
     fs::create_dir(merged.path().join("empty")).unwrap();
-    // An earlier start of the third shard, which found violations.
+    // An earlier start of the third shard, whose runs had no verdict.
     let earlier = killed.path().join("results/earlier");
     fs::create_dir(&earlier).unwrap();
     let mut plan = read_json(&shards[2].0.file("campaign.json"));
     plan["began"] = "2020-01-01T00:00:00.000Z".into();
     fs::write(earlier.join("campaign.json"), plan.to_string()).unwrap();
     let runs = fs::read_to_string(shards[2].0.file("runs.jsonl")).unwrap();
-    fs::write(earlier.join("runs.jsonl"), runs.replace("\"valid\"", "\"invalid\"")).unwrap();
+    fs::write(earlier.join("runs.jsonl"), runs.replace("\"valid\"", "\"error\"")).unwrap();
     // A server under test may create links.
     let summary = undisturbed.summary();
     let failed = summary["combinations"][4]["first_failure"]["folder"].as_str().unwrap();
@@ -108,7 +108,7 @@ fn merged_shards_have_the_same_summary_as_one_undisturbed_campaign() {
     assert_eq!(history(&merged), history(&undisturbed));
     let folder = merged.file(failed);
     assert!(folder.join("report.html").is_file() && !folder.join("link").exists(), "{failed}");
-    let answer = merge(&Campaign::new(""), &[first, earlier.to_str().unwrap()], 1);
+    let answer = merge(&Campaign::new(""), &[first, earlier.to_str().unwrap()], 2);
     assert!(answer.stderr.contains("long before the last shard"), "{}", answer.stderr);
 }
 

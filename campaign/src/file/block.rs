@@ -22,7 +22,7 @@ impl Reader<'_> {
         if get(SYSTEM).is_none() {
             return Err(Problem::new(at, "this block has no system; add a line such as system = \"raft\""));
         }
-        let matrix = self.matrix(entries)?;
+        let matrix = self.matrix(entries, at)?;
         let kept = match get("exclude") {
             Some(patterns) => self.exclude(matrix, patterns)?,
             None => matrix,
@@ -31,6 +31,9 @@ impl Reader<'_> {
         let reason = get("reason").map(|value| text("reason", value)).transpose()?;
         let seed = get("seed").map(|value| number("seed", value, 0)).transpose()?;
         let count = get("count").map(|value| number("count", value, 1)).transpose()?;
+        if let Some(value) = get("count").filter(|_| count > Some(Combination::MAX_COUNT)) {
+            return Err(Problem::new(value.span().start, format!("count must be at most {}", Combination::MAX_COUNT)));
+        }
         let combination = |mut options: Options| {
             let system = options.remove(0);
             let OptionValue::Text(name) = system.value else {
@@ -48,7 +51,7 @@ impl Reader<'_> {
     }
 
     /// Every combination of the options in these entries. The system is the first option, if there is one.
-    fn matrix(&self, entries: &Entries<'_, '_>) -> Result<Vec<Options>, Problem> {
+    fn matrix(&self, entries: &Entries<'_, '_>, at: usize) -> Result<Vec<Options>, Problem> {
         let mut options: Vec<_> = entries.iter().filter(|(name, _)| **name == SYSTEM || !OWN.contains(name)).collect();
         options.sort_by_key(|(name, _)| FIRST.iter().position(|first| first == *name).unwrap_or(FIRST.len()));
         let values = options.into_iter().map(|(name, (key, value))| {
@@ -58,7 +61,7 @@ impl Reader<'_> {
             }
             alternatives(name, value)
         });
-        Ok(product(values.collect::<Result<_, _>>()?))
+        product(values.collect::<Result<_, _>>()?, at)
     }
 
     /// Removes the combinations that have all options of one of these patterns.
@@ -82,7 +85,7 @@ impl Reader<'_> {
             if let Some((key, _)) = OWN.iter().filter(|name| **name != SYSTEM).find_map(|name| entries.get(name)) {
                 return Err(Problem::new(key.span().start, format!("{} can't be part of a pattern", key.get_ref())));
             }
-            let excluded = self.matrix(&entries)?;
+            let excluded = self.matrix(&entries, at)?;
             let before = matrix.len();
             matrix.retain(|options| {
                 !excluded.iter().any(|pattern| pattern.iter().all(|option| options.contains(option)))

@@ -14,7 +14,7 @@ use crate::Combination;
 use block::Entries;
 use problem::position;
 pub use problem::{FileError, Problem};
-use value::{Value, text, unknown_key};
+use value::{Value, check_size, text, unknown_key};
 
 /// The maximum number of combinations. More are most likely a mistake in the matrix.
 const MOST_COMBINATIONS: usize = 10_000;
@@ -82,8 +82,8 @@ fn read(source: &str, reader: &Reader<'_>, problems: &mut Vec<Problem>) -> Campa
             Ok(combinations) => file.combinations.extend(combinations),
             Err(problem) => problems.push(problem),
         }
-        if file.combinations.len() > MOST_COMBINATIONS {
-            problems.push(Problem::new(at, format!("there are more than {MOST_COMBINATIONS} combinations")));
+        if let Err(problem) = check_size(file.combinations.len(), at) {
+            problems.push(problem);
             return file;
         }
     }

@@ -4,7 +4,7 @@ use rashomon_harness::similar;
 use toml::Spanned;
 use toml::de::{DeString, DeValue};
 
-use super::Problem;
+use super::{MOST_COMBINATIONS, Problem};
 use crate::{OptionValue, TestOption};
 
 pub(super) type Key<'i> = Spanned<DeString<'i>>;
@@ -15,8 +15,19 @@ pub(super) type Options = Vec<TestOption>;
 
 /// The values that an option has, one after the other.
 pub(super) fn alternatives(name: &str, value: &Value<'_>) -> Result<Vec<Options>, Problem> {
-    let each = elements(name, value)?.into_iter().map(|value| element(name, value));
-    Ok(each.collect::<Result<Vec<_>, _>>()?.concat())
+    let mut all = Vec::new();
+    for one in elements(name, value)? {
+        all.extend(element(name, one)?);
+        check_size(all.len(), value.span().start)?;
+    }
+    Ok(all)
+}
+
+pub(super) fn check_size(combinations: usize, at: usize) -> Result<(), Problem> {
+    if combinations > MOST_COMBINATIONS {
+        return Err(Problem::new(at, format!("there are more than {MOST_COMBINATIONS} combinations")));
+    }
+    Ok(())
 }
 
 /// The elements of a list, or a single value.
@@ -41,17 +52,18 @@ fn element(name: &str, value: &Value<'_>) -> Result<Vec<Options>, Problem> {
                 let pair = |value| Ok(option(OptionValue::Text(format!("{key}={}", scalar(key, value)?)), value));
                 elements(key, value)?.into_iter().map(pair).collect()
             });
-            Ok(product(pairs.collect::<Result<_, _>>()?))
+            product(pairs.collect::<Result<_, _>>()?, value.span().start)
         }
         _ => Ok(vec![option(OptionValue::Text(scalar(name, value)?), value)]),
     }
 }
 
 /// Every way to choose one element of each list.
-pub(super) fn product(lists: Vec<Vec<Options>>) -> Vec<Options> {
-    lists.into_iter().fold(vec![Vec::new()], |chosen, list| {
+pub(super) fn product(lists: Vec<Vec<Options>>, at: usize) -> Result<Vec<Options>, Problem> {
+    check_size(lists.iter().map(Vec::len).fold(1, usize::saturating_mul), at)?;
+    Ok(lists.into_iter().fold(vec![Vec::new()], |chosen, list| {
         chosen.iter().flat_map(|before| list.iter().map(move |next| [&before[..], next].concat())).collect()
-    })
+    }))
 }
 
 fn scalar(name: &str, value: &Value<'_>) -> Result<String, Problem> {

@@ -1,13 +1,14 @@
 //! Where the machines of a campaign keep their results together: a directory or a folder in a bucket.
 //!
-//! It has the same layout as the folder of a campaign, but one file per finished run, because objects can't grow.
+//! It has the same layout as the folder of a campaign, but one file per finished run, because objects can't grow. Links in a
+//! directory are never followed: a server under test or another machine may have created them.
 
 mod s3;
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::fs;
 use std::future::Future;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
@@ -16,12 +17,13 @@ use object_store::local::LocalFileSystem;
 use object_store::path::Path as Name;
 use object_store::prefix::PrefixStore;
 use object_store::{Error, ObjectStore, ObjectStoreExt, PutMode};
-use rashomon_campaign::{Plan, Records, RunRecord, Shard, Stopped, Summary};
+use rashomon_campaign::{Combination, Plan, Records, RunOutcome, RunRecord, Shard, Stopped, Summary};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::runtime::Runtime;
 
 use super::folder::{PLAN, RUNS, SUMMARY};
+use crate::results::no_links;
 
 /// How many objects are read at the same time.
 const CONCURRENT: usize = 32;
@@ -32,6 +34,8 @@ const DEPTH: usize = 6;
 #[derive(Clone)]
 pub(crate) struct Store {
     name: String,
+    /// The canonical path. `None` for a bucket.
+    directory: Option<PathBuf>,
     objects: Arc<dyn ObjectStore>,
     runtime: Arc<Runtime>,
 }
@@ -45,7 +49,9 @@ impl Store {
             None => Arc::new(LocalFileSystem::new_with_prefix(place).with_context(|| format!("opening {place}"))?),
         };
         let runtime = Arc::new(Runtime::new().context("starting threads")?);
-        Ok(Self { name: place.trim_end_matches('/').into(), objects, runtime })
+        let directory = (!place.contains("://")).then(|| fs::canonicalize(place));
+        let directory = directory.transpose().with_context(|| format!("opening {place}"))?;
+        Ok(Self { name: place.trim_end_matches('/').into(), directory, objects, runtime })
     }
 
     /// Like [`Store::open`], but creates the directory if it does not exist. It must not have other files than those of a campaign.
@@ -71,6 +77,8 @@ impl Store {
         let Some(plan): Option<Plan> = self.read(PLAN)? else { return Ok(None) };
         let (version, ours) = (plan.schema_version, Plan::SCHEMA_VERSION);
         ensure!(version == ours, "{}/{PLAN} has schema_version {version}, but only {ours} is supported", self.name);
+        let is_possible = plan.combinations.iter().all(|combination| combination.count <= Combination::MAX_COUNT);
+        ensure!(is_possible, "{}/{PLAN} has a count above {}", self.name, Combination::MAX_COUNT);
         Ok(Some(plan))
     }
 
@@ -87,31 +95,33 @@ impl Store {
 
     /// The finished runs of this plan.
     pub(crate) fn records(&self, plan: &Plan) -> Result<Records> {
-        let runs = plan.combinations.iter().flat_map(|combination| {
-            let id = &combination.id;
-            combination.seeds().map(move |seed| record_name(id, seed))
-        });
-        let runs: HashSet<Name> = runs.collect();
-        let read = async {
-            let listed = self.objects.list(Some(&"records".into())).map_ok(|object| object.location);
-            let mut names: Vec<Name> =
-                listed.try_filter(|name| std::future::ready(runs.contains(name))).try_collect().await?;
-            names.push(RUNS.into());
-            let texts = stream::iter(names).map(|name| async move {
-                match self.objects.get(&name).await {
-                    Ok(object) => object.bytes().await,
-                    Err(Error::NotFound { .. }) => Ok(Default::default()),
-                    Err(error) => Err(error),
-                }
-            });
-            texts.buffer_unordered(CONCURRENT).try_collect::<Vec<_>>().await
+        let combinations: HashMap<&str, _> = plan.combinations.iter().map(|one| (one.id.as_str(), one)).collect();
+        let is_planned = |name: &Name| {
+            let (id, file) = name.as_ref().strip_prefix("records/")?.split_once('/')?;
+            Some(combinations.get(id)?.has_seed(file.split(['.', '-']).next()?.parse().ok()?))
         };
-        let (records, _) = Records::read(&self.wait("reading the runs in", read)?.join(&b'\n'));
-        Ok(records)
+        let mut names = self.list(&"records".into())?;
+        names.retain(|name| is_planned(name) == Some(true));
+        names.push(RUNS.into());
+        let texts: Vec<Vec<u8>> = self.get_all(names)?.into_iter().map(|(_, text)| text).collect();
+        Ok(Records::read(&texts.join(&b'\n')).0)
     }
 
-    /// Saves the files of a run from the folder of the campaign, and then its record.
+    /// Saves the files of a run from the folder of the campaign, and its record. A retry on another machine never replaces a violation.
     pub(crate) fn add(&self, campaign: &Path, run: &RunRecord) -> Result<()> {
+        let name = |suffix: &str| Name::from(format!("records/{}/{}{suffix}.json", run.combination, run.seed));
+        if run.outcome == RunOutcome::Invalid {
+            // The record comes first, because the machine may die while it saves the files.
+            self.write_json(&name("-invalid"), run)?;
+            return self.add_files(campaign, run);
+        }
+        if run.folder.is_some() && self.get_all(vec![name("-invalid")])?.is_empty() {
+            self.add_files(campaign, run)?;
+        }
+        self.write_json(&name(""), run)
+    }
+
+    fn add_files(&self, campaign: &Path, run: &RunRecord) -> Result<()> {
         if let Some(folder) = &run.folder {
             let mut folders = vec![campaign.join(folder)];
             while let Some(folder) = folders.pop() {
@@ -121,14 +131,14 @@ impl Store {
                     if kind.is_dir() && entry.file_name() != "data" {
                         folders.push(path);
                     } else if kind.is_file() {
-                        let text = fs::read(&path).with_context(|| format!("reading {}", path.display()))?;
+                        let text = no_links::read(&path).with_context(|| format!("reading {}", path.display()))?;
                         let name = path.strip_prefix(campaign).unwrap_or(&path).to_string_lossy().into_owned();
                         self.write(&name.into(), text)?;
                     }
                 }
             }
         }
-        self.write_json(&record_name(&run.combination, run.seed), run)
+        Ok(())
     }
 
     /// Saves how a shard ended.
@@ -149,17 +159,11 @@ impl Store {
 
     /// Copies the files of a run to the folder of another campaign, without the data of its servers. Returns whether there are any.
     pub(crate) fn copy_run(&self, folder: &str, campaign: &Path) -> Result<bool> {
-        let folder = Name::parse(folder).with_context(|| format!("{} has a run in {folder:?}", self.name))?;
-        let copy = async {
-            let files: Vec<Name> =
-                self.objects.list(Some(&folder)).map_ok(|object| object.location).try_collect().await?;
-            let is_data = |name: &Name| name.parts().any(|part| part.as_ref() == "data");
-            let files = files.into_iter().filter(|name| !is_data(name) && !self.leads_outside(name));
-            let read = |name: Name| async move { Ok((self.objects.get(&name).await?.bytes().await?, name)) };
-            stream::iter(files).map(read).buffer_unordered(CONCURRENT).try_collect::<Vec<_>>().await
-        };
-        let files = self.wait("reading a run in", copy)?;
-        for (text, name) in &files {
+        let name = Name::parse(folder).ok().filter(|name| name.as_ref().starts_with("runs/"));
+        let mut names = self.list(&name.with_context(|| format!("{} has a run in {folder:?}", self.name))?)?;
+        names.retain(|name| name.parts().all(|part| part.as_ref() != "data"));
+        let files = self.get_all(names)?;
+        for (name, text) in &files {
             let path = campaign.join(name.as_ref());
             let written = fs::create_dir_all(path.parent().unwrap_or(campaign)).and_then(|()| fs::write(&path, text));
             written.with_context(|| format!("writing {}", path.display()))?;
@@ -167,12 +171,44 @@ impl Store {
         Ok(!files.is_empty())
     }
 
-    /// Whether this is a link to another place, which a server under test may have created. There are no links in buckets.
-    fn leads_outside(&self, name: &Name) -> bool {
-        let place = Path::new(&self.name);
-        let resolved =
-            fs::canonicalize(place).and_then(|place| Ok((fs::canonicalize(place.join(name.as_ref()))?, place)));
-        resolved.is_ok_and(|(file, place)| !file.starts_with(place))
+    /// Whether the name, or a folder above it, is a link.
+    fn is_behind_link(&self, name: &Name) -> bool {
+        self.directory.as_ref().is_some_and(|directory| directory.join(name.as_ref()).ancestors().any(Path::is_symlink))
+    }
+
+    /// All files below a folder.
+    fn list(&self, folder: &Name) -> Result<Vec<Name>> {
+        let Some(directory) = &self.directory else {
+            let names = self.objects.list(Some(folder)).map_ok(|object| object.location);
+            return self.wait("reading", names.try_collect());
+        };
+        let files = no_links::files_below(&directory.join(folder.as_ref()), usize::MAX);
+        let names = files.iter().filter_map(|file| file.strip_prefix(directory).ok()?.to_str());
+        // Files that are still being written have a `#` in their name.
+        Ok(names.filter(|name| !name.contains('#')).filter_map(|name| Name::parse(name).ok()).collect())
+    }
+
+    /// The contents of those files that exist, in any order.
+    fn get_all(&self, names: Vec<Name>) -> Result<Vec<(Name, Vec<u8>)>> {
+        let get = |name: Name| async move {
+            let text = self.get(&name).await.map_err(|error| anyhow!("reading {}/{name}: {error}", self.name))?;
+            anyhow::Ok(text.map(|text| (name, text)))
+        };
+        let files = stream::iter(names).map(get).buffer_unordered(CONCURRENT).try_collect::<Vec<_>>();
+        Ok(self.runtime.block_on(files)?.into_iter().flatten().collect())
+    }
+
+    async fn get(&self, name: &Name) -> Result<Option<Vec<u8>>> {
+        if let Some(directory) = &self.directory {
+            return match no_links::read(&directory.join(name.as_ref())) {
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
+                text => Ok(Some(text?)),
+            };
+        }
+        match self.objects.get(name).await {
+            Err(Error::NotFound { .. }) => Ok(None),
+            object => Ok(Some(object?.bytes().await?.into())),
+        }
     }
 
     /// All campaigns in this place. Adds why others can't be read to `ignored`.
@@ -189,8 +225,9 @@ impl Store {
                     Err(error) => ignored.push(format!("{error:#}")),
                 }
             } else if depth < DEPTH && !has("plan.json") {
-                // `latest` is a link to another folder.
-                let inner = listed.common_prefixes.into_iter().filter(|name| name.filename() != Some("latest"));
+                // In an artifact, `latest` may have become a copy of another folder.
+                let is_searched = |name: &Name| name.filename() != Some("latest") && !self.is_behind_link(name);
+                let inner = listed.common_prefixes.into_iter().filter(is_searched);
                 folders.extend(inner.map(|name| (name, depth + 1)));
             }
         }
@@ -202,20 +239,15 @@ impl Store {
             return self.clone();
         }
         let objects = Arc::new(PrefixStore::new(Arc::clone(&self.objects), folder.clone()));
-        Self { name: format!("{}/{folder}", self.name), objects, runtime: Arc::clone(&self.runtime) }
+        let directory = self.directory.as_ref().map(|directory| directory.join(folder.as_ref()));
+        Self { name: format!("{}/{folder}", self.name), directory, objects, runtime: Arc::clone(&self.runtime) }
     }
 
     fn read<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
-        let path = Name::from(name);
-        let read = async { self.objects.get(&path).await?.bytes().await };
-        match self.runtime.block_on(read) {
-            Ok(text) => {
-                let value = serde_json::from_slice(&text);
-                value.map(Some).with_context(|| format!("{}/{name} is not a file of a campaign", self.name))
-            }
-            Err(Error::NotFound { .. }) => Ok(None),
-            Err(error) => bail!("reading {}/{name}: {error}", self.name),
-        }
+        let Some((_, text)) = self.get_all(vec![name.into()])?.pop() else { return Ok(None) };
+        serde_json::from_slice(&text)
+            .map(Some)
+            .with_context(|| format!("{}/{name} is not a file of a campaign", self.name))
     }
 
     fn write_json(&self, name: &Name, value: &impl Serialize) -> Result<()> {
@@ -225,6 +257,7 @@ impl Store {
     }
 
     fn write(&self, name: &Name, text: Vec<u8>) -> Result<()> {
+        ensure!(!self.is_behind_link(name), "writing {}/{name}: the path has a link; remove it", self.name);
         self.wait("writing to", self.objects.put(name, text.into())).map(|_| ())
     }
 
@@ -233,11 +266,35 @@ impl Store {
     }
 }
 
-fn record_name(combination: &str, seed: u64) -> Name {
-    format!("records/{combination}/{seed}.json").into()
-}
-
 /// Each shard has its own summary.
 fn summary_name(shard: Option<Shard>) -> String {
     shard.map_or_else(|| SUMMARY.into(), |shard| format!("summary-{}.json", shard.file_name()))
+}
+
+#[cfg(test)]
+mod tests {
+    use rashomon_campaign::CampaignFile;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_retry_on_another_machine_replaces_neither_the_record_nor_the_files_of_a_violation() {
+        let file = CampaignFile::parse("[[runs]]\nsystem = 'a'", "nightly.toml", &[], 1).unwrap();
+        let plan = json!({ "schema_version": 1, "rashomon_version": "", "name": "", "began": "", "seed": 1, "combinations": file.combinations });
+        let plan: Plan = serde_json::from_value(plan).unwrap();
+        let [place, machine] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let store = Store::open(place.path().to_str().unwrap()).unwrap();
+        fs::create_dir_all(machine.path().join("runs/a/1")).unwrap();
+        for outcome in ["valid", "invalid", "valid"] {
+            fs::write(machine.path().join("runs/a/1/report.html"), outcome).unwrap();
+            let run = json!({
+                "combination": plan.combinations[0].id, "version": "", "seed": 1, "outcome": outcome, "folder": "runs/a/1",
+                "summary": "", "reason": "", "command": "", "seconds": 1, "elapsed_seconds": 1,
+            });
+            store.add(machine.path(), &serde_json::from_value(run).unwrap()).unwrap();
+        }
+        assert!(store.records(&plan).unwrap().has_violation(&plan.combinations[0].id, 1));
+        assert_eq!(fs::read_to_string(place.path().join("runs/a/1/report.html")).unwrap(), "invalid");
+    }
 }

@@ -7,12 +7,12 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use jiff::{SignedDuration, Timestamp};
-use rashomon_campaign::{Plan, Records, RunRecord, Shard, Stopped};
+use rashomon_campaign::{Combination, Plan, Records, RunOutcome, RunRecord, Shard, Stopped};
 
 use super::files::Files;
 use super::print;
 use crate::campaign::{CampaignFolder, Store};
-use crate::cli::{Failure, exit};
+use crate::cli::Failure;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -20,7 +20,8 @@ Examples:
   rashomon campaign merge s3://bucket/nightly/7      the --store of the shards
 
 The results are those of one machine that has run everything. If the places contain several
-campaigns, the newest one counts. If runs are missing, the exit code is 2, or 1 after a violation.";
+campaigns, the newest one counts, and all violations of the same versions. If runs are missing,
+the exit code is 2, or 1 after a violation.";
 
 /// The maximum number of printed folders that don't belong to the campaign.
 const IGNORED: usize = 5;
@@ -39,16 +40,16 @@ pub(super) struct MergeArgs {
     /// Folder for the results
     #[arg(long, value_name = "FOLDER", default_value = "results")]
     out: PathBuf,
-    /// Whether an unknown result exits with 2 instead of 0. Missing runs always do
+    /// Whether an unknown result exits with 2 instead of 0. Missing runs and runs without a verdict always do
     #[arg(long, value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set)]
     fail_on_unknown: bool,
 }
 
 /// Writes the files of the whole campaign, and returns its exit code.
 pub(super) fn run(args: &MergeArgs) -> Result<ExitCode, Failure> {
-    let Found { plan, parts } = find(&args.places).map_err(Failure::Input)?;
+    let Found { plan, parts, others } = find(&args.places).map_err(Failure::Input)?;
     let campaigns = args.out.join("campaigns").join(&plan.name);
-    let mut files = Files::new(&campaigns, args.history.as_deref()).map_err(Failure::Input)?;
+    let mut files = Files::new(&campaigns, args.history.as_deref(), args.fail_on_unknown).map_err(Failure::Input)?;
     let whole = Plan { shard: None, ..plan.clone() };
     let mut folder = CampaignFolder::create(&campaigns, &whole).map_err(Failure::Internal)?;
     let mut records = Records::default();
@@ -59,18 +60,29 @@ pub(super) fn run(args: &MergeArgs) -> Result<ExitCode, Failure> {
             }
         }
     }
+    for (part, other) in &others {
+        let found = part.records(other).map_err(Failure::Internal)?;
+        for run in found.of_plan(&whole).filter(|run| run.outcome == RunOutcome::Invalid) {
+            if records.lacks(run) {
+                records.add(copy_files(part, run, folder.path()));
+            }
+        }
+        // Violations with other seeds count through the history. `finish` writes it again, and reports errors.
+        let _ = files.add_violations(other, &found);
+    }
     folder.add(records.of_plan(&whole)).map_err(Failure::Internal)?;
     let stopped = report_missing(&plan, &records, &parts).map_err(Failure::Internal)?;
     let summary = files.summarize(&whole, &records, stopped);
     print::summary(&summary, folder.path());
-    let written = files.write(&summary, &folder);
-    exit::of_run(summary.outcome.verdict(), written, args.fail_on_unknown || stopped.is_some())
+    files.exit_code(&summary, files.finish(&summary, &folder))
 }
 
 /// The places that have results of the same campaign.
 struct Found {
     plan: Plan,
     parts: Vec<Store>,
+    /// Earlier starts and other campaigns, with those of their combinations that `plan` has in the same version. Only their violations count.
+    others: Vec<(Store, Plan)>,
 }
 
 /// Finds the newest campaign in these places, and reports what does not belong to it.
@@ -91,16 +103,22 @@ fn find(places: &[String]) -> Result<Found> {
     ensure!(names == newest.name, "these are results of several campaigns: {names}; choose folders with one of them");
     ensure!(Path::new(&names).file_name() == Some(names.as_ref()), "{names:?} can't be the name of a campaign");
 
-    let (mut plan, mut parts) = (newest.clone(), Vec::new());
+    let (mut plan, mut parts, mut others) = (newest.clone(), Vec::new(), Vec::new());
     // If a shard was started more than once, its last start counts.
     found.sort_by(|(_, one), (_, other)| other.began.cmp(&one.began));
     let mut starts: Vec<(Option<Shard>, String)> = Vec::new();
-    for (part, other) in found {
+    for (part, mut other) in found {
         let (name, began) = (part.name(), &other.began);
         let later = starts.iter().find(|(shard, start)| *shard == other.shard && start != began);
         let restarted = later.map(|(_, start)| format!("it began at {began}, and was started again at {start}"));
         if let Some(difference) = newest.difference(&other).or(restarted) {
-            ignored.push(format!("{name}: {difference}"));
+            let is_tested = |old: &Combination| {
+                newest.combinations.iter().any(|new| new.id == old.id && new.version == old.version)
+            };
+            other.combinations.retain(is_tested);
+            let except = if other.combinations.is_empty() { "" } else { ", except for violations of the same version" };
+            ignored.push(format!("{name}{except}: {difference}"));
+            others.push((part, other));
             continue;
         }
         if is_long_before(began, &newest.began) {
@@ -117,7 +135,7 @@ fn find(places: &[String]) -> Result<Found> {
     if let Some(more @ 1..) = ignored.len().checked_sub(IGNORED) {
         errln!("ignored {more} more");
     }
-    Ok(Found { plan, parts })
+    Ok(Found { plan, parts, others })
 }
 
 /// Whether these start times probably belong to different nights.

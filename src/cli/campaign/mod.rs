@@ -12,11 +12,12 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use clap::{Args, Subcommand};
-use rashomon_campaign::{CampaignFile, FileError, Plan, Records, Shard, Stopped};
+use rashomon_campaign::{CampaignFile, FileError, Records, Shard, Stopped};
 
-use crate::campaign::{CampaignFolder, Limits, Runner, Store, check, pending};
+use crate::campaign::{CampaignFolder, Limits, PendingRuns, Runner, check, version};
+use crate::child_runs::ChildRuns;
 use crate::cli::test::run_options;
-use crate::cli::{Failure, exit};
+use crate::cli::{Failure, plan_of};
 use files::Files;
 use print::Printer;
 use start::Start;
@@ -31,7 +32,8 @@ Examples:
 The same command continues a campaign that was interrupted, even by kill -9. The results are in results/campaigns/<name>/latest/:
 report.html, summary.json, summary.md and junit.xml.
 
-Exit codes: 1 if a violation was found that the file does not expect, or if an expected one was not found; 2 if a result is unknown.";
+Exit codes: 1 if a violation was found that the file does not expect, or if an expected one was not found; 2 if a result is unknown, or if
+a run is missing or has no verdict.";
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -46,13 +48,20 @@ pub(crate) struct CampaignArgs {
 enum CampaignCommand {
     /// Combine the results of several machines
     Merge(merge::MergeArgs),
+    /// Build a system and print its version. A campaign runs this in a child process, which it can stop
+    #[command(hide = true)]
+    PrintVersion {
+        /// Arguments of `rashomon test`
+        #[arg(last = true)]
+        arguments: Vec<String>,
+    },
 }
 
 #[derive(Args)]
 struct RunArgs {
     /// TOML file that lists the runs (docs/CAMPAIGNS.md)
     file: PathBuf,
-    /// List the runs without running them
+    /// List the runs without starting any program
     #[arg(long)]
     dry_run: bool,
     /// Number of concurrent runs [default: all cores for simulated runs, 1 for real ones]
@@ -76,13 +85,13 @@ struct RunArgs {
     /// File that keeps the failures of all campaigns [default: history.json, in the folder of the campaigns]
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
-    /// Version of your own systems for the history, such as a commit [default: a checksum of the description and of the files that its commands name]
+    /// Version of your own systems for the history, such as a commit [default: a checksum of the description, the files that it names, and the code beside them]
     #[arg(long, value_name = "TEXT")]
     tested_version: Option<String>,
     /// Folder for the results
     #[arg(long, value_name = "FOLDER", default_value = "results")]
     out: PathBuf,
-    /// Whether an unknown result exits with 2 instead of 0. An interrupted campaign always does
+    /// Whether an unknown result exits with 2 instead of 0. Missing runs and runs without a verdict always do
     #[arg(long, value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set)]
     fail_on_unknown: bool,
 }
@@ -91,6 +100,10 @@ struct RunArgs {
 pub(crate) fn run(args: &CampaignArgs) -> Result<ExitCode, Failure> {
     match (&args.command, &args.run) {
         (Some(CampaignCommand::Merge(args)), _) => merge::run(args),
+        (Some(CampaignCommand::PrintVersion { arguments }), _) => {
+            outln!("{}", version(&plan_of(arguments, 0).map_err(|reason| Failure::Input(anyhow!(reason)))?));
+            Ok(ExitCode::SUCCESS)
+        }
         (None, Some(args)) => args.run(),
         (None, None) => Err(Failure::Input(anyhow!("name a campaign file"))),
     }
@@ -100,34 +113,33 @@ impl RunArgs {
     fn run(&self) -> Result<ExitCode, Failure> {
         let name = self.file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         let campaigns = self.out.join("campaigns").join(&name);
-        let Start { file, plan, folder, store } = Start::new(self, &name, &campaigns)?;
+        let children = ChildRuns::new().map_err(Failure::Internal)?;
+        let start = Start::new(self, &name, &campaigns, &children)?;
+        let Start { plan, folder, store, .. } = &start;
         let own = plan.own();
         if self.dry_run {
             print::list(&own);
             return Ok(ExitCode::SUCCESS);
         }
-        let mut files = Files::new(&campaigns, self.history.as_deref()).map_err(Failure::Input)?;
+        let mut files =
+            Files::new(&campaigns, self.history.as_deref(), self.fail_on_unknown).map_err(Failure::Input)?;
         let opened = match folder {
-            Some(path) => CampaignFolder::open(path, &plan),
-            None => CampaignFolder::create(&campaigns, &plan).map(|folder| (folder, Records::default())),
+            Some(path) => CampaignFolder::open(path.clone(), plan),
+            None => CampaignFolder::create(&campaigns, plan).map(|folder| (folder, Records::default())),
         };
         let (mut folder, mut records) = opened.map_err(Failure::Internal)?;
-        if let Some(store) = &store {
-            records = store.records(&own).map_err(Failure::Internal)?;
-            records.forget_errors();
-        }
-        let (ran, stopped) = match self.run_pending(&file, &own, &mut folder, store.as_ref(), &mut records) {
+        let ran = self.run_pending(&start, &children, &mut folder, &mut files, &mut records);
+        let (ran, stopped) = match ran {
             Ok(stopped) => (Ok(()), stopped),
             Err(error) => (Err(error), Some(Stopped::Interrupted)),
         };
         let summary = files.summarize(&own, &records, stopped);
         print::summary(&summary, folder.path());
-        let written = files.write(&summary, &folder).and_then(|()| match &store {
+        let written = files.finish(&summary, &folder).and_then(|()| match store {
             Some(store) => store.finish(&summary),
             None => Ok(()),
         });
-        let is_interrupted = stopped == Some(Stopped::Interrupted);
-        exit::of_run(summary.outcome.verdict(), ran.and(written), self.fail_on_unknown || is_interrupted)
+        files.exit_code(&summary, ran.and(written))
     }
 
     /// Reads the file, and checks every combination.
@@ -135,7 +147,7 @@ impl RunArgs {
         let path = self.file.display().to_string();
         let text = fs::read_to_string(&self.file).with_context(|| format!("reading the campaign {path}"))?;
         let mut file = CampaignFile::parse(&text, &path, &run_options(), seed)?;
-        let problems = check(&mut file.combinations, self.home(), self.tested_version.as_deref());
+        let problems = check(&mut file.combinations, self.home());
         if problems.is_empty() { Ok(file) } else { Err(anyhow!(FileError::new(&path, &text, problems))) }
     }
 
@@ -147,25 +159,35 @@ impl RunArgs {
     /// Runs what is not finished, and returns why some runs are missing.
     fn run_pending(
         &self,
-        file: &CampaignFile,
-        plan: &Plan,
+        start: &Start,
+        children: &ChildRuns,
         folder: &mut CampaignFolder,
-        store: Option<&Store>,
+        files: &mut Files,
         records: &mut Records,
     ) -> Result<Option<Stopped>> {
-        let runs = pending(plan, records);
-        print::start(plan, records, runs.len() as u64, folder.path(), store);
-        let CampaignFile { time_budget, run_timeout, .. } = *file;
+        let (plan, store) = (&start.plan.own(), start.store.as_ref());
+        files.update(plan, records, folder);
+        if let Some(store) = store {
+            *records = store.records(plan)?;
+            records.forget_errors();
+        }
+        print::start(plan, records, folder.path(), store);
+        let CampaignFile { time_budget, run_timeout, .. } = start.file;
         let limits = Limits { time_budget, run_timeout, jobs: self.jobs.map(usize::from) };
         let before = Duration::try_from_secs_f64(records.elapsed_seconds()).unwrap_or_default();
-        let path = folder.path().to_owned();
-        let runner = Runner::new(&path, self.home(), store, limits, before)?;
+        let path = folder.path().canonicalize().with_context(|| format!("finding {}", folder.path().display()))?;
+        let runner = Runner::new(&path, self.home(), store, children, limits, before);
         let mut printer = Printer::new(plan, records);
-        runner.run(&runs, |record| {
-            // It counts even if it can't be saved.
-            records.add(record.clone());
-            folder.add([&record])?;
-            printer.finished(&record, records);
+        let mut is_up_to_date = store.is_none();
+        runner.run(PendingRuns::of(plan, records), |finished| {
+            if let Some(record) = finished {
+                // It counts even if it can't be saved.
+                records.add(record.clone());
+                folder.add([&record])?;
+                printer.finished(&record, records);
+                is_up_to_date = false;
+            }
+            is_up_to_date = is_up_to_date || files.update(plan, records, folder);
             Ok(())
         })
     }

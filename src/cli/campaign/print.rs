@@ -45,8 +45,8 @@ fn combinations(count: usize) -> String {
 }
 
 /// Prints what is going to be run, and what is already done.
-pub(super) fn start(plan: &Plan, records: &Records, pending: u64, folder: &Path, store: Option<&Store>) {
-    let all = plan.runs();
+pub(super) fn start(plan: &Plan, records: &Records, folder: &Path, store: Option<&Store>) {
+    let (all, finished) = (plan.runs(), records.of_plan(plan).count());
     errln!("campaign {}: {} in {}", plan.name, runs(all), combinations(plan.combinations.len()));
     if records.is_empty() {
         errln!("results in {}", folder.display());
@@ -56,8 +56,8 @@ pub(super) fn start(plan: &Plan, records: &Records, pending: u64, folder: &Path,
         Some(store) => (store.name().to_owned(), "choose another --store"),
         None => (folder.display().to_string(), "use --restart"),
     };
-    errln!("continuing {place}: {} of {} are finished; {again} to start again", all - pending, runs(all));
-    match records.len() as u64 - (all - pending) {
+    errln!("continuing {place}: {} of {} are finished; {again} to start again", finished, runs(all));
+    match (records.len() - finished) as u64 {
         0 => {}
         old => errln!(
             "{} of before are ignored: the campaign file, the seeds or the versions of the systems have changed since then",
@@ -152,7 +152,7 @@ pub(super) fn summary(summary: &Summary, folder: &Path) {
     outln!("\n{}: {}", summary.outcome.title(), summary.totals());
     outln!("report   {}", folder.join("report.html").display());
     outln!("summary  {}", folder.join("summary.md").display());
-    if summary.stopped == Some(Stopped::Interrupted) {
+    if summary.stopped.is_some_and(Stopped::is_resumable) {
         outln!("run the same command again to continue");
     }
     if let Some(shard) = summary.shard {

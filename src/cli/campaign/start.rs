@@ -8,7 +8,8 @@ use jiff::Timestamp;
 use rashomon_campaign::{CampaignFile, Plan, Shard, detect_shard, group_seed};
 
 use super::RunArgs;
-use crate::campaign::{Store, unfinished};
+use crate::campaign::{Store, set_versions, unfinished};
+use crate::child_runs::ChildRuns;
 use crate::cli::Failure;
 use crate::cli::test::random_seed;
 
@@ -26,7 +27,7 @@ pub(super) struct Start {
 impl Start {
     /// Continues the last campaign if it was interrupted, and else begins a new one. `campaigns` has the folders of all campaigns with this
     /// name.
-    pub(super) fn new(args: &RunArgs, name: &str, campaigns: &Path) -> Result<Self, Failure> {
+    pub(super) fn new(args: &RunArgs, name: &str, campaigns: &Path, children: &ChildRuns) -> Result<Self, Failure> {
         let shard = args.shard().map_err(Failure::Input)?;
         let place = args.store.as_ref().filter(|_| !args.dry_run);
         let store = place.map(|place| Store::create(place)).transpose().map_err(Failure::Input)?;
@@ -46,7 +47,13 @@ impl Start {
                 "all shards need the same seed: use --seed with a number that all of them know, such as that of the pipeline, or --store",
             ).map_err(Failure::Input)?,
         };
-        let file = args.read(seed).map_err(Failure::Input)?;
+        let mut file = args.read(seed).map_err(Failure::Input)?;
+        if !args.dry_run {
+            set_versions(&mut file, args.home(), args.tested_version.as_deref(), children)
+                .map_err(Failure::Internal)?;
+        }
+        // After an interruption the versions may be unknown, and they must not get into the store.
+        let store = store.filter(|_| !children.is_stopped());
         let plan = Plan {
             schema_version: Plan::SCHEMA_VERSION,
             rashomon_version: env!("CARGO_PKG_VERSION").into(),
@@ -70,7 +77,7 @@ impl Start {
             }
             if shared.is_none() && !store.begin(&plan).map_err(Failure::Internal)? {
                 // Another machine was faster, so this one joins its campaign.
-                return Self::new(args, name, campaigns);
+                return Self::new(args, name, campaigns, children);
             }
         }
         Ok(Self { file, plan, folder: last.map(|(folder, _)| folder), store })

@@ -1,0 +1,183 @@
+//! A campaign is green only if everything ran and passed: missing runs, retries, versions and signals.
+
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use crate::campaigns::Campaign;
+use crate::leftovers::eventually;
+use crate::rashomon::{Answer, rashomon};
+use crate::shards::merge;
+
+/// A block with short runs that are valid.
+const VALID: &str =
+    "[[runs]]\nsystem = 'raft'\nsimulate = true\nnodes = 3\nclients = 3\ntime-limit = '1s'\nnemesis = 'none'\n";
+/// A block whose runs are all invalid.
+const INVALID: &str = "[[runs]]\nsystem = 'raft'\nsimulate = true\nseed = 1\nbug = 'RC-03'\n";
+/// A block with the system that [`describe`] writes.
+const DESCRIBED: &str = "[[runs]]\nsystem = './kv.toml'\n";
+const DEADLINE: Duration = Duration::from_secs(120);
+
+/// Writes `kv.toml`, a system whose server does not start.
+fn describe(campaign: &Campaign, build: &str) {
+    let text = "name = 'kv'\nprotocol = 'redis'\nworkloads = ['register']\nport = 1\ncommand = ['false']";
+    fs::write(campaign.path().join("kv.toml"), format!("{text}\nbuild = '{build}'")).unwrap();
+}
+
+fn junit(campaign: &Campaign) -> String {
+    fs::read_to_string(campaign.file("junit.xml")).unwrap()
+}
+
+fn start(command: &mut Command) -> Child {
+    command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap()
+}
+
+fn send(child: &Child, signal: Signal) {
+    kill(Pid::from_raw(i32::try_from(child.id()).unwrap()), signal).unwrap();
+}
+
+/// Changes the valid runs in a file of records into violations, as if real servers had had another timing.
+fn make_invalid(records: &Path) {
+    fs::write(records, fs::read_to_string(records).unwrap().replace("\"valid\"", "\"invalid\"")).unwrap();
+}
+
+#[test]
+fn a_missing_shard_is_an_error_even_if_the_expected_violation_was_found() {
+    let campaign = Campaign::new(&format!("{INVALID}count = 2\nexpect = 'invalid'"));
+    campaign.run(&["--shard", "1/2", "--seed", "1", "--out", "first"], 0);
+    merge(&campaign, &["first", "--fail-on-unknown=false"], 2);
+    assert!(
+        junit(&campaign).contains("<error message=\"the results of 1 of 2 runs are missing"),
+        "{}",
+        junit(&campaign)
+    );
+}
+
+#[test]
+fn a_huge_count_runs_until_the_time_budget_ends_and_is_not_green() {
+    let campaign = Campaign::new(&format!("time-budget = '300ms'\n{VALID}count = 9000000000"));
+    campaign.run(&["--fail-on-unknown=false", "--store", "store"], 2);
+    assert!(junit(&campaign).contains("of 9000000000 runs did not finish: the time budget"), "{}", junit(&campaign));
+    merge(&campaign, &["store", "--fail-on-unknown=false"], 2);
+}
+
+#[test]
+fn a_run_that_fails_is_killed_or_hangs_is_an_error() {
+    for (limit, build, message) in [
+        ("10m", "echo compiling >&2; false", "echo compiling &gt;&amp;2; false"),
+        ("10m", "grep -q run-folder /proc/$PPID/cmdline && kill -9 $PPID", "the run was killed by signal 9"),
+        ("500ms", "while kill -0 $PPID; do sleep 0.1; done", "longer than the run-timeout"),
+    ] {
+        let campaign = Campaign::new(&format!("run-timeout = '{limit}'\n{DESCRIBED}"));
+        describe(&campaign, build);
+        campaign.run(&["--fail-on-unknown=false"], 2);
+        let junit = junit(&campaign);
+        assert!(junit.lines().any(|line| line.contains("<error message=") && line.contains(message)), "{junit}");
+    }
+}
+
+#[test]
+fn a_retry_does_not_hide_a_violation_from_the_merge_or_from_the_next_campaign() {
+    let campaign = Campaign::new(&format!("{VALID}count = 2"));
+    let run = |shard, seed, out| campaign.run(&["--shard", shard, "--seed", seed, "--out", out], 0);
+    run("1/2", "1", "same-seed");
+    run("1/2", "50", "other-seed");
+    run("1/2", "1", "retry");
+    run("2/2", "1", "retry");
+    merge(&campaign, &["retry"], 0);
+    for first in ["same-seed", "other-seed"] {
+        make_invalid(&campaign.path().join(first).join("campaigns/nightly/latest/runs.jsonl"));
+        fs::remove_dir_all(campaign.campaigns()).unwrap();
+        merge(&campaign, &[first, "retry"], 1);
+        assert!(junit(&campaign).contains("<failure"), "{first}");
+    }
+    campaign.run(&["--seed", "7"], 1);
+    assert!(junit(&campaign).contains("an earlier run with seed 50 found a violation"), "{}", junit(&campaign));
+}
+
+#[test]
+fn a_retry_of_a_shard_does_not_hide_its_violation() {
+    let campaign = Campaign::new(&format!("{VALID}count = 2"));
+    let arguments = ["--shard", "1/2", "--seed", "1"];
+    campaign.run(&arguments, 0);
+    make_invalid(&campaign.file("runs.jsonl"));
+    fs::remove_file(campaign.file("summary.json")).unwrap();
+    campaign.run(&arguments, 1);
+    let answer = campaign.run(&arguments, 1);
+    assert!(answer.stdout.contains("an earlier run with seed 1"), "{}", answer.stdout);
+}
+
+#[test]
+fn a_violation_that_was_saved_just_before_a_kill_is_not_run_again_and_latest_follows() {
+    let campaign = Campaign::new(INVALID);
+    campaign.run(&[], 1);
+    let folder = campaign.file("").canonicalize().unwrap();
+    fs::remove_file(folder.join("summary.json")).unwrap();
+    fs::write(folder.join("runs.jsonl"), "").unwrap();
+    fs::create_dir(campaign.path().join("other")).unwrap();
+    fs::write(campaign.path().join("other/nightly.toml"), VALID).unwrap();
+    let other = rashomon(&["campaign", "other/nightly.toml", "--seed", "1"]).current_dir(campaign.path()).output();
+    assert_eq!(other.unwrap().status.code(), Some(0));
+
+    let answer = campaign.run(&[], 1);
+    assert!(answer.stderr.contains("1 of 1 run are finished"), "{}", answer.stderr);
+    assert_eq!(campaign.file("").canonicalize().unwrap(), folder);
+}
+
+#[test]
+fn the_files_are_written_after_signals() {
+    // A run that is stuck does not react to SIGTERM, so only a later signal ends it.
+    for is_stuck in [false, true] {
+        let campaign = Campaign::new(&format!("{INVALID}{DESCRIBED}"));
+        let stop = if is_stuck { "kill -STOP $PPID;" } else { "" };
+        let wait = "while kill -0 $PPID; do sleep 0.1; done";
+        describe(
+            &campaign,
+            &format!("grep -q run-folder /proc/$PPID/cmdline || exit 0; {stop} touch building; {wait}"),
+        );
+        let mut child = start(&mut campaign.command(&[]));
+        assert!(eventually(DEADLINE, || campaign.path().join("building").exists()), "the second run starts");
+        // `timeout` sends two signals at once, and CI servers send another one later.
+        let has_ended = || {
+            [Signal::SIGINT, Signal::SIGTERM].into_iter().for_each(|signal| send(&child, signal));
+            child.try_wait().unwrap().is_some()
+        };
+        assert!(eventually(DEADLINE, has_ended), "the campaign ends");
+        assert_eq!(child.wait().unwrap().code(), Some(1));
+        assert_eq!(campaign.summary()["stopped"], "interrupted");
+        assert!(["<failure", "<error"].iter().all(|tag| junit(&campaign).contains(tag)), "{}", junit(&campaign));
+    }
+}
+
+#[test]
+fn a_dry_run_starts_no_program() {
+    let campaign = Campaign::new(&format!("{DESCRIBED}[[runs]]\nsystem = 'etcd'\nbinary = 'etcd=./program'"));
+    let (program, mark) = (campaign.path().join("program"), campaign.path().join("ran"));
+    fs::write(&program, format!("#!/bin/sh\ntouch {}", mark.display())).unwrap();
+    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+    describe(&campaign, "./program");
+    let answer: Answer = campaign.run(&["--dry-run"], 0);
+    assert!(answer.stdout.contains("2 runs in 2 combinations") && !mark.exists(), "{}", answer.stdout);
+}
+
+#[test]
+fn links_in_a_store_are_not_followed() {
+    let campaign = Campaign::new(INVALID);
+    campaign.run(&["--store", "store"], 1);
+    let (records, outside) = (campaign.path().join("store/records"), campaign.path().join("outside"));
+    fs::rename(&records, &outside).unwrap();
+    symlink(&outside, &records).unwrap();
+    let answer = merge(&campaign, &["store", "--out", "merged"], 2);
+    assert!(answer.stderr.contains("1 of 1 runs are missing"), "{}", answer.stderr);
+
+    fs::remove_dir_all(&outside).unwrap();
+    fs::create_dir(&outside).unwrap();
+    let answer = campaign.run(&["--store", "store"], 1);
+    assert!(answer.stderr.contains("the path has a link"), "{}", answer.stderr);
+    assert_eq!(fs::read_dir(&outside).unwrap().count(), 0);
+}
