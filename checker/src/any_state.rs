@@ -153,6 +153,10 @@ impl<M: HistoryModel> HistoryModel for WithAnyState<'_, M> {
         self.0.initial()
     }
 
+    fn initial_sum(&self) -> Option<i64> {
+        self.0.initial_sum()
+    }
+
     fn damage(&self, operations: &[Operation], options: &Options) -> Option<Damage> {
         self.0.damage(operations, options)
     }

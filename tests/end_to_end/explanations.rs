@@ -80,7 +80,7 @@ fn a_node_that_lags_behind_is_named_without_any_fault() {
     let text = printed(&run);
     expect_in_order(
         &text,
-        &["INVALID ", " lacked acknowledged elements A client read s", " without ", " earlier. Proof: "],
+        &["INVALID ", " lacked acknowledged elements (stale read) A client read s", " without ", " earlier. Proof: "],
     );
 }
 

@@ -97,7 +97,7 @@ fn text_page_and_json_show_the_damage_and_the_same_first_violation() {
     let text = check(&history, &["--report", page.to_str().unwrap()]).stdout;
     let page = std::fs::read_to_string(page).unwrap();
     let object: Value = serde_json::from_str(&check(&history, &["--json"]).stdout).unwrap();
-    let damage = "2 of 2 reads returned old values";
+    let damage = "2 of 2 reads returned old values (stale read)";
     assert_eq!(object["summary"], damage);
     assert!(text.lines().next().unwrap().contains(damage) && page.contains(damage), "{text}");
     let shown: Vec<&str> =

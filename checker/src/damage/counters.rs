@@ -4,6 +4,7 @@ use rashomon_history::{Call, Key, Operation, Outcome, Returned, Value};
 use rustc_hash::FxHashMap;
 
 use super::{Damage, times};
+use crate::missing::Ends;
 
 /// The increments of a counter and its last read.
 #[derive(Default)]
@@ -13,6 +14,8 @@ struct Counter {
     are_all_one: bool,
     over: u64,
     last_read: Option<(u64, i128)>,
+    /// One node may be behind, so the highest final read counts if there is one.
+    highest_final_read: Option<(u64, i128)>,
 }
 
 /// Finds the first counter whose last read returned another value than the sum of its increments. The read must have
@@ -40,6 +43,9 @@ pub(crate) fn wrong_sum(operations: &[Operation], initial: i64) -> Option<Damage
                     Returned::Value(Value::Nil) => 0,
                     _ => return None,
                 };
+                if operation.is_final && counter.highest_final_read.is_none_or(|(_, highest)| highest < sum) {
+                    counter.highest_final_read = Some((times.invoked, sum));
+                }
                 if counter.last_read.is_none_or(|(invoked, _)| invoked < times.invoked) {
                     counter.last_read = Some((times.invoked, sum));
                 }
@@ -47,12 +53,15 @@ pub(crate) fn wrong_sum(operations: &[Operation], initial: i64) -> Option<Damage
             _ => {}
         }
     }
-    keys.into_iter().find_map(|key| counters[key].damage(key, i128::from(initial)))
+    let ends = Ends::of(operations);
+    keys.into_iter()
+        .filter(|key| !ends.is_incomplete(key))
+        .find_map(|key| counters[key].damage(key, i128::from(initial)))
 }
 
 impl Counter {
     fn damage(&self, key: &Key, initial: i128) -> Option<Damage> {
-        let (invoked, read) = self.last_read?;
+        let (invoked, read) = self.highest_final_read.or(self.last_read)?;
         let sum = initial + self.sum;
         if self.over >= invoked || read == sum {
             return None;

@@ -7,6 +7,7 @@ use rashomon_history::{Call, Key, Operation, Outcome, Returned, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::{Damage, times};
+use crate::missing::Ends;
 use crate::models::words;
 use crate::options::Options;
 use crate::properties::{Property, plain};
@@ -14,6 +15,10 @@ use crate::properties::{Property, plain};
 /// The number of acknowledged elements of sets or lists that are lost. Elements that a client tried to remove don't
 /// count.
 pub(crate) fn lost_elements(operations: &[Operation], options: &Options) -> Option<Damage> {
+    let ends = Ends::of(operations);
+    if operations.iter().filter_map(|operation| operation.call.key()).any(|key| ends.is_incomplete(key)) {
+        return None;
+    }
     let removed: FxHashSet<_> = operations
         .iter()
         .filter(|operation| !matches!(operation.outcome, Outcome::Fail(_)))

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use rashomon_history::{Call, Operation, Outcome, Returned, Value};
 
-use super::{Fate, Finding, Missing, age, short};
+use super::{Ends, Fate, Finding, Missing, age, short};
 use crate::damage::times;
 use crate::models::words;
 use crate::properties::plain;
@@ -45,7 +45,8 @@ pub(super) fn find(operations: &[Operation], witness: &[usize], deadline: Option
     }
     let last = times(&operations[last_seen]).completed;
     // One node may never catch up. The element is not lost as long as another one has it.
-    let lost = misses.into_iter().find(|miss| times(&operations[*miss]).invoked > last).filter(|_| !is_seen_at_end);
+    let may_exist = is_seen_at_end || Ends::of(operations).is_incomplete(key);
+    let lost = misses.into_iter().find(|miss| times(&operations[*miss]).invoked > last).filter(|_| !may_exist);
     let (name, verb) = (short(element), verb(operations, element, key));
     Some(match lost {
         Some(missed) => {

@@ -3,7 +3,9 @@
 //! Most violations look alike at first: a read returns something old. A node that is behind is another bug than a write that
 //! is gone for good. The rest of the history shows the difference.
 
+mod counters;
 mod elements;
+mod ends;
 mod registers;
 
 use std::time::Instant;
@@ -12,6 +14,8 @@ use rashomon_history::{Operation, Value, duration, shortened};
 use serde::Serialize;
 
 use crate::witness::Kind;
+pub(crate) use counters::find as find_increments;
+pub(crate) use ends::Ends;
 
 /// An acknowledged change that is missing from a later result. Numbers are positions in the history.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]

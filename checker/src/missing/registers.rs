@@ -3,7 +3,7 @@
 use rashomon_history::{Call, Key, Operation, Outcome, Returned, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::{Fate, Finding, Missing, age, short};
+use super::{Ends, Fate, Finding, Missing, age, short};
 use crate::damage::times;
 use crate::linearizability::left_out::Times;
 use crate::models::words;
@@ -154,6 +154,7 @@ impl<'a> OldValue<'a> {
     fn is_there_at_end(&self) -> bool {
         let mut reads = self.same.iter().map(|position| &self.operations[*position]).filter(|read| read.is_final);
         !self.is_rewritten
+            && !Ends::of(self.operations).is_incomplete(self.key)
             && reads.clone().any(|read| observed(read).is_some())
             && reads.all(|read| observed(read).is_none_or(|value| value == self.old))
     }

@@ -115,6 +115,10 @@ impl HistoryModel for Counter {
         damage::wrong_sum(operations, self.initial)
     }
 
+    fn initial_sum(&self) -> Option<i64> {
+        Some(self.initial)
+    }
+
     fn name(&self) -> &'static str {
         "counter"
     }

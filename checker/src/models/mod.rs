@@ -95,6 +95,11 @@ pub trait HistoryModel: Model<Call = Call, Return = Returned> {
         None
     }
 
+    /// The initial value, if the objects are counters.
+    fn initial_sum(&self) -> Option<i64> {
+        None
+    }
+
     /// The damage in a history that is not linearizable. `None` if it can't be determined exactly within the budgets.
     fn damage(&self, operations: &[Operation], options: &Options) -> Option<Damage> {
         let _ = (operations, options);
@@ -213,7 +218,7 @@ pub(crate) fn check_recorded(
         let options = Options { time_budget: options.time_budget.map(left), ..*options };
         let deadline = options.time_budget.map(|left| Instant::now() + left);
         witness.damage = model.damage(operations, &options);
-        tell_fate(witness, operations, model.initial(), deadline);
+        tell_fate(witness, operations, model, deadline);
     }
     if let Verdict::Invalid(witness) = &mut report.verdict
         && witness.kind == Kind::NeverWritten
@@ -236,12 +241,16 @@ pub(crate) fn check_recorded(
 }
 
 /// Distinguishes a lost write from a node that is behind.
-fn tell_fate(witness: &mut Witness, operations: &[Operation], initial: Option<&Value>, deadline: Option<Instant>) {
+fn tell_fate(witness: &mut Witness, operations: &[Operation], model: &AnyModel<'_>, deadline: Option<Instant>) {
     if !matches!(witness.kind, Kind::StaleRead | Kind::LostWrite) {
         return;
     }
     let positions: Vec<usize> = witness.operations.iter().map(|operation| operation.position).collect();
-    if let Some(finding) = missing::find(operations, &positions, initial, deadline) {
+    let finding = match model.initial_sum() {
+        Some(initial) => missing::find_increments(operations, &positions, initial),
+        None => missing::find(operations, &positions, model.initial(), deadline),
+    };
+    if let Some(finding) = finding {
         (witness.kind, witness.summary, witness.missing) = (finding.kind, finding.summary, finding.missing);
     }
 }

@@ -1,18 +1,17 @@
 //! Results of checks for linearizability and sequential consistency.
 
-use rashomon_checker::{self as checker, Kind, Proven, Report, Verdict as Checked, Witness};
+use rashomon_checker::{self as checker, Damage, Kind, Proven, Report, Verdict as Checked, Witness};
 use rashomon_history::Operation;
 use rashomon_report::{Anomaly, CheckerReport, Fate, Verdict};
 use rashomon_workloads::AskedConsistency;
 
 use super::mixed_keys::mixed_keys;
-use super::{CheckResult, NO_ANSWER, NO_VIOLATION, missing_between, records};
+use super::{CheckResult, NO_ANSWER, NO_VIOLATION, STALE_READ, missing_between, records};
 
 pub(super) fn linearizability(name: &str, report: &Report, operations: &[Operation]) -> CheckResult {
     let summary = match &report.verdict {
         Checked::Valid { .. } => NO_VIOLATION.into(),
-        Checked::Invalid(Witness { damage: Some(damage), .. }) => damage.to_string(),
-        Checked::Invalid(witness) => what_happened(witness, operations),
+        Checked::Invalid(witness) => headline(witness, operations),
         Checked::Unknown { .. } => NO_ANSWER.into(),
     };
     let (verdict, reason) = match &report.verdict {
@@ -52,6 +51,21 @@ pub(super) fn linearizability(name: &str, report: &Report, operations: &[Operati
             reason,
         },
         anomalies: anomaly.into_iter().collect(),
+    }
+}
+
+/// The damage, or else what happened. It says whether a missing change is lost, or only a read was stale.
+fn headline(witness: &Witness, operations: &[Operation]) -> String {
+    match (&witness.damage, witness.kind) {
+        (
+            Some(damage @ (Damage::OldValues { .. } | Damage::IncompleteReads { .. })),
+            Kind::StaleRead | Kind::LostWrite,
+        ) => {
+            format!("{damage} ({})", witness.kind)
+        }
+        (Some(damage), _) => damage.to_string(),
+        (None, Kind::StaleRead) => format!("{STALE_READ}{}", witness.summary),
+        (None, _) => what_happened(witness, operations),
     }
 }
 

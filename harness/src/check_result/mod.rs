@@ -138,6 +138,8 @@ impl CheckResult {
 }
 
 const NO_VIOLATION: &str = "no violation was found";
+/// The beginning of a summary if a read lacks a change that is not known to be lost.
+const STALE_READ: &str = "stale read: ";
 const NO_ANSWER: &str = "the check gave no answer";
 
 fn from_outside(check: Check, verdict: Verdict, reason: String) -> CheckerReport {

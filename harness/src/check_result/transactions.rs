@@ -1,10 +1,12 @@
 //! Results of checks of transactions.
 
-use rashomon_checker::transactions::{AnomalyKind, Cycle, TransactionAnomaly, TransactionReport, TransactionVerdict};
+use rashomon_checker::transactions::{
+    AnomalyKind, Cycle, CycleClass, Order, TransactionAnomaly, TransactionReport, TransactionVerdict,
+};
 use rashomon_history::Operation;
 use rashomon_report::{self as report, Anomaly, CheckerReport, CycleEdge, Verdict};
 
-use super::{CheckResult, NO_ANSWER, NO_VIOLATION, records};
+use super::{CheckResult, NO_ANSWER, NO_VIOLATION, STALE_READ, records};
 
 pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &[Operation]) -> CheckResult {
     let (verdict, reason) = match &report.verdict {
@@ -18,7 +20,7 @@ pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &
         TransactionVerdict::Valid => NO_VIOLATION.into(),
         TransactionVerdict::Invalid => forbidden()
             .next()
-            .map_or_else(|| format!("the history is not {}", report.consistency), |first| first.kind.sentence().into()),
+            .map_or_else(|| format!("the history is not {}", report.consistency), |first| headline(first.kind)),
         TransactionVerdict::Unknown { .. } => NO_ANSWER.into(),
     };
     CheckResult {
@@ -36,6 +38,18 @@ pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &
         },
         anomalies: forbidden().map(|anomaly| transaction_anomaly(anomaly, operations)).collect(),
     }
+}
+
+fn headline(kind: AnomalyKind) -> String {
+    // These cycles contain a read that missed a write, and only exist because of the order in time.
+    let is_stale = matches!(
+        kind,
+        AnomalyKind::Cycle(
+            CycleClass::GSingleItem | CycleClass::GNonadjacentItem | CycleClass::G2Item,
+            Order::Process | Order::Realtime
+        )
+    );
+    format!("{}{}", if is_stale { STALE_READ } else { "" }, kind.sentence())
 }
 
 /// The first anomaly, and the weakest levels that all anomalies together rule out.
