@@ -1,5 +1,7 @@
 //! The checks of each workload.
 
+mod final_lists;
+
 use rashomon_checker::Options;
 use rashomon_checker::properties::{COPY, DECISIONS};
 use rashomon_checker::transactions::Consistency;
@@ -19,6 +21,7 @@ impl Workload {
         };
         let with_snapshots = |model| level.implies(Consistency::SnapshotIsolation).then_some(model);
         let fencing = guarantees.is_fenced.then_some(Model::Fencing);
+        let commit = guarantees.reports_decisions.then_some(Model::Commit);
         let mut models = match self {
             Self::Register | Self::Delete => vec![Model::Register],
             Self::Append => vec![Model::ListAppend],
@@ -28,10 +31,11 @@ impl Workload {
             Self::Lock | Self::FencedLock => present([Some(Model::LeaseLock), fencing, None]),
             Self::Semaphore => vec![Model::LeaseLock],
             Self::LockSet => present([Some(Model::LeaseLock), fencing, Some(Model::SetFull)]),
-            Self::Bank => present([with_snapshots(Model::Bank), Some(Model::Commit), None]),
-            Self::AppendTxn | Self::Commit => vec![Model::Commit, Model::ListAppend],
-            Self::RwTxn | Self::WriteSkew => vec![Model::Commit, Model::RwRegister],
-            Self::LongFork => present([Some(Model::Commit), Some(Model::RwRegister), with_snapshots(Model::LongFork)]),
+            Self::Bank => present([with_snapshots(Model::Bank), commit, None]),
+            // Without real time, a lost append looks like one that comes after all reads.
+            Self::AppendTxn | Self::Commit => vec![commit.unwrap_or(Model::SetFull), Model::ListAppend],
+            Self::RwTxn | Self::WriteSkew => present([commit, Some(Model::RwRegister), None]),
+            Self::LongFork => present([commit, Some(Model::RwRegister), with_snapshots(Model::LongFork)]),
             Self::Watch => vec![Model::Log],
         };
         models.extend(guarantees.tells_copies.then_some(Model::Copies));
@@ -48,8 +52,26 @@ impl Workload {
         operations: &[Operation],
         options: &Options,
     ) -> Result<Vec<Checked>, ModelError> {
-        let models = self.models(guarantees);
-        models.into_iter().map(|model| self.check_one(model, guarantees, operations, options)).collect()
+        let check = |model| {
+            if model != Model::SetFull || !Self::TRANSACTIONS.contains(&self) {
+                return Some(self.check_one(model, guarantees, operations, options));
+            }
+            let appends = final_lists::as_appends_and_reads(operations)?;
+            let checked = self.check_one(model, guarantees, &appends, options);
+            Some(checked.map(|checked| Checked { operations: checked.operations.or(Some(appends)), ..checked }))
+        };
+        self.models(guarantees).into_iter().filter_map(check).collect()
+    }
+
+    /// Whether histories of this workload can be checked against this level.
+    #[must_use]
+    pub fn supports(self, level: AskedConsistency) -> bool {
+        let is_of_transactions = Self::TRANSACTIONS.contains(&self);
+        match level {
+            AskedConsistency::Linearizable => !is_of_transactions,
+            AskedConsistency::Sequential => !Self::LOCKS.contains(&self) && self != Self::Watch,
+            AskedConsistency::Transactions(_) => is_of_transactions || self == Self::Append,
+        }
     }
 
     fn check_one(
@@ -71,7 +93,10 @@ impl Workload {
 
     /// The parameters for one model, with the values that the workload determines.
     fn parameters(self, model: Model, guarantees: &Parameters) -> Parameters {
-        let levels = [Model::ListAppend, Model::RwRegister].contains(&model);
+        let levels = matches!(
+            model,
+            Model::ListAppend | Model::RwRegister | Model::Register | Model::Set | Model::Counter | Model::Queue
+        );
         Parameters {
             consistency: guarantees.consistency.filter(|_| levels),
             exactly_once: self == Self::Queue || guarantees.exactly_once,
@@ -94,7 +119,9 @@ fn is_about(model: Model, call: &Call) -> bool {
         _ if reads(COPY) => false,
         // These reads only wait until a node is up to date.
         Model::Log => !matches!(call, Call::Read { .. }),
-        Model::SetFull => matches!(call, Call::Add { .. } | Call::Read { .. } | Call::Contains { .. }),
+        Model::SetFull => {
+            matches!(call, Call::Add { .. } | Call::Append { .. } | Call::Read { .. } | Call::Contains { .. })
+        }
         // Values that are drained at the end have no order.
         Model::Queue => !matches!(call, Call::Drain { .. }),
         Model::ListAppend | Model::RwRegister | Model::LongFork | Model::Bank => !reads(DECISIONS),

@@ -27,6 +27,8 @@ pub struct Parameters {
     pub is_fenced: bool,
     /// Whether the final reads return the local data of each node.
     pub tells_copies: bool,
+    /// Whether nodes report their decisions about transactions, as the check `commit` needs.
+    pub reports_decisions: bool,
     /// The total of all accounts of a bank; `None` to use that of the first read.
     pub total: Option<i64>,
     /// Whether accounts of a bank may have a negative balance.
@@ -48,6 +50,7 @@ impl Default for Parameters {
             ttl: Duration::ZERO,
             is_fenced: true,
             tells_copies: false,
+            reports_decisions: false,
             total: None,
             negative_balances_allowed: false,
             delta: Duration::from_secs(1),

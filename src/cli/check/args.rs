@@ -167,6 +167,7 @@ impl CheckArgs {
             ttl: self.ttl,
             is_fenced: true,
             tells_copies: false,
+            reports_decisions: false,
             total: self.total,
             negative_balances_allowed: self.negative_balances,
             delta: self.delta,

@@ -13,7 +13,7 @@ use rashomon_nemesis::FaultKind;
 use rashomon_raft::server::NodeId;
 use rashomon_raft::{BugDescription, LeftOut};
 use rashomon_sandbox::NodeCommand;
-use rashomon_workloads::{Role, Workload};
+use rashomon_workloads::{Parameters, Role, Workload};
 
 use super::{Bug, LEFT_OUT, simulated};
 use crate::faults_except;
@@ -96,6 +96,10 @@ impl System for Shards {
         } else {
             Sizes::default()
         }
+    }
+
+    fn guarantees(&self, _plan: &Plan) -> Parameters {
+        Parameters { reports_decisions: true, ..Parameters::default() }
     }
 
     fn unfinished_work(&self) -> Option<Call> {

@@ -92,7 +92,12 @@ impl System for Transactions {
 
     fn guarantees(&self, plan: &Plan) -> Parameters {
         let consistency = Some(AskedConsistency::Transactions(TxnSettings::of(&plan.settings).promised()));
-        Parameters { consistency, total: Some(Bank::default().total()), ..Parameters::default() }
+        Parameters {
+            consistency,
+            total: Some(Bank::default().total()),
+            reports_decisions: true,
+            ..Parameters::default()
+        }
     }
 
     fn remarks(&self, run: &RunResult<'_>) -> Vec<Remark> {

@@ -1,4 +1,4 @@
-use rashomon_history::{Key, Outcome, ProcessId, Returned, TimeNs, Value};
+use rashomon_history::{Key, MicroOp, Outcome, ProcessId, Returned, Seen, TimeNs, Value};
 
 use super::*;
 use crate::Answer;
@@ -32,7 +32,8 @@ fn in_turn(calls: Vec<(Call, Returned)>) -> Vec<Operation> {
 fn every_workload_has_checks() {
     for workload in Workload::ALL {
         for level in ["read-committed", "strict-serializable"] {
-            assert!(!workload.models(&guaranteeing(level)).is_empty(), "{workload}");
+            let guarantees = Parameters { reports_decisions: true, ..guaranteeing(level) };
+            assert!(!workload.models(&guarantees).is_empty(), "{workload}");
         }
     }
 }
@@ -128,4 +129,49 @@ fn each_model_gets_only_its_own_calls() {
     ] {
         assert!(is_about(model, &own) && !is_about(model, &other), "{model:?}");
     }
+}
+
+#[test]
+fn decisions_and_copies_are_only_checked_on_request() {
+    for workload in Workload::ALL {
+        let models = workload.models(&Parameters::default());
+        assert!(
+            !models.is_empty() && !models.contains(&Model::Commit) && !models.contains(&Model::Copies),
+            "{workload}"
+        );
+    }
+}
+
+#[test]
+fn an_append_of_a_transaction_is_lost_if_no_node_has_it_in_the_end() {
+    // The final read of each node; `None` if it failed.
+    let broken = |ends: [Option<&[i64]>; 2]| -> Vec<Model> {
+        let txn = |op: MicroOp, done: MicroOp| (Call::Txn { ops: vec![op] }, Returned::Txn(vec![done]));
+        let append = |value: i64| MicroOp::Append { key: "l1".into(), value: value.into() };
+        let read = |seen| MicroOp::Read { key: "l1".into(), seen };
+        let list = |end: Option<&[i64]>| Some(Seen::List(end?.iter().map(|value| (*value).into()).collect()));
+        let appends = [1, 2].map(|value| txn(append(value), append(value)));
+        let mut history = in_turn([appends, ends.map(|end| txn(read(None), read(list(end))))].concat());
+        for ((read, node), end) in history[2..].iter_mut().zip(["n1", "n2"]).zip(ends) {
+            (read.is_final, read.node) = (true, Some(node.into()));
+            if end.is_none() {
+                read.outcome = Outcome::Fail("down".into());
+            }
+        }
+        let checks = Workload::AppendTxn.check(&guaranteeing("serializable"), &history, &Options::default()).unwrap();
+        checks.iter().filter(|check| check.is_broken() != Some(false)).map(|check| check.model).collect()
+    };
+    assert_eq!(broken([Some(&[1]), Some(&[1])]), [Model::SetFull]);
+    assert_eq!(broken([Some(&[1, 2]), Some(&[1])]), []);
+    assert_eq!(broken([None, Some(&[1])]), []);
+    assert_eq!(broken([Some(&[1]), Some(&[2])]), [Model::ListAppend]);
+}
+
+#[test]
+fn registers_are_checked_against_the_requested_level() {
+    let write = |value: i64| (Call::Write { key: "x".into(), value: value.into() }, Returned::Done);
+    let mut history = in_turn(vec![write(1), write(2), (Call::Read { key: "x".into() }, Returned::Value(1.into()))]);
+    history[2].process = ProcessId(1);
+    let check = |level| Workload::Register.check(&guaranteeing(level), &history, &Options::default()).unwrap();
+    assert_eq!(["linearizable", "sequential"].map(|level| check(level)[0].is_broken()), [Some(true), Some(false)]);
 }
