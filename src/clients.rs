@@ -13,7 +13,7 @@ use rashomon_harness::{
 };
 use rashomon_history::{Call, Outcome, Returned, shortened};
 use rashomon_nemesis::Clients;
-use rashomon_nemesis::linux::beside;
+use rashomon_nemesis::linux::{NetNamespace, beside};
 use rashomon_raft::server::NodeId;
 use rashomon_workloads::Workload;
 use tokio::sync::watch;
@@ -36,7 +36,9 @@ pub(crate) struct Nodes {
     pub(crate) folder: Arc<Path>,
     /// The login and the certificates of the clients.
     pub(crate) access: Arc<Access>,
-    /// What the clients of the workload share.
+    /// By node: the network namespace of its client programs. Empty if they run beside the bridge.
+    pub(crate) namespaces: Vec<Arc<NetNamespace>>,
+    /// What all clients share.
     pub(crate) shared: SharedState,
 }
 
@@ -188,7 +190,8 @@ fn client_config(
     let addresses = &nodes.addresses;
     let servers = usize::from(plan.system.layout(plan).servers).min(addresses.len());
     let mut access = Arc::clone(&nodes.access);
-    if let (true, IpAddr::V4(node)) = (plan.faults.cuts_clients, addresses[usize::from(home.0) - 1].ip()) {
+    let binds_address = plan.faults.cuts_clients && nodes.namespaces.is_empty();
+    if let (true, IpAddr::V4(node)) = (binds_address, addresses[usize::from(home.0) - 1].ip()) {
         Arc::make_mut(&mut access).from = Some(beside(node).into());
     }
     let LockSettings { ttl_ms, fencing, careful, .. } = LockSettings::of(&plan.settings);
@@ -202,9 +205,11 @@ fn client_config(
         fencing,
         careful,
         access,
+        namespace: nodes.namespaces.get(usize::from(home.0) - 1).cloned(),
         pause_gate,
+        shared: nodes.shared.clone(),
         // Readers have higher numbers.
-        shared: (number < usize::from(plan.clients)).then(|| nodes.shared.clone()),
+        is_pinned: number >= usize::from(plan.clients),
         log: nodes.folder.join(home.to_string()).join(CLIENT_LOG),
     }
 }

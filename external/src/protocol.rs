@@ -45,11 +45,6 @@ impl Description {
     /// A setting of the clients has a value that it can't have.
     pub fn client(&self, config: &ClientConfig) -> Result<Box<dyn Client>, ClientConfigError> {
         let client: Box<dyn Client> = match self.protocol {
-            Protocol::Process if config.access.from.is_some() => {
-                return Err(ClientConfigError::new(
-                    "--partition-clients does not work with client programs: they connect by themselves",
-                ));
-            }
             Protocol::Process => Box::new(ProcessClient::new(self, config)),
             Protocol::Http => {
                 let api = self.http.as_deref().ok_or_else(|| ClientConfigError::new("there is no [http]"))?;

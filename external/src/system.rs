@@ -1,17 +1,19 @@
 //! A described system as a system under test.
 
+mod remarks;
 mod start;
 
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use rashomon_harness::{
-    Client, ClientConfig, Cluster, Environment, HealthProbe, Host, Layout, LockSettings, Plan, Setting, Settings,
-    SetupCommand, Sizes, System, SystemError, has_leases, version_in,
+    Client, ClientConfig, ClientSource, Cluster, Environment, HealthProbe, Host, Layout, LockSettings, Plan, RunResult,
+    Setting, Settings, SetupCommand, Sizes, System, SystemError, has_leases, version_in,
 };
 use rashomon_history::Call;
 use rashomon_nemesis::FaultKind;
 use rashomon_raft::server::NodeId;
+use rashomon_report::Remark;
 use rashomon_sandbox::NodeCommand;
 use rashomon_systems::txn::DECISIONS;
 use rashomon_systems::{RESOURCE_PORT, resource_command};
@@ -108,6 +110,13 @@ impl DescribedSystem {
     }
 }
 
+/// Whether a template in these parts of a description contains the setting.
+fn uses_setting(parts: &impl Serialize, name: &str) -> bool {
+    let text = serde_json::to_string(parts).unwrap_or_default();
+    let mut rests = text.split("settings.").skip(1);
+    rests.any(|rest| rest.split(|c: char| !c.is_alphanumeric() && c != '_').next() == Some(name))
+}
+
 impl System for DescribedSystem {
     fn name(&self) -> &str {
         &self.description.name
@@ -185,6 +194,26 @@ impl System for DescribedSystem {
             return LockSettings::of(&plan.settings).guarantees(plan.workload, leases_last, false);
         }
         Parameters { tells_copies: self.copy_read(plan).is_some(), ..Parameters::default() }
+    }
+
+    fn remarks(&self, run: &RunResult<'_>) -> Vec<Remark> {
+        remarks::remarks(self, run)
+    }
+
+    fn client_source(&self) -> ClientSource {
+        if self.description.protocol == Protocol::Process { ClientSource::Namespace } else { ClientSource::Address }
+    }
+
+    fn reports_leader(&self) -> bool {
+        !self.has_custom_clients() || self.description.leader.is_some()
+    }
+
+    fn is_server_setting(&self, name: &str) -> bool {
+        let Description { protocol, processes, files, setup, http, ready, leader, .. } = &self.description;
+        // Client programs get all settings.
+        *protocol != Protocol::Process
+            && uses_setting(&(processes, files, setup), name)
+            && !uses_setting(&(http, ready, leader), name)
     }
 
     fn has_custom_clients(&self) -> bool {

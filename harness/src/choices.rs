@@ -1,6 +1,7 @@
 //! Turns the choices of the user into a plan.
 
 mod check;
+mod options;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -157,7 +158,7 @@ impl Choices {
         let time_limit_ms = self.time_limit_ms.unwrap_or(DEFAULT_TIME_LIMIT_MS);
         let options = ScheduleOptions { clients, ..ScheduleOptions::new(servers, nemesis.clone(), time_limit_ms) };
         let schedule = Schedule::random(&self.faults.apply(with_room_for_all(options)), seed)?;
-        Ok(Plan {
+        options::check_plan(Plan {
             plan_version: PLAN_VERSION,
             rashomon_version: env!("CARGO_PKG_VERSION").into(),
             system,

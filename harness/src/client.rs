@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use rashomon_history::{Call, Outcome};
+use rashomon_nemesis::linux::NetNamespace;
 use rashomon_raft::server::NodeId;
 use tokio::time::Instant;
 
@@ -152,10 +153,14 @@ pub struct ClientConfig {
     pub careful: bool,
     /// The login and the certificates.
     pub access: Arc<Access>,
+    /// The network namespace for programs that the client starts, if it matters.
+    pub namespace: Option<Arc<NetNamespace>>,
     /// Pauses the client.
     pub pause_gate: Arc<dyn PauseGate>,
-    /// What the client shares with the others; `None` for a client that must stay with its node, such as one for final reads.
-    pub shared: Option<SharedState>,
+    /// What the client shares with all others of the run.
+    pub shared: SharedState,
+    /// Whether the client must stay with its node, such as one for final reads.
+    pub is_pinned: bool,
     /// The file for the standard error of programs that the client starts.
     pub log: PathBuf,
 }
@@ -174,8 +179,10 @@ impl ClientConfig {
             fencing: false,
             careful: true,
             access: Arc::default(),
+            namespace: None,
             pause_gate: Arc::new(NeverPaused),
-            shared: None,
+            shared: SharedState::default(),
+            is_pinned: true,
             log: PathBuf::new(),
         }
     }

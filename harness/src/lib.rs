@@ -45,6 +45,6 @@ pub use settings::{Setting, SettingError, SettingKind, Settings};
 pub use similar::similar;
 pub use simulation::{Check, Lifecycle, RandomContext, Simulated, SimulationLimits, Simulator, Violation};
 pub use simulation_settings::{DiskOptions, NetworkOptions, RaftSettings, Simulation, Traffic, Trigger};
-pub use system::{RunResult, StoppedNode, System, SystemError, SystemRef};
+pub use system::{ClientSource, RunResult, StoppedNode, System, SystemError, SystemRef};
 pub use tunable::Tunable;
 pub use version::version_in;

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rashomon_history::{Call, Returned, TimeNs};
+use rashomon_history::{Call, Operation, Returned, TimeNs};
 use rashomon_nemesis::FaultKind;
 use rashomon_raft::server::NodeId;
 use rashomon_raft::{BugDescription, LeftOut};
@@ -35,6 +35,17 @@ pub struct StoppedNode {
     pub data: PathBuf,
     /// The last [`NodeStatus::commit_index`] of the recovered cluster; 0 if it is unknown.
     pub commit_index: u64,
+}
+
+/// How the clients of a system can be put on one side of a partition.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ClientSource {
+    /// They connect from [`Access::from`](crate::Access::from).
+    Address,
+    /// They are programs that are started in [`ClientConfig::namespace`].
+    Namespace,
+    /// They can't.
+    Any,
 }
 
 /// A system under test: how to start its nodes, what its clients can do, and what it guarantees.
@@ -121,6 +132,21 @@ pub trait System: fmt::Debug + Send + Sync {
     /// Whether the system may reject all calls of this type, such as `cas`. Then a run without a successful one can be valid.
     fn is_optional(&self, f: &str) -> bool {
         self.has_custom_clients() && matches!(f, "cas" | "keep-alive")
+    }
+
+    /// How clients support `--partition-clients`. By default those of the user don't.
+    fn client_source(&self) -> ClientSource {
+        if self.has_custom_clients() { ClientSource::Any } else { ClientSource::Address }
+    }
+
+    /// Whether the health probes find the leader, as `--fault-target leader` needs.
+    fn reports_leader(&self) -> bool {
+        true
+    }
+
+    /// Whether this setting only changes how servers are started.
+    fn is_server_setting(&self, _name: &str) -> bool {
+        false
     }
 
     /// Whether clients can log in and use TLS on hosts of the user: [`ClientConfig::access`].
@@ -279,6 +305,8 @@ pub trait System: fmt::Debug + Send + Sync {
 pub struct RunResult<'a> {
     /// The plan.
     pub plan: &'a Plan,
+    /// The operations of the history.
+    pub operations: &'a [Operation],
     /// The violations found.
     pub anomalies: &'a [Anomaly],
     /// The faults.

@@ -273,6 +273,16 @@ impl Call {
             Self::Txn { .. } => "txn",
         }
     }
+
+    /// Whether the call changes nothing, so that it can be repeated.
+    #[must_use]
+    pub fn only_reads(&self) -> bool {
+        match self {
+            Self::Read { .. } | Self::Contains { .. } => true,
+            Self::Txn { ops } => ops.iter().all(|op| matches!(op, MicroOp::Read { .. })),
+            _ => false,
+        }
+    }
 }
 
 impl fmt::Display for Call {

@@ -71,6 +71,21 @@ impl Sandbox {
         Ok((Self { partitions, hosts, processes, tcp_rto_max_ms }, exits_out))
     }
 
+    /// Moves the address [`beside`] a node to a host of its own, for client programs that can't choose their address.
+    pub fn add_client_host(inside: &Inside, node: Node) -> Result<NetNamespace, SandboxError> {
+        let namespace = NetNamespace::create().map_err(SandboxError::io("make a network namespace"))?;
+        let (address, path) = (beside(Self::address(node)), namespace.path());
+        let lines = format!(
+            "address del {address}/23 dev {BRIDGE}\n\
+             link add {node}-clients type veth peer name eth0 netns {path}\n\
+             link set {node}-clients master {BRIDGE} up\n"
+        );
+        IpBatch::start(&inside.tools.ip, None, &lines)?.finish()?;
+        let lines = format!("address add {address}/23 dev eth0\nlink set lo up\nlink set eth0 up\n");
+        IpBatch::start(&inside.tools.ip, Some(&namespace), &lines)?.finish()?;
+        Ok(namespace)
+    }
+
     /// The longest time between two retries of TCP, if this kernel can limit it. Part of the record of a run.
     pub fn tcp_rto_max_ms(&self) -> Option<u32> {
         self.tcp_rto_max_ms

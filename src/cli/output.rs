@@ -84,7 +84,9 @@ impl Output {
             return print_json(verdict);
         }
         if self.quiet {
-            outln!("{}: {}", verdict.verdict, verdict.summary);
+            let remarks = verdict.remarks.iter().filter(|_| verdict.verdict != Verdict::Valid);
+            let titles: String = remarks.map(|remark| format!("; {}", remark.title)).collect();
+            outln!("{}: {}{titles}", verdict.verdict, verdict.summary);
             return;
         }
         let paths = folder.map(|folder| {

@@ -99,7 +99,7 @@ pub(crate) struct TestArgs {
     /// Number of runs, with consecutive seeds
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     count: u64,
-    /// Continue after a run that is not valid (simulation only)
+    /// Continue after a simulated run that is not valid, as real runs always do
     #[arg(long)]
     keep_going: bool,
     /// Number of threads (simulation only) [default: all cores]
@@ -147,6 +147,9 @@ pub(crate) fn run(args: &TestArgs) -> Result<ExitCode, Failure> {
     let output = Output::new(&args.output);
     let refused = |error: rashomon_harness::PlanError| Failure::Input(error.into());
     match choices.environment {
+        Environment::Sandbox | Environment::Hosts if args.threads.is_some() => {
+            Err(Failure::Input(anyhow!("--threads only works with --simulate: real runs take turns")))
+        }
         Environment::Sandbox | Environment::Hosts if args.count > 1 => {
             choices.check().map_err(refused)?;
             many::run_each(seed, args.count, args.output.fail_on_unknown)

@@ -6,7 +6,8 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::{Context, Result};
-use rashomon_harness::{Cluster, Host, Hosts, Plan, SharedState};
+use rashomon_harness::{ClientSource, Cluster, Host, Hosts, Plan, SharedState};
+use rashomon_nemesis::linux::NetNamespace;
 use rashomon_nemesis::{FaultInjector, Node};
 use rashomon_raft::server::NodeId;
 use rashomon_sandbox::{Inside, NodeCommand, Sandbox, UnexpectedExit, last_lines};
@@ -59,7 +60,13 @@ impl RunningCluster {
                 let addresses = connect(hosts)?;
                 let access = Arc::new(access(hosts, &addresses)?);
                 let shared = SharedState::default();
-                let nodes = Nodes { addresses: addresses.into(), folder: folder.into(), access, shared };
+                let nodes = Nodes {
+                    addresses: addresses.into(),
+                    folder: folder.into(),
+                    access,
+                    namespaces: Vec::new(),
+                    shared,
+                };
                 return Ok(Self { nodes, servers: Servers::Foreign(hosts.clone()) });
             }
         };
@@ -85,6 +92,7 @@ impl RunningCluster {
             addresses: hosts.iter().map(address).collect(),
             folder: folder.into(),
             access: Arc::default(),
+            namespaces: client_namespaces(plan, &sandbox, inside)?,
             shared: SharedState::default(),
         };
         let exits = Mutex::new(Exits { reported: Vec::new(), new });
@@ -176,6 +184,14 @@ impl RunningCluster {
         }
         Ok(())
     }
+}
+
+/// A network namespace for the client programs of each node, if partitions must cut them off.
+fn client_namespaces(plan: &Plan, sandbox: &Sandbox, inside: &Inside) -> Result<Vec<Arc<NetNamespace>>> {
+    if !plan.faults.cuts_clients || plan.system.client_source() != ClientSource::Namespace {
+        return Ok(Vec::new());
+    }
+    sandbox.nodes().map(|node| Ok(Arc::new(Sandbox::add_client_host(inside, node)?))).collect()
 }
 
 fn wrong_port(node: Node, address: SocketAddr, listening: &BTreeSet<SocketAddr>) -> Option<WrongPort> {

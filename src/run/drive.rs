@@ -13,6 +13,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 use crate::clients::{RunClient, is_invalid};
+use crate::run::catch_up::Acknowledged;
 use crate::run::stop::Stop;
 use crate::run::traffic::{Traffic, is_write};
 
@@ -32,6 +33,7 @@ pub(crate) struct Drive {
     copy_read: Option<Call>,
     pub(crate) counts: Counts,
     pub(super) traffic: Traffic,
+    pub(super) acknowledged: Acknowledged,
 }
 
 /// Operations so far, by outcome.
@@ -68,6 +70,7 @@ impl Drive {
             copy_read: plan.system.copy_read(plan),
             counts: Counts::default(),
             traffic: Traffic::default(),
+            acknowledged: Acknowledged::default(),
         }
     }
 
@@ -164,7 +167,7 @@ impl Drive {
         Arc::clone(&self.recorder)
     }
 
-    fn generator(&self) -> std::sync::MutexGuard<'_, Box<dyn Generator>> {
+    pub(super) fn generator(&self) -> std::sync::MutexGuard<'_, Box<dyn Generator>> {
         self.generator.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -207,6 +210,7 @@ impl Drive {
         }
         self.recorder.complete(*process, Some(&node), is_final, call, outcome.clone());
         self.counts.count(&outcome);
+        self.acknowledged.record(call, &outcome);
         if matches!(outcome, Outcome::Info(_)) {
             *process = self.process_after(*process);
         }

@@ -40,8 +40,15 @@ pub(crate) fn judge(evidence: &Evidence<'_>, results: Vec<CheckResult>, idle: Ve
         results.into_iter().map(|result| (result.checker, result.anomalies)).unzip();
     let anomalies = anomalies.concat();
     let Evidence { plan, lifecycle, violated, .. } = *evidence;
-    let result =
-        RunResult { plan, anomalies: &anomalies, faults: &faults, statistics: &statistics, lifecycle, violated };
+    let result = RunResult {
+        plan,
+        operations: evidence.operations,
+        anomalies: &anomalies,
+        faults: &faults,
+        statistics: &statistics,
+        lifecycle,
+        violated,
+    };
     let remarks = plan.system.remarks(&result);
     let guarded = if guards.iter().all(|guard| guard.held) { Verdict::Valid } else { Verdict::Unknown };
     let verdict = checkers.iter().fold(guarded, |verdict, checker| verdict.worse(checker.verdict));

@@ -3,6 +3,7 @@
 //! [`run_in`] defines this order, so that no workload can skip a phase. All faults are healed before anything waits for a
 //! client. Every phase has a deadline, and a file of its own with the details.
 
+mod catch_up;
 mod client_guards;
 mod conclusion;
 mod drive;
@@ -100,6 +101,9 @@ async fn run_through(
         }
 
         progress.phase("final reads");
+        if lifecycle.settled_after_ms.is_some() {
+            run.let_replicas_catch_up().await?;
+        }
         lifecycle.final_reads = run.final_reads(lifecycle.settled_after_ms.is_some()).await?;
         Ok(())
     }

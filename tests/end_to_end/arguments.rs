@@ -79,3 +79,21 @@ fn list_names_everything_that_can_be_chosen() {
     let bugs = ask(&["list", "bugs"]);
     assert!(bugs.stdout.lines().all(|line| line.len() > 40), "each bug is described: {}", bugs.stdout);
 }
+
+#[test]
+fn an_option_that_would_be_ignored_is_an_error() {
+    let odd = "tests/end_to_end/odd_server.toml";
+    let hosts = ["test", "redis", "--hosts", "localhost:1"];
+    refused(&["test", odd, "--nodes", "3", "--fault-target", "leader"], &["--fault-target leader", "add `leader`"]);
+    refused(&["test", odd, "--partition-clients"], &["--partition-clients needs partitions"]);
+    refused(&["test", odd, "--consistency", "serializable"], &["register", "--consistency serializable"]);
+    refused(&["test", odd, "--hosts", "localhost:1", "--user", "me"], &["does not support --user"]);
+    refused(&["test", "txn", "--consistency", "linearizable"], &["--consistency linearizable"]);
+    refused(&["test", "lock", "--consistency", "sequential"], &["--consistency sequential"]);
+    refused(&["test", "examples/postgres", "--workload", "bank", "--consistency", "read-committed"], &["allows every"]);
+    refused(&["test", "--threads", "2"], &["--threads", "--simulate"]);
+    refused(&["test", "raft", "--hosts", "localhost:1", "--bug", "RR-01"], &["--bug", "--hosts"]);
+    refused(&[&hosts[..], &["--set", "appendfsync=no"]].concat(), &["--set appendfsync", "--hosts"]);
+    refused(&[&hosts[..], &["--binary", "redis-server=/bin/sh"]].concat(), &["--binary", "Rashomon starts"]);
+    refused(&[&hosts[..], &["--kill-command", "true"]].concat(), &["--start-command"]);
+}

@@ -89,10 +89,10 @@ pub struct Request {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Statuses {
-    /// The operation happened. By default 200 to 299.
+    /// The operation happened. By default 200 to 299, without 202.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub ok: Vec<u16>,
-    /// The operation certainly did not happen, and never will. By default 300 to 499, without 303 and 408.
+    /// The operation certainly did not happen, and never will. By default 400 to 498, without 408; for reads also 300 to 399.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub fail: Vec<u16>,
     /// The outcome is unknown. By default all others.

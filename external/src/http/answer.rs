@@ -3,19 +3,22 @@
 use rashomon_history::{Call, Outcome};
 use serde_json::{Map, Value as Json, json};
 
+use super::cut_off::PossibleResults;
 use crate::description::http::{Request, Statuses};
 use crate::numbers;
 use crate::reason::{INVALID, reason};
 
-/// A whole response.
+/// A response, as far as it arrived.
 pub(super) struct Response {
     pub(super) status: u16,
     pub(super) body: Vec<u8>,
+    /// Whether the end of the body was marked, by `Content-Length` or by the last chunk.
+    pub(super) has_end: bool,
 }
 
 /// The meaning of a status code.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Meaning {
+pub(super) enum Meaning {
     Ok,
     Fail,
     Info,
@@ -25,15 +28,30 @@ enum Meaning {
 
 impl Response {
     /// The outcome of the call; an error if the response can't be understood.
-    pub(super) fn outcome(&self, call: &Call, request: &Request, shared: &Statuses) -> Result<Outcome, String> {
+    pub(super) fn outcome(
+        &self,
+        call: &Call,
+        request: &Request,
+        shared: &Statuses,
+        possible: &PossibleResults,
+    ) -> Result<Outcome, String> {
         let returns_value = matches!(call, Call::Read { .. } | Call::Dequeue { .. } | Call::Drain { .. });
         let refused = || reason(format_args!("{}HTTP {}: {}", self.code_of_lock(call), self.status, self.beginning()));
         let invalid = |problem: String| {
             reason(format_args!("{INVALID} the server to {}: {problem}: {}", call.f(), self.beginning()))
         };
-        match meaning(self.status, [&request.status, shared], returns_value) {
+        // Other results only count if the description contains a pointer to them.
+        let has_result = returns_value || matches!(call, Call::Txn { .. }) || request.value.is_some();
+        let default = || default_meaning(self.status, returns_value, call.only_reads());
+        match listed_meaning(self.status, request, shared).unwrap_or_else(default) {
+            Meaning::Ok if !self.has_end && possible.may_be_cut_off(call, &self.body, has_result) => {
+                let body = self.beginning();
+                Ok(Outcome::Info(reason(format_args!(
+                    "the response has no Content-Length and may be cut off: {body:?}"
+                ))))
+            }
             Meaning::Ok => {
-                let fields = self.fields(call, request, returns_value).map_err(invalid)?;
+                let fields = self.fields(call, request, has_result).map_err(invalid)?;
                 Outcome::of_completion(fields, call).map_err(invalid)
             }
             Meaning::Nil => {
@@ -46,7 +64,7 @@ impl Response {
     }
 
     /// The fields of the completion.
-    fn fields(&self, call: &Call, request: &Request, returns_value: bool) -> Result<Map<String, Json>, String> {
+    fn fields(&self, call: &Call, request: &Request, has_result: bool) -> Result<Map<String, Json>, String> {
         let mut fields = Map::from_iter([("type".into(), json!("ok"))]);
         let name = match call {
             Call::Cas { .. } => "swapped",
@@ -54,8 +72,7 @@ impl Response {
             Call::Acquire { .. } => "token",
             _ => "value",
         };
-        // Other results only count if the description contains a pointer to them.
-        if returns_value || matches!(call, Call::Txn { .. }) || request.value.is_some() {
+        if has_result {
             let value = self.value(request.value.as_deref().unwrap_or_default())?;
             if name != "value" && value.is_null() {
                 return Err("it has no result".into());
@@ -73,8 +90,12 @@ impl Response {
         let json = serde_json::from_str(text);
         match json {
             Ok(Json::Null) => Ok(Json::Null),
-            Ok(json) => json.pointer(pointer).cloned().ok_or_else(|| format!("it has no {pointer}")),
-            Err(_) if !pointer.is_empty() => Err(format!("it is not JSON, so there is no {pointer}")),
+            Ok(json) => {
+                json.pointer(pointer).cloned().ok_or_else(|| format!("it has no {pointer} (the field `value`)"))
+            }
+            Err(_) if !pointer.is_empty() => {
+                Err(format!("it is not JSON, so there is no {pointer} (the field `value`)"))
+            }
             Err(_) if text.is_empty() => Ok(Json::Null),
             Err(_) => Ok(text.into()),
         }
@@ -95,19 +116,22 @@ impl Response {
     }
 }
 
-/// The first of `statuses` that lists the code decides.
-fn meaning(status: u16, statuses: [&Statuses; 2], returns_value: bool) -> Meaning {
-    for Statuses { ok, fail, info, nil } in statuses {
+/// The meaning that the description gives to a status code. The lists of the request come first.
+pub(super) fn listed_meaning(status: u16, request: &Request, shared: &Statuses) -> Option<Meaning> {
+    [&request.status, shared].into_iter().find_map(|Statuses { ok, fail, info, nil }| {
         let lists = [(ok, Meaning::Ok), (fail, Meaning::Fail), (info, Meaning::Info), (nil, Meaning::Nil)];
-        if let Some((_, meaning)) = lists.into_iter().find(|(list, _)| list.contains(&status)) {
-            return meaning;
-        }
-    }
+        lists.into_iter().find_map(|(list, meaning)| list.contains(&status).then_some(meaning))
+    })
+}
+
+fn default_meaning(status: u16, returns_value: bool, only_reads: bool) -> Meaning {
     match status {
         404 if returns_value => Meaning::Nil,
+        // Accepted but not done yet, and two timeouts.
+        202 | 408 | 499 => Meaning::Info,
         200..=299 => Meaning::Ok,
-        // A redirect to the result of what was done, and a server that waited for the rest of the request.
-        303 | 408 => Meaning::Info,
+        // Many servers redirect to the result of what they did.
+        300..=399 if !only_reads => Meaning::Info,
         300..=499 => Meaning::Fail,
         _ => Meaning::Info,
     }
@@ -122,7 +146,12 @@ mod tests {
     fn outcome(status: u16, body: &str, call: &Call, request: Json) -> Result<Outcome, String> {
         let request: Request = serde_json::from_value(request).unwrap();
         let shared = Statuses { fail: vec![503], ..Statuses::default() };
-        Response { status, body: body.into() }.outcome(call, &request, &shared)
+        Response { status, body: body.into(), has_end: true }.outcome(
+            call,
+            &request,
+            &shared,
+            &PossibleResults::default(),
+        )
     }
 
     fn read() -> Call {
@@ -158,8 +187,8 @@ mod tests {
             Ok(Outcome::Info(_)) => "info",
             Err(_) => "invalid",
         };
-        let kinds = [201, 404, 307, 303, 500, 503].map(|status| kind(status, json!("PUT /")));
-        assert_eq!(kinds, ["ok", "fail", "fail", "info", "info", "fail"]);
+        let kinds = [201, 404, 307, 302, 202, 500, 503].map(|status| kind(status, json!("PUT /")));
+        assert_eq!(kinds, ["ok", "fail", "info", "info", "info", "info", "fail"]);
         assert_eq!(kind(503, json!({"request": "PUT /", "status": {"info": [503]}})), "info");
         let reason = outcome(409, "taken", &write, json!("PUT /"));
         assert_eq!(reason, Ok(Outcome::Fail("HTTP 409: taken".into())));

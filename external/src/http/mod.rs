@@ -4,6 +4,7 @@
 
 mod answer;
 mod connection;
+mod cut_off;
 mod request;
 mod trial;
 mod values;
@@ -15,18 +16,19 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use minijinja::Value;
-use rashomon_harness::{Access, http_client};
+use rashomon_harness::http_client;
 use rashomon_history::{Call, Outcome, Returned};
 use reqwest::Url;
-use reqwest::header::LOCATION;
+use reqwest::header::{LOCATION, TRANSFER_ENCODING};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
 use crate::client::{Client, ClientConfig, Future, PauseGate};
-use crate::description::http::HttpApi;
+use crate::description::http::{HttpApi, Request};
 use crate::reason::reason;
-use answer::Response;
+use answer::{Meaning, Response, listed_meaning};
 pub(crate) use connection::{Lost, RESPONSE_BYTES_MAX, body};
+use cut_off::PossibleResults;
 use request::Ready;
 pub(crate) use trial::try_requests;
 pub(crate) use values::{example_nodes, of_node};
@@ -41,19 +43,31 @@ pub(crate) struct HttpClient {
     nodes: Arc<[SocketAddr]>,
     home: SocketAddr,
     values: Value,
+    possible: Arc<PossibleResults>,
     pause_gate: Arc<dyn PauseGate>,
     answered_by: Option<usize>,
     is_broken: bool,
 }
 
+/// The redirects that were followed for one call.
+#[derive(Default)]
+struct Redirects {
+    count: u32,
+    /// The node that got the last request.
+    node: Option<usize>,
+    /// Whether a node that redirected may have changed something.
+    may_have_written: bool,
+}
+
 impl HttpClient {
     pub(crate) fn new(api: &HttpApi, config: &ClientConfig) -> Result<Self, reqwest::Error> {
         Ok(Self {
-            http: http_client(&Access::default()).build()?,
+            http: http_client(&config.access).build()?,
             api: api.clone(),
             nodes: Arc::clone(&config.nodes),
             home: config.nodes[config.home],
             values: of_node(&config.nodes, config.home, &config.settings),
+            possible: config.shared.get_or_create(PossibleResults::default),
             pause_gate: Arc::clone(&config.pause_gate),
             answered_by: None,
             is_broken: false,
@@ -71,12 +85,14 @@ impl HttpClient {
             }
         };
         self.pause_gate.pass().await;
-        let response = timeout_at(until, self.exchange(ready)).await;
+        self.possible.add_call(call);
+        let mut redirects = Redirects::default();
+        let response = timeout_at(until, self.exchange(ready, call, request, &mut redirects)).await;
         self.pause_gate.pass().await;
-        match response {
-            Ok(Ok((node, response))) => {
-                self.answered_by = node;
-                response.outcome(call, request, &self.api.status).unwrap_or_else(Outcome::Info)
+        let outcome = match response {
+            Ok(Ok(response)) => {
+                self.answered_by = redirects.node;
+                response.outcome(call, request, &self.api.status, &self.possible).unwrap_or_else(Outcome::Info)
             }
             Ok(Err(Lost::NotSent(why))) => Outcome::Fail(reason(format_args!("not sent: {why}"))),
             Ok(Err(Lost::Broken(why))) => Outcome::Info(reason(format_args!("sent, then the connection broke: {why}"))),
@@ -84,6 +100,10 @@ impl HttpClient {
                 Outcome::Info(format!("the response is larger than {} MiB", RESPONSE_BYTES_MAX >> 20))
             }
             Err(_) => Outcome::Info("no answer before the deadline".into()),
+        };
+        match outcome {
+            Outcome::Fail(error) if redirects.may_have_written => Outcome::Info(format!("after a redirect: {error}")),
+            outcome => outcome,
         }
     }
 
@@ -99,10 +119,14 @@ impl HttpClient {
         }
     }
 
-    /// Sends the request; to other nodes as well, if one redirects there and the description allows it. Returns the last of
-    /// these nodes with its response.
-    async fn exchange(&self, mut ready: Ready) -> Result<(Option<usize>, Response), Lost> {
-        let (mut redirects, mut answered_by) = (0, None);
+    /// Sends the request; to other nodes as well, if one redirects there and the description allows it.
+    async fn exchange(
+        &self,
+        mut ready: Ready,
+        call: &Call,
+        described: &Request,
+        redirects: &mut Redirects,
+    ) -> Result<Response, Lost> {
         loop {
             let request = self.http.request(ready.method.clone(), ready.url.clone()).headers(ready.headers.clone());
             let request = match ready.body.clone() {
@@ -110,18 +134,28 @@ impl HttpClient {
                 None => request,
             };
             let mut response = request.send().await?;
-            if let Some((node, url)) = self.redirect(&response).filter(|_| redirects < REDIRECTS_MAX) {
-                redirects += 1;
-                ready.url = url;
-                answered_by = Some(node);
-                continue;
-            }
             let status = response.status().as_u16();
-            return Ok((answered_by, Response { status, body: body(&mut response).await? }));
+            if let Some((node, url)) = self.redirect(&response).filter(|_| redirects.count < REDIRECTS_MAX) {
+                let listed = listed_meaning(status, described, &self.api.status);
+                let changed_nothing = call.only_reads() || listed == Some(Meaning::Fail);
+                // Only these two ask for the same request again. Others may point to the result of a write.
+                let is_passed_on = matches!(status, 307 | 308) && url.origin() != ready.url.origin();
+                if matches!(listed, None | Some(Meaning::Fail)) && (changed_nothing || is_passed_on) {
+                    redirects.count += 1;
+                    redirects.node = Some(node);
+                    redirects.may_have_written |= !changed_nothing;
+                    ready.url = url;
+                    continue;
+                }
+            }
+            let mut codings = response.headers().get_all(TRANSFER_ENCODING).iter();
+            let is_chunked = codings.any(|coding| coding.as_bytes().to_ascii_lowercase().ends_with(b"chunked"));
+            let has_end = is_chunked || response.content_length().is_some();
+            return Ok(Response { status, has_end, body: body(&mut response).await? });
         }
     }
 
-    /// The node and the URL that a node redirects to: only another node of the cluster, which may be the leader.
+    /// The node and the URL that a node redirects to: only a node of the cluster, which may be the leader.
     fn redirect(&self, response: &reqwest::Response) -> Option<(usize, Url)> {
         if !self.api.redirects || !matches!(response.status().as_u16(), 301 | 302 | 307 | 308) {
             return None;

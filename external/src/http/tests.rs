@@ -85,11 +85,66 @@ async fn redirects_are_followed_if_allowed_and_only_within_the_cluster() {
     let redirect = format!("307 Temporary Redirect\r\nlocation: http://{leader}/kv/r1");
     let (follower, _requests) = server(&response(&redirect, "")).await;
     let refused = call(API, &[follower, leader], write()).await;
-    assert!(matches!(&refused, Outcome::Fail(why) if why.contains("HTTP 307")), "{refused:?}");
+    assert!(matches!(&refused, Outcome::Info(why) if why.contains("HTTP 307")), "{refused:?}");
     let allowed = API.replace("[http]", "[http]\nredirects = true");
     let answered = call_and_responder(&allowed, &[follower, leader], write()).await;
     assert_eq!(answered, (Outcome::Ok(Returned::Done), Some(1)));
     let request = requests.recv().await.unwrap();
     assert!(request.starts_with("PUT /kv/r1 ") && request.ends_with("12"), "{request}");
-    assert!(matches!(call(&allowed, &[follower], write()).await, Outcome::Fail(_)), "another host is no node");
+    assert!(matches!(call(&allowed, &[follower], write()).await, Outcome::Info(_)), "another host is no node");
+}
+
+#[tokio::test]
+async fn a_write_that_may_have_happened_is_not_sent_again() {
+    let allowed = API.replace("[http]", "[http]\nredirects = true");
+    let (other, mut at_other) = server(&response("200 OK", "{\"value\": 1}")).await;
+    let to_other = format!("302 Found\r\nlocation: http://{other}/kv/r1");
+    for redirect in [&to_other, "302 Found\r\nlocation: /kv/r1", "307 Temporary Redirect\r\nlocation: /done"] {
+        let (node, at_node) = server(&response(redirect, "")).await;
+        let outcome = call(&allowed, &[node, other], write()).await;
+        assert!(matches!(outcome, Outcome::Info(_)), "{redirect}: {outcome:?}");
+        assert_eq!((at_node.len(), at_other.len()), (1, 0), "{redirect}");
+    }
+    let (node, _requests) = server(&response(&to_other, "")).await;
+    let read = call(&allowed, &[node, other], Call::Read { key: "r1".into() }).await;
+    assert_eq!(read, Outcome::Ok(Returned::Value(1.into())));
+    assert!(at_other.recv().await.unwrap().starts_with("GET "));
+    let certain = allowed.replace("[http]", "[http]\nstatus = { fail = [302] }");
+    assert_eq!(call(&certain, &[node, other], write()).await, Outcome::Ok(Returned::Done));
+}
+
+#[tokio::test]
+async fn a_failure_after_a_redirect_is_only_certain_if_the_description_says_so() {
+    let closed = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
+    let (node, _requests) = server(&response(&format!("307 Moved\r\nlocation: http://{closed}/"), "")).await;
+    let allowed = API.replace("[http]", "[http]\nredirects = true");
+    assert!(matches!(call(&allowed, &[node, closed], write()).await, Outcome::Info(_)));
+    let certain = allowed.replace("[http]", "[http]\nstatus = { fail = [307] }");
+    assert!(matches!(call(&certain, &[node, closed], write()).await, Outcome::Fail(_)));
+}
+
+#[tokio::test]
+async fn a_response_that_may_be_cut_off_has_an_unknown_outcome() {
+    let chunked = "HTTP/1.1 200 OK\r\nconnection: close\r\ntransfer-encoding: chunked\r\n\r\n";
+    let cases = [
+        ("HTTP/1.0 200 OK\r\n\r\n12".to_owned(), Some(12)),
+        ("HTTP/1.0 200 OK\r\n\r\n1".to_owned(), None),
+        ("HTTP/1.0 200 OK\r\n\r\n".to_owned(), None),
+        ("HTTP/1.0 200 OK\r\n".to_owned(), None),
+        ("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n1".to_owned(), None),
+        (response("200 OK", "1"), Some(1)),
+        (format!("{chunked}1\r\n1\r\n"), None),
+        (format!("{chunked}1\r\n1\r\n0\r\n\r\n"), Some(1)),
+    ];
+    let description = description(&API.replace(", value = \"/value\"", ""));
+    for (response, expected) in cases {
+        let (node, _requests) = server(&response).await;
+        let (config, deadline) = (config(&[node]), Instant::now() + Duration::from_secs(20));
+        description.client(&config).unwrap().call(&write(), deadline).await;
+        let read = description.client(&config).unwrap().call(&Call::Read { key: "r1".into() }, deadline).await;
+        match expected {
+            Some(value) => assert_eq!(read, Outcome::Ok(Returned::Value(value.into())), "{response}"),
+            None => assert!(matches!(read, Outcome::Info(_)), "{response}: {read:?}"),
+        }
+    }
 }

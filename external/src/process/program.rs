@@ -6,9 +6,11 @@ use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::Stdio;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rashomon_command::{Guard, clean_environment};
+use rashomon_nemesis::linux::NetNamespace;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::{Child, Command};
 
@@ -23,6 +25,7 @@ pub(crate) struct Program {
     /// Variables of the user.
     passed: Vec<(OsString, OsString)>,
     log: PathBuf,
+    namespace: Option<Arc<NetNamespace>>,
 }
 
 /// A running program. It is killed when this is dropped, together with everything that it started.
@@ -59,6 +62,7 @@ impl Program {
             environment,
             passed: description.passed_variables(),
             log: config.log.clone(),
+            namespace: config.namespace.clone(),
         }
     }
 
@@ -81,6 +85,9 @@ impl Program {
             .stderr(self.open_log()?);
         if let Some(folder) = &self.folder {
             command.current_dir(folder);
+        }
+        if let Some(namespace) = &self.namespace {
+            namespace.enter_with(command.as_std_mut());
         }
         let guard = Guard::new(command.as_std_mut())?;
         Ok(Running { child: command.kill_on_drop(true).spawn()?, _guard: guard })

@@ -47,7 +47,7 @@ impl Choices {
         if let Some(bug) = self.bug.as_ref().filter(|bug| self.system.bugs().iter().all(|known| known.id != **bug)) {
             return impossible(format!("{name} has no planted bug {bug}; `rashomon list bugs` shows all"));
         }
-        Ok(())
+        self.check_options(workload)
     }
 
     fn check_environment(&self) -> Result<(), PlanError> {

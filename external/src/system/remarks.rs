@@ -1,0 +1,264 @@
+//! Names the settings and the fields of a description that can make a correct system look wrong.
+//!
+//! A remark never says that a violation is a false alarm. It says what the verdict relies on, and what to change if that is wrong.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use rashomon_checker::Options;
+use rashomon_checker::transactions::Consistency;
+use rashomon_harness::{LockSettings, RunResult, System, has_leases};
+use rashomon_history::{Operation, Outcome, Returned, Value};
+use rashomon_report::statistics::most_frequent_errors;
+use rashomon_report::{Fate, Remark};
+use rashomon_workloads::{AskedConsistency, Parameters, Workload};
+
+use super::DescribedSystem;
+use crate::description::http::{HttpApi, Statuses};
+use crate::{Description, Protocol};
+
+/// The time limit for one more check of the history.
+const RECHECK_TIME: Duration = Duration::from_secs(1);
+const MAX_LISTED_ERRORS: usize = 3;
+/// The levels that databases offer, the strongest first.
+const COMMON_LEVELS: [Consistency; 4] = [
+    Consistency::StrongSessionSerializable,
+    Consistency::Serializable,
+    Consistency::SnapshotIsolation,
+    Consistency::ReadCommitted,
+];
+
+/// All remarks on a run, the most specific first.
+pub(super) fn remarks(system: &DescribedSystem, run: &RunResult<'_>) -> Vec<Remark> {
+    let description = &system.description;
+    let mut remarks = Vec::new();
+    if run.anomalies.iter().any(|anomaly| !anomaly.operations.is_empty()) {
+        remarks.extend(wrong_failures(description, run));
+        remarks.extend(description.http.iter().flat_map(|api| statuses(api, run)));
+        remarks.extend(description.http.as_ref().and_then(|api| redirects(api, run)));
+        remarks.extend(locks(description, run));
+        remarks.extend(copies(run));
+        remarks.extend(weaker_level(run));
+        remarks.extend(settings(system, run));
+    }
+    remarks.extend(log_patterns(description, run));
+    remarks.extend(timeouts(run));
+    remarks
+}
+
+fn remark(setting: &str, text: impl Into<String>) -> Remark {
+    Remark { title: format!("if the system is correct, check {setting}"), text: text.into(), source: None }
+}
+
+/// Whether these operations certainly have these guarantees.
+fn passes(workload: Workload, guarantees: &Parameters, operations: &[Operation]) -> bool {
+    let options = Options { time_budget: Some(RECHECK_TIME), ..Options::default() };
+    let checks = workload.check(guarantees, operations, &options).unwrap_or_default();
+    !checks.is_empty() && checks.iter().all(|check| check.is_broken() == Some(false))
+}
+
+/// The operations that prove the first violation.
+fn witness<'a>(run: &RunResult<'a>) -> impl Iterator<Item = &'a Operation> + use<'a> {
+    let records = run.anomalies.iter().take(1).flat_map(|anomaly| &anomaly.operations);
+    let indexes: BTreeSet<u64> = records.map(|record| record.index).collect();
+    run.operations.iter().filter(move |operation| indexes.contains(&operation.invoke_index))
+}
+
+/// The violation depends on writes that were reported as `fail`.
+fn wrong_failures(description: &Description, run: &RunResult<'_>) -> Option<Remark> {
+    let is_suspect = |operation: &Operation| match (&operation.outcome, description.protocol) {
+        (Outcome::Fail(error), Protocol::Http) => !operation.call.only_reads() && !error.starts_with("not sent"),
+        (Outcome::Fail(_), Protocol::Process) => !operation.call.only_reads(),
+        _ => false,
+    };
+    let mut suspects: Vec<&Operation> = witness(run).filter(|operation| is_suspect(operation)).collect();
+    if suspects.is_empty() {
+        suspects = run.operations.iter().filter(|operation| is_suspect(operation)).collect();
+        let doubted = |operation: &Operation| {
+            let mut operation = operation.clone();
+            if is_suspect(&operation) {
+                operation.outcome = Outcome::Info(String::new());
+            }
+            operation
+        };
+        let operations: Vec<Operation> = run.operations.iter().map(doubted).collect();
+        if suspects.is_empty() || !passes(run.plan.workload, &run.plan.guarantees(), &operations) {
+            return None;
+        }
+    }
+    let errors = most_frequent_errors(suspects.into_iter());
+    let errors: Vec<String> = errors.iter().take(MAX_LISTED_ERRORS).map(|error| format!("{:?}", error.error)).collect();
+    let (setting, advice) = match description.protocol {
+        Protocol::Http => (
+            "`status` in [http]",
+            "If the server may return such a status after a write took effect, remove it from `status = { fail = [...] }`, \
+             and add it to `status = { info = [...] }`.",
+        ),
+        _ => (
+            "when the `client` answers `fail`",
+            "If a write with such an error may take effect, for example after a timeout, the client must answer `info`.",
+        ),
+    };
+    let errors = errors.join(", ");
+    Some(remark(
+        setting,
+        format!("The violation relies on `fail`: that writes with the error {errors} did not happen. {advice}"),
+    ))
+}
+
+/// Status codes that count as success, or as a key without a value.
+fn statuses(api: &HttpApi, run: &RunResult<'_>) -> Vec<Remark> {
+    let listed = |list: fn(&Statuses) -> &Vec<u16>| -> Vec<u16> {
+        let all = api.requests().map(|(_, request)| &request.status).chain([&api.status]);
+        all.flat_map(list).copied().collect::<BTreeSet<_>>().into_iter().collect()
+    };
+    let (mut ok, nil) = (listed(|statuses| &statuses.ok), listed(|statuses| &statuses.nil));
+    ok.retain(|status| ![200, 201, 204].contains(status));
+    let mut remarks = Vec::new();
+    if !ok.is_empty() {
+        let text = format!(
+            "`status = {{ ok = {ok:?} }}` says that such an operation has taken effect. If it may not have, list the status as `info`."
+        );
+        remarks.push(remark("`status.ok` in [http]", text));
+    }
+    let found_nothing = witness(run).any(|operation| operation.outcome == Outcome::Ok(Returned::Value(Value::Nil)));
+    let came_back =
+        run.anomalies.iter().take(1).flat_map(|first| &first.missing).any(|missing| missing.fate != Fate::Lost);
+    if found_nothing && (came_back || !nil.is_empty()) {
+        let nil = if nil.is_empty() { vec![404] } else { nil };
+        let text = format!(
+            "A read found nothing, and `status = {{ nil = {nil:?} }}` says that nothing is stored then. If the server also returns \
+             such a status while it can't read, list it as `info`."
+        );
+        remarks.push(remark("`status.nil` in [http]", text));
+    }
+    remarks
+}
+
+/// A write in the witness may have been applied by the node that redirected it, too.
+fn redirects(api: &HttpApi, run: &RunResult<'_>) -> Option<Remark> {
+    let keys: BTreeSet<_> = witness(run).map(|operation| operation.call.key()).collect();
+    let was_redirected = |operation: &Operation| {
+        keys.contains(&operation.call.key())
+            && !operation.call.only_reads()
+            && operation.responder() != operation.node.as_deref()
+    };
+    let text = "With `redirects = true`, clients sent writes again to the node that a redirect named. If a node may redirect \
+                after a write took effect, that write happened twice.";
+    (api.redirects && run.operations.iter().any(was_redirected)).then(|| remark("`redirects` in [http]", text))
+}
+
+fn locks(description: &Description, run: &RunResult<'_>) -> Option<Remark> {
+    let LockSettings { ttl_ms, fencing, careful, .. } = LockSettings::of(&run.plan.settings);
+    let is_about_tokens = run.anomalies.first()?.kind.contains("token");
+    let (setting, text) = match run.anomalies.first()?.kind.as_str() {
+        _ if !has_leases(run.plan.workload) => return None,
+        _ if is_about_tokens && description.fencing_tokens => (
+            "`fencing_tokens`",
+            "`fencing_tokens = true` says that every grant of a lock has a larger token than all before it.".to_owned(),
+        ),
+        "lost" if !fencing => (
+            "`fencing_tokens`, --set fencing and --set careful",
+            format!(
+                "The guarded store does not check fencing tokens (careful={careful}). So a client whose lease of {ttl_ms} ms \
+                 (--set ttl) ends before its write can overwrite others, with any lock service."
+            ),
+        ),
+        _ if description.promises_leases => (
+            "--set ttl and `promises_leases`",
+            format!(
+                "The check assumes that a lock is held for {ttl_ms} ms after its last renewal. If the server has a shorter lease, \
+                 give it with --set ttl. If locks may be lost earlier, set `promises_leases = false`."
+            ),
+        ),
+        _ => return None,
+    };
+    Some(remark(setting, text))
+}
+
+fn copies(run: &RunResult<'_>) -> Option<Remark> {
+    let guarantees = run.plan.guarantees();
+    let text =
+        "`copies = true` says that all nodes store the same data in the end. The history passes all other checks.";
+    (guarantees.tells_copies
+        && passes(run.plan.workload, &Parameters { tells_copies: false, ..guarantees }, run.operations))
+    .then(|| remark("`copies`", text))
+}
+
+/// The history satisfies a weaker level than the one that was checked.
+fn weaker_level(run: &RunResult<'_>) -> Option<Remark> {
+    let (workload, guarantees) = (run.plan.workload, run.plan.guarantees());
+    // No level excuses a loss.
+    if run.anomalies.iter().any(|anomaly| ["lost", "lost write"].contains(&anomaly.kind.as_str())) {
+        return None;
+    }
+    let has_transactions = Workload::TRANSACTIONS.contains(&workload);
+    let strongest = if has_transactions {
+        AskedConsistency::Transactions(Consistency::default())
+    } else {
+        AskedConsistency::Linearizable
+    };
+    let checked = guarantees.consistency.unwrap_or(strongest);
+    let weaker = match checked {
+        AskedConsistency::Linearizable => vec![AskedConsistency::Sequential],
+        AskedConsistency::Sequential => Vec::new(),
+        AskedConsistency::Transactions(checked) => COMMON_LEVELS
+            .into_iter()
+            .filter(|level| !level.implies(checked))
+            .map(AskedConsistency::Transactions)
+            .collect(),
+    };
+    let satisfied = weaker.into_iter().filter(|level| workload.supports(*level)).find(|level| {
+        passes(workload, &Parameters { consistency: Some(*level), ..guarantees.clone() }, run.operations)
+    });
+    let text = match satisfied {
+        Some(level) => format!(
+            "The history is not {checked}, but it is {level}. If the system promises no more, use --consistency {level}."
+        ),
+        None if workload == Workload::Bank => {
+            "The workload bank needs at least snapshot isolation. Test weaker levels with another --workload."
+                .to_owned()
+        }
+        None if checked == strongest && run.anomalies.first()?.kind == "stale read" => {
+            format!(
+                "The history was checked as {checked}, the default. If reads may be stale, the system promises less."
+            )
+        }
+        None => return None,
+    };
+    Some(remark("--consistency", text))
+}
+
+/// The settings of the run. Those of built-in systems only count if they were changed.
+fn settings(system: &DescribedSystem, run: &RunResult<'_>) -> Option<Remark> {
+    let describe = |setting: rashomon_harness::Setting| {
+        let value = run.plan.settings.get(&setting.name)?;
+        (value != setting.default || !system.is_built_in()).then(|| format!("{}={value}", setting.name))
+    };
+    let settings: Vec<String> = system.settings().into_iter().filter_map(describe).collect();
+    let text = format!("The system may promise less with {} than was checked.", settings.join(", "));
+    (!settings.is_empty()).then(|| remark(&format!("--set {}", settings.join(", ")), text))
+}
+
+fn log_patterns(description: &Description, run: &RunResult<'_>) -> Option<Remark> {
+    let lines = || run.anomalies.iter().filter(|anomaly| anomaly.kind == "error in the log");
+    let patterns = description.fail_on_log.iter();
+    let found: Vec<&String> =
+        patterns.filter(|pattern| lines().any(|line| line.explanation.contains(*pattern))).collect();
+    let text = format!(
+        "`fail_on_log` contains {found:?}. If such lines are harmless, set `fail_on_log` to a list without it."
+    );
+    lines().next().map(|_| remark("`fail_on_log`", text))
+}
+
+/// Most writes took longer than clients wait.
+fn timeouts(run: &RunResult<'_>) -> Option<Remark> {
+    let writes = || run.operations.iter().filter(|operation| !operation.call.only_reads());
+    let late = writes()
+        .filter(|write| matches!(&write.outcome, Outcome::Info(error) if error.contains("before the deadline")));
+    let (late, all, deadline_ms) = (late.count(), writes().count(), run.plan.operation_deadline_ms);
+    let text = format!(
+        "{late} of {all} writes timed out. Clients wait {deadline_ms} ms, and those that mostly write a fifth of that."
+    );
+    (2 * late > all).then(|| remark("--operation-deadline", text))
+}
