@@ -2,8 +2,9 @@
 
 CARGO ?= cargo
 TOOLS = target/tools/installed
+POSTGRES = postgresql python3-psycopg2
 
-.PHONY: demo install dist test known-servers bench lint lint-pipelines fuzz mutants packages build
+.PHONY: demo install dist test known-servers test-postgres bench lint lint-pipelines fuzz mutants packages build
 
 demo: packages build
 	./target/release/rashomon test --out results
@@ -43,7 +44,8 @@ test: export CARGO_PROFILE_DEV_DEBUG = 0
 # Many tests mostly wait for servers.
 test: export RUST_TEST_THREADS = 5
 test: packages
-	{ scripts/packages chromium-headless-shell || echo 'the tests of pages in a browser are skipped'; } & \
+	{ scripts/packages chromium-headless-shell || echo 'the tests of pages in a browser are skipped'; \
+		scripts/packages $(POSTGRES) || echo 'the tests of PostgreSQL are skipped'; } & \
 		$(CARGO) test --workspace --tests --no-run && wait
 	target/debug/rashomon install || echo 'the tests of real systems are skipped'
 	$(CARGO) test --workspace --doc
@@ -52,6 +54,11 @@ test: packages
 # Each server with known behavior, with three seeds, as root and as an ordinary user. `make test` runs each once.
 known-servers: packages
 	RASHOMON_ALL_SEEDS=1 RUST_TEST_THREADS=5 $(CARGO) test --workspace --test end_to_end known_servers
+
+# 28 runs of PostgreSQL, in about 5 minutes.
+test-postgres: packages build
+	scripts/packages $(POSTGRES)
+	scripts/try-postgres
 
 bench: build
 	scripts/bench
