@@ -1,3 +1,4 @@
+use rashomon_checker::verify::Verification;
 use rashomon_history::{Key, MicroOp, Outcome, ProcessId, Returned, Seen, TimeNs, Value};
 
 use super::*;
@@ -159,6 +160,7 @@ fn an_append_of_a_transaction_is_lost_if_no_node_has_it_in_the_end() {
             }
         }
         let checks = Workload::AppendTxn.check(&guaranteeing("serializable"), &history, &Options::default()).unwrap();
+        assert!(checks.iter().all(|check| check.verification == Some(Verification::Verified)), "{checks:?}");
         checks.iter().filter(|check| check.is_broken() != Some(false)).map(|check| check.model).collect()
     };
     assert_eq!(broken([Some(&[1]), Some(&[1])]), [Model::SetFull]);

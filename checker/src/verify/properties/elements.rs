@@ -45,7 +45,7 @@ pub(super) fn are_lost(history: History<'_, '_>, linearizable: bool, clock: &Clo
     for operation in clock.each(history) {
         let (invoked, completed) = (operation.invoke_index, over(operation));
         let shows = match (&operation.call, returned(operation)) {
-            (Call::Add { key, value }, _) => {
+            (Call::Add { key, value } | Call::Append { key, value }, _) => {
                 let added = elements.entry((key, value)).or_insert(never);
                 added.invoked = added.invoked.min(invoked);
                 added.acknowledged = added.acknowledged.min(completed);
