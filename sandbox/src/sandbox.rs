@@ -9,9 +9,10 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Mutex;
+use std::time::Duration;
 
 use rashomon_nemesis::Node;
-use rashomon_nemesis::linux::{Host, NetNamespace, Partitions, beside};
+use rashomon_nemesis::linux::{Host, NetNamespace, Partitions, Processes, beside};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::node::{NodeProcess, process_on};
@@ -128,6 +129,11 @@ impl Sandbox {
     /// Whether the processes of all nodes are traced. Otherwise a crash below a wrapper or a supervisor goes unnoticed.
     pub fn is_traced(&self) -> bool {
         self.processes.values().all(NodeProcess::is_traced)
+    }
+
+    /// By node: how long its threads have waited for a processor.
+    pub fn cpu_waits(&self) -> Vec<Duration> {
+        self.hosts.values().map(|host| Processes::in_network(&host.namespace).cpu_wait()).collect()
     }
 
     /// Kills all processes of all nodes. They are not reported as unexpected exits.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use rashomon_harness::{ClientSource, Cluster, Host, Hosts, Plan, SharedState};
@@ -139,6 +140,12 @@ impl RunningCluster {
         let mut rows = vec![("TCP back-off", backoff)];
         rows.extend(plan.system.programs(plan).map(|programs| ("programs", programs)));
         rows
+    }
+
+    /// By node: how long its threads have waited for a processor. Empty for hosts of the user.
+    pub(crate) fn cpu_waits(&self) -> Vec<Duration> {
+        let Servers::Started { sandbox, .. } = &self.servers else { return Vec::new() };
+        sandbox.cpu_waits()
     }
 
     /// Whether nodes were started whose processes are not traced.

@@ -107,6 +107,7 @@ impl Run<'_> {
         let (started_at, limit) = (Instant::now(), self.plan.system.ready_deadline());
         let mut recovery = Recovery::new(self, started_at + limit)?;
         let mut readers = self.readers()?;
+        let cpu_waits = self.cluster.cpu_waits();
         let (mut interval, mut stalled) = (LOOK_EVERY, Duration::ZERO);
         loop {
             let is_settled = self.watch.is_settled();
@@ -125,7 +126,9 @@ impl Run<'_> {
             }
             let Some(mut problem) = problem else { return Ok(Ok(started_at.elapsed())) };
             if Instant::now() >= recovery.deadline || recovery.has_swallowed_writes() {
-                if stalled > limit / 4 || first_start > limit / 2 {
+                let waited =
+                    self.cluster.cpu_waits().into_iter().zip(cpu_waits).map(|(now, before)| now.saturating_sub(before));
+                if waited.fold(stalled, Duration::max) > limit / 2 || first_start > limit / 2 {
                     problem.details += " This machine may be too slow for this limit: increase ready_s.";
                     problem.is_violation = false;
                 }

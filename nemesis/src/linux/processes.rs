@@ -83,6 +83,16 @@ impl Processes {
         self.list().into_iter().flat_map(thread_states).count()
     }
 
+    /// How long their threads have waited for a processor, in total. Zero if the kernel does not count that.
+    #[must_use]
+    pub fn cpu_wait(self) -> Duration {
+        let wait = |thread: PathBuf| {
+            let counters = fs::read_to_string(thread.join("schedstat")).ok()?;
+            counters.split(' ').nth(1)?.parse().ok().map(Duration::from_nanos)
+        };
+        self.list().into_iter().flat_map(threads).filter_map(wait).sum()
+    }
+
     /// Sends SIGKILL and waits until all processes are dead. Returns their number.
     ///
     /// They are stopped first. Otherwise one process could see another one die, and save its data or start a new one.
