@@ -133,7 +133,7 @@ fn row(listed: &ListedRun) -> Markup {
             td { @if let Some(version) = run.version() { (word(version)) } }
             td.settings { (settings(run)) }
             td { (word(&run.workload)) }
-            td { @for fault in &run.faults { (word(fault)) " " } }
+            td.faults { @for fault in &run.faults { (word(fault)) " " } @if run.faults.is_empty() { span.default.word { "no faults" } } }
             td { strong class=(class) { (verdict(run)) } }
             td.result {
                 @if let Some(found) = run.verdict() {

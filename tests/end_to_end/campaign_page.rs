@@ -120,11 +120,13 @@ fn a_pass_names_the_level_that_was_checked() {
     let Some(mut browser) = Browser::start() else { return };
     browser.open_file(&results.join("report.html"));
     let levels = |cell: &str| {
-        format!("[...document.querySelectorAll('{cell} .checked:first-child')].map((level) => level.innerText)")
+        format!("[...document.querySelectorAll('{cell} .word:first-child')].map((level) => level.innerText)")
     };
     for cell in ["td.sum", "td.checks"] {
         assert_eq!(browser.evaluate(&levels(cell)), json!(["read-committed", "serializable"]), "{cell}");
     }
+    let result = text(&mut browser, "a.result .others");
+    assert_eq!(result, "consistency read-committed", "only the options that differ");
 }
 
 #[test]

@@ -21,24 +21,28 @@ pub(super) struct Name<'a> {
     /// `None` for the default.
     pub(super) faults: Option<&'a str>,
     /// Other options, if they tell this combination from another one.
-    pub(super) others: String,
+    pub(super) others: Vec<String>,
 }
 
 impl<'a> Name<'a> {
-    pub(super) fn of_all(combinations: impl Iterator<Item = &'a Combination> + Clone) -> Vec<Self> {
+    pub(super) fn of_all(mut combinations: impl Iterator<Item = &'a Combination> + Clone) -> Vec<Self> {
         let mut names: Vec<Self> = combinations.clone().map(Self::of).collect();
-        let mut same: HashMap<_, usize> = HashMap::new();
+        // For combinations with the same name: the other options that all of them have.
+        let mut common: HashMap<_, Vec<String>> = HashMap::new();
         for name in &names {
-            *same.entry((name.system, name.settings.clone(), name.workload, name.faults)).or_default() += 1;
+            let options = common.entry(name.key()).or_insert_with(|| name.others.clone());
+            options.retain(|option| name.others.contains(option));
         }
-        let are_all_simulated = combinations.clone().all(Combination::is_simulated);
-        for (name, combination) in names.iter_mut().zip(combinations) {
-            if same.get(&(name.system, name.settings.clone(), name.workload, name.faults)) == Some(&1) {
-                let is_worth_saying = combination.is_simulated() && !are_all_simulated;
-                name.others = if is_worth_saying { SIMULATED.into() } else { String::new() };
-            }
+        let are_all_simulated = combinations.all(Combination::is_simulated);
+        for name in &mut names {
+            let common = &common[&name.key()];
+            name.others.retain(|option| !common.contains(option) || (option == SIMULATED && !are_all_simulated));
         }
         names
+    }
+
+    fn key(&self) -> (&'a str, String, Option<&'a str>, Option<&'a str>) {
+        (self.system, self.settings.clone(), self.workload, self.faults)
     }
 
     fn of(combination: &'a Combination) -> Self {
@@ -64,7 +68,7 @@ impl<'a> Name<'a> {
             }
         }
         name.settings = settings.join(", ");
-        name.others = others.join(", ");
+        name.others = others;
         name
     }
 
@@ -74,7 +78,7 @@ impl<'a> Name<'a> {
             strong { (clip(self.system, 100)) @if !self.settings.is_empty() { " " (clip(&self.settings, 300)) } } " "
             span.note {
                 @if let Some(workload) = self.workload { (workload) " workload, " }
-                @if !self.others.is_empty() { (clip(&self.others, 300)) ", " }
+                @if !self.others.is_empty() { (words(&self.others)) ", " }
                 "faults: " (faults(self.faults))
             }
         }
@@ -82,6 +86,8 @@ impl<'a> Name<'a> {
 }
 
 const SIMULATED: &str = "simulated";
+/// A longer name would not fit on a phone.
+const MAX_UNBROKEN: usize = 36;
 
 /// The kinds of faults, with the colors that they have on all pages.
 pub(super) fn faults(faults: Option<&str>) -> Markup {
@@ -97,9 +103,15 @@ pub(super) fn faults(faults: Option<&str>) -> Markup {
     }
 }
 
-/// The consistency levels and properties that were checked. A line never breaks inside a name.
-pub(super) fn checked(names: &[String]) -> Markup {
-    html! { @for (number, name) in names.iter().enumerate() { @if number > 0 { ", " } span.checked { (clip(name, 40)) } } }
+/// A list of names, such as settings. A line never breaks inside a name, not even at a dash.
+pub(super) fn words(names: impl IntoIterator<Item = impl AsRef<str>>) -> Markup {
+    html! {
+        @for (number, name) in names.into_iter().enumerate() {
+            @if number > 0 { ", " }
+            @let name = clip(name.as_ref(), 200);
+            span.word[name.len() <= MAX_UNBROKEN] { (name) }
+        }
+    }
 }
 
 /// The share of lost writes: `84.1 %`.

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use rashomon_report::describe::{clip, ellipsis, sentence};
 use rashomon_report::{Verdict, verdict_class};
 
-use super::name::{checked, faults, share};
+use super::name::{faults, share, words};
 use super::{Page, Tested, mark};
 use crate::LostWrites;
 use crate::summary::distinct;
@@ -51,7 +51,7 @@ impl Page<'_> {
                             thead {
                                 tr {
                                     th { "Settings" } th { "Result" }
-                                    @for column in &columns { th.faults { (faults(*column)) @if column.is_none() { " faults" } } }
+                                    @for column in &columns { th.faults { @match column { None => "default faults", Some("none") => "no faults", Some(_) => (faults(*column)) } } }
                                 }
                             }
                             @for system in systems {
@@ -74,10 +74,10 @@ impl Row<'_> {
         let names = distinct(self.results.iter().flat_map(|tested| &tested.summary.checked));
         html! {
             tr {
-                th scope="row" { @if self.settings.is_empty() { "default" } @else { (clip(self.settings, 200)) } }
-                td.sum { (self.sum()) @if !names.is_empty() { div.note { "checked: " (checked(&names)) } } }
+                th scope="row" { @if self.settings.is_empty() { "default" } @else { (words(self.settings.split(", "))) } }
+                td.sum { (self.sum()) @if !names.is_empty() { div.note { "checked: " (words(&names)) } } }
                 @for column in columns {
-                    td.results data-faults=(column.unwrap_or("default faults")) {
+                    td.results data-faults=(match column { None => "default faults", Some("none") => "no faults", Some(kinds) => kinds }) {
                         @for tested in self.results.iter().filter(|tested| tested.name.faults == *column) { (result(tested)) }
                     }
                 }
@@ -113,8 +113,8 @@ fn result(tested: &Tested<'_>) -> Markup {
     html! {
         a class={ "result " (verdict_class(summary.verdict)) } href={ "#" (summary.combination.id) } {
             span aria-hidden="true" { (mark(summary.verdict)) } span.hidden { (summary.verdict) ": " } "\u{a0}"
-            (name.workload.unwrap_or("random workload"))
-            @if !name.others.is_empty() { " " span.others { (clip(&name.others, 100)) } }
+            (words([name.workload.unwrap_or("random workload")]))
+            @if !name.others.is_empty() { " " span.others { (words(&name.others)) } }
             @if let Some(writes) = summary.lost_writes.filter(|writes| writes.lost > 0) { " " span.others { (share(writes)) " lost" } }
         }
     }

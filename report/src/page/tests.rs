@@ -146,6 +146,13 @@ fn the_timeline_opens_at_the_violation_and_shows_faults_and_leaders() {
 }
 
 #[test]
+fn without_a_violation_the_timeline_opens_at_the_first_operation() {
+    let (mut file, history) = stale_read();
+    file.witness.clear();
+    assert_eq!(run(&page(&file, &history))["focus"], serde_json::json!([0.001, 0.045]));
+}
+
+#[test]
 fn the_load_of_each_node_is_shown_if_there_are_several() {
     let mut history = TestHistory::default();
     for (client, node) in ["n1", "n2", "n1", "n1"].into_iter().enumerate() {

@@ -106,12 +106,16 @@ impl Page<'_> {
         Span { from: self.seconds(from), to: self.seconds(to.max(from)), text, color }
     }
 
-    /// The first violation and the time around it, or the whole run.
+    /// The first violation and the time around it, or the run from its first operation on.
     fn focus(&self) -> [f64; 2] {
         let witness = &self.input.verdict.witness;
         let from = witness.iter().map(|record| record.invoked_ns).min().or_else(|| self.broken_invariant());
         let to = witness.iter().map(|record| record.completed_ns.unwrap_or(record.invoked_ns)).max().or(from);
-        let (Some(from), Some(to)) = (from, to) else { return [0.0, self.seconds(self.end)] };
+        let (Some(from), Some(to)) = (from, to) else {
+            // Real servers may need longer to start than the clients run.
+            let start = self.operations.first().map(|first| first.invoked).filter(|start| *start < self.end);
+            return [start.unwrap_or_default(), self.end].map(|time| self.seconds(time));
+        };
         let room = TimeNs((to.0 - from.0) / 3);
         let before = self.operations.partition_point(|operation| operation.invoked < from).saturating_sub(CONTEXT);
         let after = self.operations.partition_point(|operation| operation.invoked <= to) + CONTEXT;
