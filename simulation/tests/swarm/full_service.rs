@@ -13,10 +13,18 @@ use rashomon_systems::kv::{KvApi, KvRequest, KvResponse, OnRaft, Query, Store};
 type Correct = Store<OnRaft>;
 type Outputs = Vec<Output<MessageOf<Correct>, KvResponse>>;
 
-/// The server drops the requests for which this is true.
-type Drops = fn(&KvRequest) -> bool;
+#[derive(Clone, Copy)]
+enum Flaw {
+    /// The server drops the requests for which this is true.
+    Drops(fn(&KvRequest) -> bool),
+    /// A write takes [`SLOW_WRITE_US`], and is lost if the next one arrives earlier, as in a cluster that is overloaded.
+    SlowWrites,
+}
 
-struct Flawed<T>(T, Drops);
+const SLOW_WRITE_US: u64 = 2_000_000;
+
+/// A server or its builder, its flaw, and the slow write in progress with its end.
+struct Flawed<T>(T, Flaw, Option<(Micros, Input<MessageOf<Correct>, KvRequest>)>);
 
 impl Server for Flawed<<Correct as SimulatedSystem>::Server> {
     type Message = MessageOf<Correct>;
@@ -24,8 +32,15 @@ impl Server for Flawed<<Correct as SimulatedSystem>::Server> {
     type Response = KvResponse;
 
     fn step(&mut self, now: Micros, input: Input<Self::Message, KvRequest>, outputs: &mut Outputs) {
-        if !matches!(&input, Input::Request { request, .. } if self.1(request)) {
-            self.0.step(now, input, outputs);
+        if let Some((_, write)) = self.2.take_if(|(end, _)| *end <= now) {
+            self.0.step(now, write, outputs);
+        }
+        match (self.1, &input) {
+            (Flaw::Drops(drops), Input::Request { request, .. }) if drops(request) => {}
+            (Flaw::SlowWrites, Input::Request { request, .. }) if is_write_probe(request) => {
+                self.2 = Some((now.after(SLOW_WRITE_US), input));
+            }
+            _ => self.0.step(now, input, outputs),
         }
     }
 
@@ -34,7 +49,7 @@ impl Server for Flawed<<Correct as SimulatedSystem>::Server> {
     }
 
     fn deadline(&self) -> Micros {
-        self.0.deadline()
+        self.2.iter().map(|(end, _)| *end).fold(self.0.deadline(), Micros::min)
     }
 
     fn status(&self) -> Status {
@@ -46,7 +61,7 @@ impl Build for Flawed<<Correct as SimulatedSystem>::Build> {
     type Server = Flawed<<Correct as SimulatedSystem>::Server>;
 
     fn build(&mut self, node: NodeId, life: u32, recovered: Recovered) -> Result<Self::Server, String> {
-        Ok(Flawed(self.0.build(node, life, recovered)?, self.1))
+        Ok(Flawed(self.0.build(node, life, recovered)?, self.1, None))
     }
 }
 
@@ -60,12 +75,14 @@ fn is_write_probe(request: &KvRequest) -> bool {
 }
 
 /// Each flaw, and the violation that it must cause.
-const FLAWS: [(Drops, Option<&str>); 5] = [
-    (|_| false, None),
-    (|request| reads(request, "client-probe"), Some("client-stuck")),
-    (|request| reads(request, "explored"), Some("request-hangs")),
-    (|request| matches!(request, KvRequest::TransferLeadership { .. }), Some("no-transfer")),
-    (is_write_probe, Some("no-write")),
+const FLAWS: [(Flaw, Option<&str>); 6] = [
+    (Flaw::Drops(|_| false), None),
+    (Flaw::Drops(|request| reads(request, "client-probe")), Some("client-stuck")),
+    (Flaw::Drops(|request| reads(request, "explored")), Some("request-hangs")),
+    (Flaw::Drops(|request| matches!(request, KvRequest::TransferLeadership { .. })), Some("no-transfer")),
+    (Flaw::Drops(is_write_probe), Some("no-write")),
+    // The check itself must not cause the overload.
+    (Flaw::SlowWrites, None),
 ];
 
 struct FlawedStore;
@@ -77,7 +94,7 @@ impl SimulatedSystem for FlawedStore {
     type Invariants = NoInvariants;
 
     fn build(plan: &Plan) -> Self::Build {
-        Flawed(Correct::build(plan), FLAWS[plan.settings.parsed::<usize>("flaw").unwrap()].0)
+        Flawed(Correct::build(plan), FLAWS[plan.settings.parsed::<usize>("flaw").unwrap()].0, None)
     }
 
     fn api() -> KvApi {
@@ -122,7 +139,7 @@ impl SimulatedSystem for FlawedStore {
 }
 
 #[test]
-fn a_server_that_drops_one_kind_of_request_is_reported() {
+fn a_server_that_drops_one_kind_of_request_is_reported_and_a_slow_one_is_not() {
     let choices = Choices::new(SystemRef::new(Store(OnRaft))).simulated();
     let choices = Choices { nodes: Some(3), nemesis: Some(Vec::new()), ..choices };
     for (flaw, (_, expected)) in FLAWS.into_iter().enumerate() {

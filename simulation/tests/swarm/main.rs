@@ -3,5 +3,4 @@
 mod detection;
 mod full_service;
 mod random_plans;
-mod slow_network;
 mod tuning;
