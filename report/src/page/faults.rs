@@ -9,13 +9,16 @@ use crate::statistics::{FaultAvailability, FaultInterval};
 /// Rows of the table of faults.
 const MAX_ROWS: usize = 200;
 
-/// A short description of a fault: `#3 partition: n1 | n2 n3`.
+/// A short description of a fault: `#3 partition: n1 | n2 n3`. If its target is a role such as the leader, the confirmation
+/// names the nodes.
 pub(super) fn label(fault: &FaultInterval) -> String {
-    if fault.detail.is_empty() {
-        format!("#{} {}", fault.number, fault.kind)
-    } else {
-        format!("#{} {}: {}", fault.number, fault.kind, clip(&fault.detail, 160))
-    }
+    let effect = if fault.failed.is_some() { " (did not take effect)" } else { "" };
+    let names_a_node = fault.targets.nodes.iter().any(|node| fault.detail.contains(node));
+    let proof = fault.confirmed.as_ref().filter(|_| !names_a_node && fault.failed.is_none());
+    let details = [fault.detail.as_str(), proof.map_or("", |(_, proof)| proof)];
+    let details: Vec<&str> = details.into_iter().filter(|detail| !detail.is_empty()).collect();
+    let colon = if details.is_empty() { "" } else { ": " };
+    format!("#{} {}{effect}{colon}{}", fault.number, fault.kind, clip(&details.join("; "), 160))
 }
 
 impl Page<'_> {

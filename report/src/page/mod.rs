@@ -86,8 +86,8 @@ impl Page<'_> {
         html! {
             (self.header())
             main {
-                (self.timeline())
-                (self.anomalies())
+                // The timeline shows a proof that consists of operations, but not a crash.
+                @if self.input.verdict.witness.is_empty() { (self.anomalies()) (self.timeline()) } @else { (self.timeline()) (self.anomalies()) }
                 (self.server_logs())
                 (self.messages())
                 (self.tiles())

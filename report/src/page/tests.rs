@@ -323,3 +323,28 @@ fn violations_of_one_kind_take_one_row_and_the_first_proof_is_open() {
     assert!(folded.starts_with("<summary>59 more examples") && !folded.contains(" open>"), "{folded}");
     assert!(folded.contains("<h3>lost-update</h3>"), "a frequent kind hides no other: {folded}");
 }
+
+#[test]
+fn a_crash_shows_the_end_of_its_log_before_the_timeline() {
+    let (mut file, history) = stale_read();
+    let explanation = "The end of node.log:\n| Traceback\n|   in <module>".into();
+    file.anomalies = vec![crate::Anomaly { kind: "crash".into(), explanation, ..crate::Anomaly::default() }];
+    file.witness.clear();
+    let page = page(&file, &history);
+    let (before, _) = page.split_once("id=\"timeline\"").unwrap();
+    assert!(before.contains("node.log:</p><pre class=\"log\">Traceback\n  in &lt;module&gt;</pre>"), "{before}");
+}
+
+#[test]
+fn faults_in_the_timeline_name_their_nodes_and_say_if_they_failed() {
+    let mut history = TestHistory::default();
+    history.ok(0, "n1", MS, 9 * MS, "read", "x", "1");
+    for (number, detail) in [(0, "the leader"), (1, "n2"), (2, "n2")] {
+        history.fault_begins((number + 1) * MS, number, "pause", detail, &serde_json::json!({"nodes": ["n2"]}));
+        history.fault(5 * MS, number, "pause", "confirmed", "n2 is stopped");
+    }
+    history.fault(6 * MS, 2, "pause", "failed", "n2 responded");
+    let labels: Vec<String> =
+        crate::statistics::fault_intervals(&history.build()).iter().map(super::faults::label).collect();
+    assert_eq!(labels, ["#0 pause: the leader; n2 is stopped", "#1 pause: n2", "#2 pause (did not take effect): n2"]);
+}
