@@ -1,6 +1,6 @@
 //! A whole history: the operations of its clients and the events of its faults.
 
-use crate::{Call, LogDetails, NemesisEvent, Outcome, ProcessId, TimeNs};
+use crate::{Call, LogDetails, NemesisEvent, Outcome, ProcessId, TimeNs, etcd};
 use std::sync::Arc;
 
 /// A valid history: every completion has an invocation, each process has at most one open operation and none after an
@@ -11,6 +11,8 @@ pub struct History {
     pub(crate) nemesis: Vec<NemesisEvent>,
     pub(crate) torn: Torn,
     pub(crate) lacks_times: bool,
+    pub(crate) notes: Vec<String>,
+    pub(crate) etcd: Option<Vec<etcd::Exchange>>,
 }
 
 /// What is missing at the end of a history after a crash.
@@ -126,6 +128,18 @@ impl History {
     #[must_use]
     pub fn has_times(&self) -> bool {
         !self.lacks_times
+    }
+
+    /// Sentences about how the file was interpreted, and about what was left out.
+    #[must_use]
+    pub fn notes(&self) -> &[String] {
+        &self.notes
+    }
+
+    /// For a report of etcd's robustness tests: all details of each operation, in the same order.
+    #[must_use]
+    pub fn etcd(&self) -> Option<&[etcd::Exchange]> {
+        self.etcd.as_deref()
     }
 
     /// Bytes of an incomplete last line, which were left out. The run was killed while it wrote the line.

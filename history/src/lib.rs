@@ -10,6 +10,7 @@
 mod brief;
 mod call;
 mod error;
+pub mod etcd;
 mod event;
 mod history;
 mod intern;
@@ -31,7 +32,9 @@ pub use event::{
 pub use history::{EventRef, History, Operation};
 pub use log_details::LogDetails;
 pub use outcome::{Outcome, Record, Returned};
-pub use read::{Format, IndependentKeys, ReadBudget, ReadOptions, history_file, parse_history, read_history};
+pub use read::{
+    CallName, CallNames, Format, IndependentKeys, ReadBudget, ReadOptions, history_file, parse_history, read_history,
+};
 pub use recorder::Recorder;
 pub use recording::{OpenOperation, Recording};
 pub use value::{Text, Value};

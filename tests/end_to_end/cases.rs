@@ -1,43 +1,50 @@
-//! Small inputs modeled on public bug reports, with the expected answer for each.
-//!
-//! They are stored beside the project, in `../shared/data` or in the folder `RASHOMON_DATA`. If they are missing, the
-//! test is skipped.
+//! Small inputs modeled on public bug reports and questions. In each folder, `cases.tsv` lists the expected exit codes,
+//! and a regular expression for the output.
 
-use std::path::PathBuf;
+use std::path::Path;
 
-use crate::rashomon::ask;
+use regex_lite::Regex;
 
-/// This history reads a value that was never written, but the list expects `valid`.
-const WRONG_IN_THE_LIST: &str = "operations-array.json";
+use crate::rashomon::{Answer, rashomon};
 
-#[test]
-fn histories_from_bug_reports_get_the_right_answer_on_the_first_try() {
-    let beside = concat!(env!("CARGO_MANIFEST_DIR"), "/../shared/data");
-    let root = std::env::var_os("RASHOMON_DATA").map_or_else(|| PathBuf::from(beside), PathBuf::from);
-    let folder = root.join("cases");
-    let Ok(cases) = std::fs::read_to_string(folder.join("cases.tsv")) else {
-        println!("skipped: there is no {}; set RASHOMON_DATA to where the data is", folder.display());
-        return;
-    };
+/// Whether the output matches. `^(?![\s\S]*PATTERN)` means that `PATTERN` must not occur.
+fn matches(pattern: &str, output: &str) -> bool {
+    match pattern.strip_prefix(r"^(?![\s\S]*").and_then(|rest| rest.strip_suffix(')')) {
+        Some(forbidden) => !matches(forbidden, output),
+        None => Regex::new(pattern).expect("a regular expression").is_match(output),
+    }
+}
+
+fn run_cases(folder: &str) {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(folder);
+    let cases = std::fs::read_to_string(folder.join("cases.tsv")).expect("the list of cases");
+    assert!(cases.lines().count() > 1, "no cases");
     let mut wrong = Vec::new();
     for case in cases.lines().skip(1) {
-        let [files, arguments, codes, says, why] = case.split('\t').collect::<Vec<_>>()[..] else {
+        let [files, arguments, codes, pattern, reason] = case.split('\t').collect::<Vec<_>>()[..] else {
             panic!("five columns, not {case:?}");
         };
-        if files == WRONG_IN_THE_LIST {
-            continue;
-        }
-        let files: Vec<String> = files.split(' ').map(|file| folder.join(file).display().to_string()).collect();
-        let mut command = vec!["check"];
-        command.extend(arguments.split_whitespace());
-        command.extend(files.iter().map(String::as_str));
-        let answer = ask(&command);
+        let mut command = rashomon(&["check"]);
+        command.current_dir(&folder).args(arguments.split_whitespace()).args(files.split(' '));
+        let answer = Answer::from(command.output().expect("the binary starts"));
         let code = answer.code.map_or_else(|| "none".into(), |code| code.to_string());
-        let said = answer.stdout + &answer.stderr;
-        let is_code_right = codes == "*" || codes.split('|').any(|wanted| wanted == code);
-        if !is_code_right || !said.contains(says) || said.contains("panicked") || said.len() > 4_000 {
-            wrong.push(format!("{command:?}: {code}, wanted {codes} and {says:?}, because {why}: {said}"));
+        let output = answer.stdout + &answer.stderr;
+        let is_code_right = codes == "*" || codes.split('|').any(|expected| expected == code);
+        if !is_code_right || !matches(pattern, &output) || output.contains("panicked") || output.len() > 4_000 {
+            wrong.push(format!(
+                "{files} {arguments}: {code}, expected {codes} and {pattern:?}, because {reason}: {output}"
+            ));
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn histories_from_bug_reports_get_the_right_answer_on_the_first_try() {
+    run_cases("cases");
+}
+
+#[test]
+fn histories_with_unusual_values_get_the_right_answer_and_a_true_explanation() {
+    run_cases("cases-2");
 }

@@ -6,10 +6,11 @@ use crate::models::{
     self, AppendList, Counter, FencedMutex, GrowSet, HistoryModel, KeyValue, OwnedMutex, Queue, ReentrantFencedMutex,
     ReentrantMutex, Register, Scope, Semaphore, VersionedRegister, check_history, check_sequential,
 };
-use crate::properties::{BankRules, Property, PropertyReport, PropertyVerdict, PropertyWhy};
+use crate::properties::{BankRules, Property, PropertyReport, PropertyVerdict, PropertyWhy, check_etcd};
 use crate::transactions::{Consistency, TransactionOptions, TransactionReport, TransactionVerdict, check_transactions};
 use crate::verify::{Verification, verify_history, verify_property, verify_sequential, verify_transactions};
 use crate::{Options, Report};
+use rashomon_history::etcd::Exchange;
 use rashomon_history::{Call, Operation, Value};
 
 use super::drains::Drained;
@@ -117,6 +118,28 @@ impl Model {
         let operations = drained.map(Drained::restored).or(translated);
         Ok(Checked { model: self, answer, verification, operations, alternatives: Vec::new() })
     }
+
+    /// Checks a report of etcd's robustness tests. `exchanges` has the details of each operation.
+    ///
+    /// # Errors
+    /// [`ModelError`] if this is not the model of etcd, or another consistency level was requested.
+    pub fn check_etcd(
+        self,
+        parameters: &Parameters,
+        operations: &[Operation],
+        exchanges: &[Exchange],
+        options: &Options,
+    ) -> Result<Checked, ModelError> {
+        if self != Self::Etcd {
+            return Err(ModelError::EtcdReport);
+        }
+        let strict = AskedConsistency::Transactions(Consistency::StrictSerializable);
+        if parameters.consistency.is_some_and(|level| ![AskedConsistency::Linearizable, strict].contains(&level)) {
+            return Err(Check { model: self, parameters, operations, options }.wrong_level("linearizable"));
+        }
+        let answer = Answer::Property(check_etcd(operations, exchanges, options)?);
+        Ok(Checked { model: self, answer, verification: None, operations: None, alternatives: Vec::new() })
+    }
 }
 
 struct Check<'a> {
@@ -180,6 +203,7 @@ impl Check<'_> {
             }
             Model::Fencing => self.property(&Property::Fencing),
             Model::Commit => self.property(&Property::Commit),
+            Model::Etcd => Err(ModelError::EtcdReport),
             Model::Copies => self.property(&Property::Copies),
             Model::Bank => self.property(&Property::Bank(BankRules {
                 accounts: None,

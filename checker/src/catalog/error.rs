@@ -32,6 +32,9 @@ pub enum ModelError {
         "no model fits these calls and responses; name one with --model, or record what each read returned as one value"
     )]
     NoneFits,
+    /// A report of etcd has another model, or another history has the model of etcd.
+    #[error("the model etcd and the report folders of etcd's robustness tests only fit each other; leave out --model")]
+    EtcdReport,
     /// The initial value has the wrong type.
     #[error("the initial value of the model {model} must be a number, not {initial:?}; change --init")]
     Initial {

@@ -82,7 +82,9 @@ impl Model {
             Self::Stack
         } else if has(Feature::Transfer) {
             Self::Bank
-        } else if has(Feature::Increment) && (has(Feature::Txn) || has(Feature::ReadMap)) {
+        } else if has(Feature::Increment) && (has(Feature::Txn) || has(Feature::ReadMap) || has(Feature::ReadList))
+            || has(Feature::AddNumber) && (has(Feature::Txn) || has(Feature::ReadMap))
+        {
             Self::Counters
         } else if has(Feature::Txn) {
             of_transactions(operations)

@@ -122,6 +122,8 @@ models! {
     Fencing = "fencing", "a protected resource accepts no older fencing tokens: add or write that returns its number and token";
     /// Whether all nodes have the same data.
     Copies = "copies", "all nodes of a store with versions have the same data: read of all local data of a node";
+    /// The key-value store of etcd.
+    Etcd = "etcd", "report folders of etcd's robustness tests: ranges, transactions, leases and watches match the revisions";
     /// Whether transactions are atomic.
     Commit = "commit", "all nodes make the same decisions, and transactions are atomic: txn, read of decisions";
 }

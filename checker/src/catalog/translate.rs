@@ -9,7 +9,7 @@ use super::Model;
 impl Model {
     /// The operations in the form that the model expects; `None` if they already have it.
     ///
-    /// Sets treat writes as adds. Banks treat lists as the balances of the accounts 0, 1, ... Models without versions
+    /// Sets treat writes as adds. Lists are the values of the accounts or counters 0, 1, ... Models without versions
     /// ignore them. If registers have an initial value, nil still means an empty list.
     pub(super) fn translate(self, operations: &[Operation], initial: &Value) -> Option<Vec<Operation>> {
         if matches!(self, Self::ListAppend | Self::RwRegister) && *initial != Value::Nil {
@@ -17,6 +17,10 @@ impl Model {
             return Some(self.translate(&operations, &Value::Nil).unwrap_or(operations));
         }
         let inserts = matches!(self, Self::Set | Self::SetFull);
+        let is_numbered = |key: &Key| key.as_str().is_empty() || key.as_str().parse::<usize>().is_ok();
+        let has_numbered_keys = self == Self::Bank
+            || self == Self::Counters
+                && operations.iter().filter_map(|operation| operation.call.key()).all(is_numbered);
         let has_versions = match self {
             Self::Register
             | Self::KeyValue
@@ -32,7 +36,7 @@ impl Model {
         let is_foreign = |operation: &Operation| {
             inserts && matches!(operation.call, Call::Write { .. })
                 || !has_versions && matches!(operation.outcome, Outcome::Ok(Returned::Versioned { .. }))
-                || self == Self::Bank && matches!(operation.outcome, Outcome::Ok(Returned::List(_)))
+                || has_numbered_keys && matches!(operation.outcome, Outcome::Ok(Returned::List(_)))
         };
         let translate = |operation: &Operation| {
             let mut operation = operation.clone();
@@ -42,7 +46,7 @@ impl Model {
             if let (false, Outcome::Ok(Returned::Versioned { returned, .. })) = (has_versions, &operation.outcome) {
                 operation.outcome = Outcome::Ok(returned.as_ref().clone());
             }
-            if let (Self::Bank, Outcome::Ok(Returned::List(balances))) = (self, &operation.outcome) {
+            if let (true, Outcome::Ok(Returned::List(balances))) = (has_numbered_keys, &operation.outcome) {
                 let accounts = balances.iter().enumerate();
                 let balances = accounts.map(|(account, balance)| (account.to_string().into(), balance.clone()));
                 operation.outcome = Outcome::Ok(Returned::Map(balances.collect()));

@@ -13,6 +13,9 @@ use super::story::Story;
 /// What the reads are compared with.
 struct Bank<'a> {
     accounts: Numbers<&'a Key>,
+    /// The number of accounts that a read may leave out; they come first. A transfer may create or remove the row of an
+    /// account, so if the accounts are not configured, those of transfers count as empty when they are missing.
+    optional: usize,
     total: i128,
     /// The reads that the accounts and the total were taken from, if they were not configured.
     accounts_from: Option<u32>,
@@ -116,7 +119,18 @@ impl<'a> Bank<'a> {
         for key in rules.accounts.iter().flatten() {
             accounts.number(run, key)?;
         }
+        let mut optional = 0;
         if rules.accounts.is_none() {
+            for operation in run.operations {
+                run.step()?;
+                if let (Call::Transfer { from, to, .. }, Outcome::Ok(_) | Outcome::Info(_)) =
+                    (&operation.call, &operation.outcome)
+                {
+                    accounts.number(run, from)?;
+                    accounts.number(run, to)?;
+                }
+            }
+            optional = accounts.len();
             for (key, _) in balances {
                 accounts.number(run, *key)?;
             }
@@ -127,6 +141,7 @@ impl<'a> Bank<'a> {
             total_from: rules.total.is_none().then_some(position),
             shown: run.filled(accounts.len(), 0)?,
             accounts,
+            optional,
         })
     }
 
@@ -141,12 +156,13 @@ impl<'a> Bank<'a> {
     ) {
         let mut is_whole = true;
         let mut shown = 0;
+        let optional = if matches!(operation.call, Call::Txn { .. }) { 0 } else { self.optional };
         for (key, value) in balances {
             let place = self.accounts.get(key);
             if let Some(place) = place
                 && std::mem::replace(&mut self.shown[place], stamp) != stamp
             {
-                shown += 1;
+                shown += usize::from(place >= optional);
             } else {
                 is_whole = false;
                 let reason = if place.is_some() { "twice" } else { "although the bank has no such account" };
@@ -160,13 +176,13 @@ impl<'a> Bank<'a> {
                 self.tell(run, AnomalyKind::NegativeValue, position, |_| format!("with {value} in account {key}"));
             }
         }
-        if shown < self.accounts.len() {
+        if optional + shown < self.accounts.len() {
             is_whole = false;
             if matches!(operation.call, Call::Txn { .. }) {
                 // A transaction does not have to read all accounts.
                 run.count("partial-read", 1);
             } else {
-                let missing = self.accounts.len() - shown;
+                let missing = self.accounts.len() - optional - shown;
                 self.tell(run, AnomalyKind::MissingKey, position, |_| format!("without {missing} of the accounts"));
             }
         }

@@ -28,6 +28,7 @@ mod commit;
 mod copies;
 mod counter_bounds;
 mod counters;
+mod etcd;
 mod fencing;
 mod lease_lock;
 mod log;
@@ -57,6 +58,7 @@ use crate::models::words;
 use crate::operation::CheckError;
 use crate::options::Options;
 use counter_bounds::Promise;
+pub(crate) use etcd::check_etcd;
 use run::{Halt, Run};
 pub(crate) use run::{completed, plain};
 

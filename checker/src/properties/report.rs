@@ -232,6 +232,14 @@ kinds! {
     NumberReused = "number-reused", "two writes got the same number";
     /// A later write of an object got a smaller number.
     NumberFell = "number-fell", "a later write got a smaller number";
+    /// A request to etcd returned a revision that real time or another request rules out.
+    OldRevision = "old-revision", "a request returned an old revision";
+    /// A response of etcd differs from the store at its revision.
+    WrongResponse = "wrong-response", "a response does not match the store at its revision";
+    /// No request can have created a revision of etcd.
+    UnexplainedRevision = "unexplained-revision", "the store changed without a request";
+    /// A watch of etcd skipped, repeated, reordered or invented an event.
+    WrongEvents = "wrong-events", "a watch did not report the changes of the store exactly and in order";
     /// A transaction was committed at one node and aborted at another.
     Disagreement = "disagreement", "a transaction was committed at one node and aborted at another";
     /// A transaction was still waiting for its decision after all faults had healed.

@@ -9,14 +9,18 @@ pub(crate) fn recorded(lines: &str) -> Vec<Operation> {
     let mut text = String::new();
     for (index, line) in lines.lines().map(str::trim).filter(|line| !line.is_empty()).enumerate() {
         let fields: Vec<&str> = line.splitn(5, ' ').collect();
-        let value = fields.get(4).map_or(String::new(), |value| format!(r#","value":{value}"#));
+        let key = if fields[2] == "txn" { String::new() } else { format!(r#","key":"{}""#, fields[3]) };
+        let is_early_result = fields[1] == "invoke" && ["read", "dequeue", "pop", "drain"].contains(&fields[2]);
+        let value = fields
+            .get(4)
+            .filter(|value| !is_early_result || value.starts_with("null"))
+            .map_or(String::new(), |value| format!(r#","value":{value}"#));
         text += &format!(
-            r#"{{"index":{index},"time":{},"process":{},"type":"{}","f":"{}","key":"{}","node":"n{}"{value}}}"#,
+            r#"{{"index":{index},"time":{},"process":{},"type":"{}","f":"{}","node":"n{}"{key}{value}}}"#,
             index * 1_000_000,
             fields[0],
             fields[1],
             fields[2],
-            fields[3],
             fields[0]
         );
         text.push('\n');

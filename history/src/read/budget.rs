@@ -22,6 +22,7 @@ const EVENT_FACTOR: usize = 32;
 const MEASURE_EVERY_BYTES: usize = 4 << 20;
 
 /// Compares the time and memory that reading takes with the budget.
+#[derive(Clone, Copy)]
 pub(crate) struct Meter {
     budget: ReadBudget,
     began: Instant,

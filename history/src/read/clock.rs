@@ -5,20 +5,21 @@ use crate::brief::brief;
 use crate::read::form::Form;
 
 /// The unit of a file's times, in nanoseconds.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct Unit(u64);
 
 impl Unit {
-    /// Whole numbers are nanoseconds. Fractions are seconds, unless they would be centuries after 1970: those are
-    /// calendar times in milliseconds or microseconds.
-    pub(crate) fn of<'f, 'a: 'f>(times: impl Iterator<Item = &'f Form<'a>> + Clone) -> Self {
-        let fractions = times.filter_map(Form::float).filter(|time| time.fract() != 0.0);
-        Self(match fractions.reduce(f64::max) {
-            None => 1,
-            Some(largest) if largest < 1e10 => 1_000_000_000,
-            Some(largest) if largest < 1e13 => 1_000_000,
-            Some(_) => 1000,
-        })
+    /// The unit of whole numbers.
+    pub(crate) const NANOSECONDS: Self = Self(1);
+
+    /// The unit of a time that has a fraction: seconds, unless that would be centuries after 1970. Then it is a
+    /// calendar time in milliseconds or microseconds. The smallest unit in a file applies to all of its times.
+    pub(crate) fn of_fraction(time: &Form<'_>) -> Option<Self> {
+        Some(Self(match time.float().filter(|time| time.fract() != 0.0)? {
+            ..1e10 => 1_000_000_000,
+            ..1e13 => 1_000_000,
+            _ => 1000,
+        }))
     }
 
     /// Converts a time. `None` if it is unknown, which is written as null or as a negative number.

@@ -6,30 +6,52 @@ use crate::read::form::Form;
 use crate::read::jepsen_words::{is_remark, is_steps, word};
 use crate::read::kafka::steps;
 use crate::read::reading::versioned;
+use crate::read::source::Source;
 use crate::read::text::{PORCUPINE_MARK, event};
-use crate::read::{Format, items};
+use crate::read::{Format, Trouble, items};
 
 /// The maximum number of lines to examine.
 const MOST_LINES: usize = 2000;
 
 /// The format, or an error that says what the file is instead and what to do. A blank file is a history without
 /// events.
-pub(crate) fn detect(bytes: &[u8]) -> Result<Format, String> {
-    if let Some(reason) = foreign(bytes) {
-        return Err(reason.into());
+pub(crate) fn detect(source: &mut Source<'_>) -> Result<Format, Trouble> {
+    let input = source.raw()?;
+    let wrong = |reason: &str| Err(Trouble::File { reason: reason.into() });
+    if let Some(reason) = foreign(input.window()) {
+        return wrong(reason);
     }
-    let text = bytes.trim_ascii_start();
+    let mut input = input.into_text();
+    let text = input.window().trim_ascii_start();
     let is_log = |line: &[u8]| std::str::from_utf8(line).is_ok_and(|line| event(line).is_some());
-    let mut lines = text.split(|&byte| byte == b'\n').take(MOST_LINES);
-    match text.first() {
-        None => Ok(Format::Edn),
-        Some(b'{' | b'(' | b'#' | b';') => Ok(braces(text)),
-        // The time of a log line may be in brackets, too.
-        Some(b'[') if !lines.any(is_log) => Ok(braces(text)),
-        Some(b'<') => Err("HTML or XML, not a history: was a page saved instead of the file?".into()),
-        Some(b'[') => Ok(log(text)),
-        Some(_) if lines.any(is_log) => Ok(log(text)),
-        Some(_) => Err(unknown(text)),
+    // The logs of servers may contain any bytes.
+    let is_binary = memchr::memchr(0, text).is_some();
+    let has_events = || text.split(|&byte| byte == b'\n').take(MOST_LINES).any(is_log);
+    match text {
+        _ if is_binary => {}
+        [] => return Ok(Format::Edn),
+        [b'{' | b'(' | b'#' | b';', ..] => return braces(text),
+        [b'<', ..] => return wrong("HTML or XML, not a history: was a page saved instead of the file?"),
+        // The time or the level of a log line may be in brackets, too.
+        [b'[', rest @ ..] if !rest.first().is_some_and(u8::is_ascii_alphanumeric) && !has_events() => {
+            return braces(text);
+        }
+        _ => {}
+    }
+    let reason = if is_binary { "binary data, not a history".into() } else { unknown(text) };
+    // The setup of a test may fill any number of lines before the first operation.
+    let (mut events, mut is_porcupine) = (0, true);
+    while let Some(line) = input.line()?.filter(|_| events < MOST_LINES) {
+        let line = String::from_utf8_lossy(line.bytes);
+        if let Some(told) = event(&line) {
+            is_porcupine &= is_of_register(told) && (events > 0 || line.contains(PORCUPINE_MARK));
+            events += 1;
+        }
+    }
+    match (events, is_porcupine) {
+        (0, _) => wrong(&reason),
+        (_, true) => Ok(Format::PorcupineEtcd),
+        (_, false) => Ok(Format::JepsenText),
     }
 }
 
@@ -45,20 +67,19 @@ fn foreign(bytes: &[u8]) -> Option<&'static str> {
             "packed by xz: unpack it first, with xz -d; gzip and zstd are read as they are"
         }
         [b'J', b'E', b'P', b'S', b'E', b'N', ..] => "Jepsen's binary file: give the history.edn beside it",
-        _ if memchr::memchr(0, bytes).is_some() => "binary data, not a history",
         _ => return None,
     })
 }
 
 /// Distinguishes JSON from EDN. The names in JSON are strings; in EDN they are keywords.
-fn braces(text: &[u8]) -> Format {
+fn braces(text: &[u8]) -> Result<Format, Trouble> {
     let mut letters = text.iter().filter(|byte| !byte.is_ascii_whitespace() && !b"[({,".contains(byte));
     if matches!(letters.next(), Some(b'"' | b'}')) {
         return json(text);
     }
     match Edn::new(text, false).form() {
-        Ok(op) if is_key_value(&op) => Format::PorcupineKv,
-        _ => Format::Edn,
+        Ok(op) if is_key_value(&op) => Ok(Format::PorcupineKv),
+        _ => Ok(Format::Edn),
     }
 }
 
@@ -67,20 +88,25 @@ fn is_key_value(op: &Form<'_>) -> bool {
 }
 
 /// Distinguishes operations with call and return, our own lines, and Jepsen's events in JSON.
-fn json(text: &[u8]) -> Format {
+fn json(text: &[u8]) -> Result<Format, Trouble> {
     let objects = items::sample(text, |edn| edn.json::<Form<'_>>());
     let is_operation =
         |object: &Form<'_>| ["input", "Input", "ClientId"].into_iter().any(|name| object.get(name).is_some());
+    if objects.first().and_then(|object| object.get("Input")).is_some_and(|input| input.get("LeaseGrant").is_some()) {
+        let reason =
+            "one client of a report of etcd's robustness tests: give the folder that contains all client-* folders";
+        return Err(Trouble::File { reason: reason.into() });
+    }
     if objects.first().is_some_and(is_operation) {
-        return Format::Operations;
+        return Ok(Format::Operations);
     }
     // Our own reader is fast and strict: it requires one object per line, with all fields that our recorder writes.
     let first_line = text.split(|&byte| byte == b'\n').next().unwrap_or_default();
     let is_whole = serde_json::from_slice::<serde::de::IgnoredAny>(first_line).is_ok();
     if text.starts_with(b"{") && (is_whole || objects.is_empty()) && objects.iter().all(is_ours) {
-        return Format::Jsonl;
+        return Ok(Format::Jsonl);
     }
-    Format::JepsenJson
+    Ok(Format::JepsenJson)
 }
 
 /// Whether an event contains nothing that our own events never contain.
@@ -104,6 +130,8 @@ fn is_ours(event: &Form<'_>) -> bool {
         && !["type", "f"].into_iter().any(|field| starts_with_colon(event.get(field)))
         && word(f) == f.name()
         && !is_remark(f)
+        // The value may be the key.
+        && (f.name() != Some("increment") || event.get("key").is_some())
         && event.get("error").is_none_or(|error| matches!(error, Form::Text(_) | Form::Nil))
         && event.get("value").is_none_or(|value| is_our_value(event, f, value))
 }
@@ -129,13 +157,8 @@ fn is_our_value(event: &Form<'_>, f: &Form<'_>, value: &Form<'_>) -> bool {
 }
 
 /// Porcupine's logs of etcd contain only registers, and a mark that Jepsen's later logs lack.
-fn log(text: &[u8]) -> Format {
-    let text = String::from_utf8_lossy(text);
-    let events = || text.lines().take(MOST_LINES).filter_map(event);
-    let f = |told: &str| told.split_whitespace().nth(2).map(str::to_owned);
-    let is_register =
-        |told: &str| told.starts_with([':', 'n']) || matches!(f(told).as_deref(), Some(":read" | ":write" | ":cas"));
-    if text.contains(PORCUPINE_MARK) && events().all(is_register) { Format::PorcupineEtcd } else { Format::JepsenText }
+fn is_of_register(event: &str) -> bool {
+    event.starts_with([':', 'n']) || matches!(event.split_whitespace().nth(2), Some(":read" | ":write" | ":cas"))
 }
 
 fn unknown(text: &[u8]) -> String {

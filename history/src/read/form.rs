@@ -96,6 +96,42 @@ impl<'a> Form<'a> {
         *self.untagged() == Self::Nil
     }
 
+    /// Whether the form is neither nil nor a collection.
+    pub(crate) fn is_scalar(&self) -> bool {
+        !matches!(self.untagged(), Self::Nil | Self::List(_) | Self::Set(_) | Self::Map(_))
+    }
+
+    /// Whether the form is what Go writes for a field that was not set: nil, false, 0, or something empty.
+    pub(crate) fn is_zero(&self) -> bool {
+        match self.untagged() {
+            Self::Nil | Self::Bool(false) | Self::Int(0) => true,
+            Self::Text(text) => text.is_empty(),
+            Self::List(forms) | Self::Set(forms) => forms.is_empty(),
+            Self::Map(entries) => entries.is_empty(),
+            _ => false,
+        }
+    }
+
+    /// The form as a value. A collection becomes its text, which is the same for all orders of a set or a map.
+    pub(crate) fn compound(&self) -> Value {
+        self.value().unwrap_or_else(|| self.canonical().into())
+    }
+
+    fn canonical(&self) -> String {
+        let sorted = |mut parts: Vec<String>| {
+            parts.sort_unstable();
+            parts.join(" ")
+        };
+        let all = |forms: &[Self]| forms.iter().map(Self::canonical).collect::<Vec<_>>();
+        let entry = |(key, value): &(Self, Self)| format!("{} {}", key.canonical(), value.canonical());
+        match self.untagged() {
+            Self::List(forms) => format!("[{}]", all(forms).join(" ")),
+            Self::Set(forms) => format!("#{{{}}}", sorted(all(forms))),
+            Self::Map(entries) => format!("{{{}}}", sorted(entries.iter().map(entry).collect())),
+            form => form.int().map_or_else(|| form.to_string(), |number| number.to_string()),
+        }
+    }
+
     /// The form as a value; `None` for collections. `3.0` is 3; other numbers that are not an `i64` become texts.
     pub(crate) fn value(&self) -> Option<Value> {
         Some(match self.untagged() {

@@ -2,49 +2,98 @@
 
 use crate::brief::brief;
 use crate::intern::Names;
+use crate::read::drains::UNREPORTED;
 use crate::read::form::Form;
-use crate::read::jepsen_words::{micro_ops, named, scalar, scalars};
+use crate::read::jepsen_words::{is_steps, micro_ops, named, scalar, scalars, success, unsigned};
 use crate::read::kafka::{offset, records};
 use crate::read::op::Op;
-use crate::{Call, Returned, Value};
+use crate::read::{locks, several_keys};
+use crate::{Call, MicroOp, Outcome, Returned, Value};
 
-/// The result in the completion of a call; `value` is the operation's value without key and version.
-pub(crate) fn returned(call: &Call, value: &Form<'_>, op: &Op<'_>, names: &mut Names) -> Result<Returned, String> {
-    let flag = |name| op.other(name).and_then(Form::flag);
-    let number = |name| op.other(name).and_then(Form::int).and_then(|number| u64::try_from(number).ok());
-    let current = || op.other("current").map(|form| scalar(form, call.f())).transpose();
-    Ok(match call {
-        Call::Read { .. } => seen(value, names)?,
-        Call::Dequeue { .. } | Call::Pop { .. } | Call::Generate { .. } => Returned::Value(scalar(value, call.f())?),
+/// The outcome of a call that completed with `ok`. `value` is the operation's value without key and version, and nil
+/// if it only repeats the call. With `has_compound_elements`, elements may be collections.
+pub(crate) fn outcome(
+    call: &Call,
+    value: &Form<'_>,
+    op: &Op<'_>,
+    has_compound_elements: bool,
+    names: &mut Names,
+) -> Result<Outcome, String> {
+    let wrong = |expected: &str| format!("`{}` returned {}; write {expected}", brief(call), brief(value));
+    let number = |name| op.other(name).map(|form| unsigned(form, name)).transpose();
+    let current =
+        || op.others.iter().find(|(name, _)| *name == "current").map(|(_, form)| scalar(form, call.f())).transpose();
+    let success_in = |form: &Form<'_>| match form.is_nil() {
+        true => Ok(None),
+        false => success(form).map(Some).ok_or_else(|| wrong("true, false, nil or the value of the invocation")),
+    };
+    // From the field of our own lines, or else from the value.
+    let flag = |name| success_in(op.other(name).unwrap_or(value));
+    let element = |form: &Form<'_>| if has_compound_elements { Ok(form.compound()) } else { scalar(form, call.f()) };
+    let elements = |forms: &[Form<'_>]| match has_compound_elements {
+        true => Ok(forms.iter().map(Form::compound).collect()),
+        false => scalars(forms, call.f()),
+    };
+    let returned = match call {
+        Call::Read { .. } => {
+            let entries = if has_compound_elements && value.map().is_none() {
+                None
+            } else {
+                several_keys::entries(value, names)?
+            };
+            match (entries, value.untagged()) {
+                (Some(entries), _) => Returned::Map(entries),
+                // Probably `[key elements]`, although the invocation has no key.
+                (None, Form::List(forms)) if matches!(&forms[..], [key, rest] if key.is_scalar() && rest.value().is_none()) =>
+                {
+                    return Err(wrong("the key in the invocation too, as [key nil]"));
+                }
+                (None, Form::List(forms)) => Returned::List(elements(forms)?),
+                (None, Form::Set(forms)) => {
+                    let mut values: Vec<Value> = elements(forms)?;
+                    values.sort_unstable();
+                    Returned::List(values)
+                }
+                (None, _) => Returned::Value(scalar(value, "read")?),
+            }
+        }
+        Call::Dequeue { .. } | Call::Pop { .. } => Returned::Value(element(value)?),
+        Call::Generate { .. } => Returned::Value(value.compound()),
         Call::Drain { .. } => match value.untagged() {
-            Form::List(forms) | Form::Set(forms) => Returned::List(scalars(forms, "drain")?),
-            _ => Returned::List(Vec::new()),
+            Form::List(forms) | Form::Set(forms) => Returned::List(elements(forms)?),
+            Form::Nil => Returned::List(Vec::new()),
+            Form::Word(_) | Form::Text(_) => return Ok(Outcome::Info(UNREPORTED.into())),
+            _ => return Err(wrong("the list of the removed values")),
         },
-        Call::Cas { .. } if flag("swapped").or(value.flag()) == Some(false) => {
-            Returned::NotSwapped { current: current()? }
-        }
+        Call::Cas { .. } if flag("swapped")? == Some(false) => Returned::NotSwapped { current: current()? },
         Call::Cas { .. } => Returned::Swapped,
-        Call::Contains { .. } => match flag("found").or(value.flag()) {
-            Some(flag) => Returned::Flag(flag),
-            None => return Err(format!("the answer to contains is {}; write true or false", brief(value))),
+        Call::Contains { .. } => Returned::Flag(flag("found")?.ok_or_else(|| wrong("true or false"))?),
+        Call::Add { .. } | Call::Remove { .. } => match (flag("changed")?, number("token")?) {
+            // A word such as `:ok` does not say whether the set changed.
+            (Some(changed), _) if value.name().is_none() => Returned::Flag(changed),
+            (_, Some(token)) => Returned::Token(token),
+            (_, None) => Returned::Done,
         },
-        Call::Add { .. } | Call::Remove { .. } => match (flag("changed"), number("token")) {
-            (Some(changed), _) => Returned::Flag(changed),
-            (None, Some(token)) => Returned::Token(token),
-            (None, None) => Returned::Done,
-        },
-        Call::Increment { .. } => match value.map() {
-            // The counter and its new value.
-            Some([(_, sum)]) => Returned::Value(scalar(sum, "increment")?),
-            _ => current()?.map_or(Returned::Done, Returned::Value),
-        },
-        Call::Acquire { .. } => {
-            let fence = value.get("fence").and_then(Form::int).and_then(|token| u64::try_from(token).ok());
-            number("token").or(fence).map_or(Returned::Done, Returned::Token)
+        Call::Acquire { .. } | Call::Release { .. } => return locks::outcome(call, value, number("token")?, names),
+        Call::Txn { ops }
+            if !is_steps(value) && !ops.is_empty() && ops.iter().all(|op| matches!(op, MicroOp::Read { .. })) =>
+        {
+            Returned::Txn(several_keys::results(ops, value, names)?)
         }
-        Call::Send { .. } => offset(call, value, op)?.map_or(Returned::Done, Returned::Offset),
         Call::Txn { .. } => Returned::Txn(micro_ops(value, true, names)?),
         Call::Poll { .. } => Returned::Records(records(value, names)?),
+        Call::Send { .. } => offset(call, value, op)?.map_or(Returned::Done, Returned::Offset),
+        Call::Assign { .. } => Returned::Done,
+        // The counter and its new value.
+        Call::Increment { key, .. } if matches!(value.map(), Some([(counter, _)]) if named(counter, names) == *key) => {
+            Returned::Value(scalar(value.map().map_or(value, |entries| &entries[0].1), "increment")?)
+        }
+        // A flag may mean that the key existed, which no model checks.
+        Call::Delete { .. } if !value.is_nil() && value.name().and(success(value)).is_none() => {
+            return Err(wrong("nil"));
+        }
+        _ if success_in(value)? == Some(false) => return Ok(Outcome::Fail("returned false".into())),
+        Call::Increment { .. } => current()?.map_or(Returned::Done, Returned::Value),
         Call::Write { .. }
         | Call::Append { .. }
         | Call::Delete { .. }
@@ -52,26 +101,7 @@ pub(crate) fn returned(call: &Call, value: &Form<'_>, op: &Op<'_>, names: &mut N
         | Call::Push { .. }
         | Call::OpenSession { .. }
         | Call::KeepAlive { .. }
-        | Call::Release { .. }
-        | Call::Transfer { .. }
-        | Call::Assign { .. } => Returned::Done,
-    })
-}
-
-fn seen(value: &Form<'_>, names: &mut Names) -> Result<Returned, String> {
-    Ok(match value.untagged() {
-        Form::List(forms) => Returned::List(scalars(forms, "read")?),
-        Form::Set(forms) => {
-            let mut values: Vec<Value> = scalars(forms, "read")?;
-            values.sort_unstable();
-            Returned::List(values)
-        }
-        Form::Map(entries) => {
-            let entry = |(key, value): &(Form<'_>, Form<'_>)| Ok((named(key, names), scalar(value, "read")?));
-            let mut entries = entries.iter().map(entry).collect::<Result<Vec<_>, String>>()?;
-            entries.sort_unstable();
-            Returned::Map(entries)
-        }
-        _ => Returned::Value(scalar(value, "read")?),
-    })
+        | Call::Transfer { .. } => Returned::Done,
+    };
+    Ok(Outcome::Ok(returned))
 }

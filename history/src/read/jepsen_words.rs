@@ -3,7 +3,36 @@
 use crate::brief::brief;
 use crate::intern::Names;
 use crate::read::form::Form;
+use crate::read::locks;
 use crate::{Call, Key, MicroOp, Seen, Value};
+
+/// Our names of all calls.
+pub(crate) const CALLS: [&str; 24] = [
+    "read",
+    "write",
+    "cas",
+    "append",
+    "add",
+    "remove",
+    "contains",
+    "delete",
+    "increment",
+    "enqueue",
+    "dequeue",
+    "push",
+    "pop",
+    "drain",
+    "open-session",
+    "keep-alive",
+    "acquire",
+    "release",
+    "generate",
+    "transfer",
+    "send",
+    "poll",
+    "assign",
+    "txn",
+];
 
 /// Our name for the call in Jepsen's `:f`; `None` if `:f` has no name.
 pub(crate) fn word<'a>(f: &'a Form<'_>) -> Option<&'a str> {
@@ -35,6 +64,7 @@ pub(crate) fn call(
 ) -> Result<Call, String> {
     let one = |what: &str| scalar(value, what);
     let owner = || owner.clone();
+    let mut lock = |mut call| locks::apply_value(&mut call, value, names).map(|()| call);
     let known = if is_steps(value) { Some("txn") } else { word(f) };
     Ok(match known.ok_or(":f is missing; name the call, such as :read")? {
         "read" => Call::Read { key },
@@ -45,21 +75,24 @@ pub(crate) fn call(
             }
             _ => return Err(format!("the value of a cas is {}; write [from to]", brief(value))),
         },
-        "append" => Call::Append { key, value: one("append")? },
-        "add" => Call::Add { key, value: one("add")? },
-        "remove" => Call::Remove { key, value: one("remove")? },
-        "contains" => Call::Contains { key, value: one("contains")? },
+        "append" => Call::Append { key, value: value.compound() },
+        "add" => Call::Add { key, value: value.compound() },
+        "remove" => Call::Remove { key, value: value.compound() },
+        "contains" => Call::Contains { key, value: value.compound() },
         "delete" => Call::Delete { key },
         "increment" => Call::Increment { key, by: step(f, value)? },
-        "enqueue" => Call::Enqueue { key, value: one("enqueue")? },
+        "enqueue" => Call::Enqueue { key, value: value.compound() },
         "dequeue" => Call::Dequeue { key },
-        "push" => Call::Push { key, value: one("push")? },
+        "push" => Call::Push { key, value: value.compound() },
         "pop" => Call::Pop { key },
         "drain" => Call::Drain { key },
+        f @ ("open-session" | "keep-alive") if !value.is_zero() => {
+            return Err(format!("the value of {f} is {}; write nil, and the session as :owner", brief(value)));
+        }
         "open-session" => Call::OpenSession { owner: owner() },
         "keep-alive" => Call::KeepAlive { owner: owner() },
-        "acquire" => Call::Acquire { key, owner: owner(), permits },
-        "release" => Call::Release { key, owner: owner(), permits },
+        "acquire" => lock(Call::Acquire { key, owner: owner(), permits })?,
+        "release" => lock(Call::Release { key, owner: owner(), permits })?,
         "generate" => Call::Generate { key },
         "transfer" => transfer(value, names)?,
         "send" => Call::Send { key, value: one("send")? },
@@ -70,7 +103,8 @@ pub(crate) fn call(
         "txn" => Call::Txn { ops: micro_ops(value, false, names)? },
         other => {
             return Err(format!(
-                "the call is {}, which no model knows; docs/HISTORY.md lists them; remove it if it changes nothing",
+                "the call is {0}, which no model knows; map it to a known call such as read, write or add with --call \
+                 {0}=CALL, or leave it out with --call {0}=ignore; docs/HISTORY.md lists the calls",
                 brief(other)
             ));
         }
@@ -96,10 +130,28 @@ pub(crate) fn named(form: &Form<'_>, names: &mut Names) -> Key {
         Form::Nil => names.key(""),
         Form::Text(text) => names.key(text),
         Form::Word(name) => names.key(name),
-        form => match form.int() {
-            Some(number) => names.key(&number.to_string()),
-            None => names.key(&form.to_string()),
+        form => match form.compound() {
+            Value::Text(text) => names.key(&text),
+            number => names.key(&number.to_string()),
         },
+    }
+}
+
+/// A whole number that is not negative.
+pub(crate) fn unsigned<T: TryFrom<i64>>(form: &Form<'_>, field: &str) -> Result<T, String> {
+    let number = form.int().and_then(|number| T::try_from(number).ok());
+    number.ok_or_else(|| format!("{field} is {}; write a whole number that is not negative", brief(form)))
+}
+
+/// Whether a result says that its call succeeded: a flag, a word such as `:ok`, or a map such as `{:ok false}`.
+pub(crate) fn success(form: &Form<'_>) -> Option<bool> {
+    let is_word = |form: &Form<'_>| {
+        let words = ["ok", "success", "done", "swapped", "acquired", "granted", "released"];
+        form.name().is_some_and(|name| words.iter().any(|word| word.eq_ignore_ascii_case(name.trim_end_matches('?'))))
+    };
+    match form.map() {
+        Some([(name, flag)]) if is_word(name) => flag.flag(),
+        _ => form.flag().or_else(|| is_word(form).then_some(true)),
     }
 }
 
@@ -123,7 +175,7 @@ fn step(f: &Form<'_>, value: &Form<'_>) -> Result<i64, String> {
 
 fn transfer(value: &Form<'_>, names: &mut Names) -> Result<Call, String> {
     match (value.get("from"), value.get("to"), value.get("amount").and_then(Form::int)) {
-        (Some(from), Some(to), Some(amount)) => {
+        (Some(from), Some(to), Some(amount)) if value.map().is_some_and(|fields| fields.len() == 3) => {
             Ok(Call::Transfer { from: named(from, names), to: named(to, names), amount })
         }
         _ => Err(format!("the value of a transfer is {}; write {{:from a, :to b, :amount 5}}", brief(value))),
@@ -132,7 +184,7 @@ fn transfer(value: &Form<'_>, names: &mut Names) -> Result<Call, String> {
 
 /// Whether a value is a list of steps, whatever `:f` says: `[[:r key nil] [:w key value]]`.
 pub(crate) fn is_steps(value: &Form<'_>) -> bool {
-    let is_step = |form: &Form<'_>| matches!(form.list(), Some([f, _] | [f, _, _]) if matches!(f.name(), Some("r" | "read" | "w" | "write" | "append")));
+    let is_step = |form: &Form<'_>| matches!(form.list(), Some([f, _] | [f, _, _]) if matches!(f.name(), Some("r" | "read" | "w" | "write" | "append" | "add")));
     value.list().is_some_and(|steps| !steps.is_empty() && steps.iter().all(is_step))
 }
 
@@ -153,8 +205,14 @@ pub(crate) fn micro_ops(value: &Form<'_>, came_back: bool, names: &mut Names) ->
         Ok(match f.name() {
             Some("r" | "read") => MicroOp::Read { key, seen: came_back.then(|| seen(value)).transpose()? },
             Some("w" | "write") => MicroOp::Write { key, value: scalar(value, "txn")? },
-            Some("append") => MicroOp::Append { key, value: scalar(value, "txn")? },
-            _ => return Err(format!("a txn has the step {}; known are :r, :w and :append", brief(f))),
+            // `transaction_sets` replaces adds.
+            Some("append" | "add") => MicroOp::Append { key, value: value.compound() },
+            _ => {
+                return Err(format!(
+                    "a txn has the step {}; known are :r, :w, :append and :add; map other names with --call NAME=append",
+                    brief(f)
+                ));
+            }
         })
     };
     let mut ops = Vec::with_capacity(steps.len());
@@ -166,7 +224,7 @@ pub(crate) fn micro_ops(value: &Form<'_>, came_back: bool, names: &mut Names) ->
 
 fn seen(value: &Form<'_>) -> Result<Seen, String> {
     Ok(match value.untagged() {
-        Form::List(forms) | Form::Set(forms) => Seen::List(scalars(forms, "txn")?),
+        Form::List(forms) | Form::Set(forms) => Seen::List(forms.iter().map(Form::compound).collect()),
         form => Seen::Value(scalar(form, "txn")?),
     })
 }

@@ -1,14 +1,14 @@
 //! Reads our own JSON lines.
 
 use crate::read::Trouble;
-use crate::read::input::Input;
+use crate::read::input::{Ending, Input};
 use crate::read::pairing::{Pairing, Place};
 use crate::read::wrapping::{FENCE, check_rest};
 use crate::wire::{ScannedKind, Scanner, read_line, read_received};
 use crate::{Call, ClientEvent, ClientEventKind, Event, Outcome};
 
-/// Reads all lines. Also returns the number of bytes of an incomplete last line.
-pub(crate) fn read(input: &mut Input<'_>) -> Result<(Pairing, usize), Trouble> {
+/// Reads all lines.
+pub(crate) fn read(input: &mut Input<'_>) -> Result<(Pairing, Ending), Trouble> {
     let mut pairing = Pairing::default();
     let mut scanner = Scanner::default();
     let mut number = input.lines_before();
@@ -24,12 +24,13 @@ pub(crate) fn read(input: &mut Input<'_>) -> Result<(Pairing, usize), Trouble> {
             && pairing.next_index() > 0
             && serde_json::from_slice::<serde::de::IgnoredAny>(line.bytes).is_err();
         if is_torn {
-            return Ok((pairing, line.bytes.len()));
+            let bytes = line.bytes.len();
+            return Ok((pairing, input.ending(bytes)));
         }
         read_event(line.bytes, number, &mut pairing, &mut scanner)
             .map_err(|reason| Trouble::Line { line: number, reason })?;
     }
-    Ok((pairing, 0))
+    Ok((pairing, input.ending(0)))
 }
 
 fn read_event(bytes: &[u8], line: usize, pairing: &mut Pairing, scanner: &mut Scanner) -> Result<(), String> {

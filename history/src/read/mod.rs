@@ -2,11 +2,15 @@
 
 mod budget;
 mod by_time;
+mod call_names;
 mod clients;
 mod clock;
 mod conditional;
 mod detect;
+mod drains;
 mod edn;
+mod etcd_report;
+mod evidence;
 pub(crate) mod form;
 mod input;
 mod items;
@@ -17,7 +21,8 @@ mod jepsen_words;
 mod jsonl;
 mod kafka;
 mod locate;
-mod monotonic;
+mod locks;
+mod not_found;
 mod op;
 mod operation_words;
 mod operations;
@@ -25,9 +30,13 @@ mod ops;
 mod packing;
 mod pairing;
 mod reading;
+mod several_keys;
+mod source;
+mod sums;
 #[cfg(test)]
 mod tests;
 mod text;
+mod transaction_sets;
 mod wrapping;
 
 use std::fmt;
@@ -38,12 +47,13 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use crate::brief::shortened;
-use crate::history::Torn;
 use crate::read::detect::detect;
-use crate::read::input::Input;
-use crate::read::op::Syntax;
+use crate::read::input::Ending;
+use crate::read::pairing::Pairing;
+use crate::read::source::{Buffered, Restart, Source};
 use crate::{History, HistoryError};
 pub use budget::ReadBudget;
+pub use call_names::{CallName, CallNames};
 pub use locate::history_file;
 pub(crate) use pairing::is_answer;
 
@@ -114,12 +124,16 @@ impl FromStr for Format {
 }
 
 /// How to read a history. By default, everything is detected from its content.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ReadOptions {
     /// The format; `None` to detect it.
     pub format: Option<Format>,
     /// Whether values of Jepsen's operations are `[key value]`.
     pub keys: IndependentKeys,
+    /// Other names of calls.
+    pub calls: CallNames,
+    /// Parts of errors that mean that the key does not exist. Reads with such an error count as reads of nil.
+    pub not_found: Vec<String>,
     /// Limits for time and memory.
     pub budget: ReadBudget,
 }
@@ -127,7 +141,7 @@ pub struct ReadOptions {
 /// Whether the values of Jepsen's operations are `[key value]`, as with Jepsen's independent keys.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub enum IndependentKeys {
-    /// They are if the first invocations of the file have such values, including `[key nil]` for reads.
+    /// They are if the invocations of the file have such values, including `[key nil]` for reads.
     #[default]
     Auto,
     /// They are `[key value]`.
@@ -150,7 +164,7 @@ pub fn read_history(path: &Path) -> Result<History, HistoryError> {
 /// # Errors
 /// As [`read_history`].
 pub fn parse_history(path: &Path, bytes: &[u8]) -> Result<History, HistoryError> {
-    ReadOptions::default().read_from(path, bytes)
+    ReadOptions::default().history(&mut io::Cursor::new(bytes)).map_err(|trouble| trouble.at(path))
 }
 
 impl ReadOptions {
@@ -163,52 +177,76 @@ impl ReadOptions {
             return self.read_from(Path::new("standard input"), io::stdin().lock());
         }
         let path = history_file(path)?;
-        let file = File::open(&path).map_err(|cause| HistoryError::Io { path: path.clone(), cause })?;
-        self.read_from(&path, file)
+        if path.is_dir() {
+            return etcd_report::read(&path, self.budget);
+        }
+        let mut file = File::open(&path).map_err(|cause| HistoryError::Io { path: path.clone(), cause })?;
+        if !path.is_file() {
+            return self.read_from(&path, file);
+        }
+        self.history(&mut file).map_err(|trouble| trouble.at(&path))
     }
 
-    /// Reads a history from any source of bytes. Errors contain `path` as the name of the file.
+    /// Reads a history from any source of bytes, which are kept in memory meanwhile. Errors contain `path` as the name of the file.
     ///
     /// # Errors
     /// As [`read_history`].
     pub fn read_from(&self, path: &Path, source: impl Read) -> Result<History, HistoryError> {
-        self.history(source).map_err(|trouble| trouble.at(path))
+        self.history(&mut Buffered::new(source)).map_err(|trouble| trouble.at(path))
     }
 
-    fn history(&self, source: impl Read) -> Result<History, Trouble> {
-        let mut input = Input::new(source, self.budget)?;
-        input.fill_to(SAMPLE_BYTES)?;
-        if input.window().starts_with(UTF8_MARK) {
-            input.consume(UTF8_MARK.len());
-        }
-        input.unwrap();
-        let format = match self.format {
-            Some(format) => format,
-            None => detect(input.window()).map_err(|reason| Trouble::File { reason })?,
+    fn history(&self, bytes: &mut dyn Restart) -> Result<History, Trouble> {
+        let mut source = Source::new(bytes, self.budget);
+        let format = match self.format.map_or_else(|| detect(&mut source), Ok)? {
+            // Jepsen's JSON includes our own lines.
+            Format::Jsonl if !self.calls.0.is_empty() => Format::JepsenJson,
+            format => format,
         };
-        let (pairing, bytes) = match format {
-            Format::Jsonl => jsonl::read(&mut input)?,
-            Format::Edn => ops::read(&mut input, Syntax::Edn, self.keys)?,
-            Format::JepsenJson => ops::read(&mut input, Syntax::Json, self.keys)?,
-            Format::PorcupineKv => ops::read(&mut input, Syntax::Edn, IndependentKeys::Never)?,
-            Format::JepsenText => text::read(&mut input, self.keys, false)?,
-            Format::PorcupineEtcd => text::read(&mut input, IndependentKeys::Never, true)?,
-            Format::Operations => operations::read(&mut input)?,
+        let (mut pairing, Ending { torn, latin1_bytes }) = match self.events(&mut source, format) {
+            // Only the first lines looked like our own. If both readers fail, the one that came further is right.
+            Err(Trouble::Line { line, reason }) if format == Format::Jsonl && self.format.is_none() => {
+                match self.events(&mut source, Format::JepsenJson) {
+                    Err(Trouble::Line { line: other, .. }) if other <= line => {
+                        return Err(Trouble::Line { line, reason });
+                    }
+                    // The other reader takes a broken last line for a torn one, and does without invocations.
+                    Ok((pairing, ending)) if ending.torn.bytes > 0 || pairing.lacks_invocations => {
+                        return Err(Trouble::Line { line, reason });
+                    }
+                    events => events?,
+                }
+            }
+            events => events?,
         };
-        if input.is_cut() && format != Format::Jsonl {
+        let sets = std::mem::take(&mut pairing.sets);
+        let operations = pairing.operations_mut();
+        let notes = [
+            (latin1_bytes > 0).then(|| format!("bytes that are not UTF-8 were read as Latin-1: {latin1_bytes}")),
+            not_found::apply(operations, &self.not_found)
+                .or_else(|| not_found::hint(operations, format != Format::Jsonl)),
+            transaction_sets::split(operations, sets, self.budget.memory_bytes)?,
+        ];
+        pairing.notes.extend(notes.into_iter().flatten());
+        pairing.finish(torn)?.ok_or(Trouble::Empty)
+    }
+
+    fn events(&self, source: &mut Source<'_>, format: Format) -> Result<(Pairing, Ending), Trouble> {
+        let (pairing, ending) = match format {
+            Format::Jsonl => return jsonl::read(&mut source.text()?),
+            Format::Operations => operations::read(&mut source.text()?, &self.calls)?,
+            _ => ops::read(source, format, self)?,
+        };
+        if ending.torn.is_cut {
             let reason = "the compressed file is truncated: copy it again (only Rashomon's own JSON lines can be read \
                           in part)";
             return Err(Trouble::File { reason: reason.into() });
         }
-        pairing.finish(Torn { bytes, is_cut: input.is_cut() })?.ok_or(Trouble::Empty)
+        Ok((pairing, ending))
     }
 }
 
 /// How many bytes of a file are examined to detect its format.
 const SAMPLE_BYTES: usize = 128 << 10;
-
-/// The byte order mark that some editors put before UTF-8.
-const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// An error without the name of the file, which the caller adds.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use crate::read::edn::{Edn, Trouble};
 use crate::read::form::Form;
 
-/// The known fields; others are ignored.
+/// The fields of an event.
 #[derive(Default, Debug)]
 pub(crate) struct Op<'a> {
     pub(crate) index: Option<u64>,
@@ -23,6 +23,8 @@ pub(crate) struct Op<'a> {
     pub(crate) is_final: bool,
     /// Fields that only our own lines or a few workloads have.
     pub(crate) others: Vec<(&'static str, Form<'a>)>,
+    /// The names of unknown fields that are not nil.
+    pub(crate) ignored: Vec<String>,
 }
 
 /// The fields that are stored in [`Op::others`].
@@ -50,9 +52,9 @@ impl<'a> Op<'a> {
         self.process.name().is_some_and(|name| name.starts_with("nemesis"))
     }
 
-    /// A field that only our own lines have.
+    /// A field that only our own lines have, unless it is nil.
     pub(crate) fn other(&self, name: &str) -> Option<&Form<'a>> {
-        self.others.iter().find(|(other, _)| *other == name).map(|(_, form)| form)
+        self.others.iter().find(|(other, form)| *other == name && !form.is_nil()).map(|(_, form)| form)
     }
 
     /// Converts `[key from to]` of a compare-and-set to the more common `[key [from to]]`.
@@ -84,6 +86,8 @@ impl<'a> Op<'a> {
             name => {
                 if let Some(other) = OTHERS.into_iter().find(|other| *other == name) {
                     self.others.push((other, form));
+                } else if !form.is_nil() {
+                    self.ignored.push(name.into());
                 }
             }
         }
@@ -124,7 +128,6 @@ fn edn_op<'a>(edn: &mut Edn<'a>) -> Result<Op<'a>, Trouble> {
         }
         Ok(())
     })?;
-    op.group_key_of_cas();
     Ok(op)
 }
 
@@ -148,7 +151,6 @@ impl<'de> Visitor<'de> for Fields {
         while let Some(name) = fields.next_key::<Cow<'_, str>>()? {
             op.set(name.trim_start_matches(':'), fields.next_value()?);
         }
-        op.group_key_of_cas();
         Ok(op)
     }
 }

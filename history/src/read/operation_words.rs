@@ -4,11 +4,12 @@ use std::borrow::Cow;
 
 use crate::brief::brief;
 use crate::intern::Names;
+use crate::read::CallNames;
 use crate::read::form::Form;
-use crate::read::jepsen_answers::returned;
+use crate::read::jepsen_answers::outcome;
 use crate::read::jepsen_words::{self, named, scalar, word};
 use crate::read::op::Op;
-use crate::{Call, Returned, Value};
+use crate::{Call, Outcome, Returned, Value};
 
 /// The outcome of an operation.
 pub(crate) enum Answer {
@@ -34,6 +35,7 @@ struct Fields<'o, 'a> {
     error: Option<&'o Form<'a>>,
     owner: Option<&'o Form<'a>>,
     token: Option<&'o Form<'a>>,
+    id: Option<&'o Form<'a>>,
 }
 
 impl<'o, 'a> Fields<'o, 'a> {
@@ -43,8 +45,9 @@ impl<'o, 'a> Fields<'o, 'a> {
             let name = name.name().unwrap_or_default().to_ascii_lowercase();
             let field = match name.as_str() {
                 "op" | "f" | "type" | "kind" | "method" | "operation" | "command" => &mut fields.f,
-                "key" => &mut fields.key,
+                "key" | "lock" => &mut fields.key,
                 "value" | "val" | "element" => &mut fields.value,
+                "id" if place == "output" => &mut fields.id,
                 "from" | "old" | "expected" | "arg1" => &mut fields.from,
                 "to" | "new" | "arg2" => &mut fields.to,
                 "ok" | "swapped" | "success" => &mut fields.ok,
@@ -56,21 +59,42 @@ impl<'o, 'a> Fields<'o, 'a> {
                 "token" => &mut fields.token,
                 // The sender, the receiver and the number of the attempt don't matter.
                 "node" | "server" | "leader" | "term" | "seq" | "time" | "latency" => continue,
-                name if name.ends_with("id") || name.ends_with("num") => continue,
+                name if is_request_id(name) => continue,
                 name => {
                     return Err(format!(
                         "the {place} has the field {name:?}, which is not known; remove it if it changes nothing"
                     ));
                 }
             };
+            if field.is_some_and(|earlier| !earlier.is_zero() && earlier != form) {
+                if form.is_zero() {
+                    continue;
+                }
+                return Err(format!("the field {name:?} of the {place} means the same as another one; remove one"));
+            }
             *field = Some(form);
         }
         Ok(fields)
     }
 }
 
-/// The call in an input.
-pub(crate) fn call(input: &Form<'_>, client: &Value, names: &mut Names) -> Result<Call, String> {
+/// Whether a field numbers requests or their senders, as `clientid` and `seqnum` do. `accountid` does not.
+fn is_request_id(name: &str) -> bool {
+    let subject = name.strip_suffix("id").or_else(|| name.strip_suffix("num")).map(|name| name.trim_end_matches('_'));
+    let subjects = [
+        "", "client", "clerk", "request", "req", "op", "seq", "sequence", "serial", "command", "cmd", "server", "node",
+        "leader",
+    ];
+    subject.is_some_and(|subject| subjects.contains(&subject))
+}
+
+/// The call in an input; `None` if the user leaves it out.
+pub(crate) fn call(
+    input: &Form<'_>,
+    client: &Value,
+    calls: &CallNames,
+    names: &mut Names,
+) -> Result<Option<Call>, String> {
     let fields = Fields::of(input, "input")?;
     let Some(f) = fields.f else {
         return Err(format!(
@@ -78,20 +102,42 @@ pub(crate) fn call(input: &Form<'_>, client: &Value, names: &mut Names) -> Resul
             brief(input)
         ));
     };
-    let f = named_call(f, &fields)?;
+    let mut f = f.clone();
+    if !calls.apply(&mut f, &mut Form::Nil) {
+        return Ok(None);
+    }
+    let f = named_call(&f, &fields)?;
     let is = |name| word(&f) == Some(name);
     if !is("read") && !is("write") && fields.version.and_then(Form::int).is_some_and(|version| version != 0) {
         return Err("the input has a version: only writes can depend on the version of their key".into());
     }
     let key = named(fields.key.unwrap_or(&Form::Word("x")), names);
     let value = match (fields.value, fields.from, fields.to) {
-        (None, Some(from), Some(to)) if is("cas") => Form::List(vec![from.clone(), to.clone()]),
+        (value, Some(from), Some(to)) if is("cas") && value.is_none_or(Form::is_zero) => {
+            Form::List(vec![from.clone(), to.clone()])
+        }
         // In porcupine's example, the value of a write is in the field `from`.
-        (None, Some(value), _) if is("write") => value.clone(),
-        (value, ..) => value.cloned().unwrap_or_default(),
+        (None, Some(value), to) if is("write") && to.is_none_or(Form::is_zero) => value.clone(),
+        (value, from, to) if [from, to].into_iter().flatten().all(Form::is_zero) => value.cloned().unwrap_or_default(),
+        _ => {
+            return Err(format!(
+                "the input is {}; only a cas has \"from\" and \"to\", and it has no \"value\"",
+                brief(input)
+            ));
+        }
     };
+    let is_lock = is("acquire") || is("release");
+    let has_no_argument = ["read", "delete", "dequeue", "pop", "drain", "generate"].into_iter().any(is);
+    if !value.is_zero() && (has_no_argument && !jepsen_words::is_steps(&value) || is_lock && fields.key.is_some()) {
+        return Err(format!(
+            "the input of {} has the value {}; remove it, or name it \"key\"",
+            brief(&f),
+            brief(&value)
+        ));
+    }
+    let value = if is_lock && value.is_zero() { Form::Nil } else { value };
     let owner = fields.owner.map_or(Ok(client.clone()), |owner| scalar(owner, "owner"))?;
-    jepsen_words::call(&f, key, &value, &owner, 1, names)
+    jepsen_words::call(&f, key, &value, &owner, 1, names).map(Some)
 }
 
 /// The version that the key of a write must have.
@@ -122,9 +168,7 @@ fn named_call<'a>(f: &Form<'a>, fields: &Fields<'_, '_>) -> Result<Form<'a>, Str
             })));
         }
     };
-    let is_empty =
-        |form: &Form<'_>| matches!(form.value(), Some(Value::Nil | Value::Int(0))) || form.name() == Some("");
-    if name == "read" && !fields.value.is_none_or(is_empty) {
+    if name == "read" && !fields.value.is_none_or(Form::is_zero) {
         return Err(format!("\"op\" is {}, which reads, but there is a value; write the name of the call", brief(f)));
     }
     Ok(Form::Word(name))
@@ -152,21 +196,45 @@ pub(crate) fn answer(call: &Call, output: &Form<'_>, is_porcupine: bool, names: 
     }
     let value = match (output.map(), fields.exists.and_then(Form::flag)) {
         (Some(_), Some(false)) if reads => &Form::Nil,
+        (Some(_), _) if matches!(call, Call::Generate { .. }) => fields.value.or(fields.id).unwrap_or(&Form::Nil),
         (Some(_), _) => fields.value.unwrap_or(&Form::Nil),
         (None, _) => output,
     };
     let tells_ok = matches!(call, Call::Cas { .. } | Call::Contains { .. } | Call::Add { .. } | Call::Remove { .. });
     // If `exists` is present, as for reads in porcupine's logs of etcd, `ok` has no meaning.
     if !tells_ok && fields.exists.is_none() && fields.ok.and_then(Form::flag) == Some(false) {
-        return Ok(Answer::Unknown("not ok".into()));
+        let is_lock = matches!(call, Call::Acquire { .. } | Call::Release { .. });
+        return Ok(if is_lock { Answer::Failed("not ok".into()) } else { Answer::Unknown("not ok".into()) });
     }
     // Go writes a 0 for fields that were not set.
-    let [current, token] = [fields.value, fields.token].map(|field| field.filter(|_| !is_porcupine).cloned());
+    let is_set = |form: &&Form<'_>| !is_porcupine || !form.is_zero();
+    let token = fields.token.filter(is_set).filter(|_| !matches!(call, Call::Release { .. })).cloned();
+    let (current, value) = match call {
+        Call::Cas { .. } if output.map().is_some() => (fields.value.filter(is_set).cloned(), &Form::Nil),
+        Call::Increment { .. } if value.int().is_some() => (Some(value).filter(is_set).cloned(), &Form::Nil),
+        _ if reads || value.flag().is_some() && output.map().is_none() => (None, value),
+        Call::Write { value: written, .. }
+        | Call::Append { value: written, .. }
+        | Call::Add { value: written, .. }
+        | Call::Remove { value: written, .. }
+        | Call::Enqueue { value: written, .. }
+        | Call::Push { value: written, .. }
+            if value.compound() == *written =>
+        {
+            (None, &Form::Nil)
+        }
+        Call::Contains { .. } if value.flag().is_some() => (None, value),
+        _ => (None, if value.is_zero() && value.flag().is_none() || !is_set(&value) { &Form::Nil } else { value }),
+    };
     let flag = fields.ok.or(fields.exists).cloned();
     let others =
         [("swapped", flag.clone()), ("found", flag.clone()), ("changed", flag), ("current", current), ("token", token)];
     let others = others.into_iter().filter_map(|(name, form)| Some((name, form?))).collect();
-    let returned = returned(call, value, &Op { others, ..Op::default() }, names)?;
+    let returned = match outcome(call, value, &Op { others, ..Op::default() }, true, names)? {
+        Outcome::Ok(returned) => returned,
+        Outcome::Fail(reason) => return Ok(Answer::Failed(reason)),
+        Outcome::Info(reason) => return Ok(Answer::Unknown(reason)),
+    };
     let version = fields.version.and_then(Form::int).filter(|version| !is_porcupine || *version != 0);
     let version = version.and_then(|version| u64::try_from(version).ok());
     Ok(Answer::Returned(match version {

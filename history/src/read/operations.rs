@@ -11,10 +11,10 @@ use crate::read::clients::Clients;
 use crate::read::clock::Unit;
 use crate::read::conditional::{Condition, settle};
 use crate::read::form::Form;
-use crate::read::input::Input;
+use crate::read::input::{Ending, Input};
 use crate::read::operation_words::{Answer, answer, call, condition};
 use crate::read::pairing::Pairing;
-use crate::read::{Trouble, items};
+use crate::read::{CallNames, Trouble, items};
 use crate::{Operation, Outcome, ProcessId, TimeNs};
 
 /// The return time that porcupine gives to operations that never returned.
@@ -46,7 +46,8 @@ struct InOperation<'a> {
 }
 
 /// The operations read so far.
-struct Reader {
+struct Reader<'c> {
+    calls: &'c CallNames,
     unit: Unit,
     pairing: Pairing,
     clients: Clients,
@@ -57,17 +58,19 @@ struct Reader {
     lines: Vec<usize>,
     /// The number of objects so far, used as the time of porcupine's events.
     events: u64,
-    /// Porcupine's calls that have not returned yet.
-    open: FxHashMap<i64, usize>,
+    /// Porcupine's calls that have not returned yet; `None` for those that are left out.
+    open: FxHashMap<i64, Option<usize>>,
     /// Whether operations of one client may overlap.
     is_porcupine: bool,
 }
 
-/// Reads all operations. Also returns the number of bytes of an incomplete last one.
-pub(crate) fn read(input: &mut Input<'_>) -> Result<(Pairing, usize), Trouble> {
+/// Reads all operations.
+pub(crate) fn read(input: &mut Input<'_>, calls: &CallNames) -> Result<(Pairing, Ending), Trouble> {
     let sample: Vec<InOperation<'_>> = items::sample(input.window(), |edn| edn.json());
+    let times = sample.iter().flat_map(|operation| [&operation.call, &operation.returned]);
     let mut reader = Reader {
-        unit: Unit::of(sample.iter().flat_map(|operation| [&operation.call, &operation.returned])),
+        calls,
+        unit: times.filter_map(Unit::of_fraction).min().unwrap_or(Unit::NANOSECONDS),
         pairing: Pairing::default(),
         clients: Clients::default(),
         operations: Vec::new(),
@@ -82,10 +85,10 @@ pub(crate) fn read(input: &mut Input<'_>) -> Result<(Pairing, usize), Trouble> {
         let told = edn.json()?;
         Ok(reader.operation(&told, line))
     })?;
-    Ok((reader.finish()?, torn_bytes))
+    Ok((reader.finish()?, input.ending(torn_bytes)))
 }
 
-impl Reader {
+impl Reader<'_> {
     fn operation(&mut self, told: &InOperation<'_>, line: usize) -> Result<(), String> {
         self.is_porcupine |= told.client_id.is_some();
         let client = told.client_id.as_ref().unwrap_or(&told.client);
@@ -103,20 +106,22 @@ impl Reader {
                 if returned.is_some_and(|returned| returned < invoked) {
                     return Err(format!("\"return\" is {}, which is before \"call\"", brief(&told.returned)));
                 }
-                self.invoke(process, client, &told.input, invoked, line)?;
-                self.answer(self.operations.len() - 1, &told.output, returned)
+                let index = self.invoke(process, client, &told.input, invoked, line)?;
+                index.map_or(Ok(()), |index| self.answer(index, &told.output, returned))
             }
             Some(false) => {
-                self.open.insert(told.id, self.operations.len());
-                self.invoke(process, client, &told.value, now, line)
+                let index = self.invoke(process, client, &told.value, now, line)?;
+                self.open.insert(told.id, index);
+                Ok(())
             }
             Some(true) => match self.open.remove(&told.id) {
-                Some(place) => self.answer(place, &told.value, Some(now)),
+                Some(index) => index.map_or(Ok(()), |index| self.answer(index, &told.value, Some(now))),
                 None => Err(format!("no call has the \"Id\" {} of this return", told.id)),
             },
         }
     }
 
+    /// Returns the index of the new operation; `None` if its call is left out.
     fn invoke(
         &mut self,
         process: ProcessId,
@@ -124,8 +129,10 @@ impl Reader {
         input: &Form<'_>,
         invoked: TimeNs,
         line: usize,
-    ) -> Result<(), String> {
-        let call = call(input, &client.value().unwrap_or_default(), self.pairing.names())?;
+    ) -> Result<Option<usize>, String> {
+        let Some(call) = call(input, &client.value().unwrap_or_default(), self.calls, self.pairing.names())? else {
+            return Ok(None);
+        };
         let place = self.operations.len();
         self.conditions.extend(condition(&call, input)?.map(|version| Condition { place, version }));
         self.operations.push(Operation {
@@ -142,7 +149,7 @@ impl Reader {
             log: None,
         });
         self.lines.push(line);
-        Ok(())
+        Ok(Some(place))
     }
 
     fn answer(&mut self, place: usize, output: &Form<'_>, returned: Option<TimeNs>) -> Result<(), String> {

@@ -1,19 +1,73 @@
-//! Files of Jepsen's events in EDN and JSON, and porcupine's key-value histories.
+//! Reads Jepsen's events in any syntax: EDN, JSON or text. Porcupine's files have such events, too.
 
-use crate::read::input::Input;
+use crate::read::evidence::Evidence;
+use crate::read::input::{Ending, Input};
 use crate::read::jepsen::Importer;
-use crate::read::op::Syntax;
+use crate::read::op::{Op, Syntax};
 use crate::read::pairing::Pairing;
-use crate::read::reading::Reading;
-use crate::read::{IndependentKeys, Trouble, items};
+use crate::read::source::Source;
+use crate::read::{Format, ReadOptions, Trouble, items, text};
 
-/// Reads all events. Also returns the number of bytes of an incomplete last one.
-pub(crate) fn read(input: &mut Input<'_>, syntax: Syntax, keys: IndependentKeys) -> Result<(Pairing, usize), Trouble> {
-    let reading = Reading::of(&items::sample(input.window(), |edn| syntax.op(edn)), keys);
-    let mut importer = Importer::new(reading);
-    let torn_bytes = items::each(input, |edn, line| {
-        let op = syntax.op(edn)?;
-        Ok(importer.op(line, &op))
-    })?;
-    Ok((importer.finish(), torn_bytes))
+/// The number of events from which the interpretation of values is guessed.
+const GUESS_EVENTS: usize = 2000;
+
+/// Reads all events. All of them decide how values are interpreted. To save a pass, the interpretation is guessed from
+/// the first events; the file is only read again if the others contradict the guess.
+pub(crate) fn read(
+    source: &mut Source<'_>,
+    format: Format,
+    options: &ReadOptions,
+) -> Result<(Pairing, Ending), Trouble> {
+    let mut evidence = Evidence::default();
+    let mut events = 0;
+    // The next pass reports errors.
+    let _ = each(&mut source.text()?, format, options, &mut |_, op| {
+        evidence.add(op);
+        events += 1;
+        if events < GUESS_EVENTS { Ok(()) } else { Err(String::new()) }
+    });
+    let guess = evidence.reading(format, options.keys);
+
+    let mut evidence = Evidence::default();
+    let mut importer = Importer::new(guess);
+    let mut error = None;
+    let mut ending = each(&mut source.text()?, format, options, &mut |line, op| {
+        evidence.add(op);
+        if error.is_none() {
+            error = importer.op(line, op).err().map(|reason| Trouble::Line { line, reason });
+        }
+        Ok(())
+    });
+    let reading = evidence.reading(format, options.keys);
+    if reading != guess {
+        importer = Importer::new(reading);
+        ending = each(&mut source.text()?, format, options, &mut |line, op| importer.op(line, op));
+    } else if let Some(error) = error {
+        return Err(error);
+    }
+    let ending = ending?;
+    let mut pairing = importer.finish().map_err(|reason| Trouble::File { reason })?;
+    pairing.notes.extend(evidence.ignored_fields());
+    Ok((pairing, ending))
+}
+
+/// Takes an event and the number of its line.
+pub(crate) type Take<'t> = dyn FnMut(usize, &mut Op<'_>) -> Result<(), String> + 't;
+
+/// Passes all events to `take`, with the names of calls that the user mapped.
+fn each(input: &mut Input<'_>, format: Format, options: &ReadOptions, take: &mut Take<'_>) -> Result<Ending, Trouble> {
+    let mut take = |line, op: &mut Op<'_>| {
+        if !op.is_nemesis() && !options.calls.apply(&mut op.f, &mut op.value) {
+            return Ok(());
+        }
+        op.group_key_of_cas();
+        take(line, op)
+    };
+    let torn_bytes = if matches!(format, Format::JepsenText | Format::PorcupineEtcd) {
+        text::each(input, &mut take)?
+    } else {
+        let syntax = if format == Format::JepsenJson { Syntax::Json } else { Syntax::Edn };
+        items::each(input, |edn, line| Ok(take(line, &mut syntax.op(edn)?)))?
+    };
+    Ok(input.ending(torn_bytes))
 }

@@ -1,5 +1,6 @@
 //! Pairs events into operations, and refuses invalid histories.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
@@ -10,8 +11,8 @@ use crate::intern::Names;
 use crate::read::Trouble;
 use crate::read::by_time::{count_from_start, number_by_time};
 use crate::{
-    Call, ClientEvent, ClientEventKind, Event, History, MicroOp, NemesisEvent, Operation, Outcome, ProcessId, Returned,
-    TimeNs,
+    Call, ClientEvent, ClientEventKind, Event, History, Key, MicroOp, NemesisEvent, Operation, Outcome, ProcessId,
+    Returned, TimeNs,
 };
 
 /// The position and time of an event.
@@ -66,6 +67,12 @@ pub(crate) struct Pairing {
     /// The first event that is earlier than one before it, and the error if that can't be fixed by sorting.
     back: Option<(usize, String)>,
     names: Names,
+    /// What the user should know about how the file was read.
+    pub(crate) notes: Vec<String>,
+    /// Whether the file has only completions.
+    pub(crate) lacks_invocations: bool,
+    /// The keys that transactions use as sets.
+    pub(crate) sets: BTreeSet<Key>,
 }
 
 /// Processes that the file does not name are numbered from here until their final number is known.
@@ -204,6 +211,16 @@ impl Pairing {
         }
     }
 
+    /// The index of the last operation of a process, which must have one.
+    pub(crate) fn last_index(&self, process: ProcessId) -> usize {
+        self.clients[&process].first
+    }
+
+    /// The operations so far, in the order of their lines.
+    pub(crate) fn operations_mut(&mut self) -> &mut [Operation] {
+        &mut self.operations
+    }
+
     /// The earliest time at which the next operation of a process can have begun: right after its last one.
     pub(crate) fn earliest(&self, process: ProcessId) -> TimeNs {
         let last = self.clients.get(&process).and_then(|client| self.operations[client.first].completed);
@@ -216,6 +233,7 @@ impl Pairing {
         for part in &mut self.operations[client.first..][..client.parts] {
             part.invoked = time.min(part.invoked);
         }
+        self.lacks_invocations = true;
         self.back.get_or_insert((place.line, "an invocation is missing".into()));
     }
 
@@ -330,7 +348,14 @@ impl Pairing {
         self.operations.shrink_to_fit();
         // Operations that contain both of their times are paired without a clock.
         let lacks_times = !matches!(self.clock, None | Some(Clock::Times));
-        Ok(Some(History { operations: self.operations, nemesis: self.nemesis, torn, lacks_times }))
+        Ok(Some(History {
+            operations: self.operations,
+            nemesis: self.nemesis,
+            torn,
+            lacks_times,
+            notes: self.notes,
+            etcd: None,
+        }))
     }
 
     /// Renumbers the processes that the file does not name, starting after the largest number in the file.

@@ -2,15 +2,13 @@
 //! else on a line. In `jepsen.log`, times, threads and names of loggers precede them, which differ between versions.
 
 use crate::brief::brief;
+use crate::read::Trouble;
 use crate::read::edn::{Edn, Trouble as Broken};
 use crate::read::form::Form;
 use crate::read::input::Input;
-use crate::read::jepsen::Importer;
 use crate::read::op::Op;
-use crate::read::pairing::Pairing;
-use crate::read::reading::Reading;
+use crate::read::ops::Take;
 use crate::read::wrapping::{FENCE, check_rest};
-use crate::read::{IndependentKeys, Trouble};
 
 /// The text before every operation in porcupine's logs of etcd.
 pub(crate) const PORCUPINE_MARK: &str = "jepsen.util - ";
@@ -20,19 +18,14 @@ const EXPLANATION: &str = "Linearizable prefix was:";
 
 const TYPES: [&str; 4] = [":invoke", ":ok", ":fail", ":info"];
 
-/// Reads all lines. Also returns the number of bytes of an incomplete last line. For `failed_cas_tells` see
-/// [`Reading`].
-pub(crate) fn read(
-    input: &mut Input<'_>,
-    keys: IndependentKeys,
-    failed_cas_tells: bool,
-) -> Result<(Pairing, usize), Trouble> {
-    let sample = std::str::from_utf8(input.window()).unwrap_or_default();
-    let ops: Vec<Op<'_>> = sample.lines().filter_map(event).filter_map(|told| op(told).ok()).collect();
-    let is_log = sample.lines().any(|line| event(line).is_some_and(|told| !stands_alone(line, told)));
+/// Passes all events to `take`. Returns the number of bytes of an incomplete last line.
+pub(crate) fn each(input: &mut Input<'_>, take: &mut Take<'_>) -> Result<usize, Trouble> {
+    let sample = String::from_utf8_lossy(input.window());
+    let mut events = sample.lines().filter_map(|line| Some((line, event(line)?))).peekable();
+    // Only a log can have this much text before its first operation.
+    let is_log = events.peek().is_none() && !input.is_over() || events.any(|(line, told)| !stands_alone(line, told));
     // Pasted text often lacks its last line break. In longer files, a number at the end may have been cut.
     let is_pasted = input.is_over();
-    let mut importer = Importer::new(Reading { failed_cas_tells, ..Reading::of(&ops, keys) });
     let mut number = input.lines_before();
     let is_wrapped = input.is_wrapped();
     let mut has_error = false;
@@ -44,7 +37,7 @@ pub(crate) fn read(
             break;
         }
         let wrong = |reason| Trouble::Line { line: number, reason };
-        let text = std::str::from_utf8(line.bytes).map_err(|error| wrong(format!("not UTF-8: {error}")))?;
+        let text = &*String::from_utf8_lossy(line.bytes);
         is_explained |= is_log && text.contains(EXPLANATION);
         let Some(told) = event(text).filter(|told| !(is_explained && stands_alone(text, told))) else {
             if is_log && !is_explained && looks_like_event(text) {
@@ -61,16 +54,16 @@ pub(crate) fn read(
         };
         let is_cut = !(line.is_whole || is_pasted || told.ends_with([']', '}', ')', '"']));
         match op(told) {
-            Ok(_) if is_cut => return Ok((importer.finish(), line.bytes.len())),
-            Ok(op) => {
+            Ok(_) if is_cut => return Ok(line.bytes.len()),
+            Ok(mut op) => {
                 has_error = !op.error.is_nil();
-                importer.op(number, &op).map_err(wrong)?;
+                take(number, &mut op).map_err(wrong)?;
             }
-            Err(_) if !line.is_whole => return Ok((importer.finish(), line.bytes.len())),
+            Err(_) if !line.is_whole => return Ok(line.bytes.len()),
             Err(reason) => return Err(wrong(reason)),
         }
     }
-    Ok((importer.finish(), 0))
+    Ok(0)
 }
 
 /// Whether only brackets precede the operation of a line.
@@ -113,6 +106,11 @@ pub(crate) fn event(line: &str) -> Option<&str> {
     (is_name && (is_alone || process.starts_with("nemesis") || process.parse::<u64>().is_ok())).then_some(&line[from..])
 }
 
+/// Whether text after the value that begins with this letter is another value, and not an error or the end of a color.
+fn is_of_value(letter: char) -> bool {
+    letter.is_alphanumeric() || "-\"".contains(letter)
+}
+
 fn op(told: &str) -> Result<Op<'_>, String> {
     let mut edn = Edn::new(told.as_bytes(), true);
     let mut form = || -> Result<Form<'_>, Broken> {
@@ -136,12 +134,13 @@ fn op(told: &str) -> Result<Op<'_>, String> {
         Err(Broken::Wrong { reason, .. }) => return Err(reason),
     };
     let error = told.get(edn.at()..).unwrap_or_default().trim();
-    if !error.is_empty() {
+    if matches!(op.kind.name(), Some("invoke" | "ok")) && !op.is_nemesis() && error.starts_with(is_of_value) {
+        return Err(format!("{} follows the value; write several parts as a list, such as [key value]", brief(error)));
+    } else if !error.is_empty() {
         op.error = Form::Text(error.into());
     } else if matches!((op.kind.name(), &op.value), (Some("fail" | "info"), Form::Word(_))) {
         // Old versions write the error in place of the value.
         op.error = std::mem::take(&mut op.value);
     }
-    op.group_key_of_cas();
     Ok(op)
 }

@@ -169,7 +169,7 @@ fn both_readers_say_the_same_of_random_lines() {
     let mut names = Names::default();
     let mut scanner = Scanner::default();
     let (mut fast, mut sound, mut unsound) = (0, 0, 0);
-    for _ in 0..200_000 {
+    for _ in 0..240_000 {
         let line = line(&mut dice);
         let slow = read_line(&line, 9);
         let scanned = scanner.scan(line.as_bytes(), &mut names);

@@ -81,6 +81,7 @@ pub(crate) fn read_line(text: &str, index: u64) -> Result<Event, String> {
         .parse()
         .map_err(|_| format!("\"process\" is {}; it must be a number, or \"nemesis\"", line.process.get()))?;
     let call = read_call(&line.asked(ProcessId(process)))?;
+    line.check_unused(&call)?;
     let kind = match line.kind.as_ref() {
         "invoke" => ClientEventKind::Invoke,
         "ok" => ClientEventKind::Complete(Outcome::Ok(read_returned(&line, &call)?)),
@@ -145,6 +146,34 @@ pub(super) struct InCall<'a> {
 }
 
 impl InLine<'_> {
+    /// Rejects a value or a key that the call has no use for.
+    fn check_unused(&self, call: &Call) -> Result<(), String> {
+        let uses_value = match call {
+            Call::Read { .. }
+            | Call::Dequeue { .. }
+            | Call::Pop { .. }
+            | Call::Drain { .. }
+            | Call::Generate { .. }
+            | Call::Poll { .. } => self.kind != "invoke",
+            Call::Delete { .. }
+            | Call::OpenSession { .. }
+            | Call::KeepAlive { .. }
+            | Call::Acquire { .. }
+            | Call::Release { .. }
+            | Call::Assign { .. } => false,
+            _ => true,
+        };
+        match (self.value, self.key) {
+            (Some(value), _) if !uses_value => {
+                Err(format!("\"value\" is {}, but this {} has none", brief(value), call.f()))
+            }
+            (_, Some(key)) if matches!(call, Call::Txn { .. }) && key.get() != "\"\"" => {
+                Err(format!("\"key\" is {}, but a txn has none", brief(key)))
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn asked(&self, process: ProcessId) -> InCall<'_> {
         InCall {
             f: &self.f,
@@ -210,13 +239,14 @@ pub(super) fn read_call(call: &InCall<'_>) -> Result<Call, String> {
             return Err(format!(
                 "\"f\" is {other:?}; known are read, write, cas, append, add, remove, contains, delete, increment, \
                  enqueue, dequeue, push, pop, drain, open-session, keep-alive, acquire, release, generate, transfer, \
-                 send, poll, assign and txn"
+                 send, poll, assign and txn; map other names with --call NAME=CALL"
             ));
         }
     })
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct InTransfer {
     from: InKey,
     to: InKey,

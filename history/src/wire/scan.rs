@@ -90,7 +90,12 @@ impl Scanner {
     pub(crate) fn scan(&mut self, line: &[u8], names: &mut Names) -> Option<Scanned> {
         let fields = Fields::of(Cursor::new(line))?;
         let (time, process) = (TimeNs(fields.time?), ProcessId(fields.process?));
-        if fields.has_array_for_nothing() {
+        let has_no_value = match fields.f? {
+            "read" | "dequeue" | "pop" | "drain" | "generate" => fields.kind? == "invoke",
+            f => f == "delete",
+        };
+        let has_unused_value = has_no_value && !matches!(fields.value, Raw::Missing | Raw::One(Scalar::Nil));
+        if fields.has_array_for_nothing() || has_unused_value || fields.f? == "txn" && fields.key.is_some() {
             return None;
         }
         let kind = match fields.kind? {

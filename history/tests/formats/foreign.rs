@@ -101,7 +101,7 @@ fn what_is_no_history_is_told_with_what_to_do() {
         (b"BZh91AY", "h: packed by bzip2"),
         (b"\xfd7zXZ\0", "h: packed by xz"),
         (b"\x7fELF\x02\x01\0\0", "h: binary data"),
-        (b"{\"a\xff\":", "h:1: not UTF-8"),
+        (b"{\"a\xff\":", "h:1: not JSON"),
     ];
     for (bytes, wanted) in cases {
         let error = rashomon_history::parse_history("h".as_ref(), bytes).unwrap_err().to_string();

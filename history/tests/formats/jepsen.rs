@@ -127,10 +127,10 @@ fn keys_can_be_forced_and_forbidden() {
     let appends = "{:type :invoke, :process 0, :f :append, :value [7 1]}\n";
     assert_eq!(told(&operations(appends)), ["append 1 to 7: info"]);
     let never = ReadOptions { keys: IndependentKeys::Never, ..ReadOptions::default() };
-    let refused = complaint_with(never, appends);
-    assert!(refused.starts_with("h:1: the value of append is [7 1]"), "{refused}");
+    let unkeyed = never.read_from(Path::new("h"), appends.as_bytes()).unwrap();
+    assert_eq!(told(unkeyed.operations()), ["append \"[7 1]\" to x: info"]);
     let always = ReadOptions { keys: IndependentKeys::Always, ..ReadOptions::default() };
-    let refused = complaint_with(always, REGISTER);
+    let refused = complaint_with(always.clone(), REGISTER);
     assert!(refused.starts_with("h:1: the value is 1; write [key value]"), "{refused}");
     let tagged = "{:type :invoke, :process 0, :f :append, :value #jepsen.independent/tuple [7 1]}\n";
     let told_so = never.read_from(Path::new("h"), tagged.as_bytes()).unwrap();

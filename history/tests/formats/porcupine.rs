@@ -28,7 +28,7 @@ fn logs_of_etcd_are_read_and_a_failed_cas_was_an_answer() {
 #[test]
 fn logs_that_cant_be_are_refused_with_their_line() {
     let cases = [
-        (ETCD.replace(":ok\t:read\t4", ":ok\t:read\t[4 [5]]"), "h:5: the value of read is [5]"),
+        (ETCD.replace(":ok\t:read\t4", ":ok\t:read\t[4 [5]]"), "h:5: `read x` returned [4 [5]]"),
         (ETCD.replace(":invoke\t:write", ":invoke\t:wrote"), "h:7: the call is wrote"),
         (ETCD.replace("0\t:ok\t:read", "5\t:ok\t:read"), "h:5: process 5 completes an operation that it never invoked"),
         (ETCD.replace("7\t:invoke\t:cas\t[1 2]", "7\t:invoke\t:cas\t1"), "h:9: the value of a cas is 1"),

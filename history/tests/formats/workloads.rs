@@ -1,8 +1,8 @@
 //! The workloads of Jepsen and Maelstrom, as their clients write them.
 
-use rashomon_history::{Call, Outcome, Returned};
+use rashomon_history::{Call, IndependentKeys, Outcome, ReadOptions, Returned};
 
-use crate::{complaint, operations, returned, told};
+use crate::{complaint, complaint_with, operations, returned, told};
 
 /// Sequential operations with call, requested value and returned value, all in EDN.
 fn history(operations: &[(&str, &str, &str)]) -> String {
@@ -159,7 +159,8 @@ fn what_changes_and_sees_nothing_is_left_out() {
     let unknown = text.replace(":crash", ":truncate");
     assert_eq!(
         complaint(&unknown),
-        "h:2: the call is truncate, which no model knows; docs/HISTORY.md lists them; remove it if it changes nothing"
+        "h:2: the call is truncate, which no model knows; map it to a known call such as read, write or add with --call \
+         truncate=CALL, or leave it out with --call truncate=ignore; docs/HISTORY.md lists the calls"
     );
 }
 
@@ -242,10 +243,11 @@ fn fields_of_our_own_lines_count_in_an_array_too() {
 #[test]
 fn long_values_are_cut_in_errors() {
     let elements: Vec<String> = (0..2000).map(|number| number.to_string()).collect();
-    let text = history(&[(":add", "[0 1]", "[0 1]"), (":add", "[0 2]", &format!("[{}]", elements.join(" ")))]);
+    let text = history(&[(":add", "[0 1]", "[0 1]"), (":add", &format!("[{}]", elements.join(" ")), "nil")]);
+    let keyed = ReadOptions { keys: IndependentKeys::Always, ..ReadOptions::default() };
     assert_eq!(
-        complaint(&text),
-        "h:4: the value is [0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 ...; write [key value] as elsewhere, or say \
+        complaint_with(keyed, &text),
+        "h:3: the value is [0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 ...; write [key value] as elsewhere, or say \
          --independent-keys no"
     );
 }

@@ -43,6 +43,8 @@ pub(super) struct Answer {
     witness: Vec<OperationRecord>,
     /// Options that were given but have no effect on the model.
     ignored_options: Vec<&'static str>,
+    /// How the file was interpreted, and what was left out.
+    notes: Vec<String>,
     /// Whether the events have times. If not, their positions are used as times.
     has_times: bool,
     /// Bytes of an incomplete last line, which was left out.
@@ -70,6 +72,7 @@ impl Answer {
             witness: anomalies.first().map(|anomaly| anomaly.operations.clone()).unwrap_or_default(),
             anomalies,
             ignored_options: check.model.ignored_options(parameters),
+            notes: history.notes().to_vec(),
             has_times: history.has_times(),
             torn_bytes: history.torn_bytes(),
             is_cut: history.is_cut(),
@@ -93,6 +96,7 @@ impl Answer {
             anomalies: Vec::new(),
             witness: Vec::new(),
             ignored_options: Vec::new(),
+            notes: history.notes().to_vec(),
             has_times: history.has_times(),
             torn_bytes: history.torn_bytes(),
             is_cut: history.is_cut(),
@@ -165,6 +169,7 @@ impl Answer {
         if self.torn_bytes > 0 {
             lines.push(format!("  the last line is torn: its {} bytes were left out", self.torn_bytes));
         }
+        lines.extend(self.notes.iter().map(|note| format!("  {}", clipped(note, LINE_ROOM))));
         if !self.ignored_options.is_empty() {
             lines.push(format!("  the model {} does not know {}", self.model, self.ignored_options.join(", ")));
         }

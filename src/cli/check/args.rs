@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use rashomon_checker::{Algorithm as Method, Options};
 use rashomon_harness::parse_duration;
-use rashomon_history::{self as history, IndependentKeys, ReadBudget, ReadOptions, Value};
+use rashomon_history::{self as history, CallName, CallNames, IndependentKeys, ReadBudget, ReadOptions, Value};
 use rashomon_workloads::{AskedConsistency, Model, Parameters};
 
 const EXAMPLES: &str = "\
@@ -23,7 +23,7 @@ The formats of histories are described in docs/HISTORY.md.";
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct CheckArgs {
-    /// History files (plain, gzip or zstd), run directories, or - for standard input
+    /// History files (plain, gzip or zstd), run directories, reports of etcd's robustness tests, or - for standard input
     #[arg(required = true)]
     pub(super) files: Vec<PathBuf>,
     /// Format of the histories
@@ -32,6 +32,12 @@ pub(crate) struct CheckArgs {
     /// Treat the values of Jepsen's operations as [key value] pairs
     #[arg(long, default_value = "auto")]
     independent_keys: Keys,
+    /// Read calls named NAME as CALL, such as insert-item=add; NAME=ignore leaves them out. Can be repeated
+    #[arg(long = "call", value_name = "NAME=CALL", value_delimiter = ',')]
+    calls: Vec<CallName>,
+    /// Treat a read, dequeue, pop or cas whose error contains TEXT as having found nil. Can be repeated
+    #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
+    not_found: Vec<String>,
     /// Model to check against [default: from the plan beside the file, or from the calls]
     #[arg(long, value_parser = model_parser(), hide_possible_values = true)]
     pub(super) model: Option<Model>,
@@ -153,6 +159,8 @@ impl CheckArgs {
                 Keys::Yes => IndependentKeys::Always,
                 Keys::No => IndependentKeys::Never,
             },
+            calls: CallNames(self.calls.clone()),
+            not_found: self.not_found.clone(),
             budget: ReadBudget { time: Some(self.time_budget), memory_bytes: Some(self.memory_budget) },
         }
     }

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, anyhow};
 use rashomon_harness::{CheckResult, Plan};
-use rashomon_history::{self as history, Operation};
+use rashomon_history::{self as history, History};
 use rashomon_report::{Verdict, printable};
 use rashomon_workloads::{Checked, Model, ModelError, Parameters};
 
@@ -67,7 +67,7 @@ impl CheckArgs {
         let history = self.reading().read(&file).map_err(|error| Failure::Input(error.into()))?;
         let operations = history.operations();
         let name = file.display().to_string();
-        let check = match self.gravest(&file, operations) {
+        let check = match self.gravest(&file, &history) {
             Ok(check) => check,
             // This is not an error of the file: the user did not choose a model.
             Err(error) if self.model.is_none() => return Ok(Answer::without_model(&name, &history, &error)),
@@ -81,7 +81,12 @@ impl CheckArgs {
     }
 
     /// The check result for the model. If the plan beside the history has several checks, returns the worst result.
-    fn gravest(&self, file: &Path, operations: &[Operation]) -> Result<Checked, ModelError> {
+    fn gravest(&self, file: &Path, history: &History) -> Result<Checked, ModelError> {
+        let operations = history.operations();
+        if let Some(exchanges) = history.etcd() {
+            let model = self.model.unwrap_or(Model::Etcd);
+            return model.check_etcd(&self.parameters(), operations, exchanges, &self.options());
+        }
         let plan = if self.model.is_none() { plan_beside(file) } else { None };
         let ask = || Model::ask(self.model, &self.parameters(), operations, &self.options());
         let Some(plan) = plan else { return ask() };

@@ -12,6 +12,7 @@ use rashomon_harness::CheckResult;
 /// The complete HTML page. `ttl` is the duration of leases, if known.
 pub(super) fn page(file: &str, history: &History, operations: &[Operation], check: &Checked, ttl: Duration) -> String {
     let CheckResult { summary, checker, anomalies } = judge(check, history);
+    let note = |text: &String| Remark { title: "how the file was read".into(), text: text.clone(), source: None };
     let verdict = VerdictFile {
         schema_version: SCHEMA_VERSION,
         rashomon_version: env!("CARGO_PKG_VERSION").into(),
@@ -22,7 +23,7 @@ pub(super) fn page(file: &str, history: &History, operations: &[Operation], chec
             "" => format!("All {} operations fit the model {}.", checker.operations, check.model),
             reason => reason.into(),
         },
-        remarks: check.alternatives.iter().map(remark).collect(),
+        remarks: check.alternatives.iter().map(remark).chain(history.notes().iter().map(note)).collect(),
         began: None,
         command: format!("rashomon check --model {} {file}", check.model),
         witness: anomalies.first().map(|anomaly| anomaly.operations.clone()).unwrap_or_default(),

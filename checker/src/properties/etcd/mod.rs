@@ -1,0 +1,130 @@
+//! Reports of etcd's robustness tests.
+//!
+//! Each response has a revision, and each change of the store creates the next one. So the order of the requests is
+//! known. The check compares this order with real time, replays it, and compares each response and each watch with the
+//! store at its revision. Only revisions that were created by failed requests need a search.
+
+mod replay;
+mod store;
+mod watches;
+
+use rashomon_history::Operation;
+use rashomon_history::etcd::{Exchange, Request, Response, Revision, StepType};
+
+use super::report::{AnomalyKind, PropertyReport, PropertyWhy};
+use super::run::{Doubt, Halt, Run, completed};
+use crate::operation::CheckError;
+use crate::options::Options;
+
+/// Checks a report. `exchanges` has the details of each operation.
+pub(crate) fn check_etcd<'a>(
+    operations: &'a [Operation],
+    exchanges: &'a [Exchange],
+    options: &Options,
+) -> Result<PropertyReport, CheckError> {
+    let mut run = Run::new(operations, options)?;
+    let doubt = match check(&mut run, exchanges) {
+        Ok(doubt) => doubt,
+        Err(Halt::MemorySpent) => Some(PropertyWhy::MemoryBudget),
+        Err(_) => Some(PropertyWhy::TimeBudget),
+    };
+    Ok(run.finish("etcd", doubt))
+}
+
+/// A successful request with a revision.
+#[derive(Clone, Copy)]
+struct Completed<'a> {
+    position: u32,
+    request: &'a Request,
+    response: &'a Response,
+}
+
+impl Completed<'_> {
+    /// Whether the response shows that the request created its revision. That of a revoked lease does not show it.
+    fn is_write(&self) -> bool {
+        let (Some(txn), Some(result)) = (&self.request.txn, &self.response.txn) else { return false };
+        txn.steps(result.failure).iter().any(|step| step.r#type == StepType::Put)
+            || result.results.iter().any(|result| result.deleted > 0)
+    }
+}
+
+/// A response or a watch that does not fit the store.
+struct Mismatch<'a> {
+    kind: AnomalyKind,
+    /// The operation that does not fit, and the write that it contradicts, if known.
+    position: u32,
+    writer: Option<u32>,
+    /// The key, if the mismatch only depends on the last put of this key.
+    key: Option<&'a str>,
+    /// What is wrong, as a sentence without its period.
+    description: String,
+}
+
+impl Mismatch<'_> {
+    fn new(kind: AnomalyKind, position: u32, description: String) -> Self {
+        Self { kind, position, writer: None, key: None, description }
+    }
+
+    fn report(self, run: &mut Run<'_>) {
+        let positions: Vec<u32> = self.writer.into_iter().chain([self.position]).collect();
+        let key = self.key.map(Into::into);
+        run.violation(self.kind, key.as_ref(), &positions, |_| format!("{}.", self.description));
+    }
+}
+
+fn check<'a>(run: &mut Run<'a>, exchanges: &'a [Exchange]) -> Result<Doubt, Halt> {
+    let (mut requests, mut watches) = (Vec::new(), Vec::new());
+    for (position, exchange) in (0..).zip(exchanges.iter().take(run.operations.len())) {
+        match exchange {
+            // The revisions of these two requests are not linearizable.
+            Exchange::Request(request, _) if matches!(request.r#type.as_str(), "compact" | "defragment") => {}
+            Exchange::Request(request, Some(response)) if response.revision > 0 => {
+                run.push(&mut requests, Completed { position, request, response })?;
+            }
+            Exchange::Request(..) => {}
+            Exchange::Watch(watch) => match watches::Stream::new(position, watch) {
+                Ok(stream) => run.push(&mut watches, stream)?,
+                Err(mismatch) => mismatch.report(run),
+            },
+        }
+    }
+    run.count("response", requests.len() as u64);
+    run.count("watch-event", watches.iter().map(|stream| stream.events().count() as u64).sum());
+    check_real_time(run, &requests)?;
+    if [AnomalyKind::OldRevision, AnomalyKind::WrongEvents].iter().any(|kind| run.counted(kind.name()) > 0) {
+        return Ok(None);
+    }
+    let doubt = replay::check(run, exchanges, &requests, &watches)?;
+    Ok(doubt.or_else(|| requests.is_empty().then(|| PropertyWhy::nothing("no request succeeded"))))
+}
+
+/// A request has at least the revision of each response before it, and a write has a larger one.
+fn check_real_time(run: &mut Run<'_>, requests: &[Completed<'_>]) -> Result<(), Halt> {
+    let mut ends: Vec<(u64, Revision, u32)> = requests
+        .iter()
+        .map(|one| (completed(run.operation(one.position)), one.response.revision, one.position))
+        .collect();
+    ends.sort_unstable();
+    let mut ends = ends.into_iter().peekable();
+    let mut newest = (0, 0);
+    for request in requests {
+        run.step()?;
+        let invoked = run.operation(request.position).invoke_index;
+        while let Some((_, revision, position)) = ends.next_if(|(end, ..)| *end < invoked) {
+            newest = newest.max((revision, position));
+        }
+        let ((before, earlier), revision) = (newest, request.response.revision);
+        if revision < before || revision == before && request.is_write() {
+            let verb = if request.is_write() { "created" } else { "returned" };
+            let description = format!(
+                "A request {verb} revision {revision}, but another one had returned revision {before} before it began"
+            );
+            Mismatch {
+                writer: Some(earlier),
+                ..Mismatch::new(AnomalyKind::OldRevision, request.position, description)
+            }
+            .report(run);
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,58 @@
+//! Drains that are recorded as dequeues, as in Jepsen's test of RabbitMQ: between the invocation of the drain and its
+//! completion, its process completes one dequeue for each value. Each may have an invocation of a dequeue or a drain.
+
+use rustc_hash::FxHashSet;
+
+use crate::read::pairing::{Pairing, Place};
+use crate::{Call, Operation, Outcome, ProcessId, Returned};
+
+/// The reason of the unknown outcome of a drain that returns a word such as `:exhausted`.
+pub(crate) const UNREPORTED: &str = "the drain does not report the removed values";
+
+#[derive(Default)]
+pub(crate) struct Drains {
+    /// Processes whose open drain continues after a dequeue.
+    continued: FxHashSet<ProcessId>,
+    /// Processes whose open dequeue is a part of a drain.
+    dequeuing: FxHashSet<ProcessId>,
+    has_dequeues: bool,
+}
+
+impl Drains {
+    /// Call this before an event of a client, with the name of its call. Returns whether the event is an invocation
+    /// that needs no operation of its own.
+    pub(crate) fn before(&mut self, pairing: &mut Pairing, process: ProcessId, f: Option<&str>) -> bool {
+        let (Some("dequeue" | "drain"), [open]) = (f, pairing.open(process)) else { return false };
+        let Call::Drain { key } = &open.call else { return false };
+        if f == Some("drain") {
+            return self.continued.remove(&process);
+        }
+        let (dequeue, index) = (Call::Dequeue { key: key.clone() }, pairing.last_index(process));
+        pairing.operations_mut()[index].call = dequeue;
+        self.continued.remove(&process);
+        self.dequeuing.insert(process);
+        self.has_dequeues = true;
+        true
+    }
+
+    /// Call this after a completion. If it ended a dequeue of a drain, the rest of the drain begins.
+    pub(crate) fn after(&mut self, pairing: &mut Pairing, place: &Place, process: ProcessId) -> Result<(), String> {
+        if self.dequeuing.remove(&process) {
+            let index = pairing.last_index(process);
+            if let Call::Dequeue { key } = pairing.operations_mut()[index].call.clone() {
+                pairing.invoke(place, process, Call::Drain { key })?;
+                self.continued.insert(process);
+            }
+        }
+        Ok(())
+    }
+
+    /// If drains record their values as dequeues, the rest of each drain has only found the queue empty.
+    pub(crate) fn finish(self, operations: &mut [Operation]) {
+        for operation in operations.iter_mut().filter(|_| self.has_dequeues) {
+            if matches!(&operation.outcome, Outcome::Info(reason) if reason == UNREPORTED) {
+                operation.outcome = Outcome::Ok(Returned::List(Vec::new()));
+            }
+        }
+    }
+}
