@@ -130,7 +130,8 @@ impl<'a> Run<'a> {
                 let end: String = last_lines(&log).iter().map(|line| format!("\n  | {line}")).collect();
                 let end = if end.is_empty() { end } else { format!("; end of {}:{end}", log.display()) };
                 let why = if why.is_empty() { "the client gave no reason (\"error\")" } else { &why };
-                bail!("all nodes are ready, but the call `{call}` failed: {why}{end}");
+                let hint = if why.contains("before the deadline") { " (see --operation-deadline)" } else { "" };
+                bail!("all nodes are ready, but the call `{call}` failed: {why}{hint}{end}");
             }
             tokio::time::sleep(LOOK_EVERY).await;
         }
