@@ -22,6 +22,9 @@ impl Page<'_> {
         };
         let (figure, rest) = damage(&file.summary);
         let checked = checked_guarantees(&file.checkers);
+        // If all checks pass, only conditions make a run unknown. A list of them is easier to read than its reason.
+        let checks_pass = file.checkers.iter().all(|checker| checker.verdict == Verdict::Valid);
+        let unmet: Vec<_> = file.guards.iter().filter(|guard| checks_pass && !guard.held).collect();
         html! {
             header class={ "verdict " (file.verdict.as_str()) } {
                 p.run { (clip(self.input.title, 400)) @if let Some(began) = &file.began { " · " time datetime=(began) { (began.replace('T', " ").replace('Z', " UTC")) } } }
@@ -30,7 +33,14 @@ impl Page<'_> {
                     @if !figure.is_empty() { span.figure { (figure) } " " }
                     span.damage { (clip(rest, 400)) }
                 }
-                @if let Some(reason) = self.reason() { p.reason { (clip(&reason, 2000)) } }
+                @if !unmet.is_empty() {
+                    div.remark {
+                        p.title { "Conditions that were not met" }
+                        ul { @for guard in unmet { li { (guard.name) ": " (clip(&guard.detail, 400)) } } }
+                    }
+                } @else if let Some(reason) = self.reason() {
+                    p.reason { (clip(&reason, 2000)) }
+                }
                 @if !checked.is_empty() { p.note { "Checked: " (clip(&checked.join(", "), 400)) } }
                 @if file.verdict != Verdict::Invalid && !file.not_tested.is_empty() {
                     div.remark {

@@ -348,3 +348,13 @@ fn faults_in_the_timeline_name_their_nodes_and_say_if_they_failed() {
         crate::statistics::fault_intervals(&history.build()).iter().map(super::faults::label).collect();
     assert_eq!(labels, ["#0 pause: the leader; n2 is stopped", "#1 pause: n2", "#2 pause (did not take effect): n2"]);
 }
+
+#[test]
+fn conditions_that_were_not_met_are_listed_if_they_decide_the_verdict() {
+    const ITEM: &str = "<li>enough operations succeeded: 3 of 1</li>";
+    let (mut file, history) = stale_read();
+    file.guards[0].held = false;
+    assert!(!page(&file, &history).contains(ITEM), "the violation decides");
+    (file.verdict, file.checkers[0].verdict) = (Verdict::Unknown, Verdict::Valid);
+    assert!(page(&file, &history).contains(ITEM));
+}
