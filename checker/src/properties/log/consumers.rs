@@ -22,7 +22,7 @@ pub(super) struct Progress {
     pub(super) highest_from_beginning: Option<Report>,
     /// The successful poll that was invoked last.
     pub(super) last_poll: Option<u32>,
-    /// The same among the final polls of consumers that started at the beginning of the log.
+    /// The same among the final polls of consumers that started at the beginning of the log, and did not give up.
     pub(super) last_final_poll: Option<u32>,
     /// The first poll whose outcome and records are both unknown. It may have moved the position of its group.
     pub(super) first_unknown_poll: Option<u32>,
@@ -50,6 +50,8 @@ type ByLog<T> = HashMap<usize, T, FxBuildHasher>;
 struct Consumer<'a> {
     assignment: Assignment<'a>,
     cursors: ByLog<Cursor>,
+    /// The last final poll of each log from its beginning, unless a later poll of that log did not succeed.
+    final_polls: ByLog<u32>,
 }
 
 struct Consumers<'r, 'a> {
@@ -80,18 +82,28 @@ pub(super) fn check<'a>(run: &mut Run<'a>, records: &Records<'a>) -> Result<Vec<
             run.push(&mut consumers, Consumer::default())?;
         }
         let consumer = &mut consumers[process];
-        let old_bytes = consumer.cursors.allocation_size();
+        let old_bytes = consumer.allocation_size();
         all.transaction(run, consumer, steps)?;
-        run.hold(consumer.cursors.allocation_size())?;
+        run.hold(consumer.allocation_size())?;
         run.release(old_bytes);
     }
     let invoked = |poll: &u32| run.operation(*poll).invoke_index;
+    for (log, poll) in consumers.into_iter().flat_map(|consumer| consumer.final_polls) {
+        let last = &mut all.progress[log].last_final_poll;
+        *last = last.iter().copied().chain([poll]).max_by_key(invoked);
+    }
     for log in &mut all.progress {
         log.last_poll = log.last_poll.into_iter().chain(all.any_log.last_poll).max_by_key(invoked);
         let unknown_polls = log.first_unknown_poll.into_iter().chain(all.any_log.first_unknown_poll);
         log.first_unknown_poll = unknown_polls.min_by_key(invoked);
     }
     Ok(all.progress)
+}
+
+impl Consumer<'_> {
+    fn allocation_size(&self) -> usize {
+        self.cursors.allocation_size() + self.final_polls.allocation_size()
+    }
 }
 
 impl<'a> Consumers<'_, 'a> {
@@ -128,6 +140,7 @@ impl<'a> Consumers<'_, 'a> {
                 match (reached.insert(log, record), cursor.last) {
                     (Some(earlier), _) => compare(run, records, earlier, record, false),
                     (None, Some(earlier)) => compare(run, records, earlier, record, may_be_moved),
+                    (None, None) if cursor.started_at_beginning => check_first(run, records, record),
                     (None, None) => {}
                 }
             }
@@ -165,29 +178,39 @@ impl<'a> Consumers<'_, 'a> {
     }
 
     /// Adds a poll to the progress of all logs that it may have read.
-    fn add_poll(&mut self, run: &mut Run<'a>, consumer: &Consumer<'a>, poll: u32, keys: &'a [Key]) -> Result<(), Halt> {
+    fn add_poll(
+        &mut self,
+        run: &mut Run<'a>,
+        consumer: &mut Consumer<'a>,
+        poll: u32,
+        keys: &'a [Key],
+    ) -> Result<(), Halt> {
         let operation = run.operation(poll);
         let keys = match (keys, consumer.assignment) {
             ([], Assignment::Assigned(keys)) => keys,
             _ => keys,
         };
         if keys.is_empty() {
-            self.any_log.add_poll(operation, poll, Cursor::default());
+            self.any_log.add_poll(operation, poll);
         }
         for log in keys.iter().filter_map(|key| self.records.log(key)) {
             run.step()?;
-            self.progress[log].add_poll(operation, poll, consumer.cursors.get(&log).copied().unwrap_or_default());
+            self.progress[log].add_poll(operation, poll);
+            if !is_ok(operation) {
+                // The consumer was still reading, so its earlier final polls may not have reached the end.
+                consumer.final_polls.remove(&log);
+            } else if operation.is_final && consumer.cursors.get(&log).is_some_and(|cursor| cursor.started_at_beginning)
+            {
+                consumer.final_polls.insert(log, poll);
+            }
         }
         Ok(())
     }
 }
 
 impl Progress {
-    fn add_poll(&mut self, operation: &Operation, poll: u32, cursor: Cursor) {
+    fn add_poll(&mut self, operation: &Operation, poll: u32) {
         match operation.outcome {
-            Outcome::Ok(_) if operation.is_final && cursor.started_at_beginning => {
-                (self.last_poll, self.last_final_poll) = (Some(poll), Some(poll));
-            }
             Outcome::Ok(_) => self.last_poll = Some(poll),
             Outcome::Info(_) if operation.polled_records().is_none() => _ = self.first_unknown_poll.get_or_insert(poll),
             Outcome::Info(_) | Outcome::Fail(_) => {}
@@ -203,6 +226,19 @@ impl Progress {
             self.highest_from_beginning = Some(record);
         }
     }
+}
+
+/// Reports the first record of a consumer that started at the beginning, if the log has an earlier record.
+fn check_first<'a>(run: &mut Run<'a>, records: &Records<'a>, first: Report) {
+    let Some(skipped) = records.before(first) else { return };
+    let (key, evidence) = (records.key(first.entry), records.evidence(run, &[first, skipped]));
+    run.violation(AnomalyKind::PollSkip, Some(key), &evidence, |story| {
+        let (poll, proof) = (records.describe(story, first), records.describe(story, skipped));
+        format!(
+            "A consumer started at the beginning of {key} and skipped offset {}: {poll}; but {proof}.",
+            skipped.offset
+        )
+    });
 }
 
 /// Reports two consecutive records of a consumer that are not consecutive in their log.

@@ -17,6 +17,8 @@ struct Missing {
     entry: u32,
     offset: Option<u64>,
     failed_poll: Option<u32>,
+    /// If the offset is unknown: the next record of the transaction in this log whose offset is known.
+    successor: Option<Report>,
 }
 
 /// Reports missing records. Returns a doubt if it is unknown whether some of them are lost.
@@ -28,14 +30,23 @@ pub(super) fn check<'a>(run: &mut Run<'a>, records: &Records<'a>, progress: &[Pr
         let Some(entry) = records.committed_entry(run, send) else { continue };
         run.count("committed", 1);
         run.count("committed-polled", u64::from(records.entry(entry).first_poll.is_some()));
-        let Some(missing) = Missing::of(run, records, send, entry) else { continue };
+        let Some(mut missing) = Missing::of(run, records, send, entry) else { continue };
+        if missing.offset.is_none() {
+            missing.successor = successor(run, records, index, entry)?;
+        }
         let progress = &progress[records.entry(entry).log as usize];
         let committed_by = match records.commit_proof(send) {
             Some(proof) => received_by(run.operation(proof.operation)),
             None => completed(run.operation(send)),
         };
         let is_later = |poll: &u32| committed_by < run.operation(*poll).invoke_index;
-        let is_overdue = progress.last_poll.as_ref().is_some_and(is_later);
+        // A transaction with an unknown outcome may have committed before a final poll, or only during or after it.
+        let may_be_torn = |poll: u32| {
+            let (send, poll) = (run.operation(send), run.operation(poll));
+            !is_ok(send) && poll.is_final && send.invoke_index < poll.invoke_index
+        };
+        let is_overdue = progress.last_poll.as_ref().is_some_and(is_later)
+            || progress.last_poll.into_iter().chain(progress.last_final_poll).any(may_be_torn);
         let final_poll = progress.last_final_poll.filter(is_later);
         if let Some(higher) = missing.passed_by(run, progress) {
             missing.report_lost(run, records, higher.operation, |story| records.describe(story, higher));
@@ -65,6 +76,26 @@ pub(super) fn check<'a>(run: &mut Run<'a>, records: &Records<'a>, progress: &[Pr
     }))
 }
 
+/// The next record with a known offset that the transaction of `run.order[index]` sent to the log of `entry`.
+fn successor<'a>(run: &mut Run<'a>, records: &Records<'a>, index: usize, entry: u32) -> Result<Option<Report>, Halt> {
+    let (transaction, log) = (records.transaction(run.order[index]), records.entry(entry).log);
+    for next in index + 1..run.order.len() {
+        run.step()?;
+        let send = run.order[next];
+        if records.transaction(send) != transaction {
+            break;
+        }
+        let Some(entry) = records.committed_entry(run, send) else { continue };
+        let value = records.entry(entry);
+        let sent = run.operation(send).sent_offset().map(|offset| Report { operation: send, entry, offset });
+        let report = sent.or(value.only_send().and(value.first_poll));
+        if value.log == log && report.is_some() {
+            return Ok(report);
+        }
+    }
+    Ok(None)
+}
+
 impl Missing {
     fn of<'a>(run: &Run<'a>, records: &Records<'a>, send: u32, entry: u32) -> Option<Self> {
         let (offset, value) = (run.operation(send).sent_offset(), records.entry(entry));
@@ -74,19 +105,22 @@ impl Missing {
             Some(_) => poll.is_none_or(|poll| has_failed(run.operation(poll))) && value.consumed < value.committed,
             None => value.first_poll.is_none(),
         };
-        is_missing.then_some(Self { send, entry, offset, failed_poll: poll })
+        is_missing.then_some(Self { send, entry, offset, failed_poll: poll, successor: None })
     }
 
     /// A record with a higher offset that no consumer can have reached before this record was consumed.
     fn passed_by(self, run: &Run<'_>, progress: &Progress) -> Option<Report> {
-        let offset = self.offset?;
+        let is_higher = |higher: &Report| match self.offset {
+            Some(offset) => offset < higher.offset,
+            None => self.successor.is_some_and(|successor| successor.offset <= higher.offset),
+        };
         // Other consumers start at the position of their group, which a poll with unknown records may have moved.
         let is_certain = |higher: &Report| {
             let polled_by = received_by(run.operation(higher.operation));
             progress.first_unknown_poll.is_none_or(|unknown| polled_by < run.operation(unknown).invoke_index)
         };
         let candidates = [progress.highest_from_beginning, progress.highest.filter(is_certain)];
-        candidates.into_iter().flatten().find(|higher| offset < higher.offset)
+        candidates.into_iter().flatten().find(is_higher)
     }
 
     fn report_lost<'a>(
@@ -97,7 +131,8 @@ impl Missing {
         describe_poll: impl FnOnce(Story<'a>) -> String,
     ) {
         let proof = records.commit_proof(self.send).map(|proof| proof.operation);
-        let evidence: Vec<u32> = [self.send, poll].into_iter().chain(proof).chain(self.failed_poll).collect();
+        let others = [proof, self.failed_poll, self.successor.map(|successor| successor.operation)];
+        let evidence: Vec<u32> = [self.send, poll].into_iter().chain(others.into_iter().flatten()).collect();
         let (kind, polls) = match self.failed_poll {
             // The record is in the log, but the position moved past it without a commit.
             Some(_) => (AnomalyKind::PollSkip, "Only polls that failed"),
@@ -106,7 +141,10 @@ impl Missing {
         };
         run.violation(kind, Some(records.key(self.entry)), &evidence, |story| {
             let (sent, polled) = (self.describe(story, records), describe_poll(story));
-            format!("{sent}. {polls} returned this record, although {polled}.")
+            let order = self.successor.map_or_else(String::new, |successor| {
+                format!(" A later record of the same transaction is at offset {}.", successor.offset)
+            });
+            format!("{sent}.{order} {polls} returned this record, although {polled}.")
         });
     }
 

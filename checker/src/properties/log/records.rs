@@ -253,6 +253,13 @@ impl<'a> Records<'a> {
         })
     }
 
+    /// The first known record of the same log, if it has a lower offset.
+    pub(super) fn before(&self, higher: Report) -> Option<Report> {
+        let log = self.entry(higher.entry).log;
+        let first = self.sorted.partition_point(|report| self.location(*report) < (log, 0));
+        self.sorted.get(first).copied().filter(|first| self.location(*first) < self.location(higher))
+    }
+
     /// The first known record of the same log that lies between two records.
     pub(super) fn between(&self, lower: Report, higher: Report) -> Option<Report> {
         if higher.offset.saturating_sub(lower.offset) < 2 {

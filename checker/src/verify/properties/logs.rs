@@ -64,8 +64,9 @@ struct Passes<'a> {
     /// consumers that started at the beginning.
     highest: HashMap<&'a Key, (u64, u64)>,
     highest_from_beginning: HashMap<&'a Key, u64>,
-    /// The invocations of the last final poll, and of the first poll with unknown records; `None` stands for all logs.
-    final_polls: HashMap<&'a Key, u64>,
+    /// The invocation of the last final poll of each process, unless a later poll of that process did not succeed.
+    final_polls: HashMap<&'a Key, HashMap<u64, u64>>,
+    /// The invocation of the first poll with unknown records; `None` stands for all logs.
     unknown_polls: HashMap<Option<&'a Key>, u64>,
 }
 
@@ -154,11 +155,17 @@ impl<'h, 'a> Logs<'h, 'a> {
         waits.iter().any(|waits| *waits > 0)
     }
 
+    /// The offset that a committed send returned, or at which its record was polled.
+    fn offset_of(&self, send: &'a Operation) -> Option<u64> {
+        let Call::Send { key, value } = &send.call else { return None };
+        let polled_at = self.offsets.get(&(key, value)).filter(|_| self.senders_of((key, value)).len() == 1);
+        send.sent_offset().or_else(|| polled_at?.iter().next().copied())
+    }
+
     fn have_reordered_sends(&self, clock: &Clock) -> bool {
         let mut last: HashMap<(u64, &Key), (usize, u64)> = HashMap::new();
-        clock.each(self.committed_sends()).any(|(index, send, key, value)| {
-            let polled_at = self.offsets.get(&(key, value)).filter(|_| self.senders_of((key, value)).len() == 1);
-            let Some(offset) = send.sent_offset().or_else(|| polled_at?.iter().next().copied()) else { return false };
+        clock.each(self.committed_sends()).any(|(index, send, key, _)| {
+            let Some(offset) = self.offset_of(send) else { return false };
             last.insert((send.process.0, key), (index, offset)).is_some_and(|(earlier, before)| {
                 offset <= before && (earlier == index || is_ok(self.transactions[earlier][0]))
             })
@@ -182,9 +189,12 @@ impl<'h, 'a> Logs<'h, 'a> {
                 passes.add(step, consumer);
                 for Record { key, offset, .. } in polled(step).iter().filter(|one| !rebalanced.contains(&one.key)) {
                     let kept = consumer.last.get(key).copied().filter(|_| !consumer.is_subscriber);
-                    if let Some(before) = reached.insert(key, *offset).or(kept)
-                        && (*offset <= before || self.values.range((key, before + 1)..(key, *offset)).next().is_some())
-                    {
+                    let skips_from = |start: u64| self.values.range((key, start)..(key, *offset)).next().is_some();
+                    let is_wrong = match reached.insert(key, *offset).or(kept) {
+                        Some(before) => *offset <= before || skips_from(before + 1),
+                        None => consumer.from_beginning.contains(key) && skips_from(0),
+                    };
+                    if is_wrong {
                         return true;
                     }
                 }
@@ -204,18 +214,34 @@ impl<'h, 'a> Logs<'h, 'a> {
         let steps = self.transactions.iter().flat_map(|steps| steps.iter());
         let returned: HashSet<_> = steps.flat_map(|step| polled(step)).map(|one| (&one.key, &one.value)).collect();
         clock.each(self.committed_sends()).any(|(index, send, key, value)| {
-            let is_missed_at_end = passes.final_polls.get(key).is_some_and(|invoked| self.committed[&index] < *invoked);
-            let Some(offset) = send.sent_offset() else { return is_missed_at_end && !returned.contains(&(key, value)) };
-            let is_consumed = passes
-                .consumed
-                .get(&(key, value))
-                .is_some_and(|offsets| offsets.contains(&offset) || offsets.len() >= committed[&(key, value)]);
+            let is_consumed = match send.sent_offset() {
+                Some(offset) => passes
+                    .consumed
+                    .get(&(key, value))
+                    .is_some_and(|offsets| offsets.contains(&offset) || offsets.len() >= committed[&(key, value)]),
+                None => returned.contains(&(key, value)),
+            };
+            if is_consumed {
+                return false;
+            }
+            let mut final_polls = passes.final_polls.get(key).into_iter().flat_map(HashMap::values);
+            let is_missed_at_end = final_polls.any(|invoked| self.committed[&index] < *invoked);
+            // A record lies before the later records of its transaction.
+            let next_offset = clock
+                .each(self.transactions[index])
+                .skip_while(|step| !std::ptr::eq(**step, send))
+                .filter(|step| matches!(&step.call, Call::Send { key: other, .. } if other == key))
+                .find_map(|step| self.offset_of(step));
+            let is_below = |high: u64| match send.sent_offset() {
+                Some(offset) => offset < high,
+                None => next_offset.is_some_and(|next| next <= high),
+            };
             let unknown = [None, Some(key)].into_iter().filter_map(|key| passes.unknown_polls.get(&key)).min();
             let is_passed = passes.highest.get(key).is_some_and(|(highest, polled_by)| {
-                offset < *highest && unknown.is_none_or(|invoked| polled_by < invoked)
+                is_below(*highest) && unknown.is_none_or(|invoked| polled_by < invoked)
             });
-            let is_passed_from_beginning = passes.highest_from_beginning.get(key).is_some_and(|high| offset < *high);
-            !is_consumed && (is_missed_at_end || is_passed || is_passed_from_beginning)
+            let is_passed_from_beginning = passes.highest_from_beginning.get(key).is_some_and(|high| is_below(*high));
+            is_missed_at_end || is_passed || is_passed_from_beginning
         })
     }
 }
@@ -242,16 +268,23 @@ impl<'a> Consumer<'a> {
 
 impl<'a> Passes<'a> {
     fn add(&mut self, poll: &'a Operation, consumer: &Consumer<'a>) {
-        let (Call::Poll { keys }, false) = (&poll.call, has_failed(poll)) else { return };
+        let Call::Poll { keys } = &poll.call else { return };
         let keys = if keys.is_empty() { consumer.assigned } else { keys };
+        for key in keys {
+            let final_polls = self.final_polls.entry(key).or_default();
+            if !is_ok(poll) {
+                final_polls.remove(&poll.process.0);
+            } else if poll.is_final && consumer.from_beginning.contains(key) {
+                final_polls.insert(poll.process.0, poll.invoke_index);
+            }
+        }
+        if has_failed(poll) {
+            return;
+        }
         if poll.polled_records().is_none() {
             for key in keys.iter().map(Some).chain(keys.is_empty().then_some(None)) {
                 self.unknown_polls.entry(key).or_insert(poll.invoke_index);
             }
-        }
-        if poll.is_final && is_ok(poll) {
-            let complete = keys.iter().filter(|key| consumer.from_beginning.contains(key));
-            self.final_polls.extend(complete.map(|key| (key, poll.invoke_index)));
         }
         for Record { key, offset, value } in polled(poll) {
             self.consumed.entry((key, value)).or_default().insert(*offset);

@@ -116,10 +116,11 @@ fn anomalies(history: &[Operation], log: &str) -> BTreeMap<&'static str, u64> {
     for process in 0..3 {
         let mut own: Vec<&Operation> = history.iter().filter(|operation| operation.process.0 == process).collect();
         own.sort_by_key(|operation| operation.invoke_index);
-        let mut last: Option<u64> = None;
+        let (mut last, mut is_at_beginning): (Option<u64>, bool) = (None, false);
         for operation in own {
             match (&operation.call, &operation.outcome) {
-                (Call::Assign { .. }, Outcome::Ok(_)) | (Call::Poll { .. }, Outcome::Info(_)) => last = None,
+                (Call::Assign { keys }, Outcome::Ok(_)) => (last, is_at_beginning) = (None, keys[0].as_str() == log),
+                (Call::Poll { .. }, Outcome::Info(_)) => (last, is_at_beginning) = (None, false),
                 _ => {}
             }
             for record in records(operation).iter().filter(|record| record.key.as_str() == log) {
@@ -127,6 +128,8 @@ fn anomalies(history: &[Operation], log: &str) -> BTreeMap<&'static str, u64> {
                     let is_between = |offset: &&u64| last < **offset && **offset < record.offset;
                     add("nonmonotonic-poll", u64::from(record.offset <= last));
                     add("poll-skip", u64::from(offsets.iter().any(|offset| is_between(&offset))));
+                } else if is_at_beginning {
+                    add("poll-skip", u64::from(offsets.iter().any(|offset| *offset < record.offset)));
                 }
                 last = Some(record.offset);
             }

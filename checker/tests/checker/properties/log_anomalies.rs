@@ -79,7 +79,7 @@ fn a_record_that_consumers_passed_is_lost_unless_an_unknown_poll_may_have_consum
     expect("unknown (unseen)", &[SEND, unknown, rest]);
     expect("invalid lost", &[SEND, rest, unknown]);
     expect("invalid lost", &[SEND, "1 ok assign [:b]", unknown, rest]);
-    expect("invalid lost", &[SEND, unknown, "2 ok assign [:a] :seek-to-beginning? true", rest]);
+    expect("invalid lost poll-skip", &[SEND, unknown, "2 ok assign [:a] :seek-to-beginning? true", rest]);
 }
 
 #[test]
@@ -106,6 +106,48 @@ fn a_transaction_is_torn_if_one_record_is_polled_and_another_is_passed() {
     );
     // The polled 1 may come from the other send.
     expect("valid", &["3 info send [[:send :a 1]]", torn[0], torn[1], torn[2]]);
+}
+
+#[test]
+fn final_polls_prove_nothing_if_their_consumer_gave_up() {
+    let (part, empty) = ("1 ok poll [[:poll {:a [[0 10]]}]] :final? true", "1 ok poll [[:poll {}]] :final? true");
+    let (failed, unknown) = ("1 fail poll [[:poll]] :final? true", "1 info poll [[:poll]] :final? true");
+    for last in [failed, unknown] {
+        expect("unknown (unseen)", &[SEND, SEEK, part, last]);
+        expect("invalid lost", &[SEND, SEEK, part, empty, "1 ok assign [:b]", last]);
+    }
+    expect("invalid lost", &[SEND, SEEK, part, failed, empty]);
+    expect("invalid lost", &[SEND, SEEK, part, empty, "2 ok assign [:a]", "2 info poll [[:poll]] :final? true"]);
+}
+
+#[test]
+fn a_record_without_an_offset_lies_before_the_later_records_of_its_transaction() {
+    let (unknown, second) = ("0 info txn [[:send :a 1] [:send :a 2]]", "1 ok poll [[:poll {:a [[1 2]]}]]");
+    expect("invalid partial", &[unknown, SEEK, second]);
+    expect("invalid lost", &["0 ok txn [[:send :a 1] [:send :a [1 2]]]", SEEK, second]);
+    expect("valid (unseen)", &[unknown, SEEK, "1 ok poll [[:poll {:a [[0 1]]}]]"]);
+    expect("valid (unseen)", &["0 info txn [[:send :b 1] [:send :a 2]]", SEEK, second]);
+    // The unknown poll may have moved the group past the first record.
+    expect("valid (unseen)", &[unknown, "2 info poll [[:poll]]", ASSIGN, second]);
+}
+
+#[test]
+fn a_final_poll_that_returns_a_part_of_an_unknown_transaction_is_not_valid() {
+    let (unknown, seek) = ("0 info txn [[:send :a 1] [:send :b 2]]", "1 ok assign [:a :b] :seek-to-beginning? true");
+    let part = "1 ok poll [[:poll {:a [[0 1]]}]] :final? true";
+    // The transaction may have committed during the poll.
+    expect("unknown (unseen)", &[unknown, seek, part]);
+    expect("invalid partial", &[unknown, seek, part, "1 ok poll [[:poll {}]] :final? true"]);
+    expect("valid", &[unknown, seek, part, "1 ok poll [[:poll {:b [[0 2]]}]] :final? true"]);
+}
+
+#[test]
+fn a_consumer_that_seeks_to_the_beginning_gets_the_first_record() {
+    expect("invalid poll-skip", &[SEND, POLL_ALL, SEEK, SECOND]);
+    expect("invalid poll-skip", &[SEND, POLL_ALL, SEEK, "1 ok poll [[:poll {}]]", ASSIGN, SECOND]);
+    expect("valid", &[SEND, POLL_ALL, ASSIGN, SECOND]);
+    expect("valid", &[SEND, POLL_ALL, SEEK, "1 info poll [[:poll]]", SECOND]);
+    expect("valid", &["0 ok send [[:send :a [2 20]]]", SEEK, SECOND]);
 }
 
 #[test]

@@ -141,6 +141,7 @@ fn assert_true(anomaly: &PropertyAnomaly, history: &[Operation]) {
         AnomalyKind::PollSkip if text.contains("Only polls that failed") => {
             history.iter().filter(polls_it).all(is_failed)
         }
+        AnomalyKind::PollSkip if text.contains("started at the beginning") => offset(1) < offset(0),
         AnomalyKind::PollSkip => offset(0) < offset(2) && offset(2) < offset(1) && stated[0][0] == stated[1][0],
         AnomalyKind::NonmonotonicPoll => offset(1) <= offset(0) && stated[0][0] == stated[1][0],
         AnomalyKind::AbortedRead => history.iter().filter(sends_it).map(is_failed).eq([true]),

@@ -135,7 +135,7 @@ fn a_record_that_all_polls_went_past_is_lost() {
         "process 1 sent 11 to offset 1 of k, from 0.002 s to 0.003 s. No poll returned this record, although process 2 \
          polled 12 from offset 2 of k, from 0.008 s to 0.009 s."
     );
-    // A process that assigns itself logs again can start at any offset.
+    // A process that assigns itself logs again starts at their beginning.
     let assign = (2, Call::Assign { keys: vec!["k".into()] }, Returned::Done);
     let mut calls = vec![send(1, 10, 0), send(1, 11, 1), poll(2, &[(0, 10), (1, 11)]), assign, poll(2, &[(0, 10)])];
     assert!(check(&Property::Log, &in_turn(&calls)).verdict.is_valid());
