@@ -60,7 +60,9 @@ mod assertion;
 mod budget;
 pub mod catalog;
 mod checker;
+mod claim;
 mod damage;
+mod hints;
 mod linearizability;
 mod missing;
 mod model;
@@ -82,6 +84,7 @@ mod wording;
 mod workers;
 
 pub use checker::Checker;
+pub use claim::{Claim, ClaimScope};
 pub use damage::Damage;
 pub use linearizability::{Clash, FastPath, counter, growth, locks, membership, queue, register, versions};
 pub use missing::{Fate, Missing};

@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
+use crate::claim::Claim;
 use crate::damage::Damage;
 use crate::missing::Missing;
 
@@ -26,6 +27,9 @@ pub struct Witness {
     pub missing: Option<Missing>,
     /// The contradiction, in plain sentences.
     pub explanation: String,
+    /// What the explanation states about the whole history.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub claims: Vec<Claim>,
     /// Whether no operation can be left out. Also `false` if the time ran out before this was known.
     pub is_minimal: bool,
     /// Whether a second algorithm confirmed the contradiction: a search if a fast path found it, or a fast path if a

@@ -141,7 +141,7 @@ fn the_worst_of_several_files_gives_the_exit_code() {
 
 #[test]
 fn all_files_are_checked_and_unreadable_ones_are_reported_at_the_end() {
-    let good = lines(&[INVOKE_WRITE, OK_WRITE]);
+    let good = lines(&[INVOKE_WRITE, OK_WRITE, INVOKE_READ, READ_1]);
     let bad = lines(&[INVOKE_WRITE, OK_WRITE, INVOKE_READ, READ_NIL]);
     let (empty, broken) = (lines(&[]), lines(&[INVOKE_WRITE, "nonsense"]));
     let check = |files: &[&Written]| {
@@ -175,7 +175,8 @@ fn the_directory_of_a_run_stands_for_its_history() {
 
 #[test]
 fn a_torn_last_line_is_left_out_and_told() {
-    let history = file(format!("{INVOKE_WRITE}\n{OK_WRITE}\n{}", &INVOKE_READ[..20]).as_bytes());
+    let history =
+        file(format!("{INVOKE_WRITE}\n{OK_WRITE}\n{INVOKE_READ}\n{READ_1}\n{}", &INVOKE_READ[..20]).as_bytes());
     let answer = check(&history, &[]);
     assert_eq!(answer.code, Some(0), "{}", answer.stderr);
     assert!(answer.stdout.contains("torn: its 20 bytes"), "{}", answer.stdout);
@@ -209,6 +210,12 @@ fn what_cant_be_a_history_names_file_line_and_reason() {
 }
 
 #[test]
+fn a_history_without_a_successful_read_is_unknown() {
+    let answer = check(&lines(&[INVOKE_WRITE, OK_WRITE, INVOKE_READ]), &[]);
+    assert_eq!((answer.code, answer.stdout.contains("no read succeeded")), (Some(2), true), "{}", answer.stdout);
+}
+
+#[test]
 fn a_missing_file_is_bad_input() {
     let answer = ask(&["check", "/nonexistent/history.jsonl"]);
     assert_eq!(answer.code, Some(254));
@@ -217,7 +224,8 @@ fn a_missing_file_is_bad_input() {
 
 #[test]
 fn a_history_of_another_model_is_bad_input() {
-    let history = lines(&[&INVOKE_WRITE.replace("write", "append"), &OK_WRITE.replace("write", "append")]);
+    let [invoke, ok] = [INVOKE_WRITE, OK_WRITE].map(|line| line.replace("write", "append"));
+    let history = lines(&[&invoke, &ok, INVOKE_READ, &READ_1.replace(":1}", ":[1]}")]);
     assert_eq!(check(&history, &[]).code, Some(0), "the model follows from the calls");
     let answer = check(&history, &["--model", "set"]);
     assert_eq!(answer.code, Some(254), "{}", answer.stdout);
@@ -310,7 +318,7 @@ fn an_answer_is_short_and_its_json_whole() {
 
 #[test]
 fn nobody_has_to_read_all_answers() {
-    let history = lines(&[INVOKE_WRITE, OK_WRITE]);
+    let history = lines(&[INVOKE_WRITE, OK_WRITE, INVOKE_READ, READ_1]);
     let path = history.path.to_str().unwrap();
     let mut arguments = vec!["check", "--json"];
     arguments.extend([path; 100]);

@@ -115,8 +115,9 @@ fn kill_9_of_the_controller_at_any_moment_leaves_nothing_but_a_readable_history(
         let history = results.path().join("latest/history.jsonl");
         if fs::metadata(&history).is_ok_and(|file| file.len() > 0) {
             let answer = ask(&["check", history.to_str().unwrap()]);
-            let too_early =
-                answer.stderr.contains("the history is empty") || answer.stdout.contains("no operation succeeded");
+            let too_early = answer.stderr.contains("the history is empty")
+                || answer.stdout.contains("no operation succeeded")
+                || answer.stdout.contains("no read succeeded");
             assert!(answer.code == Some(0) || too_early, "after {moment_ms} ms: {}{}", answer.stdout, answer.stderr);
         }
     }

@@ -153,6 +153,8 @@ fn files_of_the_user_are_left_as_they_are() {
     let history = folder.path().join("a.jsonl");
     let text = r#"{"process":0,"type":"invoke","f":"write","key":"x","value":1}
 {"process":0,"type":"ok","f":"write","key":"x","value":1}
+{"process":0,"type":"invoke","f":"read","key":"x"}
+{"process":0,"type":"ok","f":"read","key":"x","value":1}
 "#;
     fs::write(&history, text).unwrap();
     let (history, page) = (history.to_str().unwrap(), folder.path().join("page.html"));

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::hints::name_other_type;
 use crate::models::{
     self, AppendList, Counter, FencedMutex, GrowSet, HistoryModel, KeyValue, OwnedMutex, Queue, ReentrantFencedMutex,
     ReentrantMutex, Register, Scope, Semaphore, VersionedRegister, check_history, check_sequential,
@@ -9,7 +10,7 @@ use crate::models::{
 use crate::properties::{BankRules, Property, PropertyReport, PropertyVerdict, PropertyWhy, check_etcd};
 use crate::transactions::{Consistency, TransactionOptions, TransactionReport, TransactionVerdict, check_transactions};
 use crate::verify::{Verification, verify_history, verify_property, verify_sequential, verify_transactions};
-use crate::{Options, Report};
+use crate::{Options, Report, Verdict};
 use rashomon_history::etcd::Exchange;
 use rashomon_history::{Call, Operation, Value};
 
@@ -216,12 +217,12 @@ impl Check<'_> {
     fn linearizable(&self, model: &impl HistoryModel) -> Result<Verified, ModelError> {
         match self.parameters.consistency {
             None | Some(AskedConsistency::Linearizable) => {
-                let report = check_history(model, self.operations, self.options)?;
+                let report = self.with_type_hint(check_history(model, self.operations, self.options)?);
                 let verification = verify_history(model, self.operations, &report.verdict, self.verifier_time());
                 Ok((Answer::Linearizability(report), verification))
             }
             Some(AskedConsistency::Sequential) => {
-                let report = check_sequential(model, self.operations, self.options)?;
+                let report = self.with_type_hint(check_sequential(model, self.operations, self.options)?);
                 let verification = verify_sequential(model, self.operations, &report.verdict, self.verifier_time());
                 Ok((Answer::Sequential(report), verification))
             }
@@ -233,6 +234,16 @@ impl Check<'_> {
             }
             Some(AskedConsistency::Transactions(_)) => Err(self.wrong_level("linearizable and sequential")),
         }
+    }
+
+    fn with_type_hint(&self, mut report: Report) -> Report {
+        // A map of strings takes a number and its digits as equal.
+        if let Verdict::Invalid(witness) = &mut report.verdict
+            && !matches!(self.model, Model::KeyValue | Model::KeyValueWhole)
+        {
+            name_other_type(&witness.operations, self.operations, &mut witness.explanation, &mut witness.claims);
+        }
+        report
     }
 
     fn verifier_time(&self) -> Duration {
@@ -278,7 +289,10 @@ impl Check<'_> {
             ..TransactionOptions::default()
         };
         let initial = &self.parameters.initial;
-        let report = check_transactions(self.operations, initial, &options)?;
+        let mut report = check_transactions(self.operations, initial, &options)?;
+        if let Some(first) = report.anomalies.iter_mut().find(|anomaly| anomaly.is_forbidden) {
+            name_other_type(&first.operations, self.operations, &mut first.explanation, &mut first.claims);
+        }
         let verification = verify_transactions(self.operations, initial, &report, self.verifier_time());
         Ok((Answer::Transactions(report), verification))
     }
@@ -304,7 +318,10 @@ impl Check<'_> {
     }
 
     fn checked(&self, property: &Property) -> Result<Verified, ModelError> {
-        let report = property.check(self.operations, self.options)?;
+        let mut report = property.check(self.operations, self.options)?;
+        if let Some(first) = report.anomalies.first_mut() {
+            name_other_type(&first.operations, self.operations, &mut first.explanation, &mut first.claims);
+        }
         let verification = verify_property(property, self.operations, &report, self.verifier_time());
         Ok((Answer::Property(report), verification))
     }

@@ -7,6 +7,7 @@ mod error;
 mod ignored;
 mod infer;
 mod initial;
+mod observations;
 mod parameters;
 mod revisions;
 mod translate;

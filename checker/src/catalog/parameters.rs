@@ -29,7 +29,7 @@ pub struct Parameters {
     pub tells_copies: bool,
     /// Whether nodes report their decisions about transactions, as the check `commit` needs.
     pub reports_decisions: bool,
-    /// The total of all accounts of a bank; `None` to use that of the first read.
+    /// The total of all accounts of a bank; `None` to use the most frequent one.
     pub total: Option<i64>,
     /// Whether accounts of a bank may have a negative balance.
     pub negative_balances_allowed: bool,

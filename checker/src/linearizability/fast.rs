@@ -1,5 +1,6 @@
 //! The answer of a fast path.
 
+use crate::claim::Claim;
 use crate::witness::Kind;
 
 /// The answer of a fast path for the operations on one object. Numbers are indices in the
@@ -23,4 +24,6 @@ pub struct Clash {
     pub operations: Vec<u32>,
     /// The contradiction, in plain sentences.
     pub explanation: String,
+    /// What the explanation states about operations that it does not name; empty for custom models.
+    pub claims: Vec<Claim>,
 }

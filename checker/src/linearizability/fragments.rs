@@ -257,7 +257,8 @@ impl<'a, 'h, M: Model> Fragments<'a, 'h, M> {
         entries: Vec<Entry<'p, M::Call, M::Return>>,
         recorded: Option<&'p [Entry<'p, M::Call, M::Return>]>,
     ) -> Partition<'p, M::Call, M::Return> {
-        let rest = self.all.whole_object().map_or(Rest::Unknown, |all| Rest::LeftOut { all });
+        // Only explanations that are shown have the final outcomes. The others are not worth a scan of the whole object.
+        let rest = recorded.and(self.all.whole_object()).map_or(Rest::Unknown, |all| Rest::LeftOut { all });
         Partition { entries, narrator: self.all.narrator, recorded, rest }
     }
 

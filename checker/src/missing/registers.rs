@@ -217,7 +217,7 @@ impl<'a> OldValue<'a> {
         Some(Finding {
             kind: Kind::StaleRead,
             summary: format!(
-                "the value of {} went back from {new} to {old}, although no client wrote {old} again",
+                "the value of {} went back from {new} to {old}, although no client wrote {old} in between",
                 self.key
             ),
             missing: None,

@@ -145,7 +145,9 @@ impl Model for KeyValue {
         match check_register(&operations, 0) {
             RegisterAnswer::NotApplicable(why) => FastPath::NotApplicable(why),
             RegisterAnswer::Valid(order) => FastPath::Valid(order),
-            RegisterAnswer::Invalid(clash) => FastPath::Invalid(tell_clash(&clash, partition, &Value::Nil)),
+            RegisterAnswer::Invalid(clash) => {
+                FastPath::Invalid(tell_clash(&clash, partition, &Value::Nil, may_produce))
+            }
         }
     }
 
@@ -202,6 +204,14 @@ fn put(call: &Call) -> Option<(&Key, Cow<'_, str>)> {
         Call::Delete { key } => Some((key, Cow::Borrowed(""))),
         _ => None,
     }
+}
+
+/// Whether the operation wrote the string, or appended its end.
+fn may_produce(entry: &Entry<'_, Call, Returned>, value: &Value) -> bool {
+    put(entry.call).is_some_and(|(_, piece)| match entry.call {
+        Call::Append { .. } => !piece.is_empty() && text(value).ends_with(&*piece),
+        _ => text(value) == piece,
+    }) || words::written(entry.call, None) == Some(value)
 }
 
 /// The effect of an append that is not empty.

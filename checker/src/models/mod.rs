@@ -17,6 +17,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod claims;
 mod counter;
 mod growing;
 mod key_value;
@@ -53,6 +54,7 @@ pub use crate::sequential::check_sequential;
 
 use crate::any_state::{AnyState, WithAnyState};
 use crate::damage::Damage;
+use crate::hints;
 use crate::linearizability::check::check_operations;
 use crate::linearizability::growth::Shape;
 use crate::missing;
@@ -62,7 +64,7 @@ use crate::operation::{CheckError, Entry, NEVER};
 use crate::options::Options;
 use crate::report::{Report, Verdict};
 use crate::verify::Separable;
-use crate::witness::{Kind, Witness, WitnessOperation};
+use crate::witness::{Kind, Witness};
 
 /// Extra time to determine the damage after the time budget ran out.
 const OVERTIME: Duration = Duration::from_millis(50);
@@ -219,23 +221,7 @@ pub(crate) fn check_recorded(
         let deadline = options.time_budget.map(|left| Instant::now() + left);
         witness.damage = model.damage(operations, &options);
         tell_fate(witness, operations, model, deadline);
-    }
-    if let Verdict::Invalid(witness) = &mut report.verdict
-        && witness.kind == Kind::NeverWritten
-        && let Some(failed) = failed_writer(operations, witness.operations[0].position)
-    {
-        let who = recorded.who(failed);
-        let text = format!(
-            "{who} failed to {}, from {} to {}",
-            operations[failed].call,
-            recorded.invoked(failed),
-            recorded.completed(failed)
-        );
-        witness.kind = Kind::FailedWriteSeen;
-        witness.summary = witness.kind.meaning().into();
-        witness.explanation += &format!(" {who} had tried to write it, but that failed.");
-        witness.operations.push(WitnessOperation { position: failed, text });
-        witness.operations.sort_by_cached_key(|operation| operations[operation.position].invoke_index);
+        hints::complete(witness, operations);
     }
     Ok(report)
 }
@@ -281,24 +267,6 @@ pub(crate) fn entry<'a>(
         return Err(CheckError::EndsBeforeItBegins { position, invoked, completed });
     }
     Ok(Some(Entry { position, call: &operation.call, returned, invoked, completed }))
-}
-
-/// Finds a failed operation that would have written a value that the operation at `observer` saw and no other one
-/// wrote.
-fn failed_writer(operations: &[Operation], observer: usize) -> Option<usize> {
-    let observer = &operations[observer];
-    let written = |operation: &Operation| words::written(&operation.call, None).cloned();
-    let seen: Vec<_> = words::seen(observer);
-    operations.iter().position(|operation| {
-        matches!(operation.outcome, Outcome::Fail(_))
-            && operation.call.key() == observer.call.key()
-            && written(operation).is_some_and(|value| {
-                let others = operations.iter().filter(|other| !matches!(other.outcome, Outcome::Fail(_)));
-                let mut others = others.filter(|other| other.call.key() == observer.call.key());
-                seen.contains(&&value)
-                    && !others.any(|other| words::written(&other.call, words::returned(other)) == Some(&value))
-            })
-    })
 }
 
 /// Describes operations by their recorded processes, nodes and times.

@@ -4,12 +4,13 @@ use std::cmp::Reverse;
 
 use rashomon_history::{self as history, Call, Returned, Value};
 
+use super::claims::{Claims, writes_value};
 use super::{HistoryModel, words};
 use crate::damage::{self, Damage};
-use crate::linearizability::fast::FastPath;
+use crate::linearizability::fast::{Clash, FastPath};
 use crate::linearizability::queue::{
-    QueueOperation, QueueStep, TakesHelp, check_bag, check_priority_queue, check_queue, check_stack, operations_of,
-    sub_history, tell_answer,
+    QueueAnswer, QueueOperation, QueueStep, TakesHelp, check_bag, check_priority_queue, check_queue, check_stack,
+    operations_of, sub_history, tell_answer,
 };
 use crate::model::{Model, ObjectKey, Observed, SubHistory, effect_of};
 use crate::operation::{Entry, Partition};
@@ -122,7 +123,7 @@ impl Model for Queue {
             Self::SmallestFirst => check_priority_queue(&operations),
             Self::LargestFirst => check_priority_queue(&operations.into_iter().map(reversed).collect::<Vec<_>>()),
         };
-        tell_answer(self, answer, partition, *self == Self::Stack)
+        explain(self, answer, partition, *self == Self::Stack)
     }
 
     fn state_heap_bytes(&self, state: &Vec<Value>) -> usize {
@@ -243,7 +244,7 @@ impl Model for Bag {
 
     fn fast_path(&self, partition: &Partition<'_, Call, Returned>) -> FastPath {
         match operations_of(partition, step_of) {
-            Some(operations) => tell_answer(self, check_bag(&operations), partition, false),
+            Some(operations) => explain(self, check_bag(&operations), partition, false),
             None => FastPath::NotApplicable("an operation is not a queue operation"),
         }
     }
@@ -276,6 +277,24 @@ impl HistoryModel for Bag {
 
     fn separable(&self) -> Separable {
         Separable::ByElement
+    }
+}
+
+/// Adds an explanation with its claims if the answer is a contradiction.
+fn explain(
+    model: &impl Model<Call = Call, Return = Returned>,
+    answer: QueueAnswer,
+    partition: &Partition<'_, Call, Returned>,
+    is_stack: bool,
+) -> FastPath {
+    let claims = Claims::new(partition, writes_value);
+    let no_enqueue = |index: u32, scope| match step_of(partition.recorded(index)) {
+        Some(QueueStep::Enqueue(value) | QueueStep::Dequeue(value)) => claims.no_write(value, scope),
+        Some(QueueStep::Empty) | None => false,
+    };
+    match tell_answer(model, answer, partition, is_stack, &no_enqueue) {
+        FastPath::Invalid(clash) => FastPath::Invalid(Clash { claims: claims.into_vec(), ..clash }),
+        other => other,
     }
 }
 

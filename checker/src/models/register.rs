@@ -3,6 +3,7 @@
 use rashomon_history::{self as history, Call, Returned, Value};
 use rustc_hash::FxHashSet;
 
+use super::claims::writes_value;
 use super::tell_register::tell_clash;
 use super::{Change, HistoryModel, words};
 use crate::damage::{self, Damage};
@@ -123,7 +124,9 @@ impl Model for Register {
         match check_register(&operations, &self.initial) {
             RegisterAnswer::NotApplicable(why) => FastPath::NotApplicable(why),
             RegisterAnswer::Valid(order) => FastPath::Valid(order),
-            RegisterAnswer::Invalid(clash) => FastPath::Invalid(tell_clash(&clash, partition, &self.initial)),
+            RegisterAnswer::Invalid(clash) => {
+                FastPath::Invalid(tell_clash(&clash, partition, &self.initial, writes_value))
+            }
         }
     }
 
@@ -232,5 +235,5 @@ fn wrong_failure(partition: &Partition<'_, Call, Returned>, place: usize) -> Cla
         partition.narrator.who(entry.position),
         words::tell(entry.call, entry.returned)
     );
-    Clash { kind: Kind::WrongFailure, operations: vec![place as u32], explanation }
+    Clash { kind: Kind::WrongFailure, operations: vec![place as u32], explanation, claims: Vec::new() }
 }

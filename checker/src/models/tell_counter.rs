@@ -4,10 +4,12 @@ use std::cmp::Reverse;
 
 use rashomon_history::{Call, Returned};
 
+use super::claims::{Claims, writes_value};
 use super::counter::{amount, sum};
+use crate::claim::{Claim, ClaimScope};
 use crate::linearizability::counter::{CounterClash, CounterContradiction};
 use crate::linearizability::fast::Clash;
-use crate::operation::Partition;
+use crate::operation::{Entry, Partition};
 use crate::witness::Kind;
 
 /// Maximum number of increments to show for a contradiction.
@@ -17,18 +19,32 @@ const SHOWN_MAX: usize = 4;
 pub(super) fn tell_clash(clash: &CounterClash, partition: &Partition<'_, Call, Returned>, initial: i64) -> Clash {
     let whole = |place: u32| partition.did(place);
     let is_read = |place: u32| matches!(partition.recorded(place).call, Call::Read { .. });
-    let (kind, explanation) = match &clash.contradiction {
+    let claims = Claims::new(partition, writes_value);
+    let no_decrement = |observer: u32| {
+        let holds = |scope| {
+            let is_decrement = |entry: &Entry<'_, Call, Returned>| matches!(amount(entry.call), Some(..0));
+            claims.none(scope, is_decrement, |key| Claim::NoDecrement { key, scope })
+        };
+        if holds(ClaimScope::default()) {
+            "the counter was never decremented"
+        } else if holds(ClaimScope { before: Some(claims.position(observer)), ..ClaimScope::default() }) {
+            "the counter had not been decremented by then"
+        } else {
+            "no decrement explains that"
+        }
+    };
+    let explanation = match &clash.contradiction {
         CounterContradiction::BelowInitial { observer } => (
             Kind::WrongSum,
-            format!("{}, but the counter began with {initial} and was never decremented.", whole(*observer)),
+            format!("{}, but the initial value was {initial}, and {}.", whole(*observer), no_decrement(*observer)),
         ),
         CounterContradiction::Backwards { earlier, later } => (
             Kind::StaleRead,
-            format!("{}; but later {}, and the counter was never decremented.", whole(*earlier), whole(*later)),
+            format!("{}; but later {}, and {}.", whole(*earlier), whole(*later), no_decrement(*later)),
         ),
         CounterContradiction::Overlap { left, right } => {
             let (kind, why) = if is_read(*right) {
-                (Kind::WrongSum, "the counter never had that value")
+                (Kind::WrongSum, "that increment skipped the value")
             } else {
                 (Kind::LostUpdate, "one increment did not count the other")
             };
@@ -64,12 +80,12 @@ pub(super) fn tell_clash(clash: &CounterClash, partition: &Partition<'_, Call, R
         CounterContradiction::OffStep { observer, step, .. } => (
             Kind::WrongSum,
             format!(
-                "{}, but the counter began with {initial}, and all increments are multiples of {step}.",
+                "{}, but the counter began with {initial}, and all increments by then are multiples of {step}.",
                 whole(*observer)
             ),
         ),
     };
-    Clash { kind, operations: shown(clash, partition, initial), explanation }
+    claims.into_clash(explanation, shown(clash, partition, initial))
 }
 
 /// The operations to show. The explanation counts all increments. If there are many, only the last ones are shown: just

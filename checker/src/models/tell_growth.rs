@@ -2,7 +2,9 @@
 
 use rashomon_history::{Call, Returned, Value};
 
+use super::claims::{Claims, writes_value};
 use super::words;
+use crate::claim::{Claim, ClaimScope};
 use crate::linearizability::fast::Clash;
 use crate::linearizability::growth::GrowthClash;
 use crate::operation::{Entry, Partition};
@@ -10,18 +12,19 @@ use crate::witness::Kind;
 
 /// Explains the contradiction.
 pub(super) fn tell_clash(clash: &GrowthClash, partition: &Partition<'_, Call, Returned>) -> Clash {
-    let explain = Explain { partition };
-    let (kind, explanation) = match *clash {
-        GrowthClash::NeverPut { read, index } => explain.never_put(read, index),
+    let explain = Explain { partition, claims: Claims::new(partition, writes_value) };
+    let explanation = match *clash {
+        GrowthClash::NeverPut { read, index } => explain.not_added(read, &explain.seen(read)[index], None),
         GrowthClash::Twice { read, put } => explain.twice(read, put),
         GrowthClash::Apart { left, right, left_put, right_put } => explain.apart(left, right, left_put, right_put),
         GrowthClash::Backwards { earlier, later, put, read } => explain.backwards(earlier, later, put, read),
     };
-    Clash { kind, operations: clash.operations(), explanation }
+    explain.claims.into_clash(explanation, clash.operations())
 }
 
 struct Explain<'a> {
     partition: &'a Partition<'a, Call, Returned>,
+    claims: Claims<'a, 'a>,
 }
 
 impl Explain<'_> {
@@ -43,20 +46,32 @@ impl Explain<'_> {
 
     /// `added` for sets, `appended` for lists.
     fn put(&self) -> &'static str {
-        let adds = self.partition.iter().any(|entry| matches!(entry.call, Call::Add { .. }));
+        let adds = self
+            .partition
+            .whole_object()
+            .unwrap_or(&self.partition.entries)
+            .iter()
+            .any(|entry| matches!(entry.call, Call::Add { .. }));
         if adds { "added" } else { "appended" }
     }
 
-    fn never_put(&self, read: u32, index: usize) -> (Kind, String) {
-        let (element, put) = (&self.seen(read)[index], self.put());
-        (Kind::NeverWritten, format!("{}, with {element}, which had not been {put} by then.", self.partition.did(read)))
+    /// Explains an element that a read returned too early. `add` is an operation that added it later.
+    fn not_added(&self, read: u32, element: &Value, add: Option<u32>) -> (Kind, String) {
+        let (did, verb) = (self.partition.did(read), self.put());
+        match (self.claims.unwritten(element, read, verb), add) {
+            (Some((kind @ Kind::ReadBeforeWrite, _)), Some(add)) => {
+                (kind, format!("{did}, with {element}, before it was {verb}: {}.", self.partition.did(add)))
+            }
+            (Some((kind, was)), _) => (kind, format!("{did}, with {element}, which {was}.")),
+            (None, _) => (Kind::NotLinearizable, format!("{did}, with {element}, which can't have been there then.")),
+        }
     }
 
     fn twice(&self, read: u32, put: u32) -> (Kind, String) {
-        let (element, once) = (self.name(put), self.partition.did(put));
-        let text =
-            format!("{}, with {element} twice, but it was {} once: {once}.", self.partition.did(read), self.put());
-        (Kind::Duplicate, text)
+        let is_once = self.element(put).is_some_and(|element| self.claims.only_write(element, put));
+        let source = if is_once { format!("it was {} once", self.put()) } else { "it has only one source".into() };
+        let (did, element) = (self.partition.did(read), self.name(put));
+        (Kind::Duplicate, format!("{did}, with {element} twice, but {source}: {}.", self.partition.did(put)))
     }
 
     fn apart(&self, left: u32, right: u32, left_put: u32, right_put: u32) -> (Kind, String) {
@@ -75,17 +90,15 @@ impl Explain<'_> {
             // A read missed an element whose add had completed.
             (None, Some(element)) => {
                 let has_element = |entry: &Entry<'_, _, _>| matches!(entry.returned, Some(Returned::List(seen)) if seen.contains(element));
-                let may_be_seen = self.partition.whole_object().is_none_or(|all| all.iter().any(has_element));
-                let (kind, fate) = if may_be_seen {
-                    (Kind::StaleRead, String::new())
-                } else {
+                let claim = |key| Claim::NeverRead { key, element: element.clone() };
+                let (kind, fate) = if self.claims.none(ClaimScope::default(), has_element, claim) {
                     (Kind::LostWrite, format!(" No read ever returned {element}."))
+                } else {
+                    (Kind::StaleRead, String::new())
                 };
                 (kind, format!("{second}; but {first}, without {element}.{fate}"))
             }
-            (Some(element), None) => {
-                (Kind::ReadBeforeWrite, format!("{second}, with {element}, before it was {}: {first}.", self.put()))
-            }
+            (Some(element), None) => self.not_added(later, element, Some(earlier)),
             (None, None) => {
                 let element = put.map_or_else(String::new, |put| self.name(put));
                 (Kind::StaleRead, format!("{second}, with {element}; but later {first}, without {element}."))

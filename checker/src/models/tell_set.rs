@@ -2,6 +2,7 @@
 
 use rashomon_history::{Call, Returned, Value};
 
+use super::claims::{Claims, writes_value};
 use crate::linearizability::fast::Clash;
 use crate::linearizability::membership::MembershipClash;
 use crate::operation::Partition;
@@ -19,13 +20,11 @@ pub(super) fn tell_clash(clash: &MembershipClash, element: &Value, partition: &P
         Call::Remove { .. } => !to,
         _ => false,
     };
-    let may_have_been = others.iter().any(|place| makes(*place, clash.needs));
     let is_pure = !makes(clash.stuck, !clash.needs);
-    let kind = match (clash.needs, others.is_empty(), may_have_been, is_pure) {
-        (true, true, ..) => Kind::NeverWritten,
-        (_, _, _, false) => Kind::Duplicate,
-        (true, false, _, true) => Kind::StaleRead,
-        (false, _, _, true) => Kind::LostWrite,
+    let kind = match (clash.needs, is_pure) {
+        (_, false) => Kind::Duplicate,
+        (true, true) => Kind::StaleRead,
+        (false, true) => Kind::LostWrite,
     };
     let saw = match (call(clash.stuck), clash.needs) {
         (Call::Read { .. }, true) => format!(", with {element}"),
@@ -35,13 +34,17 @@ pub(super) fn tell_clash(clash: &MembershipClash, element: &Value, partition: &P
         _ => String::new(),
     };
     let stuck = format!("{}{saw}", partition.did(clash.stuck));
+    let claims = Claims::new(partition, writes_value);
     let explanation = if others.is_empty() {
-        format!("{stuck}, but {element} had not been added by then.")
+        match clash.needs.then(|| claims.unwritten(element, clash.stuck, "added")).flatten() {
+            Some((kind, was)) => (kind, format!("{stuck}, but {element} {was}.")),
+            None => (Kind::NotLinearizable, format!("{stuck}, but no order of the adds and removes allows that.")),
+        }
     } else {
         let named: Vec<String> = others.iter().take(NAMED_MAX).map(|place| partition.did(*place)).collect();
         let more = others.len().saturating_sub(NAMED_MAX);
         let more = if more > 0 { format!("; and {more} more") } else { String::new() };
-        format!("{}{more}; but {stuck}.", named.join("; "))
+        (kind, format!("{}{more}; but {stuck}.", named.join("; ")))
     };
-    Clash { kind, operations: clash.operations.clone(), explanation }
+    claims.into_clash(explanation, clash.operations.clone())
 }

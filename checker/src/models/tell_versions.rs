@@ -2,16 +2,20 @@
 
 use rashomon_history::{Call, Returned};
 
+use super::claims::{Claims, writes_value};
+use super::words;
 use crate::linearizability::fast::Clash;
 use crate::linearizability::versions::{VersionsClash, VersionsContradiction};
 use crate::operation::Partition;
+use crate::properties::plain;
 use crate::witness::Kind;
 
 /// Explains the contradiction.
 pub(super) fn tell_clash(clash: &VersionsClash, partition: &Partition<'_, Call, Returned>) -> Clash {
     let whole = |place: u32| partition.did(place);
     let is_read = |place: u32| matches!(partition.recorded(place).call, Call::Read { .. });
-    let (kind, explanation) = match &clash.contradiction {
+    let claims = Claims::new(partition, writes_value);
+    let explanation = match &clash.contradiction {
         VersionsContradiction::BelowFirst { operation } => {
             (Kind::OrderViolation, format!("{}, but that is older than the first write.", whole(*operation)))
         }
@@ -23,17 +27,26 @@ pub(super) fn tell_clash(clash: &VersionsClash, partition: &Partition<'_, Call, 
             (Kind::IncompatibleReads, format!("{left}; but {}: version {version} had two values.", whole(*right)))
         }
         VersionsContradiction::TwoVersions { write, left, right } => {
-            let text = format!("{}; and {}. But it was written once: {}.", whole(*left), whole(*right), whole(*write));
-            (Kind::Duplicate, text)
+            let value = words::written(partition.recorded(*write).call, None);
+            let is_once = value.is_some_and(|value| claims.only_write(value, *write));
+            let source = if is_once { "it was written once" } else { "only one write can be their source" };
+            (Kind::Duplicate, format!("{}; and {}. But {source}: {}.", whole(*left), whole(*right), whole(*write)))
         }
         VersionsContradiction::NeverWritten { observer, others } => {
-            let others: Vec<String> = others.iter().map(|place| whole(*place)).collect();
-            let why = if others.is_empty() {
-                "that was never written".into()
-            } else {
-                format!("that was only written with other versions: {}", others.join("; "))
+            let entry = partition.recorded(*observer);
+            let found = match (entry.call, entry.returned.map(plain)) {
+                (_, Some(Returned::Value(value) | Returned::NotSwapped { current: Some(value) })) => Some(value),
+                (Call::Cas { from, .. }, Some(Returned::Swapped)) => Some(from),
+                _ => None,
             };
-            (Kind::NeverWritten, format!("{}, but {why}.", whole(*observer)))
+            match found.and_then(|value| claims.unwritten(value, *observer, "written")) {
+                Some((kind, was)) => (kind, format!("{}, but that {was}.", whole(*observer))),
+                None => {
+                    let others: String = others.iter().map(|index| format!("; {}", whole(*index))).collect();
+                    let text = format!("{}{others}: no write of that value fits the version.", whole(*observer));
+                    (Kind::NotLinearizable, text)
+                }
+            }
         }
         VersionsContradiction::Backwards { earlier, later } => {
             let kind = if is_read(*later) { Kind::StaleRead } else { Kind::OrderViolation };
@@ -48,5 +61,5 @@ pub(super) fn tell_clash(clash: &VersionsClash, partition: &Partition<'_, Call, 
             (Kind::LostWrite, format!("{since}{writes}; but then {}: the version is too low.", whole(*later)))
         }
     };
-    Clash { kind, operations: clash.operations.clone(), explanation }
+    claims.into_clash(explanation, clash.operations.clone())
 }

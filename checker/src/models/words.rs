@@ -14,6 +14,10 @@ pub(crate) fn tell(call: &Call, returned: Option<&Returned>) -> String {
             format!("{} (version {version})", tell(call, Some(returned)))
         }
         (Call::Read { key }, Some(Returned::Value(value))) => format!("read {value} from {key}"),
+        // Explanations name the elements that matter.
+        (Call::Read { key }, Some(Returned::List(values))) if values.len() > SHOWN_MAX => {
+            format!("read {} elements from {key}", values.len())
+        }
         (Call::Read { key }, Some(Returned::List(values))) => format!("read {} from {key}", list(values)),
         (Call::Read { key }, Some(Returned::Map(entries))) if entries.len() > SHOWN_MAX => {
             let from = if key.as_str().is_empty() { String::new() } else { format!(" from {key}") };
@@ -140,8 +144,7 @@ impl Partition<'_, Call, Returned> {
     }
 }
 
-/// Maximum number of list elements or map entries to show. A longer list shows its first and last elements, a larger
-/// map only its size.
+/// Maximum number of list elements or map entries to show. A larger read shows only its size.
 const SHOWN_MAX: usize = 12;
 
 /// Formats a list. A long list shows only its first and last elements.
@@ -158,22 +161,12 @@ fn list<T: ToString>(values: &[T]) -> String {
 pub(crate) fn written<'a>(call: &'a Call, returned: Option<&Returned>) -> Option<&'a Value> {
     match call {
         Call::Cas { .. } if matches!(returned, Some(Returned::NotSwapped { .. })) => None,
+        Call::Add { .. } if matches!(returned, Some(Returned::Flag(false))) => None,
         Call::Write { value, .. } | Call::Cas { to: value, .. } => Some(value),
         Call::Append { value, .. } | Call::Add { value, .. } => Some(value),
         Call::Delete { .. } => Some(&Value::Nil),
         Call::Enqueue { value, .. } | Call::Push { value, .. } | Call::Send { value, .. } => Some(value),
         _ => None,
-    }
-}
-
-/// The values that the operation observed.
-pub(super) fn seen(operation: &Operation) -> Vec<&Value> {
-    match (&operation.call, &operation.outcome) {
-        (Call::Cas { from, .. }, Outcome::Ok(Returned::Swapped) | Outcome::Info(_)) => vec![from],
-        (Call::Contains { value, .. } | Call::Remove { value, .. }, Outcome::Ok(Returned::Flag(true))) => vec![value],
-        (_, Outcome::Ok(Returned::Value(value) | Returned::NotSwapped { current: Some(value) })) => vec![value],
-        (_, Outcome::Ok(Returned::List(values))) => values.iter().collect(),
-        (_, Outcome::Ok(_) | Outcome::Info(_) | Outcome::Fail(_)) => Vec::new(),
     }
 }
 

@@ -1,7 +1,9 @@
 //! In a bank, money moves between accounts, but is neither created nor lost.
 //!
 //! Under snapshot isolation, every read of all accounts returns the same total. Each read is compared with the accounts
-//! and the total that are configured, or with those of the first read.
+//! and the total that are configured, or else with the accounts of the first read and the most frequent total.
+
+use std::cmp::Reverse;
 
 use rashomon_history::{Call, Key, MicroOp, Operation, Outcome, Returned, Seen, Value};
 
@@ -9,6 +11,7 @@ use super::BankRules;
 use super::report::{AnomalyKind, PropertyWhy};
 use super::run::{Doubt, Halt, Numbers, Run, plain};
 use super::story::Story;
+use crate::claim::Claim;
 
 /// What the reads are compared with.
 struct Bank<'a> {
@@ -16,10 +19,10 @@ struct Bank<'a> {
     /// The number of accounts that a read may leave out; they come first. A transfer may create or remove the row of an
     /// account, so if the accounts are not configured, those of transfers count as empty when they are missing.
     optional: usize,
-    total: i128,
-    /// The reads that the accounts and the total were taken from, if they were not configured.
+    /// The read that the accounts were taken from, if they were not configured.
     accounts_from: Option<u32>,
-    total_from: Option<u32>,
+    /// The reads of all accounts by invocation, with their totals.
+    totals: Vec<(u32, i128)>,
     /// For each account, the last read that returned it. Reads are numbered from 1.
     shown: Vec<u32>,
 }
@@ -50,7 +53,10 @@ pub(super) fn check<'a>(run: &mut Run<'a>, rules: &'a BankRules) -> Result<Doubt
             let bank = Bank::open(run, rules, &balances, position)?;
             run.push(&mut banks, bank)?;
         }
-        banks[number].hold_against(run, rules, operation, &balances, position, place as u32 + 1);
+        banks[number].hold_against(run, rules, operation, &balances, position, place as u32 + 1)?;
+    }
+    for bank in &banks {
+        bank.compare_totals(run, rules)?;
     }
     run.objects(banks.len());
     let doubt = if run.counted("transfer-acknowledged") == 0 {
@@ -136,9 +142,8 @@ impl<'a> Bank<'a> {
             }
         }
         Ok(Self {
-            total: rules.total.map_or_else(|| sum(balances), i128::from),
             accounts_from: rules.accounts.is_none().then_some(position),
-            total_from: rules.total.is_none().then_some(position),
+            totals: Vec::new(),
             shown: run.filled(accounts.len(), 0)?,
             accounts,
             optional,
@@ -153,7 +158,7 @@ impl<'a> Bank<'a> {
         balances: &[(&Key, &Value)],
         position: u32,
         stamp: u32,
-    ) {
+    ) -> Result<(), Halt> {
         let mut is_whole = true;
         let mut shown = 0;
         let optional = if matches!(operation.call, Call::Txn { .. }) { 0 } else { self.optional };
@@ -187,22 +192,42 @@ impl<'a> Bank<'a> {
             }
         }
         if !is_whole {
-            return;
+            return Ok(());
         }
         run.count("read", 1);
-        let (total, expected, first) = (sum(balances), self.total, self.total_from);
-        if total != expected {
-            self.tell(run, AnomalyKind::WrongTotal, position, |story| {
-                let origin = first.map_or(String::new(), |first| format!(": {}", story.whole(first)));
-                format!("which makes {total} in all; the bank holds {expected}{origin}")
+        run.push(&mut self.totals, (position, sum(balances)))
+    }
+
+    fn compare_totals(&self, run: &mut Run<'a>, rules: &BankRules) -> Result<(), Halt> {
+        run.hold(size_of_val(self.totals.as_slice()))?;
+        let mut by_total = self.totals.clone();
+        by_total.sort_by_key(|(_, total)| *total);
+        // The first read may be the wrong one.
+        let groups = by_total.chunk_by(|left, right| left.1 == right.1);
+        let majority = groups.min_by_key(|group| (Reverse(group.len()), run.operation(group[0].0).invoke_index));
+        let Some(majority @ &[(example, frequent), ..]) = majority else { return Ok(()) };
+        let (expected, reads) = (rules.total.map_or(frequent, i128::from), majority.len());
+        for &(position, total) in self.totals.iter().filter(|(_, total)| *total != expected) {
+            run.step()?;
+            let (positions, claims) = match rules.total {
+                Some(_) => (vec![position], Vec::new()),
+                None => (vec![position, example], vec![Claim::Total { total: expected, reads }]),
+            };
+            run.violation_with_claims(AnomalyKind::WrongTotal, None, &positions, claims, |story| {
+                let other = match (rules.total, reads) {
+                    (Some(_), _) => format!("the bank holds {expected}"),
+                    (None, 1) => format!("another read makes {expected}: {}", story.whole(example)),
+                    (None, _) => format!("{reads} other reads make {expected}, such as: {}", story.whole(example)),
+                };
+                format!("{}, which makes {total} in all; {other}.", story.whole(position))
             });
         }
+        Ok(())
     }
 
     /// Reports a violation. `what` completes the sentence that begins with the description of the operation.
     fn tell(&self, run: &mut Run<'a>, kind: AnomalyKind, position: u32, what: impl FnOnce(Story<'a>) -> String) {
         let needs_first = match kind {
-            AnomalyKind::WrongTotal => self.total_from,
             AnomalyKind::UnexpectedKey | AnomalyKind::MissingKey => self.accounts_from,
             _ => None,
         };

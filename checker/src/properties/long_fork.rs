@@ -18,9 +18,8 @@ const NONE: u32 = u32::MAX;
 #[derive(Clone, Copy)]
 struct Written<'a> {
     value: Option<&'a Value>,
-    /// The write that did not fail, and one that failed.
+    /// The write that did not fail.
     write: u32,
-    failed: u32,
 }
 
 /// The result of one read: its keys in order, and which of them were written.
@@ -39,6 +38,8 @@ struct LongFork<'a> {
     keys_read: Vec<u32>,
     snapshots: Vec<Snapshot>,
     written_twice: Option<&'a Key>,
+    /// The first failed write of each value.
+    failed: FxHashMap<(&'a Key, &'a Value), u32>,
 }
 
 pub(super) fn check(run: &mut Run<'_>) -> Result<Doubt, Halt> {
@@ -55,6 +56,7 @@ pub(super) fn check(run: &mut Run<'_>) -> Result<Doubt, Halt> {
         keys_read: Vec::new(),
         snapshots: Vec::new(),
         written_twice: None,
+        failed: FxHashMap::default(),
     };
     for place in 0..run.order.len() {
         run.step()?;
@@ -116,7 +118,7 @@ impl<'a> LongFork<'a> {
     fn key(&mut self, run: &mut Run<'a>, key: &'a Key) -> Result<usize, Halt> {
         let number = self.keys.number(run, key)?;
         if number == self.written.len() {
-            run.push(&mut self.written, Written { value: None, write: NONE, failed: NONE })?;
+            run.push(&mut self.written, Written { value: None, write: NONE })?;
         }
         Ok(number)
     }
@@ -127,7 +129,8 @@ impl<'a> LongFork<'a> {
         let number = self.key(run, key)?;
         let written = &mut self.written[number];
         if let Outcome::Fail(_) = operation.outcome {
-            written.failed = position;
+            run.hold(2 * size_of::<((&Key, &Value), u32)>())?;
+            self.failed.entry((key, value)).or_insert(position);
             return Ok(());
         }
         if written.write != NONE {
@@ -180,18 +183,7 @@ impl<'a> LongFork<'a> {
         if written.value == Some(value) && is_in_time(written.write) {
             return;
         }
-        let failed = written.failed;
-        let is_failed = is_in_time(failed)
-            && matches!(txn(run.operation(failed), failed), Ok(Txn::Write(_, tried)) if tried == value);
-        if is_failed {
-            run.violation(AnomalyKind::AbortedRead, Some(key), &[failed, position], |story| {
-                format!("{}, with {value} in {key}; but {}.", story.whole(position), story.whole(failed))
-            });
-        } else {
-            run.violation(AnomalyKind::Unexpected, Some(key), &[position], |story| {
-                format!("{}, although nobody had tried to write {value} to {key} by then.", story.whole(position))
-            });
-        }
+        run.unwritten_value((key, value), position, self.failed.get(&(key, value)).copied(), "write");
     }
 
     fn reads(&self, snapshot: &Snapshot) -> &[u32] {

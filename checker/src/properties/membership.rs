@@ -1,6 +1,6 @@
 //! Elements of lists and sets: when they were known to exist, and which reads returned or missed them.
 
-use rashomon_history::{Key, Outcome, Value};
+use rashomon_history::{Call, Key, Operation, Outcome, Value};
 
 use super::run::{Halt, Numbers, Run, completed};
 
@@ -23,8 +23,14 @@ pub(super) struct Element<'a> {
     pub(super) last_seen: u32,
     /// The last completion of a read that returned it.
     pub(super) seen_over: u64,
-    /// A read that returned it more than once.
+    /// The read that returned it most often, if that was more than once.
     pub(super) twice: u32,
+    /// How often one read returned it: at most, and in the read that was invoked last.
+    pub(super) max_copies: u32,
+    pub(super) last_copies: u32,
+    /// The number of appends to a list that did not fail, and of those that were acknowledged. Each adds a copy.
+    pub(super) appends: u32,
+    pub(super) acknowledged_appends: u32,
     /// The last read, by invocation, that was invoked when the element was known and did not return it. For a lost
     /// element, the first one that was invoked after all reads that returned it had completed, see
     /// [`Membership::find_losses`].
@@ -88,6 +94,10 @@ impl<'a> Membership<'a> {
                 last_seen: NONE,
                 seen_over: 0,
                 twice: NONE,
+                max_copies: 1,
+                last_copies: 0,
+                appends: 0,
+                acknowledged_appends: 0,
                 missed: NONE,
                 missed_over: 0,
                 object: object as u32,
@@ -123,6 +133,10 @@ impl<'a> Membership<'a> {
         if *first == NONE {
             *first = position;
         }
+        if let Operation { call: Call::Append { .. }, outcome, .. } = run.operation(position) {
+            element.appends += u32::from(!matches!(outcome, Outcome::Fail(_)));
+            element.acknowledged_appends += u32::from(matches!(outcome, Outcome::Ok(_)));
+        }
         if matches!(run.operation(position).outcome, Outcome::Ok(_)) {
             element.is_acknowledged = true;
             element.is_known_by(run, position);
@@ -145,8 +159,9 @@ impl<'a> Membership<'a> {
             run.step()?;
             let number = self.element(run, object, value)?;
             let element = &mut self.elements[number];
-            if element.last_seen == position {
-                element.twice = position;
+            element.last_copies = if element.last_seen == position { element.last_copies + 1 } else { 1 };
+            if element.last_copies > element.max_copies {
+                (element.twice, element.max_copies) = (position, element.last_copies);
             }
             element.is_seen_by(run, position);
             run.push(&mut self.seen, number as u32)?;

@@ -128,7 +128,7 @@ pub enum Property {
 pub struct BankRules {
     /// The accounts; `None` for those of the first read.
     pub accounts: Option<Vec<Key>>,
-    /// The total of all accounts; `None` for that of the first read.
+    /// The total of all accounts; `None` for the one that most reads return.
     pub total: Option<i64>,
     /// Whether accounts may be overdrawn.
     pub negative_balances_allowed: bool,

@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::Serialize;
 
+use crate::claim::Claim;
 use crate::damage::Damage;
 use crate::witness::WitnessOperation;
 
@@ -115,6 +116,9 @@ pub struct PropertyAnomaly {
     pub operations: Vec<WitnessOperation>,
     /// The explanation in plain sentences.
     pub explanation: String,
+    /// What the explanation states about the whole history.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub claims: Vec<Claim>,
 }
 
 /// Declares the kinds with their names, so that each name occurs only once.

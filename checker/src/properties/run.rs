@@ -5,7 +5,7 @@ use std::hash::Hash;
 use std::time::Instant;
 
 use hashbrown::HashMap;
-use rashomon_history::{Key, Operation, Outcome, Returned};
+use rashomon_history::{Key, Operation, Outcome, Returned, Value};
 use rustc_hash::FxBuildHasher;
 
 use super::report::{
@@ -13,6 +13,7 @@ use super::report::{
 };
 use super::story::Story;
 use crate::budget::Pace;
+use crate::claim::{Claim, ClaimScope};
 use crate::damage::Damage;
 use crate::operation::{CheckError, NEVER};
 use crate::options::Options;
@@ -190,6 +191,50 @@ impl<'a> Run<'a> {
         }
     }
 
+    /// Adds a violation whose explanation states something about the whole history.
+    pub(super) fn violation_with_claims(
+        &mut self,
+        kind: AnomalyKind,
+        object: Option<&Key>,
+        positions: &[u32],
+        claims: Vec<Claim>,
+        explain: impl FnOnce(Story<'a>) -> String,
+    ) {
+        self.count(kind.name(), 1);
+        let shown_by = self.shown_by(positions);
+        if self.anomalies.has_room(kind, shown_by) {
+            let anomaly = PropertyAnomaly { claims, ..self.anomaly(kind, object, positions, explain) };
+            self.anomalies.insert(shown_by, anomaly);
+        }
+    }
+
+    /// Adds a violation for a value that the reader returned although no write can be its source. `failed` is the first
+    /// failed attempt to write the value, if any, and `verb` the name of such a write: `add`.
+    pub(super) fn unwritten_value(
+        &mut self,
+        (key, value): (&Key, &Value),
+        reader: u32,
+        failed: Option<u32>,
+        verb: &str,
+    ) {
+        let position = reader as usize;
+        let is_in_time = |failed: &u32| self.operation(*failed).invoke_index <= completed(self.operation(reader));
+        let Some(failed) = failed.filter(is_in_time) else {
+            let claims = vec![Claim::NoAttempt { key: key.clone(), value: value.clone(), reader: position }];
+            return self.violation_with_claims(AnomalyKind::Unexpected, Some(key), &[reader], claims, |story| {
+                format!("{}, although nobody had tried to {verb} {value} to {key} by then.", story.whole(reader))
+            });
+        };
+        let scope = ClaimScope { before: Some(position), ..ClaimScope::default() };
+        let claims = vec![
+            Claim::NoWrite { key: key.clone(), value: value.clone(), scope },
+            Claim::FailedWrite { key: key.clone(), value: value.clone(), writer: failed as usize, reader: position },
+        ];
+        self.violation_with_claims(AnomalyKind::AbortedRead, Some(key), &[failed, reader], claims, |story| {
+            format!("{}, with {value} in {key}; but {}.", story.whole(reader), story.whole(failed))
+        });
+    }
+
     /// Adds a finding that does not violate the property.
     pub(super) fn remark(
         &mut self,
@@ -224,6 +269,7 @@ impl<'a> Run<'a> {
             object: object.map(ToString::to_string),
             operations: self.in_order(positions),
             explanation: explain(self.story),
+            claims: Vec::new(),
         }
     }
 

@@ -74,7 +74,14 @@ pub(super) fn check(run: &mut Run<'_>, linearizable: bool) -> Result<Doubt, Halt
     }
     run.latencies("stable", stable_after);
     run.latencies("lost", lost_after);
-    Ok(doubt(run))
+    let may_lack_copy = |element: &&Element<'_>| (1..element.acknowledged_appends).contains(&element.last_copies);
+    let lacks_copy = sets.elements.iter().find(may_lack_copy).map(|Element { value, .. }| {
+        PropertyWhy::undecided(format!(
+            "{value} was appended more often than the last read returned it, and set-full can't distinguish the \
+             copies; use --model list-append"
+        ))
+    });
+    Ok(doubt(run).or(lacks_copy))
 }
 
 fn read<'a>(run: &mut Run<'a>, sets: &mut Membership<'a>, position: u32) -> Result<(), Halt> {
@@ -137,30 +144,22 @@ impl Element<'_> {
 
 /// Reports anomalies of an element that do not depend on its fate.
 fn tell_strange(run: &mut Run<'_>, element: &Element<'_>) {
-    let Element { value, put, failed, first_seen, twice, .. } = *element;
-    if twice != NONE {
+    let Element { value, put, failed, first_seen, twice, max_copies, appends, .. } = *element;
+    if max_copies > appends.max(1) {
         let key = run.operation(twice).call.key();
         run.violation(AnomalyKind::Duplicated, key, &[twice], |story| {
-            format!("{}, with {value} in it more than once.", story.whole(twice))
+            let times = if appends > 1 { format!("more than {appends} times") } else { "more than once".into() };
+            format!("{}, with {value} in it {times}.", story.whole(twice))
         });
     }
     if first_seen == NONE {
         return;
     }
     let over = completed(run.operation(first_seen));
-    let key = run.operation(first_seen).call.key();
-    let is_in_time = |put: u32| put != NONE && run.operation(put).invoke_index <= over;
-    if is_in_time(put) {
-        return;
-    }
-    if is_in_time(failed) {
-        run.violation(AnomalyKind::AbortedRead, key, &[failed, first_seen], |story| {
-            format!("{}, with {value} in it; but {}.", story.whole(first_seen), story.whole(failed))
-        });
-    } else {
-        run.violation(AnomalyKind::Unexpected, key, &[first_seen], |story| {
-            format!("{}, although nobody had tried to add {value} by then.", story.whole(first_seen))
-        });
+    if let Some(key) = run.operation(first_seen).call.key()
+        && (put == NONE || over < run.operation(put).invoke_index)
+    {
+        run.unwritten_value((key, value), first_seen, (failed != NONE).then_some(failed), "add");
     }
 }
 

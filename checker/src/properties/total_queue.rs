@@ -235,14 +235,8 @@ impl<'a> TotalQueue<'a> {
             let (value, failed, key) = (item.value, item.failed, operation.call.key());
             if is_in_time(item.enqueue) {
                 item.take(position);
-            } else if is_in_time(failed) {
-                run.violation(AnomalyKind::AbortedRead, key, &[failed, position], |story| {
-                    format!("{}, with {value}; but {}.", story.whole(position), story.whole(failed))
-                });
-            } else {
-                run.violation(AnomalyKind::Unexpected, key, &[position], |story| {
-                    format!("{}, although nobody had tried to put {value} there by then.", story.whole(position))
-                });
+            } else if let Some(key) = key {
+                run.unwritten_value((key, value), position, (failed != NONE).then_some(failed), "add");
             }
         }
     }

@@ -84,6 +84,7 @@ pub(super) fn witness<M: HistoryModel>(
         object: objects.join(", "),
         operations: own.iter().map(operation).collect(),
         explanation,
+        claims: Vec::new(),
         is_minimal,
         is_confirmed: confirmed == Some(true),
         prefix: None,

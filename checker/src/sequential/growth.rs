@@ -11,8 +11,8 @@ use crate::linearizability::growth::Shape;
 use crate::model::Observed;
 use crate::models::{Change, HistoryModel};
 
-/// Adds the edges of all objects that only grow. If the reads of an object don't determine everything, it is treated
-/// like any other object.
+/// Adds the edges of all objects that only grow. If the reads of an object don't determine everything, it is left
+/// to the search.
 pub(super) fn add_edges<M: HistoryModel>(model: &M, program: &mut Program<'_>, graph: &mut Graph) {
     let mut by_object: Vec<Vec<OpId>> = vec![Vec::new(); program.changes.len()];
     for (op, of) in (0..).zip(&program.ops) {
@@ -23,6 +23,7 @@ pub(super) fn add_edges<M: HistoryModel>(model: &M, program: &mut Program<'_>, g
             && !add_edges_of(model, program, graph, &ops, shape)
         {
             program.changes[object] = Change::Other;
+            program.repeating.insert(object as u32, shape);
         }
     }
 }

@@ -10,39 +10,49 @@
 //! 3. The results of reads determine the order of some operations (`growth.rs`, `saturate.rs`). A cycle proves that
 //!    there is no order.
 //! 4. A search finds an order, or tries all of them (`walk.rs`).
+//! 5. For registers, it takes turns with a local search, which finds orders even if values repeat (`repair.rs`). Where
+//!    that fails, a few operations may contradict each other (`suspects.rs`).
 //!
 //! An order is replayed before the verdict is valid. An invalid history is reduced to a few operations that contradict
 //! each other, and this is confirmed by trying all their orders.
 
+mod counting;
 mod decide;
 mod explain;
 mod graph;
 mod growth;
+mod next_read;
 mod parts;
+mod placement;
 mod program;
+mod repair;
 mod saturate;
+mod suspects;
 mod walk;
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use rustc_hash::FxHashMap;
 
 use crate::any_state::WithAnyState;
 use crate::budget::Budget;
+use crate::hints;
 use crate::linearizability::fast::FastPath;
 use crate::linearizability::search::Stopped;
-use crate::models::{AnyModel, HistoryModel, Recorded, check_recorded, entry};
+use crate::models::{AnyModel, Change, HistoryModel, Recorded, check_recorded, entry};
 use crate::operation::CheckError;
 use crate::options::{Algorithm, Options};
 use crate::report::{Linearization, Proven, Report, Statistics, Used, Verdict, Why};
 use crate::witness::{Witness, WitnessOperation};
-use decide::{Decision, decide};
+use decide::{Decision, decide_all};
 use parts::{Timeless, timeless};
 use program::Called;
 use rashomon_history::Operation;
 
 /// The linearizability check gets 1 / `LINEARIZABLE_PART` of the time budget.
 const LINEARIZABLE_PART: u32 = 4;
+/// Its maximum time per operation on registers, lists and sets.
+const LINEARIZABLE_TIME: Duration = Duration::from_micros(20);
 
 /// Checks whether a history is sequentially consistent: whether all operations have a legal order that keeps the order
 /// of each process. Failed operations had no effect and are left out. A process ends with its first operation of
@@ -67,7 +77,10 @@ fn check_recorded_sequential(
     options: &Options,
 ) -> Result<Report, CheckError> {
     let started = Instant::now();
-    let time_budget = options.time_budget.map(|budget| budget / LINEARIZABLE_PART);
+    // For registers, lists and sets, the steps below also find the order of a linearizable history.
+    let has_rules = operations.iter().all(|operation| model.change_kind(&operation.call) != Change::Other);
+    let short = has_rules.then(|| LINEARIZABLE_TIME.saturating_mul(operations.len().max(10_000) as u32));
+    let time_budget = options.time_budget.map(|budget| budget / LINEARIZABLE_PART).into_iter().chain(short).min();
     let mut report = check_recorded(model, operations, &Options { time_budget, ..*options })?;
     report.verdict = match report.verdict {
         Verdict::Valid { order } => Verdict::Valid { order: vec![together(operations, &order)] },
@@ -75,7 +88,11 @@ fn check_recorded_sequential(
             let deadline = options.time_budget.map(|budget| started + budget);
             let memory_bytes = options.memory_budget_bytes.unwrap_or(usize::MAX);
             report.algorithm = Used::Search;
-            check(model, operations, options, &Budget { deadline, memory_bytes, steps: u64::MAX })?
+            let mut verdict = check(model, operations, options, &Budget { deadline, memory_bytes, steps: u64::MAX })?;
+            if let Verdict::Invalid(witness) = &mut verdict {
+                hints::complete(witness, operations);
+            }
+            verdict
         }
     };
     report.statistics = Statistics { check_seconds: started.elapsed().as_secs_f64(), ..report.statistics };
@@ -115,7 +132,7 @@ fn check(
     {
         return Ok(Verdict::Invalid(witness));
     }
-    Ok(match decide(&model, called, budget) {
+    Ok(match decide_all(&model, called, &parts, budget) {
         Decision::Order(order) if is_legal(model, operations, &order) => {
             Verdict::Valid { order: vec![Linearization { object: ALL.into(), order }] }
         }
@@ -148,6 +165,7 @@ fn impossible(model: &AnyModel<'_>, part: &Timeless<'_>) -> Option<Witness> {
         object: model.object(part.partition.entries.first()?.call).to_string(),
         operations: operations.collect(),
         explanation: clash.explanation,
+        claims: clash.claims,
         is_minimal: false,
         is_confirmed: false,
         prefix: None,

@@ -3,6 +3,7 @@
 use rashomon_history::{Call, Returned};
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use crate::linearizability::growth::Shape;
 use crate::linearizability::search::{self, ClassId};
 use crate::model::{ObjectKey, Observed};
 use crate::models::{Change, HistoryModel};
@@ -64,9 +65,11 @@ pub(super) struct Program<'a> {
     pub(super) classes: Vec<Class<'a>>,
     /// How the operations change each object.
     pub(super) changes: Vec<Change>,
+    /// The objects that only grow, but whose order the graph does not determine, because elements repeat.
+    pub(super) repeating: FxHashMap<u32, Shape>,
 }
 
-/// Maximum number of helpers to store, on average per operation.
+/// Maximum number of helpers to store, on average per operation of a long history.
 const HELPERS_MAX: usize = 64;
 
 /// Not generic, because sorting is slow to compile.
@@ -79,7 +82,13 @@ impl<'a> Program<'a> {
     pub(super) fn new<M: HistoryModel>(model: &M, mut entries: Vec<Called<'a>>) -> Self {
         entries.retain(|(_, entry)| !entry.is_optional() || !model.is_pure(entry.call, entry.returned));
         sort(&mut entries);
-        let mut program = Self { ops: Vec::new(), ends: Vec::new(), classes: Vec::new(), changes: Vec::new() };
+        let mut program = Self {
+            ops: Vec::new(),
+            ends: Vec::new(),
+            classes: Vec::new(),
+            changes: Vec::new(),
+            repeating: FxHashMap::default(),
+        };
         let mut objects: FxHashMap<ObjectKey<'a>, u32> = FxHashMap::default();
         let mut classes: FxHashMap<(&Call, Option<&Returned>), ClassId> = FxHashMap::default();
         let mut last = None;
@@ -185,7 +194,7 @@ impl<'a> Program<'a> {
         for op in &self.ops {
             object_of[op.class as usize] = op.object;
         }
-        let mut left = self.ops.len() * HELPERS_MAX;
+        let mut left = (self.ops.len() * HELPERS_MAX).max(1 << 22);
         for (class, object) in object_of.into_iter().enumerate() {
             let change = self.changes[object as usize];
             if matches!(change, Change::Grows(_)) {

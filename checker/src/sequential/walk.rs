@@ -8,8 +8,10 @@
 use rustc_hash::FxHashSet;
 
 use super::graph::Graph;
+use super::next_read::NextReads;
 use super::program::{Fate, OpId, Program};
 use crate::budget::{Budget, Pace};
+use crate::linearizability::growth::Shape;
 use crate::linearizability::search::{ClassId, INITIAL, StateId, States, Stopped};
 use crate::models::{Change, HistoryModel};
 
@@ -54,6 +56,7 @@ pub(super) struct Walk<'p, 'a, M: HistoryModel> {
     pending: Vec<u32>,
     /// For each object: the classes that no remaining operation can make legal.
     settled: Vec<Vec<ClassId>>,
+    next_reads: NextReads,
     /// The next operation of each process.
     next: Vec<OpId>,
     /// Number of remaining operations that must be taken.
@@ -104,6 +107,7 @@ impl<'p, 'a, M: HistoryModel> Walk<'p, 'a, M> {
             helpers_left,
             pending,
             settled,
+            next_reads: NextReads::new(model, program),
             next: (0..program.ends.len() as u32).map(|process| program.start(process)).collect(),
             missing: program.ops.iter().filter(|op| op.fate == Fate::Certain).count(),
             state_of: vec![INITIAL; program.changes.len()],
@@ -181,7 +185,9 @@ impl<'p, 'a, M: HistoryModel> Walk<'p, 'a, M> {
     }
 
     fn is_free(&self, op: OpId) -> bool {
-        self.program.class(op).does.is_pure || self.only_grows(op)
+        // An element that all remaining reads of a set contain can't be added too early.
+        let is_of_set = || self.program.repeating.get(&self.program.ops[op as usize].object) == Some(&Shape::Set);
+        self.program.class(op).does.is_pure || self.only_grows(op) || is_of_set()
     }
 
     /// Whether the graph determines everything about the object.
@@ -203,6 +209,9 @@ impl<'p, 'a, M: HistoryModel> Walk<'p, 'a, M> {
 
     /// Takes the next operation of a process, unless it is illegal or leaves another one illegal for good.
     fn take(&mut self, op: OpId) -> bool {
+        if !self.next_reads.allow(self.program, op) {
+            return false;
+        }
         let of = &self.program.ops[op as usize];
         let (object, does) = (of.object as usize, &self.program.classes[of.class as usize].does);
         let state = self.state_of[object];
@@ -249,6 +258,7 @@ impl<'p, 'a, M: HistoryModel> Walk<'p, 'a, M> {
 
     /// Counts an operation as taken (-1) or as remaining (1).
     fn count(&mut self, op: OpId, by: i32) {
+        self.next_reads.count(self.program, op, by < 0);
         let of = &self.program.ops[op as usize];
         let process = of.process as usize;
         self.position ^= mark(process, self.next[process]);
@@ -277,7 +287,7 @@ impl<'p, 'a, M: HistoryModel> Walk<'p, 'a, M> {
 }
 
 /// A pseudorandom number for a value at an index, combined by XOR (Zobrist hashing).
-fn mark(place: usize, value: u32) -> u128 {
+pub(super) fn mark(place: usize, value: u32) -> u128 {
     let half = |seed: u64| {
         let mut word = (place as u64) << 32 | u64::from(value);
         word = (word ^ seed).wrapping_mul(0x9e37_79b9_7f4a_7c15);

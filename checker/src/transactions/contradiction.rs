@@ -75,6 +75,7 @@ impl Explainer<'_> {
             key: None,
             operations,
             explanation,
+            claims: Vec::new(),
             cycle: (!edges.is_empty()).then_some(Cycle { transactions, edges }),
         }
     }

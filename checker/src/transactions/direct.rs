@@ -95,7 +95,12 @@ impl Direct<'_> {
         if let Some(element) = faults.aborted
             && let Some(writer) = self.facts.aborted_writer(element)
         {
-            self.findings.add(Finding::AbortedRead { read, element, writer });
+            let is_in_time = self.history.transaction(writer).invoked <= self.history.transaction(read.id).completed;
+            self.findings.add(if is_in_time {
+                Finding::AbortedRead { read, element, writer }
+            } else {
+                Finding::UnwrittenRead { read, element }
+            });
         }
     }
 

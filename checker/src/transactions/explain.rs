@@ -97,6 +97,7 @@ impl Explainer<'_> {
                 continue;
             }
             let (old, new, name) = (self.words.value(before), self.words.value(element), self.words.key(key));
+            let is_unread = is_unread && !self.facts.is_seen(element);
             let unread = if is_unread { format!("; no read returned {new}") } else { String::new() };
             let why = format!("{later} appended {new} to {name} after {old}, which {earlier} appended{unread}");
             return Some((key, why));
@@ -192,11 +193,12 @@ impl Explainer<'_> {
             None => 0,
         };
         let following = order.get(next).and_then(|next| self.versions.writer_from(*next, self.facts));
-        let (missed, fate) = match following {
-            Some((writer, element)) if writer == to => (element, ""),
+        let missed = match following {
+            Some((writer, element)) if writer == to => element,
             Some(_) => return None,
-            None => (self.versions.unread(key).find(is_missed)?, "; no read ever saw it"),
+            None => self.versions.unread(key).find(is_missed)?,
         };
+        let fate = if self.facts.is_seen(missed) { "" } else { "; no read ever saw it" };
         let (saw, missed, name) = (self.words.seen(step), self.words.value(missed), self.words.key(key));
         Some((key, format!("{earlier} read {saw} from {name}, without {missed}, which {later} appended{fate}")))
     }
@@ -209,8 +211,8 @@ impl Explainer<'_> {
             match (*other, *step) {
                 (Step::Write(new), _) if !self.facts.is_final(new) => {}
                 (Step::Write(new), Step::ReadNothing(_)) => {
-                    let (new, name) = (self.words.value(new), self.words.key(key));
-                    return Some((key, format!("{earlier} read nil from {name}, before {later} wrote {new}")));
+                    let (initial, new, name) = (self.words.seen(step), self.words.value(new), self.words.key(key));
+                    return Some((key, format!("{earlier} read {initial} from {name}, before {later} wrote {new}")));
                 }
                 (Step::Write(new), Step::ReadValue(old)) if first_read == Some(old) => {
                     let (old, new, name) = (self.words.value(old), self.words.value(new), self.words.key(key));
@@ -222,7 +224,8 @@ impl Explainer<'_> {
                 (Step::Write(new), Step::ReadValue(old)) if self.registers?.is_beginning(key, old) => {
                     let (old, new, name) = (self.words.value(old), self.words.value(new), self.words.key(key));
                     let why = format!(
-                        "{earlier} read {old} from {name}, which follows from nil without the {new} that {later} wrote"
+                        "{earlier} read {old} from {name}, which follows from {} without the {new} that {later} wrote",
+                        self.history.initial
                     );
                     return Some((key, why));
                 }

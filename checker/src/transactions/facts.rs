@@ -58,6 +58,11 @@ impl Facts {
                 let key = history.elements[element.index()].key.index();
                 let is_final = std::mem::replace(&mut written_later[key], id.0) != id.0;
                 self.add_writer(element, id, is_final, is_aborted);
+                if let Some(first) = self.aborted_writer(element)
+                    && history.transaction(id).invoked < history.transaction(first).invoked
+                {
+                    self.writer[element.index()] = id.0;
+                }
             }
         }
         for (fate, element) in self.fate.iter_mut().zip(&history.elements) {
@@ -165,7 +170,7 @@ impl Facts {
         self.writer(element).filter(|writer| self.takes_effect(*writer))
     }
 
-    /// A transaction that tried to write the element, if all such transactions failed.
+    /// The first transaction that tried to write the element, if all such transactions failed.
     pub(super) fn aborted_writer(&self, element: ElementId) -> Option<TxnId> {
         (self.fate(element) == Fate::Aborted).then_some(TxnId(self.writer[element.index()]))
     }

@@ -44,6 +44,11 @@ pub(super) enum Finding {
         element: ElementId,
         writer: TxnId,
     },
+    /// Like an aborted read, but all writers were invoked after the reader had completed.
+    UnwrittenRead {
+        read: Place,
+        element: ElementId,
+    },
     DirtyUpdate {
         key: KeyId,
         aborted: (TxnId, ElementId),
@@ -90,6 +95,7 @@ impl Finding {
             Self::CyclicVersions { .. } => AnomalyKind::CyclicVersions,
             Self::IncompatibleOrder { .. } | Self::AppendedOtherwise { .. } => AnomalyKind::IncompatibleOrder,
             Self::AbortedRead { .. } => AnomalyKind::AbortedRead,
+            Self::UnwrittenRead { .. } => AnomalyKind::UnwrittenRead,
             Self::DirtyUpdate { .. } => AnomalyKind::DirtyUpdate,
             Self::IntermediateRead { .. } => AnomalyKind::IntermediateRead,
             Self::Internal { .. } => AnomalyKind::Internal,
@@ -106,6 +112,7 @@ impl Finding {
         match self {
             Self::NeverWritten { read, .. }
             | Self::DuplicateElements { read, .. }
+            | Self::UnwrittenRead { read, .. }
             | Self::Internal { read, .. }
             | Self::FutureRead { read, .. } => vec![read.id],
             Self::CyclicVersions { .. } => Vec::new(),
@@ -154,6 +161,7 @@ impl Findings {
                 | Finding::IncompatibleOrder { .. }
                 | Finding::AppendedOtherwise { .. }
                 | Finding::AbortedRead { .. }
+                | Finding::UnwrittenRead { .. }
                 | Finding::DirtyUpdate { .. }
                 | Finding::IntermediateRead { .. }
                 | Finding::Internal { .. }

@@ -18,6 +18,9 @@ pub enum AnomalyKind {
     IncompatibleOrder,
     /// `G1a`, aborted read: a read returned what a transaction wrote that certainly took no effect.
     AbortedRead,
+    /// `unwritten-read`: a read returned a value before any transaction tried to write it, and all later attempts failed.
+    /// Levels treat it as an aborted read.
+    UnwrittenRead,
     /// `dirty-update`: in a list, a committed append follows one of a transaction that certainly took no effect.
     DirtyUpdate,
     /// `G1b`, intermediate read: a read returned a value that its writer replaced within the same transaction.
@@ -85,7 +88,10 @@ impl AnomalyKind {
             }
             (Self::FutureRead | Self::CyclicVersions, Self::Cycle(class, _)) => class == CycleClass::G1c,
             (Self::LostUpdate, Self::Cycle(class, _)) => class == CycleClass::G2Item,
-            (Self::IncompatibleOrder | Self::DirtyUpdate | Self::NeverWritten, Self::AbortedRead) => true,
+            (
+                Self::IncompatibleOrder | Self::DirtyUpdate | Self::NeverWritten | Self::UnwrittenRead,
+                Self::AbortedRead,
+            ) => true,
             (one, another) => one == another,
         }
     }
@@ -107,6 +113,7 @@ impl AnomalyKind {
             Self::CyclicVersions,
             Self::IncompatibleOrder,
             Self::AbortedRead,
+            Self::UnwrittenRead,
             Self::DirtyUpdate,
             Self::IntermediateRead,
             Self::Internal,
@@ -127,6 +134,7 @@ impl AnomalyKind {
             Self::CyclicVersions => "cyclic-versions",
             Self::IncompatibleOrder => "incompatible-order",
             Self::AbortedRead => "G1a",
+            Self::UnwrittenRead => "unwritten-read",
             Self::DirtyUpdate => "dirty-update",
             Self::IntermediateRead => "G1b",
             Self::Internal => "internal",
@@ -142,10 +150,11 @@ impl AnomalyKind {
     pub fn sentence(self) -> &'static str {
         match self {
             Self::NeverWritten => "a transaction read a value that was never written",
-            Self::DuplicateElements => "an element was appended once, but is in the list twice",
+            Self::DuplicateElements => "a list contains an element more often than it was appended",
             Self::CyclicVersions => "no order of the writes explains what transactions read",
             Self::IncompatibleOrder => "transactions read the elements of a list in different orders",
             Self::AbortedRead => "a transaction read the write of an aborted one",
+            Self::UnwrittenRead => "a transaction read a value that no transaction had tried to write by then",
             Self::DirtyUpdate => "a transaction built on the write of an aborted one",
             Self::IntermediateRead => "a transaction read a value that its writer had replaced before the commit",
             Self::Internal => "a transaction read something else than it had read or written before",
@@ -177,6 +186,7 @@ impl AnomalyKind {
             Self::CyclicVersions => "values that must each come before the others",
             Self::IncompatibleOrder => "reads that saw different orders",
             Self::AbortedRead => "aborted read",
+            Self::UnwrittenRead => "a value that had not been written",
             Self::DirtyUpdate => "update of an aborted transaction's state",
             Self::IntermediateRead => "intermediate read",
             Self::Internal => "a read that contradicts its own transaction",

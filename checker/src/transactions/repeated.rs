@@ -170,7 +170,7 @@ impl Cases<'_> {
         let step = &history.steps(read.id)[read.step];
         let key = words.key(history.key_of(*step));
         let (reader, value) = (words.who(read.id), words.seen(step));
-        let mut explanation = format!("{reader} read {value} from {key}, which was written more than once. ");
+        let mut explanation = format!("{reader} read {value} from {key}. ");
         let mut operations = vec![words.operation(read.id)];
         let mut cycle = None;
         let example = cases.first().and_then(|(source, case)| {
@@ -179,9 +179,12 @@ impl Cases<'_> {
             Some((writer.map_or_else(|| "the initial value".into(), |writer| words.text(writer)), anomaly))
         });
         match example {
-            None => explanation += "Each of them replaced it by another value before it committed.",
+            None => {
+                explanation += "No other transaction that wrote this value committed it as its last write to that key."
+            }
             Some((writer, anomaly)) => {
-                explanation += "Each possible source of this read leads to a contradiction. ";
+                explanation +=
+                    "The value is not unique, but each possible source of the read leads to a contradiction. ";
                 explanation += &format!("If the source is {writer}: {}", anomaly.explanation);
                 cycle.clone_from(&anomaly.cycle);
                 operations.extend(anomaly.operations.iter().cloned());
@@ -190,7 +193,15 @@ impl Cases<'_> {
             }
         }
         let kind = AnomalyKind::NoOrder;
-        let anomaly = TransactionAnomaly { kind, is_forbidden: true, key: Some(key), operations, explanation, cycle };
+        let anomaly = TransactionAnomaly {
+            kind,
+            is_forbidden: true,
+            key: Some(key),
+            operations,
+            explanation,
+            claims: Vec::new(),
+            cycle,
+        };
         let (ruled_out, also_ruled_out) = Consistency::ruled_out(&[], &[self.options.consistency]);
         let certificates = cases.into_iter().filter_map(|(source, case)| Some((source.writer, case.certificate?)));
         TransactionReport {

@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::certificate::TransactionCertificate;
 use super::consistency::Consistency;
 use super::kind::AnomalyKind;
+use crate::claim::Claim;
 use crate::witness::WitnessOperation;
 
 /// The result of a check, with its statistics.
@@ -152,6 +153,9 @@ pub struct TransactionAnomaly {
     pub operations: Vec<WitnessOperation>,
     /// The explanation in plain sentences.
     pub explanation: String,
+    /// What the explanation states about the whole history.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub claims: Vec<Claim>,
     /// The cycle, if the anomaly is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cycle: Option<Cycle>,

@@ -1,11 +1,14 @@
 //! Explains anomalies in plain sentences.
 
+use rustc_hash::FxHashSet;
+
 use super::consistency::Consistency;
 use super::explain::Explainer;
 use super::findings::{Expected, Finding, Place};
 use super::history::Step;
 use super::ids::{ElementId, KeyId, TxnId};
 use super::report::{Cycle, TransactionAnomaly};
+use crate::claim::{Claim, ClaimScope};
 
 /// The maximum number of transactions that are reported for one anomaly.
 const OPERATIONS_MAX: usize = 64;
@@ -27,6 +30,7 @@ impl Explainer<'_> {
             Finding::IncompatibleOrder { key, read, longest } => self.incompatible(*key, *read, *longest),
             Finding::AppendedOtherwise { id, first, second } => self.appended_otherwise(*id, *first, *second),
             Finding::AbortedRead { read, element, writer } => self.aborted(*read, *element, *writer),
+            Finding::UnwrittenRead { read, element } => self.unwritten(*read, *element),
             Finding::DirtyUpdate { key, aborted, committed } => self.dirty(*key, *aborted, *committed),
             Finding::IntermediateRead { read, element, writer } => self.intermediate(*read, *element, *writer),
             Finding::Internal { read, expected } => self.internal(*read, expected),
@@ -47,7 +51,36 @@ impl Explainer<'_> {
             key: told.key.map(|key| self.words.key(key)),
             operations,
             explanation: told.explanation,
+            claims: self.claims(finding),
             cycle: told.cycle,
+        }
+    }
+
+    /// What the explanation of the finding states about the whole history.
+    fn claims(&self, finding: &Finding) -> Vec<Claim> {
+        let position = |id: TxnId| self.history.transaction(id).position;
+        let key = |element: &ElementId| self.history.name(self.history.elements[element.index()].key).clone();
+        let value = |element: &ElementId| self.history.value(*element).clone();
+        let no_other_write = |element: &ElementId| {
+            let scope = ClaimScope { except: self.facts.writer(*element).map(position), ..ClaimScope::default() };
+            Claim::NoWrite { key: key(element), value: value(element), scope }
+        };
+        match finding {
+            Finding::NeverWritten { element, .. }
+            | Finding::DuplicateElements { element, .. }
+            | Finding::FutureRead { element, .. }
+            | Finding::DirtyUpdate { aborted: (_, element), .. } => vec![no_other_write(element)],
+            Finding::AbortedRead { read, element, writer } => {
+                let (writer, reader) = (position(*writer), position(read.id));
+                vec![
+                    no_other_write(element),
+                    Claim::FailedWrite { key: key(element), value: value(element), writer, reader },
+                ]
+            }
+            Finding::UnwrittenRead { read, element } => {
+                vec![Claim::NoAttempt { key: key(element), value: value(element), reader: position(read.id) }]
+            }
+            _ => Vec::new(),
         }
     }
 
@@ -128,6 +161,11 @@ impl Explainer<'_> {
         self.about_read(read, &[writer], text)
     }
 
+    fn unwritten(&self, read: Place, element: ElementId) -> Told {
+        let (saw, value) = (self.saw(read), self.words.value(element));
+        self.about_read(read, &[], format!("{saw}, but no transaction had tried to write {value} there by then."))
+    }
+
     fn dirty(&self, key: KeyId, aborted: (TxnId, ElementId), committed: (TxnId, ElementId)) -> Told {
         let name = self.words.key(key);
         let text = format!(
@@ -163,7 +201,26 @@ impl Explainer<'_> {
             Expected::EndsWith { own } => format!("although it had put {} there before", self.words.list(own)),
             Expected::Written { own } => format!("although it had written {} to {key} before", self.words.value(*own)),
         };
-        self.about_read(read, &[], format!("within one transaction {}, {wanted}.", self.saw(read)))
+        let difference = self.difference(read, expected).unwrap_or_default();
+        self.about_read(read, &[], format!("within one transaction {}, {wanted}.{difference}", self.saw(read)))
+    }
+
+    /// Names an element in which a list differs from what its transaction had read or appended before.
+    fn difference(&self, read: Place, expected: &Expected) -> Option<String> {
+        let step = self.step(read);
+        let returned = self.history.seen(&step)?;
+        let (earlier, own) = match expected {
+            Expected::After { earlier, own } => (Some(self.history.seen(&self.history.steps(read.id)[*earlier])?), own),
+            Expected::EndsWith { own } => (None, own),
+            Expected::Written { .. } => return None,
+        };
+        let wanted: FxHashSet<&ElementId> = earlier.into_iter().flatten().chain(own).collect();
+        let present: FxHashSet<&ElementId> = returned.iter().collect();
+        if let Some(missing) = wanted.difference(&present).min() {
+            return Some(format!(" The read lacks {}.", self.words.value(**missing)));
+        }
+        let new = earlier.and(returned.iter().find(|element| !wanted.contains(element)))?;
+        Some(format!(" The element {} is new.", self.words.value(*new)))
     }
 
     fn future(&self, read: Place, element: ElementId) -> Told {

@@ -74,16 +74,13 @@ impl Words<'_> {
         }
     }
 
-    /// Formats a list. Of long lists, only the two ends are shown.
+    /// Formats a list. A long list shows only its size, because explanations name the elements that matter.
     pub(super) fn list(&self, elements: &[ElementId]) -> String {
         const SHOWN_MAX: usize = 12;
-        let join =
-            |elements: &[ElementId]| elements.iter().map(|element| self.value(*element)).collect::<Vec<_>>().join(", ");
-        if elements.len() <= SHOWN_MAX {
-            return format!("[{}]", join(elements));
+        if elements.len() > SHOWN_MAX {
+            return format!("a list of {} elements", elements.len());
         }
-        let (first, last) = (&elements[..SHOWN_MAX / 4], &elements[elements.len() - SHOWN_MAX / 2..]);
-        format!("[{}, ..., {}] ({} elements)", join(first), join(last), elements.len())
+        format!("[{}]", elements.iter().map(|element| self.value(*element)).collect::<Vec<_>>().join(", "))
     }
 
     pub(super) fn value(&self, element: ElementId) -> String {

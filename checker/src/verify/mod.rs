@@ -6,11 +6,13 @@
 //!
 //! - `order`: an order contains every acknowledged operation once, respects real time, and every step is legal.
 //! - `contradiction`: no order of the operations of a witness is legal, whatever the rest of the history did.
+//! - `claims`: what an explanation states about the whole history is true, such as "5 was never written".
 //!
 //! Sequential consistency differs in two ways: each process has its own time, and all objects are in one order.
 //!
 //! Properties have no evidence. `properties` checks them again, by their definitions.
 
+mod claims;
 mod clock;
 mod contradiction;
 mod narrow;
@@ -32,6 +34,7 @@ use crate::model::Model;
 use crate::models::{AnyModel, HistoryModel};
 use crate::operation::{Entry, Operation};
 use crate::report::Verdict;
+use claims::with_claims;
 use clock::Clock;
 use narrow::Part;
 pub use narrow::Separable;
@@ -158,7 +161,9 @@ fn verify_recorded(
         model.separable().part(own, kept, precedes)
     };
     let (positions, clock) = (operations.len(), Clock::new(limit));
-    History { model: &model, positions, entry: &entry, process, part: &part, clock }.verify(verdict)
+    let history = History { model: &model, positions, entry: &entry, process, part: &part, clock };
+    let claims = verdict.witness().into_iter().flat_map(|witness| &witness.claims);
+    Some(with_claims(history.verify(verdict)?, claims, operations, &history.clock))
 }
 
 impl<M: Model> History<'_, '_, M> {

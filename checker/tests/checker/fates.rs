@@ -92,7 +92,12 @@ fn two_reads_that_contradict_each_other_blame_neither() {
          4 invoke read x
          4 ok read x 1",
     );
-    expect(&report, Kind::StaleRead, None, "the value of x went back from 2 to 1, although no client wrote 1 again");
+    expect(
+        &report,
+        Kind::StaleRead,
+        None,
+        "the value of x went back from 2 to 1, although no client wrote 1 in between",
+    );
 }
 
 #[test]

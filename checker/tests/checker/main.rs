@@ -3,6 +3,7 @@
 mod brute;
 mod budgets;
 mod catalog;
+mod claims;
 mod counters;
 mod evidence;
 mod fast_paths;
@@ -19,6 +20,7 @@ mod queues;
 mod rare_verdicts;
 mod recorded;
 mod registers;
+mod repeated_values;
 mod sequential;
 mod sets;
 mod soundness;

@@ -53,6 +53,7 @@ pub(crate) fn witness(positions: Vec<usize>) -> Witness {
         summary: String::new(),
         missing: None,
         explanation: String::new(),
+        claims: Vec::new(),
         is_minimal: false,
         is_confirmed: false,
         prefix: None,

@@ -113,7 +113,7 @@ impl Answer {
     }
 }
 
-/// The check result of a history. If no operation succeeded, `valid` becomes `unknown`, because nothing was observed.
+/// The check result of a history. If nothing was observed, `valid` becomes `unknown`.
 pub(super) fn judge(check: &Checked, history: &History) -> CheckResult {
     let operations = history.operations();
     let mut judgement = CheckResult::of(check, operations).with_faults(&FaultContext::new(history, &[]));
@@ -126,6 +126,10 @@ pub(super) fn judge(check: &Checked, history: &History) -> CheckResult {
     if judgement.checker.verdict == Verdict::Valid && !have_values.is_empty() && !have_values.contains(&true) {
         judgement.checker.verdict = Verdict::Unknown;
         judgement.checker.reason = "no write has a value: is the field named \"value\"?".into();
+    }
+    if judgement.checker.verdict == Verdict::Valid && !check.has_observations(operations) {
+        judgement.checker.verdict = Verdict::Unknown;
+        judgement.checker.reason = "no read succeeded, so the history can't show whether writes were lost".into();
     }
     judgement
 }

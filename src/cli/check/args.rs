@@ -60,7 +60,7 @@ pub(crate) struct CheckArgs {
     /// Minimum lease duration of lock sessions, for lease-lock
     #[arg(long, default_value = "0s", value_parser = parse_duration)]
     pub(super) ttl: Duration,
-    /// Total of all bank accounts [default: from the first read]
+    /// Total of all bank accounts [default: the most frequent total of the reads]
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     total: Option<i64>,
     /// Accounts of a bank may be overdrawn

@@ -116,6 +116,7 @@ pub(crate) fn witness<M: Model>(
         object: part.object.to_string(),
         operations: shown.operations.iter().map(operation).collect(),
         explanation: shown.explanation,
+        claims: shown.claims,
         is_minimal: shown.is_minimal,
         is_confirmed: shown.is_confirmed,
         prefix: stuck.map(|stuck| prefix::tell(whole, stuck)),

@@ -7,6 +7,7 @@
 use super::first::Violation;
 use super::shrink::{Core, Shrinker};
 use super::{Contradiction, Pace, tell};
+use crate::claim::Claim;
 use crate::linearizability::fast::{Clash, FastPath};
 use crate::linearizability::fragments::{ByRule, Fragments};
 use crate::linearizability::prefix::Moment;
@@ -20,6 +21,7 @@ pub(super) struct Shown {
     pub(super) operations: Vec<u32>,
     pub(super) kind: Kind,
     pub(super) explanation: String,
+    pub(super) claims: Vec<Claim>,
     pub(super) is_minimal: bool,
     pub(super) is_confirmed: bool,
 }
@@ -143,12 +145,12 @@ impl<M: Model> Show<'_, '_, M> {
             is_contradiction && fragments.search(&all, &kept).is_some_and(|outcome| outcome.is_invalid());
         let by_rule = clash.map(ByRule::Explained).or_else(|| fragments.by_rule(&all, &kept));
         let is_confirmed = is_found_by_search && by_rule.is_some();
-        let (kind, mut explanation, named) = match by_rule {
-            Some(ByRule::Explained(clash)) => (clash.kind, clash.explanation, clash.operations),
+        let (kind, mut explanation, claims, named) = match by_rule {
+            Some(ByRule::Explained(clash)) => (clash.kind, clash.explanation, clash.claims, clash.operations),
             by_rule => {
                 let given = if by_rule.is_some() { "Together with what the others did, no" } else { "No" };
                 let text = format!("{given} order of these {} operations is legal.", kept.len());
-                (Kind::NotLinearizable, text, kept.clone())
+                (Kind::NotLinearizable, text, Vec::new(), kept.clone())
             }
         };
         if let Some(stuck) = stuck.filter(|stuck| !named.contains(stuck)) {
@@ -157,6 +159,6 @@ impl<M: Model> Show<'_, '_, M> {
                 tell(self.model, self.whole, &self.whole.entries[stuck as usize])
             );
         }
-        Shown { operations: kept, kind, explanation, is_minimal, is_confirmed }
+        Shown { operations: kept, kind, explanation, claims, is_minimal, is_confirmed }
     }
 }

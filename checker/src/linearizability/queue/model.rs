@@ -104,8 +104,14 @@ impl<V: Clone + Eq + Hash + fmt::Debug + Sync + 'static> Model for FifoQueue<V> 
     }
 
     fn fast_path(&self, partition: &Partition<'_, Self::Call, Self::Return>) -> FastPath {
+        let no_enqueue = |index: u32, scope| match step_of(partition.recorded(index)) {
+            Some(QueueStep::Enqueue(value) | QueueStep::Dequeue(value)) => {
+                partition.has_none(scope, |entry| matches!(entry.call, QueueCall::Enqueue(other) if other == value))
+            }
+            Some(QueueStep::Empty) | None => false,
+        };
         match operations_of(partition, step_of) {
-            Some(operations) => tell_answer(self, check_queue(&operations), partition, false),
+            Some(operations) => tell_answer(self, check_queue(&operations), partition, false, &no_enqueue),
             None => FastPath::NotApplicable("an operation is not a queue operation"),
         }
     }

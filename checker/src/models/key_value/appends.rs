@@ -96,11 +96,21 @@ pub(super) fn fast_path(partition: &Partition<'_, Call, Returned>) -> Option<Fas
     let pieces = Pieces::new(recorded.iter())?;
     let (lists, all_lists) = (pieces.as_lists(&partition.entries)?, pieces.as_lists(recorded)?);
     let all = entries(&all_lists, recorded);
+    let whole = match partition.rest {
+        Rest::LeftOut { all } => Pieces::new(all.iter()).and_then(|pieces| Some((pieces.as_lists(all)?, all))),
+        Rest::Nothing | Rest::Unknown => None,
+    };
+    let whole = whole.as_ref().map(|(lists, of)| entries(lists, of));
+    let rest = match (partition.rest, &whole) {
+        (Rest::Nothing, _) => Rest::Nothing,
+        (_, Some(all)) => Rest::LeftOut { all },
+        (_, None) => Rest::Unknown,
+    };
     let lists = Partition {
         entries: entries(&lists, &partition.entries),
         narrator: partition.narrator,
         recorded: Some(&all),
-        rest: if matches!(partition.rest, Rest::Nothing) { Rest::Nothing } else { Rest::Unknown },
+        rest,
     };
     Some(growing::fast_path(&lists, Shape::List))
 }

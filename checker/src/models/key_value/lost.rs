@@ -107,7 +107,8 @@ fn tell(
         }
     };
     let operations = [known.map(|known| known.place), Some(append.place), Some(read.place)];
-    Clash { kind: Kind::LostWrite, operations: operations.into_iter().flatten().collect(), explanation }
+    let operations = operations.into_iter().flatten().collect();
+    Clash { kind: Kind::LostWrite, operations, explanation, claims: Vec::new() }
 }
 
 /// The kept operations, if there is an append among them that a later read misses. Then every kept read counts as if it

@@ -3,15 +3,17 @@
 use rashomon_history::{Call, Returned};
 
 use super::{Rules, Step};
+use crate::claim::{Claim, ClaimScope};
 use crate::linearizability::fast::Clash;
 use crate::linearizability::locks::{LockClash, LockContradiction, LockRules};
-use crate::operation::Partition;
+use crate::models::claims::{Claims, writes_value};
+use crate::operation::{Entry, Partition};
 use crate::witness::Kind;
 
 /// Explains the contradiction.
 pub(super) fn tell_clash(clash: &LockClash, rules: Rules, partition: &Partition<'_, Call, Returned>) -> Clash {
-    let story = Story { partition, rules };
-    let (kind, explanation) = match &clash.contradiction {
+    let story = Story { partition, rules, claims: Claims::new(partition, writes_value) };
+    let explanation = match &clash.contradiction {
         LockContradiction::TooMany { holds } => story.too_many(holds),
         LockContradiction::NoRoom { hold, others } => story.no_room(*hold, others),
         LockContradiction::HeldAlready { held, again } => story.held_already(held, *again),
@@ -24,12 +26,13 @@ pub(super) fn tell_clash(clash: &LockClash, rules: Rules, partition: &Partition<
             story.not_in_turn(*stuck, acquires, (*released, *may_have_released))
         }
     };
-    Clash { kind, operations: clash.operations.clone(), explanation }
+    story.claims.into_clash(explanation, clash.operations.clone())
 }
 
 struct Story<'a> {
     partition: &'a Partition<'a, Call, Returned>,
     rules: Rules,
+    claims: Claims<'a, 'a>,
 }
 
 /// The first and the last operation of a hold.
@@ -50,16 +53,25 @@ impl Story<'_> {
     }
 
     /// When the owner released the hold.
-    fn fate(&self, end: Option<u32>) -> String {
+    fn fate(&self, (first, end): Hold) -> String {
         match end {
             Some(end) => format!("released it only from {} on", self.partition.begun(end)),
-            None => "never released it".into(),
+            None if self.is_never_released(first) => "never released it".into(),
+            None => "had not released it by then".into(),
         }
+    }
+
+    fn is_never_released(&self, acquire: u32) -> bool {
+        let Some(Step { owner, .. }) = self.step(acquire) else { return false };
+        let scope = ClaimScope { after: Some(self.claims.position(acquire)), ..ClaimScope::default() };
+        let releases =
+            |entry: &Entry<'_, Call, Returned>| matches!(entry.call, Call::Release { owner: by, .. } if by == owner);
+        self.claims.none(scope, releases, |key| Claim::NoRelease { key, owner: owner.clone(), scope })
     }
 
     /// For example "process 3 acquired l for 3 by 0.2 s and released it only from 0.7 s on".
     fn held(&self, (first, end): Hold) -> String {
-        format!("{} by {} and {}", self.partition.did(first), self.partition.over(first), self.fate(end))
+        format!("{} by {} and {}", self.partition.did(first), self.partition.over(first), self.fate((first, end)))
     }
 
     /// The kind of contradiction if too much is held, with a description.
@@ -173,7 +185,7 @@ impl Story<'_> {
             format!(
                 "{} and {}, but {} by {} with a larger token, which is for a later hold.",
                 self.partition.did(smaller),
-                self.fate(end),
+                self.fate((smaller, end)),
                 self.partition.did(larger),
                 self.partition.over(larger)
             )

@@ -4,6 +4,7 @@ use super::super::report::AnomalyKind;
 use super::super::run::{Halt, Run};
 use super::received_by;
 use super::records::{Entry, Records};
+use crate::claim::Claim;
 
 pub(super) fn check<'a>(run: &mut Run<'a>, records: &Records<'a>) -> Result<(), Halt> {
     for at_offset in records.sorted.chunk_by(|one, other| records.location(*one) == records.location(*other)) {
@@ -48,13 +49,24 @@ fn check_origin<'a>(run: &mut Run<'a>, records: &Records<'a>, entry: &Entry<'a>)
         return;
     }
     let key = records.key(poll.entry);
+    let (value, reader) = (entry.value.clone(), poll.operation as usize);
     match entry.first_failed_send.filter(is_in_time) {
-        Some(failed) => run.violation(AnomalyKind::AbortedRead, Some(key), &[failed, poll.operation], |story| {
-            format!("{}; but {}.", records.describe(story, poll), story.whole(failed))
-        }),
-        None => run.violation(AnomalyKind::Unexpected, Some(key), &[poll.operation], |story| {
-            let polled = records.describe(story, poll);
-            format!("{polled}; but no client had tried to send {} to {key} by then.", entry.value)
-        }),
+        Some(failed) => {
+            let claims = vec![Claim::FailedWrite { key: key.clone(), value, writer: failed as usize, reader }];
+            run.violation_with_claims(
+                AnomalyKind::AbortedRead,
+                Some(key),
+                &[failed, poll.operation],
+                claims,
+                |story| format!("{}; but {}.", records.describe(story, poll), story.whole(failed)),
+            );
+        }
+        None => {
+            let claims = vec![Claim::NoAttempt { key: key.clone(), value, reader }];
+            run.violation_with_claims(AnomalyKind::Unexpected, Some(key), &[poll.operation], claims, |story| {
+                let polled = records.describe(story, poll);
+                format!("{polled}; but no client had tried to send {} to {key} by then.", entry.value)
+            });
+        }
     }
 }

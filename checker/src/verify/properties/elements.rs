@@ -36,12 +36,18 @@ struct Added {
     acknowledged: u64,
 }
 
-/// Whether an element is lost, or was returned twice by one read or before any attempt to add it. If the set must be
-/// linearizable, also whether a read missed an element that was acknowledged or read before.
+/// Whether an element is lost, or was returned by one read more often than it can be there, or before any attempt to
+/// add it. If the set must be linearizable, also whether a read missed an element that was acknowledged or read before.
 pub(super) fn are_lost(history: History<'_, '_>, linearizable: bool, clock: &Clock) -> bool {
     let mut reads: HashMap<&Key, Vec<Read<'_>>> = HashMap::new();
     let mut elements: HashMap<(&Key, &Value), Added> = HashMap::new();
     let never = Added { invoked: u64::MAX, acknowledged: u64::MAX };
+    let mut appends: HashMap<(&Key, &Value), usize> = HashMap::new();
+    for operation in clock.each(history) {
+        if let Call::Append { key, value } = &operation.call {
+            *appends.entry((key, value)).or_default() += 1;
+        }
+    }
     for operation in clock.each(history) {
         let (invoked, completed) = (operation.invoke_index, over(operation));
         let shows = match (&operation.call, returned(operation)) {
@@ -53,7 +59,11 @@ pub(super) fn are_lost(history: History<'_, '_>, linearizable: bool, clock: &Clo
             }
             (Call::Read { key }, Some(Returned::List(values))) => {
                 let seen: HashSet<&Value> = values.iter().collect();
-                if seen.len() < values.len() {
+                let is_duplicated = |value: &Value| {
+                    values.iter().filter(|other| *other == value).count()
+                        > appends.get(&(key, value)).copied().unwrap_or(1)
+                };
+                if seen.len() < values.len() && clock.each(values).any(is_duplicated) {
                     return true;
                 }
                 values.iter().for_each(|value| _ = elements.entry((key, value)).or_insert(never));

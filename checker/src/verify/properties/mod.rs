@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use rashomon_history::{Operation, Outcome, Returned};
 
+use super::claims::with_claims;
 use super::clock::Clock;
 use super::{Verification, refuted};
 use crate::properties::{Property, PropertyReport, PropertyVerdict};
@@ -44,12 +45,14 @@ pub fn verify_property(
     let mut all: Vec<&Operation> = operations.iter().collect();
     all.sort_by_key(|operation| operation.invoke_index);
     let is_broken = is_broken(property, &all, &clock);
-    Some(match is_broken {
+    let verification = match is_broken {
         _ if clock.is_late() => Verification::OutOfTime,
         _ if is_broken == expected => Verification::Verified,
         true => refuted("the history breaks the definition of the property"),
         false => refuted("the history satisfies the definition of the property"),
-    })
+    };
+    let claims = report.anomalies.iter().chain(&report.allowed).flat_map(|anomaly| &anomaly.claims);
+    Some(with_claims(verification, claims, operations, &clock))
 }
 
 fn is_broken(property: &Property, all: History<'_, '_>, clock: &Clock) -> bool {

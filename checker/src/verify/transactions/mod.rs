@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use rashomon_history::{Operation, Value};
 
+use super::claims::with_claims;
 use super::clock::Clock;
 use super::{Verification, Verified, refuted};
 use crate::transactions::{TransactionReport, TransactionVerdict};
@@ -39,5 +40,6 @@ pub fn verify_transactions(
         }
         history.verify(certificate, report.consistency, &clock)
     };
-    Some(verify().into())
+    let claims = report.anomalies.iter().flat_map(|anomaly| &anomaly.claims);
+    Some(with_claims(verify().into(), claims, operations, &clock))
 }

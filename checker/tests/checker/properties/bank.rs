@@ -86,8 +86,7 @@ fn anomalies(history: &[Operation], rules: &BankRules) -> ([u64; 5], usize) {
     };
     let accounts: Vec<String> =
         given.unwrap_or_else(|| first.iter().map(|(key, _)| key).chain(&optional).cloned().collect());
-    let total = rules.total.unwrap_or(sum(&first));
-    let (mut found, mut whole) = ([0; 5], 0);
+    let (mut found, mut totals) = ([0; 5], Vec::new());
     for read in reads {
         let entries = shown(read).unwrap_or_default();
         let keys: Vec<&String> = entries.iter().map(|(key, _)| key).collect();
@@ -98,15 +97,16 @@ fn anomalies(history: &[Operation], rules: &BankRules) -> ([u64; 5], usize) {
         let nil = entries.iter().filter(|(_, value)| *value == Value::Nil).count() as u64;
         let negative = entries.iter().filter(|(_, value)| matches!(value, Value::Int(..0))).count() as u64;
         if unexpected == 0 && nil == 0 && !is_missing {
-            whole += 1;
-            found[0] += u64::from(sum(&entries) != total);
+            totals.push(sum(&entries));
         }
         found[1] += if rules.negative_balances_allowed { 0 } else { negative };
         found[2] += unexpected;
         found[3] += u64::from(is_missing && matches!(read.call, Call::Read { .. }));
         found[4] += nil;
     }
-    (found, whole)
+    let others = |total: i64| totals.iter().filter(|other| **other != total).count() as u64;
+    found[0] = rules.total.map_or_else(|| totals.iter().copied().map(others).min().unwrap_or(0), others);
+    (found, totals.len())
 }
 
 #[test]

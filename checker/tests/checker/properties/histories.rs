@@ -10,7 +10,7 @@ use rashomon_history::{Call, Operation, Outcome, ProcessId, Returned, TimeNs};
 use crate::source::Source;
 
 /// An operation whose events have these positions, one millisecond each.
-pub(super) fn operation(process: u64, call: Call, outcome: Outcome, invoked: u64, completed: u64) -> Operation {
+pub(crate) fn operation(process: u64, call: Call, outcome: Outcome, invoked: u64, completed: u64) -> Operation {
     const MILLISECOND: u64 = 1_000_000;
     Operation {
         process: ProcessId(process),

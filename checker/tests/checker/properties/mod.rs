@@ -5,7 +5,7 @@ mod commit;
 mod copies;
 mod counter_bounds;
 mod fencing;
-mod histories;
+pub(crate) mod histories;
 mod lease_lock;
 mod lease_service;
 mod log;

@@ -131,7 +131,7 @@ fn a_bank_that_does_not_add_up_is_told_with_the_read_that_says_how_much_there_wa
     assert_eq!(positions(&report), [0, 2]);
     assert_eq!(
         report.anomalies[0].explanation,
-        "process 2 read {a: 5, b: 0}, from 0.004 s to 0.005 s, which makes 5 in all; the bank holds 10: process 0 read \
+        "process 2 read {a: 5, b: 0}, from 0.004 s to 0.005 s, which makes 5 in all; another read makes 10: process 0 read \
          {a: 10, b: 0}, from 0.000 s to 0.001 s."
     );
 }

@@ -62,7 +62,7 @@ fn asked(case: &Json) -> Asked {
     let one = |kind: AnomalyKind| Box::new(move |found: AnomalyKind| found == kind);
     if case["kind"] == "sub-check" {
         let counts: Box<dyn Fn(AnomalyKind) -> bool> = if name.contains("g1a-cases") {
-            one(AnomalyKind::AbortedRead)
+            Box::new(|found| matches!(found, AnomalyKind::AbortedRead | AnomalyKind::UnwrittenRead))
         } else if name.contains("g1b-cases") {
             one(AnomalyKind::IntermediateRead)
         } else {
@@ -117,6 +117,10 @@ fn elles_own_cases_have_its_verdicts_or_a_reason_why_not() {
         let mut found = kinds(&report, &counts);
         if case["kind"] == "sub-check" && found.remove("future-read") {
             found.insert("internal");
+        }
+        // Elle does not check whether the failed transaction began in time.
+        if found.remove("unwritten-read") {
+            found.insert("G1a");
         }
         let is_same = case["valid"] == found.is_empty() && found == names(&case["anomaly_types"]);
         match argument {

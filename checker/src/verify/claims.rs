@@ -1,0 +1,150 @@
+//! Checks the claims of explanations against the whole history.
+
+use rashomon_history::{Call, Key, MicroOp, Operation, Outcome, Returned, Seen, Value};
+
+use super::clock::Clock;
+use super::{Verification, Verified, refuted};
+use crate::claim::{Claim, ClaimScope};
+
+/// Verifies the claims of a verdict whose evidence was verified.
+pub(super) fn with_claims<'c>(
+    verdict: Verification,
+    claims: impl IntoIterator<Item = &'c Claim>,
+    operations: &[Operation],
+    clock: &Clock,
+) -> Verification {
+    let verify = |claim: &Claim| -> Verified {
+        let holds = Claimed { operations, clock }.holds(claim);
+        match holds {
+            _ if clock.is_late() => Err(Verification::OutOfTime),
+            Some(true) => Ok(()),
+            Some(false) | None => Err(refuted(format!("its explanation makes a false claim: {claim:?}"))),
+        }
+    };
+    match verdict {
+        Verification::Verified => claims.into_iter().try_for_each(verify).into(),
+        Verification::Refuted { .. } | Verification::OutOfTime => verdict,
+    }
+}
+
+struct Claimed<'a> {
+    operations: &'a [Operation],
+    clock: &'a Clock,
+}
+
+impl Claimed<'_> {
+    /// `None` if the claim names an operation that does not exist.
+    fn holds(&self, claim: &Claim) -> Option<bool> {
+        let at = |position: &usize| self.operations.get(*position);
+        let mut all = self.clock.each(self.operations);
+        Some(match claim {
+            Claim::NoWrite { key, value, scope } => {
+                self.has_none(*scope, |one| tries_to_write(one, key, value) && !changed_nothing(one))?
+            }
+            Claim::NoAttempt { key, value, reader } => {
+                // A poll with an unknown outcome may have received records, but not after its completion.
+                let end = at(reader)?.complete_index.unwrap_or(u64::MAX);
+                !all.any(|one| one.invoke_index <= end && tries_to_write(one, key, value))
+            }
+            Claim::FailedWrite { key, value, writer, reader } => {
+                let writer = at(writer)?;
+                matches!(writer.outcome, Outcome::Fail(_))
+                    && tries_to_write(writer, key, value)
+                    && writer.invoke_index <= end(at(reader)?)
+            }
+            Claim::Attempt { key, value, writer } => tries_to_write(at(writer)?, key, value),
+            Claim::NeverRead { key, element } => {
+                !all.any(|one| lists(one).iter().any(|(of, list)| *of == key && list.contains(element)))
+            }
+            Claim::Copies { element, reader, copies } => {
+                lists(at(reader)?).iter().any(|(_, list)| list.iter().filter(|one| *one == element).count() == *copies)
+            }
+            Claim::NoDecrement { key, scope } => self.has_none(*scope, |one| {
+                matches!(&one.call, Call::Increment { key: of, by: ..0 } | Call::Add { key: of, value: Value::Int(..0) }
+                    if of == key)
+            })?,
+            Claim::NoRelease { key, owner, scope } => self.has_none(
+                *scope,
+                |one| matches!(&one.call, Call::Release { key: of, owner: by, .. } if of == key && by == owner),
+            )?,
+            Claim::Total { total, reads } => all.filter(|one| sum(one) == Some(*total)).count() >= *reads,
+        })
+    }
+
+    fn has_none(&self, scope: ClaimScope, matches: impl Fn(&Operation) -> bool) -> Option<bool> {
+        let from = scope.after.map_or(Some(0), |after| Some(self.operations.get(after)?.invoke_index))?;
+        let until = scope.before.map_or(Some(u64::MAX), |before| self.operations.get(before).map(end))?;
+        Some(!self.clock.each(self.operations.iter().enumerate()).any(|(position, one)| {
+            scope.except != Some(position)
+                && !matches!(one.outcome, Outcome::Fail(_))
+                && from <= end(one)
+                && one.invoke_index <= until
+                && matches(one)
+        }))
+    }
+}
+
+/// The last time at which the operation can take effect.
+fn end(operation: &Operation) -> u64 {
+    operation.complete_index.filter(|_| !matches!(operation.outcome, Outcome::Info(_))).unwrap_or(u64::MAX)
+}
+
+fn result(operation: &Operation) -> Option<&Returned> {
+    match &operation.outcome {
+        Outcome::Ok(Returned::Versioned { returned, .. }) => Some(returned),
+        Outcome::Ok(returned) => Some(returned),
+        Outcome::Fail(_) | Outcome::Info(_) => None,
+    }
+}
+
+fn tries_to_write(operation: &Operation, key: &Key, value: &Value) -> bool {
+    match &operation.call {
+        Call::Txn { ops } => ops.iter().any(|step| {
+            matches!(step, MicroOp::Write { key: of, value: new } | MicroOp::Append { key: of, value: new }
+                if of == key && new == value)
+        }),
+        Call::Delete { key: of } => of == key && *value == Value::Nil,
+        Call::Write { key: of, value: new }
+        | Call::Cas { key: of, to: new, .. }
+        | Call::Append { key: of, value: new }
+        | Call::Add { key: of, value: new }
+        | Call::Enqueue { key: of, value: new }
+        | Call::Push { key: of, value: new }
+        | Call::Send { key: of, value: new } => of == key && new == value,
+        _ => false,
+    }
+}
+
+/// Whether the result says that the operation wrote nothing.
+fn changed_nothing(operation: &Operation) -> bool {
+    matches!(result(operation), Some(Returned::NotSwapped { .. } | Returned::Flag(false)))
+}
+
+/// The lists and sets that the operation read.
+fn lists(operation: &Operation) -> Vec<(&Key, &[Value])> {
+    match (operation.call.key(), result(operation)) {
+        (Some(key), Some(Returned::List(list))) => vec![(key, list)],
+        (_, Some(Returned::Txn(steps))) => steps
+            .iter()
+            .filter_map(|step| match step {
+                MicroOp::Read { key, seen: Some(Seen::List(list)) } => Some((key, list.as_slice())),
+                _ => None,
+            })
+            .collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// The total of the balances that the operation read.
+fn sum(operation: &Operation) -> Option<i128> {
+    let number = |value: &Value| if let Value::Int(number) = value { i128::from(*number) } else { 0 };
+    let of_step = |step: &MicroOp| match step {
+        MicroOp::Read { seen: Some(Seen::Value(value)), .. } => Some(number(value)),
+        _ => None,
+    };
+    match result(operation)? {
+        Returned::Map(balances) => Some(balances.iter().map(|(_, value)| number(value)).sum()),
+        Returned::Txn(steps) => steps.iter().map(of_step).sum(),
+        _ => None,
+    }
+}
