@@ -6,6 +6,8 @@ use crate::{Combination, PastCampaign, Plan, Records, RunOutcome, RunRecord};
 
 /// How many seeds are kept for each failure: the most recent ones.
 const SEEDS: usize = 20;
+/// The same for versions.
+const VERSIONS: usize = 100;
 
 /// The failures of all campaigns so far.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -36,6 +38,9 @@ pub struct KnownFailure {
     pub last_seen: Sighting,
     /// The most recent seeds with this violation.
     pub seeds: Vec<u64>,
+    /// The most recent other versions with this violation. Branches may share the file.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_versions: Vec<String>,
 }
 
 /// A campaign in which a violation was found.
@@ -73,12 +78,15 @@ impl KnownFailures {
                         first_seen: sighting.clone(),
                         last_seen: sighting.clone(),
                         seeds: Vec::new(),
+                        other_versions: Vec::new(),
                     });
                     self.failures.len() - 1
                 });
                 let known = &mut self.failures[position];
                 known.summary.clone_from(&run.summary);
-                known.last_seen = sighting;
+                known.other_versions.push(std::mem::replace(&mut known.last_seen, sighting).version);
+                known.other_versions.retain(|version| *version != run.version);
+                known.other_versions.drain(..known.other_versions.len().saturating_sub(VERSIONS));
                 known.seeds.retain(|seed| *seed != run.seed);
                 known.seeds.push(run.seed);
                 let old = known.seeds.len().saturating_sub(SEEDS);
@@ -94,7 +102,9 @@ impl KnownFailures {
 
     /// A violation of the combination in the version that is tested now.
     pub(crate) fn in_version<'a>(&'a self, combination: &'a Combination) -> Option<&'a KnownFailure> {
-        self.of(&combination.id).find(|known| known.last_seen.version == combination.version)
+        let version = &combination.version;
+        self.of(&combination.id)
+            .find(|known| known.last_seen.version == *version || known.other_versions.contains(version))
     }
 
     /// The first campaign that found the violation of this run.

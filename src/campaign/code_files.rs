@@ -20,6 +20,11 @@ const OTHER_CODE: &str = "beam c cc cfg class conf cpp cs dll edn erl ex go h hp
 /// A folder with one of these files has results or a cache.
 const SKIPPED_FOLDERS: [&str; 3] = ["plan.json", "campaign.json", "CACHEDIR.TAG"];
 
+/// Folders of the machine. Only single files in them count.
+const SYSTEM_FOLDERS: [&str; 9] = ["/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/usr", "/var/lib", "/var/log"];
+/// Variables with folders from which programs load code.
+const SEARCH_PATHS: [&str; 4] = ["CLASSPATH", "LD_LIBRARY_PATH", "NODE_PATH", "PYTHONPATH"];
+
 /// The files that were found so far.
 #[derive(Default)]
 pub(super) struct CodeFiles {
@@ -67,7 +72,17 @@ impl CodeFiles {
         }
     }
 
+    /// Adds the code in the search paths that servers inherit.
+    pub(super) fn add_search_paths(&mut self) {
+        for value in SEARCH_PATHS.into_iter().filter_map(|name| env::var(name).ok()) {
+            value.split(':').filter(|word| word.starts_with('/')).for_each(|word| self.add_path(word, Path::new("/")));
+        }
+    }
+
     fn add_path(&mut self, word: &str, folder: &Path) {
+        // A template or a pattern may name any file in its folder: `../bin/server-{{ settings.build }}`, `lib/*`.
+        let fixed = word.find(['{', '*']).map(|start| &word[..start]);
+        let word = fixed.and_then(|fixed| fixed.rsplit_once('/')).map_or(word, |(parent, _)| parent);
         let path = folder.join(word);
         let is_relative = Path::new(word).is_relative();
         if path.is_file() && !path.starts_with("/proc") && !path.starts_with("/sys") {
@@ -79,7 +94,7 @@ impl CodeFiles {
             if let Some(script) = path.canonicalize().ok().filter(|path| has_extension(path, SCRIPTS)) {
                 self.add_folder(script.parent().unwrap_or(folder));
             }
-        } else if is_relative && Path::new(word).file_name().is_some() && path.is_dir() {
+        } else if path.is_dir() && Path::new(word).file_name().is_some() && (is_relative || is_of_user(&path)) {
             self.add_folder(&path);
         }
     }
@@ -115,6 +130,11 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
         let words = part.split(|char: char| char.is_whitespace() || "\"'=:,;&|<".contains(char));
         words.filter(|word| !word.is_empty()).skip(usize::from(index > 0))
     })
+}
+
+/// Whether an absolute path may be the user's code. `/tmp` and `/data` are not: they may also be the paths of requests.
+fn is_of_user(folder: &Path) -> bool {
+    folder.components().count() > 2 && !SYSTEM_FOLDERS.iter().any(|system| folder.starts_with(system))
 }
 
 fn has_extension(path: &Path, extensions: &str) -> bool {

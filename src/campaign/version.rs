@@ -84,6 +84,7 @@ pub(crate) fn version(plan: &Plan) -> String {
     let folder = folder.as_ref().and_then(Value::as_str).map(Path::new);
     if let Some(folder) = folder {
         files.add_folder(folder);
+        files.add_search_paths();
         for (field, value) in &description {
             for text in texts(value) {
                 files.add_named(text, folder);
@@ -205,6 +206,20 @@ mod tests {
             write(folder.path(), file, "first");
         }
         assert_eq!(version_in(folder.path()), first);
+    }
+
+    #[test]
+    fn the_version_covers_folders_that_a_template_or_an_absolute_path_names() {
+        let folder = project();
+        let words = format!(r#""../bin/server-{{{{ node }}}}", "PYTHONPATH={}/lib""#, folder.path().display());
+        write(folder.path(), "kv/kv.toml", &DESCRIPTION.replace(r#""./generated""#, &words));
+        let current = || version(&plan_of(&[folder.path().join("kv/kv.toml").display().to_string()], 1).unwrap());
+        for file in ["bin/server-1", "lib/store.py"] {
+            write(folder.path(), file, "#!first");
+            let first = current();
+            write(folder.path(), file, "#!second");
+            assert_ne!(current(), first, "{file}");
+        }
     }
 
     #[test]
