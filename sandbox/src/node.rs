@@ -17,6 +17,7 @@ use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use nix::unistd::{Pid, gettid};
 use rashomon_nemesis::Node;
 use rashomon_nemesis::linux::{NetNamespace, Processes, SignalError, WallClock};
 use tokio::sync::mpsc::UnboundedSender;
@@ -85,7 +86,6 @@ struct Shared {
     node: Node,
     folder: PathBuf,
     namespace: NetNamespace,
-    processes: Processes,
     incarnation: Mutex<Incarnation>,
     ended: Condvar,
     /// Whether processes end because of a kill. It is reset at each start.
@@ -102,6 +102,8 @@ struct Incarnation {
     number: u32,
     state: State,
     is_traced: bool,
+    /// The thread that traces the processes, while they run.
+    tracer: Option<Pid>,
 }
 
 /// A node runs as long as any of its processes does.
@@ -132,7 +134,6 @@ impl NodeProcess {
         let shared = Shared {
             node,
             folder,
-            processes: Processes::in_network(&namespace),
             namespace,
             incarnation: Mutex::default(),
             ended: Condvar::new(),
@@ -153,6 +154,10 @@ impl NodeProcess {
 
     pub(super) fn is_running(&self) -> bool {
         matches!(self.shared.lock().state, State::Running { .. })
+    }
+
+    pub(super) fn processes(&self) -> Processes {
+        self.shared.processes()
     }
 
     pub(super) fn is_traced(&self) -> bool {
@@ -199,7 +204,7 @@ impl NodeProcess {
     pub(super) fn pause(&self) -> Result<usize, SandboxError> {
         self.set_paused(true)?;
         self.signal(Processes::stop)?;
-        Ok(self.shared.processes.thread_count())
+        Ok(self.processes().thread_count())
     }
 
     /// Resumes the node.
@@ -225,7 +230,7 @@ impl NodeProcess {
     }
 
     fn signal<T>(&self, send: impl FnOnce(Processes) -> Result<T, SignalError>) -> Result<T, SandboxError> {
-        send(self.shared.processes).map_err(|error| SandboxError::Signal { node: self.shared.node, error })
+        send(self.processes()).map_err(|error| SandboxError::Signal { node: self.shared.node, error })
     }
 }
 
@@ -250,6 +255,10 @@ pub(super) fn process_on(command: &NodeCommand, namespace: &NetNamespace, log: &
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, Incarnation> {
         self.incarnation.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn processes(&self) -> Processes {
+        Processes::in_network(&self.namespace, self.lock().tracer)
     }
 
     fn log_path(&self) -> PathBuf {
@@ -278,10 +287,12 @@ impl Shared {
         incarnation.number += 1;
         incarnation.state = State::Running { is_paused: false };
         incarnation.is_traced = tracer.is_tracing;
+        incarnation.tracer = Some(gettid());
         drop(incarnation);
         let _ = started.send(Ok(()));
         let status = self.follow(&tracer, command.client_port);
-        self.lock().state = State::Ended { status };
+        let mut incarnation = self.lock();
+        (incarnation.state, incarnation.tracer) = (State::Ended { status }, None);
         self.ended.notify_all();
     }
 }

@@ -12,7 +12,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use rashomon_nemesis::Node;
-use rashomon_nemesis::linux::{Host, NetNamespace, Partitions, Processes, beside};
+use rashomon_nemesis::linux::{Host, NetNamespace, Partitions, beside};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::node::{NodeProcess, process_on};
@@ -133,7 +133,7 @@ impl Sandbox {
 
     /// By node: how long its threads have waited for a processor.
     pub fn cpu_waits(&self) -> Vec<Duration> {
-        self.hosts.values().map(|host| Processes::in_network(&host.namespace).cpu_wait()).collect()
+        self.processes.values().map(|node| node.processes().cpu_wait()).collect()
     }
 
     /// Kills all processes of all nodes. They are not reported as unexpected exits.

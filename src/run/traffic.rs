@@ -12,6 +12,8 @@ use rashomon_nemesis::{Action, Effect, Node};
 const UNAVAILABLE_AFTER: Duration = Duration::from_millis(200);
 /// The same for writes during a partition. Writes also fail or wait without any fault, so it is longer.
 const UNWRITABLE_AFTER: Duration = Duration::from_millis(500);
+/// A node that was unavailable for longer before a fault does not show its effect.
+const AVAILABLE_BEFORE: Duration = Duration::from_millis(500);
 /// A command of the user may return shortly before it takes effect.
 const COMMAND_DELAY: Duration = Duration::from_millis(100);
 
@@ -103,7 +105,12 @@ impl Traffic {
             Action::Kill(nodes) => (nodes, "dead", "--kill-command"),
             Action::Pause(nodes) => (nodes, "paused", "--pause-command"),
             Action::Cut(_) => {
-                let writes = self.waiting(&action.touched(), |node| node.write_waiting_since, since, UNWRITABLE_AFTER);
+                let writes = self.waiting(
+                    &action.touched(),
+                    |node| node.write_waiting_since.filter(|_| node.has_written),
+                    since,
+                    UNWRITABLE_AFTER,
+                );
                 return match writes {
                     Some(node) => Effect::Observed(format!("no write succeeds through {node}")),
                     None => Effect::Missing("no client noticed it".into()),
@@ -130,13 +137,13 @@ impl Traffic {
         if !is_on_hosts {
             return Effect::Observed(String::new());
         }
-        match self.waiting(nodes, |node| node.waiting_since, since, UNAVAILABLE_AFTER) {
+        match self.waiting(nodes, |node| node.waiting_since.filter(|_| node.has_served), since, UNAVAILABLE_AFTER) {
             Some(node) => Effect::Observed(format!("no operation succeeds on {node}")),
             None => Effect::Missing("no client noticed it".into()),
         }
     }
 
-    /// One of these nodes whose clients have waited for at least this duration after `since`.
+    /// One of these nodes that worked until `since`, and whose clients have waited for at least this duration after it.
     fn waiting(
         &self,
         nodes: &BTreeSet<Node>,
@@ -144,11 +151,34 @@ impl Traffic {
         since: Instant,
         duration: Duration,
     ) -> Option<Node> {
-        let has_waited = |start: Instant| start.max(since).elapsed() >= duration;
+        let has_waited = |start: Instant| start + AVAILABLE_BEFORE >= since && start.max(since).elapsed() >= duration;
         nodes.iter().copied().find(|node| waiting_since(self.of(&node.to_string())).is_some_and(has_waited))
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, NodeTraffic>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rashomon_nemesis::{Direction, Grudge};
+
+    use super::*;
+    use crate::cli::plan_of;
+
+    #[test]
+    fn only_a_node_that_accepted_writes_before_shows_a_partition() {
+        let (plan, traffic) = (plan_of(&["raft".into()], 1).unwrap(), Traffic::default());
+        let partition = Action::Cut(Grudge::around(&BTreeSet::from([Node(1)]), 3, Direction::Both));
+        let write = Call::Write { key: "r1".into(), value: 1.into() };
+        let effect_after_a_rejected_write = || {
+            let since = traffic.invoke("n2", &write);
+            std::thread::sleep(UNWRITABLE_AFTER);
+            traffic.effect(&plan, &partition, since)
+        };
+        assert_eq!(effect_after_a_rejected_write(), Effect::Missing("no client noticed it".into()));
+        traffic.succeed("n2", "n2", &write, Instant::now());
+        assert_eq!(effect_after_a_rejected_write(), Effect::Observed("no write succeeds through n2".into()));
     }
 }

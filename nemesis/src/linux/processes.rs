@@ -20,8 +20,7 @@ pub struct Processes(Roots);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Roots {
     Process(Pid),
-    /// The inode of a network namespace.
-    Network(u64),
+    Network { inode: u64, tracer: Option<Pid> },
 }
 
 /// A signal had no effect.
@@ -65,10 +64,11 @@ impl Processes {
         Self(Roots::Process(Pid::from_raw(root.cast_signed())))
     }
 
-    /// The processes in a network namespace. Process groups, sessions and double forks don't change the namespace.
+    /// The processes in a network namespace: process groups, sessions and double forks don't change it. Also those that the
+    /// thread `tracer` traces: a daemon may leave the namespace after it has opened its port.
     #[must_use]
-    pub fn in_network(namespace: &NetNamespace) -> Self {
-        Self(Roots::Network(namespace.inode()))
+    pub fn in_network(namespace: &NetNamespace, tracer: Option<Pid>) -> Self {
+        Self(Roots::Network { inode: namespace.inode(), tracer })
     }
 
     /// The living processes, parents first.
@@ -177,10 +177,15 @@ impl Processes {
     fn is_root(self, process: Pid) -> bool {
         match self.0 {
             Roots::Process(root) => process == root,
-            // The first thread may have ended, and then has no namespace.
-            Roots::Network(inode) => threads(process)
-                .find_map(|thread| fs::metadata(thread.join("ns/net")).ok())
-                .is_some_and(|namespace| namespace.ino() == inode),
+            Roots::Network { inode, tracer } => {
+                // The first thread may have ended, and then has no namespace.
+                let namespace = threads(process).find_map(|thread| fs::metadata(thread.join("ns/net")).ok());
+                let is_traced_by = |tracer: Pid| {
+                    let status = fs::read(folder(process).join("status")).unwrap_or_default();
+                    String::from_utf8_lossy(&status).contains(&format!("\nTracerPid:\t{tracer}\n"))
+                };
+                namespace.is_some_and(|namespace| namespace.ino() == inode) || tracer.is_some_and(is_traced_by)
+            }
         }
     }
 }

@@ -24,7 +24,7 @@ impl NodeProcess {
         // The tracer needs the lock, and the processes need the tracer to stop.
         drop(current);
         let State::Running { is_paused } = self.shared.lock().state else { return Ok(0) };
-        self.shared.processes.set_wall_clock(&clock, is_paused).map_err(|error| SandboxError::Clock { node, error })
+        self.processes().set_wall_clock(&clock, is_paused).map_err(|error| SandboxError::Clock { node, error })
     }
 }
 

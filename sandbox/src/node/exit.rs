@@ -70,7 +70,7 @@ impl Shared {
         let servers = Mutex::new(BTreeSet::new());
         let servers = || servers.lock().unwrap_or_else(PoisonError::into_inner);
         let find_servers = || -> BTreeSet<Pid> {
-            client_port.map(|port| listeners(&self.namespace, self.processes, port)).unwrap_or_default()
+            client_port.map(|port| listeners(&self.namespace, self.processes(), port)).unwrap_or_default()
         };
         let (mut first_status, mut is_reported) = (ExitStatus::default(), false);
         let mut on_exit = |Exit { process, status, name }| {
@@ -111,7 +111,7 @@ impl Shared {
             });
         });
         // The end of a daemon that is not traced can only be polled.
-        while !tracer.is_tracing && !self.processes.list().is_empty() {
+        while !tracer.is_tracing && !self.processes().list().is_empty() {
             std::thread::sleep(POLL_EVERY);
         }
         if !is_reported && !self.is_killed.load(Ordering::SeqCst) {

@@ -197,7 +197,7 @@ fn processes(inside: &Inside) {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", first[&node])).unwrap_or_default();
         stat.rsplit_once(") ").and_then(|(_, fields)| fields.chars().next())
     };
-    while sandbox.hosts.values().any(|host| Processes::in_network(&host.namespace).list().len() > 2) {
+    while sandbox.hosts.values().any(|host| Processes::in_network(&host.namespace, None).list().len() > 2) {
         std::thread::sleep(Duration::from_millis(1));
     }
 

@@ -147,5 +147,8 @@ if is_restarted and behavior == "starts-slowly":
 if is_restarted and behavior == "exits-at-restart":
     sys.exit("the journal is corrupt")
 server = Server((ip, 8000), Handler)
+if behavior == "leaves-the-network":
+    CLONE_NEWNET = 0x40000000
+    assert ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0
 open("started", "w").close()
 server.serve_forever()
