@@ -220,6 +220,8 @@ pub struct Lifecycle {
     pub majority_lost: bool,
     /// Servers that ended by themselves, each with what is known about it.
     pub deaths: Vec<String>,
+    /// Processes that failed, but are not known to be servers.
+    pub failed_helpers: Vec<String>,
     /// Why a real cluster has not recovered.
     pub not_recovered: Option<String>,
     /// The nodes in whose name operations succeeded while they were paused or dead.

@@ -59,7 +59,7 @@ impl FaultInjector for Sandbox {
         for node in nodes {
             processes += self.process(*node)?.change_clock(|clock| clock.jumped(ahead_ms))?;
         }
-        Ok(format!("clocks of {} are {ahead_ms} ms ahead, adjusted processes: {processes}", list_nodes(nodes)))
+        Ok(format!("clocks of {} jumped {ahead_ms} ms ahead, adjusted processes: {processes}", list_nodes(nodes)))
     }
 
     fn set_clock_rates(&self, rates: &BTreeMap<Node, i32>) -> Result<String, InjectError> {

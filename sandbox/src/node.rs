@@ -4,6 +4,7 @@ mod clock;
 mod exit;
 mod tracer;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
@@ -104,6 +105,8 @@ struct Incarnation {
     is_traced: bool,
     /// The thread that traces the processes, while they run.
     tracer: Option<Pid>,
+    /// Processes of all starts that failed, but are not known to be the server.
+    failed_helpers: BTreeSet<String>,
 }
 
 /// A node runs as long as any of its processes does.
@@ -158,6 +161,10 @@ impl NodeProcess {
 
     pub(super) fn processes(&self) -> Processes {
         self.shared.processes()
+    }
+
+    pub(super) fn failed_helpers(&self) -> BTreeSet<String> {
+        self.shared.lock().failed_helpers.clone()
     }
 
     pub(super) fn is_traced(&self) -> bool {

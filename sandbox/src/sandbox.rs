@@ -131,6 +131,11 @@ impl Sandbox {
         self.processes.values().all(NodeProcess::is_traced)
     }
 
+    /// Some of the processes that failed without being reported as unexpected exits: `worker on n1 (exit status: 1)`.
+    pub fn failed_helpers(&self) -> Vec<String> {
+        self.processes.values().flat_map(NodeProcess::failed_helpers).collect()
+    }
+
     /// By node: how long its threads have waited for a processor.
     pub fn cpu_waits(&self) -> Vec<Duration> {
         self.processes.values().map(|node| node.processes().cpu_wait()).collect()

@@ -142,6 +142,12 @@ impl RunningCluster {
         rows
     }
 
+    /// Processes that failed, but may have done so by design.
+    pub(crate) fn failed_helpers(&self) -> Vec<String> {
+        let Servers::Started { sandbox, .. } = &self.servers else { return Vec::new() };
+        sandbox.failed_helpers()
+    }
+
     /// By node: how long its threads have waited for a processor. Empty for hosts of the user.
     pub(crate) fn cpu_waits(&self) -> Vec<Duration> {
         let Servers::Started { sandbox, .. } = &self.servers else { return Vec::new() };

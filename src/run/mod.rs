@@ -120,7 +120,8 @@ async fn run_through(
     drop(watch);
     let stopped = cluster.stop().context("stopping the servers");
     let exits = cluster.unexpected_exits();
-    lifecycle.deaths = exits.iter().map(ToString::to_string).collect();
+    lifecycle.deaths = exits.iter().map(server_failures::with_cause).collect();
+    lifecycle.failed_helpers = cluster.failed_helpers();
     lifecycle.not_recovered = not_recovered.as_ref().map(ToString::to_string);
     lifecycle.bypassed = drive.traffic.bypassed();
     lifecycle.is_untraced = cluster.is_untraced();

@@ -32,6 +32,9 @@ pub(super) fn not_tested(evidence: &Evidence<'_>, faults: &[FaultInterval]) -> V
             lifecycle.bypassed.join(", ")
         ));
     }
+    if !lifecycle.failed_helpers.is_empty() {
+        gaps.push(format!("whether these processes failed by design: {}", lifecycle.failed_helpers.join(", ")));
+    }
     if lifecycle.is_untraced {
         gaps.push("crashes below the first process of a node can't be noticed: the processes were not traced".into());
     }

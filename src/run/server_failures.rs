@@ -56,6 +56,18 @@ pub(super) fn check(
     )
 }
 
+/// The summary of an exit, and what the machine may have to do with it.
+pub(super) fn with_cause(exit: &UnexpectedExit) -> String {
+    let cause = if exit.is_from_outside() {
+        ": Rashomon did not send this signal; the machine may be out of memory".into()
+    } else if exit.last_lines.iter().any(|line| line.contains(DISK_FULL)) {
+        format!(": {DISK_FULL}")
+    } else {
+        String::new()
+    };
+    exit.summary() + &cause
+}
+
 /// The summary of a crash, and the end of the log.
 fn describe(exit: &UnexpectedExit) -> (String, String) {
     let mut lines: Vec<String> = exit.last_lines.iter().map(|line| shortened(line, MAX_LINE_CHARS)).collect();

@@ -25,6 +25,7 @@ use super::{Shared, last_lines};
 use crate::listening::listeners;
 
 const POLL_EVERY: Duration = Duration::from_millis(50);
+const MAX_FAILED_HELPERS: usize = 3;
 
 /// A process of a node that ended although no fault killed it.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -91,6 +92,11 @@ impl Shared {
             if is_bug || !status.success() && (is_first || was_server) {
                 is_reported = true;
                 self.report((!is_first).then_some(name), status);
+            } else if !status.success() {
+                let failed = &mut self.lock().failed_helpers;
+                if failed.len() < MAX_FAILED_HELPERS {
+                    failed.insert(format!("{name} on {} ({status})", self.node));
+                }
             }
         };
         std::thread::scope(|scope| {

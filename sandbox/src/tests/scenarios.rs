@@ -265,7 +265,7 @@ fn clocks(inside: &Inside) {
     }
     assert_eq!(
         sandbox.jump_clocks(&set(&[1]), 100_000).unwrap(),
-        "clocks of n1 are 100000 ms ahead, adjusted processes: 1"
+        "clocks of n1 jumped 100000 ms ahead, adjusted processes: 1"
     );
     let both_are_as_they_should = || {
         assert!((-2..=0).contains(&ahead_secs(&sandbox, right)));
