@@ -17,7 +17,8 @@ fn try_postgres(arguments: &[&str]) {
     }
     let out = tempfile::tempdir().unwrap();
     let mut command = Command::new("scripts/try-postgres");
-    command.args(["--binary", BINARY, "--seeds", "1", "--out"]).arg(out.path()).args(arguments);
+    command.args(["--binary", BINARY, "--seeds", "1", "--operation-deadline", "15s"]);
+    command.arg("--out").arg(out.path()).args(arguments);
     let Answer { code, stdout, stderr } = command.output().unwrap().into();
     assert!(code == Some(0) && stdout.contains("1 of 1 runs"), "{stdout}{stderr}");
 }
