@@ -295,11 +295,16 @@ pub(crate) fn distinct<'a>(names: impl Iterator<Item = &'a String>) -> Vec<Strin
     names.filter(|name| listed.insert(*name)).cloned().collect()
 }
 
-/// The outcome of a run for its combination. A crash does not pass as the violation that is expected or allowed, unless a bug was planted.
+/// The outcome of a run for its combination. A crash, or a cluster that never comes back, does not pass as the violation that is
+/// expected, unless a bug was planted.
 fn counted_as(run: &RunRecord, combination: &Combination) -> RunOutcome {
     let has_bug = combination.options.iter().any(|option| option.name == "bug");
-    let is_crash = run.kind.as_deref() == Some("crash");
-    if is_crash && combination.expect != Expectation::Valid && !has_bug { RunOutcome::Error } else { run.outcome }
+    let is_other_failure = match run.kind.as_deref() {
+        Some("crash") => combination.expect != Expectation::Valid,
+        Some("no recovery") => combination.expect == Expectation::Invalid,
+        _ => false,
+    };
+    if is_other_failure && !has_bug { RunOutcome::Error } else { run.outcome }
 }
 
 /// The lost writes of all runs with a verdict. `None` if the number of an invalid run is not known.

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
+use rashomon_command::masked;
 use rashomon_history::shortened;
 
 /// The longest part of a line that is searched, in bytes. Servers are under test and may write without an end.
@@ -60,7 +61,7 @@ pub fn scan(log: &Path, size: u64, patterns: &[String]) -> io::Result<Vec<LogMat
         if patterns.iter().any(|pattern| {
             pattern.strip_prefix('^').map_or_else(|| text.contains(pattern), |start| text.starts_with(start))
         }) {
-            matches.push(LogMatch { line, text: shortened(text.trim_end(), 500) });
+            matches.push(LogMatch { line, text: shortened(masked(text.trim_end()), 500) });
         }
         if !bytes.ends_with(b"\n") {
             log.skip_until(b'\n')?;

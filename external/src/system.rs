@@ -220,6 +220,10 @@ impl System for DescribedSystem {
         matches!(self.description.protocol, Protocol::Process | Protocol::Http)
     }
 
+    fn may_hide_responder(&self) -> bool {
+        self.description.protocol != Protocol::Http
+    }
+
     fn is_optional(&self, f: &str) -> bool {
         let http = self.description.http.as_deref();
         self.has_custom_clients()

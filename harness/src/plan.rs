@@ -128,7 +128,7 @@ impl Plan {
     /// The command that creates this plan again.
     #[must_use]
     pub fn command(&self) -> String {
-        if let Some(command) = &self.command {
+        if let Some(command) = self.command.as_ref().filter(|command| only_runs_rashomon(command)) {
             return command.clone();
         }
         let mut command =
@@ -251,5 +251,25 @@ impl Plan {
             rows.push(("planted bug", format!("{bug}: {wrong}")));
         }
         rows
+    }
+}
+
+/// Whether a shell would only pass words to `rashomon`. Plans may come from others, and users copy this command.
+fn only_runs_rashomon(command: &str) -> bool {
+    let is_plain = |text: &str| text.chars().all(|char| char.is_ascii_alphanumeric() || " -_./:=,@%+".contains(char));
+    let parts: Vec<&str> = command.split('\'').collect();
+    command.starts_with("rashomon ") && parts.len() % 2 == 1 && parts.into_iter().step_by(2).all(is_plain)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_saved_command_is_only_shown_if_it_runs_nothing_else() {
+        assert!(only_runs_rashomon("rashomon replay 'my results/a;b' --seed 1"));
+        for other in ["rashomon test; sh", "rashomon test $(sh)", "rashomon test\nsh", r"rashomon \';sh;\'", "sh"] {
+            assert!(!only_runs_rashomon(other), "{other}");
+        }
     }
 }

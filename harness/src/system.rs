@@ -149,6 +149,11 @@ pub trait System: fmt::Debug + Send + Sync {
         false
     }
 
+    /// Whether a client may use another node than its own without naming it in [`Client::answered_by`].
+    fn may_hide_responder(&self) -> bool {
+        true
+    }
+
     /// Whether clients can log in and use TLS on hosts of the user: [`ClientConfig::access`].
     fn supports_access(&self) -> bool {
         false

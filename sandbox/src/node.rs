@@ -320,7 +320,9 @@ fn read_last_lines(path: &Path, count: usize) -> Vec<String> {
         Ok(bytes)
     };
     let bytes = read().unwrap_or_default();
+    // Once a line is shortened or wrapped, a secret in it can no longer be found.
     let text = String::from_utf8_lossy(&bytes);
+    let text = rashomon_command::masked(&text);
     let lines: Vec<&str> = text.lines().collect();
     lines[lines.len().saturating_sub(count)..].iter().map(ToString::to_string).collect()
 }

@@ -34,7 +34,7 @@ Examples:
   rashomon test ./my-server.toml                    your own server (`rashomon init` creates such a file)
   rashomon test etcd --hosts a:2379,b:2379,c:2379   servers that you run yourself
 
-Servers run in a private sandbox; nothing outside of it is changed. `rashomon doctor` checks whether this machine supports it.
+Servers run in a private network sandbox, and share the files of this machine. `rashomon doctor` checks whether this machine supports it.
 
 The seed determines the requests and the schedule of the faults, but not how long real servers take. With --simulate it determines
 everything: the same seed gives the same run, and options that are not given are chosen at random.";

@@ -55,7 +55,35 @@ pub(super) fn types_without_success(plan: &Plan, operations: &[Operation]) -> Ve
         description: format!("0 of {} calls of {f} succeeded{}", calls.len(), most_frequent_error(&calls)),
         is_suspicious: calls.len() >= MIN_CALLS && !(plan.system.is_optional(f) && are_rejected(&calls)),
     };
-    without_success(operations, |operation| Some(operation.call.f())).map(describe).collect()
+    without_success(operations, |operation| Some(type_of(&operation.call))).map(describe).collect()
+}
+
+/// Transactions that only read must not stand in for the others.
+fn type_of(call: &Call) -> &'static str {
+    match call {
+        Call::Txn { .. } if !is_write(call) => "txn without a write",
+        Call::Txn { ops } if ops.len() == 1 => "txn with a single write",
+        Call::Txn { .. } => "txn with a write and other steps",
+        _ => call.f(),
+    }
+}
+
+/// The nodes whose clients wrote at first, but whose last writes all failed.
+pub(super) fn nodes_that_stopped_writing(operations: &[Operation]) -> Vec<String> {
+    let mut failed_since_success: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
+    for write in operations.iter().filter(|operation| is_write(&operation.call)) {
+        let Some(node) = write.node.as_deref() else { continue };
+        if matches!(write.outcome, Outcome::Ok(_)) {
+            failed_since_success.insert(node, Vec::new());
+        } else if let Some(failed) = failed_since_success.get_mut(node) {
+            failed.push(write);
+        }
+    }
+    let stopped = failed_since_success.into_iter().filter(|(_, failed)| failed.len() >= MIN_CALLS);
+    let describe = |(node, failed): (&str, Vec<&Operation>)| {
+        format!("the last {} writes through {node} failed{}", failed.len(), most_frequent_error(&failed))
+    };
+    stopped.map(describe).collect()
 }
 
 /// The nodes whose clients never wrote anything. Followers and replicas may reject writes by design.
@@ -143,15 +171,14 @@ fn error(operation: &Operation) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use rashomon_history::{ProcessId, TimeNs};
+    use rashomon_history::{MicroOp, ProcessId, TimeNs};
 
     use super::*;
 
-    #[test]
-    fn only_reads_that_find_nothing_are_doubted() {
-        let operation = |call, returned| Operation {
+    fn operation(call: Call, returned: Returned) -> Operation {
+        Operation {
             process: ProcessId(0),
-            node: None,
+            node: Some("n1".into()),
             answered_by: None,
             is_final: false,
             call,
@@ -161,7 +188,30 @@ mod tests {
             invoke_index: 0,
             complete_index: Some(1),
             log: None,
+        }
+    }
+
+    #[test]
+    fn transactions_that_read_do_not_stand_in_for_those_that_write() {
+        let txn = |ops: &[MicroOp], outcome| Operation {
+            outcome,
+            ..operation(Call::Txn { ops: ops.to_vec() }, Returned::Done)
         };
+        let (read, write) =
+            (MicroOp::Read { key: "x".into(), seen: None }, MicroOp::Write { key: "x".into(), value: 1.into() });
+        let succeeded = [&read, &write].map(|op| txn(std::slice::from_ref(op), Outcome::Ok(Returned::Done)));
+        let rejected = vec![txn(&[read, write], Outcome::Fail("HTTP 409".into())); MIN_CALLS];
+        let history = [succeeded.to_vec(), rejected].concat();
+        let guard = every_type_succeeded(&crate::cli::plan_of(&["txn".into()], 1).unwrap(), &history);
+        assert!(
+            !guard.held && guard.detail.starts_with("0 of 10 calls of txn with a write and other steps"),
+            "{guard:?}"
+        );
+        assert!(nodes_that_stopped_writing(&history)[0].starts_with("the last 10 writes through n1 failed"));
+    }
+
+    #[test]
+    fn only_reads_that_find_nothing_are_doubted() {
         let write = operation(Call::Add { key: "s".into(), value: 1.into() }, Returned::Done);
         let history = |returned: Returned| {
             let reads = vec![operation(Call::Read { key: "s".into() }, returned); READS_MIN];

@@ -32,7 +32,8 @@ pub(crate) fn guards(
     for kind in &plan.nemesis {
         guards.extend(took_effect(plan, *kind, faults));
     }
-    if !plan.nemesis.is_empty() {
+    // Without any such fault, a guard above has failed.
+    if faults.iter().any(FaultInterval::took_effect) {
         guards.push(asked_during_faults(plan, operations, faults));
     }
     guards.push(every_type_succeeded(plan, operations));

@@ -1,7 +1,7 @@
 //! Determines the verdict of a run from its history.
 
 use rashomon_harness::{CheckResult, Lifecycle, Plan, RunResult};
-use rashomon_history::{History, Operation, TimeNs};
+use rashomon_history::{History, Operation, TimeNs, shortened};
 use rashomon_report::describe::{count, counted};
 use rashomon_report::statistics::fault_intervals;
 use rashomon_report::{
@@ -80,8 +80,8 @@ fn summary(results: &[CheckResult], guards: &[Guard]) -> String {
         Some(result) => result.summary.clone(),
         None => match guards.iter().find(|guard| !guard.held) {
             None => "no violation was found".into(),
-            Some(guard) => {
-                format!("no violation was found, but the run shows too little: \"{}\" does not hold", guard.name)
+            Some(Guard { name, detail, .. }) => {
+                format!("no violation was found, but a condition was not met: {name} ({})", shortened(detail, 120))
             }
         },
     }

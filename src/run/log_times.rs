@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use rashomon_command::masked;
 use rashomon_history::{Recorder, TimeNs, shortened};
 use rashomon_nemesis::Node;
 use rashomon_report::{Anomaly, LogLine, OperationRecord};
@@ -137,7 +138,8 @@ impl Log {
                 }
                 let text = without_colours(String::from_utf8_lossy(&bytes).trim_end());
                 if distance <= FARTHEST_NS && !text.is_empty() {
-                    let line = LogLine { node: self.node.clone(), time_ns: *time, text: shortened(&text, CHARS_MAX) };
+                    let line =
+                        LogLine { node: self.node.clone(), time_ns: *time, text: shortened(masked(&text), CHARS_MAX) };
                     closest.push((distance, line));
                     closest.sort_by_key(|(distance, _)| *distance);
                     closest.truncate(LINES_OF_NODE_MAX);

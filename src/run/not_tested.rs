@@ -2,13 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use rashomon_harness::Environment;
+use rashomon_harness::{Environment, has_leases};
+use rashomon_history::{Operation, Outcome};
 use rashomon_nemesis::{FaultKind, Node};
 use rashomon_report::describe::counted;
 use rashomon_report::statistics::FaultInterval;
 
-use super::client_guards::{Unsuccessful, nodes_without_writes, types_without_success};
+use super::client_guards::{Unsuccessful, nodes_that_stopped_writing, nodes_without_writes, types_without_success};
 use super::judge::Evidence;
+
+/// A node that has answered within this time before a fault was at work.
+const SERVING_WITHIN_NS: u64 = 500_000_000;
 
 /// One sentence for each gap, the most specific first. A swarm of simulated runs has its own list.
 pub(super) fn not_tested(evidence: &Evidence<'_>, faults: &[FaultInterval]) -> Vec<String> {
@@ -20,12 +24,16 @@ pub(super) fn not_tested(evidence: &Evidence<'_>, faults: &[FaultInterval]) -> V
     for kind in &plan.nemesis {
         let of_kind: Vec<&FaultInterval> = faults.iter().filter(|fault| fault.kind == kind.name()).collect();
         gaps.extend(without_effect(evidence, *kind, &of_kind));
+        gaps.extend(only_idle_nodes(operations, *kind, &of_kind));
         gaps.extend(spared_nodes(evidence, *kind, &of_kind));
     }
     let rejected =
         |all: Vec<Unsuccessful>| all.into_iter().filter(|calls| !calls.is_suspicious).map(|calls| calls.description);
     gaps.extend(rejected(types_without_success(plan, operations)));
     gaps.extend(rejected(nodes_without_writes(operations)));
+    if !has_leases(plan.workload) {
+        gaps.extend(nodes_that_stopped_writing(operations));
+    }
     if plan.system.has_custom_clients() && !lifecycle.bypassed.is_empty() {
         gaps.push(format!(
             "clients of {} used other nodes while theirs was down, and did not name them in \"node\"",
@@ -58,6 +66,22 @@ fn without_effect(evidence: &Evidence<'_>, kind: FaultKind, faults: &[&FaultInte
         None if idle < faults.len() => format!("{idle} of {all} only cut links that the servers did not use"),
         None => "partitions dropped no packet: there was no traffic between the nodes that they separated".into(),
     })
+}
+
+/// Kills or pauses that only hit nodes which were still starting, or were unavailable for other reasons.
+fn only_idle_nodes(operations: &[Operation], kind: FaultKind, faults: &[&FaultInterval]) -> Option<String> {
+    let hits_serving_node = |fault: &&FaultInterval| {
+        let recently = fault.began.0.saturating_sub(SERVING_WITHIN_NS)..=fault.began.0;
+        operations.iter().any(|operation| {
+            operation.completed.is_some_and(|time| recently.contains(&time.0))
+                && matches!(operation.outcome, Outcome::Ok(_))
+                && fault.targets.nodes.iter().any(|node| operation.responder() == Some(node))
+        })
+    };
+    let is_gap = matches!(kind, FaultKind::Kill | FaultKind::Pause)
+        && !faults.is_empty()
+        && !faults.iter().any(hits_serving_node);
+    is_gap.then(|| format!("no {kind} hit a node that was answering clients"))
 }
 
 /// The leader, or else the nodes, that no fault of this kind has hit.

@@ -132,7 +132,10 @@ impl Run<'_> {
                     problem.details += " This machine may be too slow for this limit: increase ready_s.";
                     problem.is_violation = false;
                 }
-                problem.is_violation &= !is_broken;
+                if is_broken {
+                    let reason = "the wait was cut short, because a server had ended or the run was stopped";
+                    problem = NotRecovered { is_violation: false, ..violation(reason, String::new()) };
+                }
                 return Ok(Err(problem));
             }
             let slept_at = Instant::now();

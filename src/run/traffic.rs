@@ -30,6 +30,8 @@ pub(super) struct NodeTraffic {
     waiting_since: Option<Instant>,
     /// The first write of its clients since the last successful one.
     write_waiting_since: Option<Instant>,
+    /// How long the last successful write took.
+    write_latency: Duration,
     /// Whether any operation of its clients has succeeded.
     pub(super) has_served: bool,
     /// Whether a write of its clients has succeeded.
@@ -86,7 +88,7 @@ impl Traffic {
         let node = nodes.entry(assigned.into()).or_default();
         (node.waiting_since, node.has_served) = (None, true);
         if is_write(call) {
-            (node.write_waiting_since, node.has_written) = (None, true);
+            (node.write_waiting_since, node.has_written, node.write_latency) = (None, true, invoked_at.elapsed());
         }
     }
 
@@ -128,8 +130,10 @@ impl Traffic {
                      which uses another node names that node"
                 ));
             }
-            if nodes.len() == usize::from(plan.system.layout(plan).servers) {
-                return Effect::Contradicted(format!("{problem}: the client answers without a server"));
+            if !plan.system.may_hide_responder() || nodes.len() == usize::from(plan.system.layout(plan).servers) {
+                return Effect::Contradicted(format!(
+                    "{problem}: something has resumed it, or the client needs no server"
+                ));
             }
             // In the sandbox the node is certainly down, so the response came from another one.
             self.lock().entry(node.to_string()).or_default().is_bypassed = true;
@@ -151,8 +155,12 @@ impl Traffic {
         since: Instant,
         duration: Duration,
     ) -> Option<Node> {
-        let has_waited = |start: Instant| start + AVAILABLE_BEFORE >= since && start.max(since).elapsed() >= duration;
-        nodes.iter().copied().find(|node| waiting_since(self.of(&node.to_string())).is_some_and(has_waited))
+        nodes.iter().copied().find(|node| {
+            let node = self.of(&node.to_string());
+            // A node that is always slow has to be slower.
+            let (duration, before) = (duration + 2 * node.write_latency, AVAILABLE_BEFORE + node.write_latency);
+            waiting_since(node).is_some_and(|start| start + before >= since && start.max(since).elapsed() >= duration)
+        })
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, NodeTraffic>> {
@@ -174,7 +182,7 @@ mod tests {
         let write = Call::Write { key: "r1".into(), value: 1.into() };
         let effect_after_a_rejected_write = || {
             let since = traffic.invoke("n2", &write);
-            std::thread::sleep(UNWRITABLE_AFTER);
+            std::thread::sleep(UNWRITABLE_AFTER + 2 * traffic.of("n2").write_latency);
             traffic.effect(&plan, &partition, since)
         };
         assert_eq!(effect_after_a_rejected_write(), Effect::Missing("no client noticed it".into()));

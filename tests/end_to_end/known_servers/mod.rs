@@ -126,6 +126,7 @@ cases! {
     crash_with_an_exit_code: case("exit-1", "supervised", "none").is("invalid", &["a server crashed", "exit status: 1"]);
     crash_at_restart: case("exits-at-restart", "piped", "kill").is("invalid", &["a server crashed", "the journal is corrupt"]);
     crash_in_go: case("go-panic", "supervised", "none").is("invalid", &["a server crashed", "exit status: 2"]);
+    pause_without_effect: case("resumes-itself", "plain", "pause").on_three_nodes().is("unknown", &["should have been paused"]);
     killed_from_outside: case("killed", "supervised", "none").is("unknown", &["SIGKILL"]);
 }
 
