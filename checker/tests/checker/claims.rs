@@ -238,7 +238,7 @@ fn explanations_of_random_histories_make_only_verified_claims() {
 #[test]
 fn the_verifier_refutes_false_claims() {
     let history =
-        in_turn("write x 5; write x 6; read x 5; !write x 7; write x 5; increment x -1; release x 0; read y [1]");
+        in_turn("write x 5; write x 6; read x 5; !write x 7; write x 5; increment x -1; release x; read y [1]");
     let checked = Model::Register.check(&Parameters::default(), &history[..5], &Options::default()).unwrap();
     let Answer::Linearizability(report) = checked.answer else { panic!("{checked:?}") };
     let (key, all) = (|| Key::from("x"), ClaimScope::default());
@@ -383,7 +383,7 @@ fn only_results_that_show_the_state_are_observations() {
         (Model::Register, "", "write x 1; cas x [1,2]", true),
         (Model::Counter, "", "increment x 1", false),
         (Model::Queue, "", "enqueue x 1; !dequeue x", false),
-        (Model::Mutex, "", "acquire x 0", true),
+        (Model::Mutex, "", "acquire x", true),
     ] {
         let operations = in_turn(history);
         assert_eq!(check(model, consistency, &operations).has_observations(&operations), expected, "{history}");
