@@ -9,6 +9,7 @@ pub type Revision = i64;
 
 /// All details of one operation.
 #[derive(Clone, PartialEq, Debug)]
+#[expect(clippy::large_enum_variant, reason = "nearly all exchanges are requests")]
 pub enum Exchange {
     /// A request. It has no response if it failed; it may then have taken effect or not.
     Request(Request, Option<Response>),

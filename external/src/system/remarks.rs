@@ -86,7 +86,7 @@ fn wrong_failures(description: &Description, run: &RunResult<'_>) -> Option<Rema
             return None;
         }
     }
-    let errors = most_frequent_errors(suspects.into_iter());
+    let errors = most_frequent_errors(suspects);
     let errors: Vec<String> = errors.iter().take(MAX_LISTED_ERRORS).map(|error| format!("{:?}", error.error)).collect();
     let (setting, advice) = match description.protocol {
         Protocol::Http => (
