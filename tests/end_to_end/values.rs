@@ -59,6 +59,11 @@ fn locks_have_names_owners_and_results() {
     expect("0 lock :a; 0 unlock nil", "", REJECTED, "only some");
     expect("0 lock :a -> :b", "", REJECTED, "returned :b");
     expect("0 lock :x; 1 lock :y", "", REJECTED, "--independent-keys");
+    expect("0 lock :u1; 0 unlock :u1; 0 lock :u2; 1 lock :u3", "", REJECTED, "--independent-keys");
+    let after_crash = "{:process 0 :type :invoke :f :acquire :value :x} {:process 0 :type :ok :f :acquire :value :x}
+                       {:process 1 :type :invoke :f :acquire :value :y} {:process 1 :type :info :f :acquire :value :y}
+                       {:process 3 :type :invoke :f :acquire :value :y} {:process 3 :type :ok :f :acquire :value :y}";
+    expect_bytes(after_crash.as_bytes(), "", REJECTED, "--independent-keys");
     expect("0 lock :x; 1 lock :y", "--independent-keys yes", VALID, "");
     expect("0 lock :x; 1 lock :y", "--independent-keys no", INVALID, "");
     expect("0 lock :a -> true; 1 lock :a -> false", "", VALID, "");
@@ -78,6 +83,12 @@ fn locks_have_names_owners_and_results() {
     ];
     expect_json(&named, "", VALID, "name of the lock");
     expect_json(&named, "--format jsonl", REJECTED, "has none");
+}
+
+#[test]
+fn the_values_of_a_drain_that_did_not_succeed_are_not_dropped() {
+    let history = "{:process 0 :type :invoke :f :drain :value nil} {:process 0 :type :info :f :drain :value [9]}";
+    expect_bytes(history.as_bytes(), "", REJECTED, "as a :dequeue");
 }
 
 #[test]

@@ -117,6 +117,18 @@ impl Importer {
                 self.pairing.began(&place, process, earliest);
             }
         }
+        if kind == Kind::Info {
+            self.locks.crash(process);
+        }
+        if let (Kind::Fail | Kind::Info, [open]) = (kind, self.pairing.open(process))
+            && let drain @ Call::Drain { .. } = open.call.clone()
+            && self.split(op, Some(&drain)).is_ok_and(|told| told.value.list().is_some_and(|values| !values.is_empty()))
+        {
+            return Err(
+                "a drain that did not succeed has values; record each of them as a :dequeue before its completion"
+                    .into(),
+            );
+        }
         match kind {
             Kind::Fail if self.reading.failed_cas_tells && op.f.name() == Some("cas") && op.error.is_nil() => {
                 let outcome = Outcome::Ok(Returned::NotSwapped { current: None });

@@ -1,6 +1,6 @@
 //! The values of acquires and releases: the name of the lock, its owner, its token, and whether the call succeeded.
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::brief::brief;
 use crate::intern::Names;
@@ -106,10 +106,13 @@ pub(crate) fn outcome(call: &Call, value: &Form<'_>, token: Option<u64>, names: 
 /// Finds out whether the values of all acquires and releases together have only one meaning.
 #[derive(Default)]
 pub(crate) struct LockValues {
+    /// By name: the process that used it last.
     process_of: FxHashMap<Key, ProcessId>,
-    name_of: FxHashMap<ProcessId, Key>,
-    /// Whether a process used two names, or two processes one name.
-    differ_from_processes: bool,
+    processes: FxHashSet<ProcessId>,
+    /// Processes with an unknown outcome. Their clients continue under other numbers.
+    crashed: FxHashSet<ProcessId>,
+    /// Whether two clients used one name. Owners and tokens of single acquires are never shared.
+    is_shared: bool,
     has_unnamed: bool,
     returned_true: bool,
     returned_nil: bool,
@@ -121,8 +124,15 @@ impl LockValues {
             self.has_unnamed = true;
             return;
         };
-        self.differ_from_processes |= *self.process_of.entry(name.clone()).or_insert(process) != process;
-        self.differ_from_processes |= self.name_of.entry(process).or_insert_with(|| name.clone()) != name;
+        let earlier = self.process_of.insert(name.clone(), process);
+        self.is_shared |= earlier.is_some_and(|earlier| earlier != process && !self.crashed.contains(&earlier));
+        self.processes.insert(process);
+    }
+
+    pub(crate) fn crash(&mut self, process: ProcessId) {
+        if self.processes.contains(&process) {
+            self.crashed.insert(process);
+        }
     }
 
     pub(crate) fn add_result(&mut self, value: &Form<'_>) {
@@ -135,12 +145,12 @@ impl LockValues {
         if self.returned_true && self.returned_nil {
             Err("some acquires return true and others nil; write false if the lock was not acquired, otherwise true"
                 .into())
-        } else if self.name_of.is_empty() {
+        } else if self.processes.is_empty() {
             Ok(None)
         } else if self.has_unnamed {
             Err("only some acquires and releases have a :value; write the name of the lock in all, or in none".into())
-        } else if !self.differ_from_processes && self.name_of.len() > 1 {
-            Err("each process has its own :value in acquires and releases; add --independent-keys yes if it names \
+        } else if !self.is_shared && self.processes.len() > 1 && self.process_of.len() > 1 {
+            Err("each client has its own :value in acquires and releases; add --independent-keys yes if it names \
                  the lock, or --independent-keys no if it names the owner"
                 .into())
         } else {
