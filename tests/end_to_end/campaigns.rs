@@ -292,7 +292,7 @@ fn a_system_next_to_the_campaign_file_is_found_and_a_server_that_does_not_start_
     let title = "broken --workload register --time-limit 1s";
     let [text, page] = ["summary.md", "report.html"].map(|name| fs::read_to_string(campaign.file(name)).unwrap());
     assert!(answer.stdout.contains(title) && text.contains(&format!("`{title}`")), "{}\n{text}", answer.stdout);
-    assert!(page.contains(">broken</th>") && page.contains("</span>\u{a0}register"), "{page}");
+    assert!(page.contains(">broken</th>") && page.contains(">register</span></a>"), "{page}");
     let combination = &campaign.summary()["combinations"][0];
     assert_eq!((&combination["outcome"], &combination["runs"]["error"]), (&"error".into(), &1.into()), "{combination}");
 }

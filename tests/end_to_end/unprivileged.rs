@@ -45,7 +45,11 @@ impl OrdinaryUser {
         let folder = tempfile::tempdir_in("/var/tmp").unwrap();
         fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o777)).unwrap();
         // If this process wrote the copy, a child of another test could inherit the descriptor, and the copy could not be run.
-        assert!(Command::new("cp").arg(BINARY).arg(folder.path().join("rashomon")).status().unwrap().success());
+        let copy = folder.path().join("rashomon");
+        assert!(
+            fs::hard_link(BINARY, &copy).is_ok()
+                || Command::new("cp").arg(BINARY).arg(copy).status().unwrap().success()
+        );
         let user = Self { folder };
         static DOCTOR: OnceLock<Answer> = OnceLock::new();
         let doctor = DOCTOR.get_or_init(|| user.rashomon().arg("doctor").output().expect("setpriv starts").into());

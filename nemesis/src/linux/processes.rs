@@ -213,6 +213,8 @@ fn signal_all(
                 return Err(SignalError::NoEffect { signal, process, deadline_ms: deadline.as_millis() });
             }
             sleep(POLL_EVERY);
+            // A SIGCONT from elsewhere cancels a SIGSTOP.
+            send(process, signal)?;
         }
     }
     Ok(())

@@ -202,7 +202,12 @@ add = "POST /{{{{ key }}}}"
         for text in self.texts {
             assert!(verdict.contains(text), "verdict.json should say {text:?}:\n{}", run.answer.stdout);
         }
-        assert_eq!(successes_on_stopped_nodes(&run.history()), 0);
+        let successes = successes_on_stopped_nodes(&run.history());
+        assert_eq!(
+            successes > 0,
+            self.behavior == "resumes-itself",
+            "{successes} operations succeeded on stopped nodes"
+        );
     }
 }
 
