@@ -77,7 +77,9 @@ fn an_ordinary_user_can_do_all_of_it_and_owns_the_files() {
     }
     let folder = tempfile::tempdir().unwrap();
     let program = folder.path().join("tests");
-    std::fs::copy(std::env::current_exe().unwrap(), &program).unwrap();
+    // If this process wrote the copy, a child of another test could inherit the descriptor, and the copy could not be run.
+    let copied = std::process::Command::new("cp").arg(std::env::current_exe().unwrap()).arg(&program).status();
+    assert!(copied.unwrap().success());
     std::fs::set_permissions(folder.path(), std::fs::Permissions::from_mode(0o777)).unwrap();
     for scenario in [Scenario::Partitions, Scenario::Processes, Scenario::Clocks] {
         let mut start = inside(scenario);

@@ -18,7 +18,7 @@ use crate::unprivileged::OrdinaryUser;
 const FOLDER: &str = "tests/end_to_end/known_servers";
 
 static GO_SERVER: LazyLock<PathBuf> = LazyLock::new(|| {
-    let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("known-go-server");
+    let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("server");
     let built = Command::new("go").args(["build", "-o"]).arg(&program).arg("server.go").current_dir(FOLDER).status();
     assert!(built.unwrap().success());
     program
@@ -138,12 +138,10 @@ impl Case {
         }
         let folder = tempfile::tempdir_in("/var/tmp").unwrap();
         fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
-        for file in ["launch.sh", "server.py"] {
-            fs::copy(Path::new(FOLDER).join(file), folder.path().join(file)).unwrap();
-        }
-        if go_behavior.is_some() {
-            fs::copy(&*GO_SERVER, folder.path().join("server")).unwrap();
-        }
+        // A program that this process has written can't be run while a child of another test still has its descriptor.
+        let mut copy = Command::new("cp");
+        copy.current_dir(FOLDER).args(["launch.sh", "server.py"]).args(go_behavior.map(|_| &*GO_SERVER));
+        assert!(copy.arg(folder.path()).status().unwrap().success());
         let description = folder.path().join("known.toml");
         fs::write(&description, self.description(go_behavior)).unwrap();
 
