@@ -152,9 +152,13 @@ impl Case {
             for seed in if is_complete { 1..=3 } else { 1..=1 } {
                 let mut command = user.as_ref().map_or_else(|| Command::new(BINARY), OrdinaryUser::rashomon);
                 command.arg("test").arg(&description).args(["--workload", self.workload, "--nemesis", self.nemesis]);
-                // In a cluster, operations must succeed during faults, so these are longer.
-                let (seconds_per_kind, duration) = if self.nodes > 1 { (4, "1500ms") } else { (2, "700ms") };
-                let limit = format!("{}s", 2 + seconds_per_kind * self.nemesis.split(',').count());
+                // In a cluster, faults must also hit followers, and operations must succeed meanwhile.
+                let (seconds, duration) = if self.nodes > 1 && self.nemesis != "none" {
+                    (14, "1500ms")
+                } else {
+                    (2 + 2 * self.nemesis.split(',').count(), "700ms")
+                };
+                let limit = format!("{seconds}s");
                 command.args(["--seed", &seed.to_string(), "--time-limit", &limit, "--rate", "80", "--clients", "6"]);
                 if self.nemesis != "none" {
                     command.args(["--fault-gap", "1s", "--fault-duration", duration]);
