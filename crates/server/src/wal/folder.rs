@@ -3,7 +3,7 @@
 use std::fs::{self, File, OpenOptions};
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
@@ -37,9 +37,7 @@ impl FolderDisk {
             other => error("locking")(other.into()),
         })?;
         let handle = File::open(folder).map_err(error("opening"))?;
-        if let Some(parent) = folder.parent().filter(|parent| !parent.as_os_str().is_empty()) {
-            File::open(parent).and_then(|parent| parent.sync_all()).map_err(error("syncing the parent of"))?;
-        }
+        sync_ancestors(folder, &handle).map_err(error("syncing the parents of"))?;
         Ok(Self {
             folder: folder.into(),
             handle,
@@ -70,6 +68,20 @@ impl FolderDisk {
         }
         Ok(())
     }
+}
+
+/// Makes the path to the folder durable. Any part of it may be new, also from a start that was killed.
+fn sync_ancestors(folder: &Path, handle: &File) -> io::Result<()> {
+    let device = handle.metadata()?.dev();
+    for ancestor in folder.ancestors().skip(1) {
+        match File::open(Path::new(".").join(ancestor)) {
+            Ok(ancestor) if ancestor.metadata()?.dev() == device => ancestor.sync_all()?,
+            Err(error) if error.kind() != io::ErrorKind::PermissionDenied => return Err(error),
+            // The node did not create a mount point, or a folder that it may not read.
+            Ok(_) | Err(_) => break,
+        }
+    }
+    Ok(())
 }
 
 impl Disk for FolderDisk {
