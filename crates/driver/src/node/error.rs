@@ -29,7 +29,7 @@ pub enum NodeError {
         cause: io::Error,
     },
     /// The data folder belongs to another node.
-    #[error("{}: this data folder belongs to {found}, not to {expected}; give each node a folder of its own", path.display())]
+    #[error("{}: this data folder belongs to {found}, not to {expected}; give each node a folder of its own, or restore this file if it was changed", path.display())]
     WrongFolder {
         /// The file that names the owner.
         path: PathBuf,

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::NodeError;
 use rashomon_core::NodeId;
+use rashomon_server::wal::WalError;
 
 const NAME: &str = "identity.json";
 
@@ -26,11 +27,15 @@ impl Identity {
 /// Whether the folder already belongs to this node. A folder without an owner is claimed with [`claim`].
 pub(super) fn is_claimed(folder: &Path, cluster: &str, node: NodeId) -> Result<bool, NodeError> {
     let path = folder.join(NAME);
-    let error = |cause| NodeError::File { doing: "reading", path: path.clone(), cause };
+    let damaged = |cause| WalError::Corrupt {
+        path: path.clone(),
+        offset: None,
+        problem: format!("this file is damaged ({cause})"),
+    };
     let found: Identity = match fs::read(&path) {
-        Ok(bytes) => serde_json::from_slice(&bytes).map_err(io::Error::from).map_err(error)?,
+        Ok(bytes) => serde_json::from_slice(&bytes).map_err(damaged)?,
         Err(missing) if missing.kind() == io::ErrorKind::NotFound => return Ok(false),
-        Err(other) => return Err(error(other)),
+        Err(cause) => return Err(NodeError::File { doing: "reading", path, cause }),
     };
     let ours = Identity { cluster: cluster.into(), node };
     if found == ours {
@@ -68,5 +73,13 @@ mod tests {
             let error = is_claimed(folder.path(), cluster, NodeId(node)).unwrap_err();
             assert!(error.to_string().contains("belongs to n1 of cluster \"c\""), "{error}");
         }
+    }
+
+    #[test]
+    fn a_damaged_file_is_rejected_with_advice() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join(NAME), "{\"cluster\"").unwrap();
+        let error = is_claimed(folder.path(), "c", NodeId(1)).unwrap_err().to_string();
+        assert!(error.contains(NAME) && error.contains("replace the node"), "{error}");
     }
 }
