@@ -56,6 +56,8 @@ struct Cost {
 #[derive(Debug, Default)]
 pub(super) struct Folder {
     pub(super) faults: DiskFaults,
+    /// Only set by the tests of the log; see [`crate::wal::Disk::skips_end_marks`].
+    pub(super) writes_end_marks: bool,
     files: BTreeMap<Inode, File>,
     /// The durable names, and the changes since.
     durable_names: BTreeMap<String, Inode>,

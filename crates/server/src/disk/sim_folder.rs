@@ -121,4 +121,8 @@ impl Disk for SimFolder {
     fn salt(&mut self) -> u64 {
         self.folder.borrow_mut().salt()
     }
+
+    fn skips_end_marks(&self) -> bool {
+        !self.folder.borrow().writes_end_marks
+    }
 }

@@ -85,4 +85,10 @@ pub trait Disk: fmt::Debug {
 
     /// A number that no earlier segment had.
     fn salt(&mut self) -> u64;
+
+    /// Whether the log leaves out the end marks in `newest-segment`. A simulated disk does: the simulation never
+    /// restores older copies of files, and one more write in each batch would change the run of every seed.
+    fn skips_end_marks(&self) -> bool {
+        false
+    }
 }

@@ -33,6 +33,7 @@ pub(super) enum Kind {
 pub(super) struct Found<'a> {
     pub(super) kind: Kind,
     pub(super) number: u64,
+    pub(super) checksum: u32,
     pub(super) payload: &'a [u8],
     /// The offset after it.
     pub(super) end: usize,
@@ -86,12 +87,15 @@ fn write_header(buffer: &mut [u8], kind: [u8; 4], salt: u64, number: u64) {
     header[16..].copy_from_slice(&checksum.to_le_bytes());
 }
 
+/// The checksum in the header of a finished frame.
+pub(super) fn stored_checksum(frame: &[u8]) -> u32 {
+    u32::from_le_bytes(frame[16..HEADER_BYTES].try_into().expect("4 bytes"))
+}
+
 /// The frame at this offset, if it is complete.
 pub(super) fn read(segment: &[u8], offset: usize, salt: u64) -> Option<Found<'_>> {
     let found = read_unchecked(segment, offset)?;
-    let header = &segment[offset..offset + HEADER_BYTES];
-    let expected = u32::from_le_bytes(header[16..].try_into().ok()?);
-    (checksum(salt, &header[..16], found.payload) == expected).then_some(found)
+    (checksum(salt, &segment[offset..offset + 16], found.payload) == found.checksum).then_some(found)
 }
 
 /// The frame at this offset, without checking its checksum.
@@ -108,7 +112,7 @@ pub(super) fn read_unchecked(segment: &[u8], offset: usize) -> Option<Found<'_>>
     let number = u64::from_le_bytes(header[8..16].try_into().ok()?);
     let end = (offset + HEADER_BYTES).checked_add(length)?;
     let payload = segment.get(offset + HEADER_BYTES..end)?;
-    Some(Found { kind, number, payload, end })
+    Some(Found { kind, number, checksum: stored_checksum(header), payload, end })
 }
 
 /// The first offset after `offset` with a complete frame.

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 
-use super::newest::{self, NewestFile};
+use super::newest::{self, EndMark, NewestFile};
 use super::segment::{MARK_OFFSET, SEGMENT_HEAD_BYTES, SegmentHeader, SegmentName, encode_mark};
 use super::{Disk, FolderDisk, WalError, frame};
 use crate::Recovered;
@@ -85,7 +85,9 @@ pub struct Log<D: Disk = FolderDisk> {
     pub(super) open: OpenSegment<D::File>,
     /// The number of the next frame.
     pub(super) next_number: u64,
-    /// Whether the mark of the open segment is durable.
+    /// See [`EndMark::digest`].
+    pub(super) digest: u32,
+    /// Whether the end mark is durable.
     pub(super) is_settled: bool,
     pub(super) newest: NewestFile<D::File>,
     pub(super) buffer: Vec<u8>,
@@ -105,8 +107,9 @@ impl Log {
     /// # Errors
     /// As [`Log::open`], and [`WalError::Corrupt`] if the log is missing.
     pub fn reopen(folder: &Path, options: WalOptions) -> Result<(Self, Recovered), WalError> {
-        if !folder.join(newest::NAME).exists() {
-            return Err(WalError::corrupt(folder, None, "the log that was in this folder is missing"));
+        let path = folder.join(newest::NAME);
+        if !path.try_exists().map_err(|cause| WalError::Io { doing: "reading", path: path.clone(), cause })? {
+            return Err(WalError::corrupt(path, None, "this file is missing, but the node had a log"));
         }
         Self::open(folder, options)
     }
@@ -143,24 +146,32 @@ impl<D: Disk> Log<D> {
         self.sync()?;
         self.open.position += self.buffer.len() as u64;
         self.next_number += 1;
+        self.digest ^= frame::stored_checksum(&self.buffer);
         self.mark()
     }
 
-    /// Notes in the header of the segment that all frames so far are durable. The next sync makes this note durable,
-    /// too.
+    /// Notes that all frames so far are durable, in the header of the segment and in the end mark. Syncs neither.
     pub(super) fn mark(&mut self) -> Result<(), WalError> {
         let mark = encode_mark(self.open.header.salt, self.next_number - 1);
         self.is_settled = false;
-        self.disk.write(&self.open.file, &self.open.name, &mark, MARK_OFFSET)
+        self.disk.write(&self.open.file, &self.open.name, &mark, MARK_OFFSET)?;
+        self.write_end_mark()
     }
 
-    /// Makes the last mark durable without waiting for the next append. Best done when no write is waiting.
+    fn write_end_mark(&mut self) -> Result<(), WalError> {
+        let SegmentHeader { generation, salt, .. } = self.open.header;
+        let mark =
+            EndMark { log_id: newest::log_id(salt), generation, frame: self.next_number - 1, digest: self.digest };
+        self.newest.write_mark(&mut self.disk, mark)
+    }
+
+    /// Makes the end mark durable. Best done when no write is waiting.
     ///
     /// # Errors
     /// [`WalError::Io`]; the log can't be used any more then.
     pub fn settle(&mut self) -> Result<(), WalError> {
         if !self.is_settled {
-            self.sync()?;
+            self.newest.sync(&mut self.disk)?;
             self.is_settled = true;
         }
         Ok(())
@@ -177,15 +188,17 @@ impl<D: Disk> Log<D> {
         }
         let generation =
             if self.options.has(WalBug::OverwriteCheckpoint) { self.reuse()? } else { self.open.header.generation + 1 };
-        let header = SegmentHeader { generation, segment: 1, first_number: 1, salt: self.disk.salt() };
+        let header = SegmentHeader { generation, segment: 1, first_number: 1, salt: self.new_salt() };
         let mut frames = frame::snapshot(header.salt, 1, snapshot);
         self.next_number = 2;
+        self.digest = frame::stored_checksum(&frames);
         if !tail.is_empty() && !self.options.has(WalBug::CheckpointBeforeTail) {
             frame::begin(&mut self.buffer);
             tail.iter().for_each(|record| frame::push_record(&mut self.buffer, record));
             frame::finish(&mut self.buffer, header.salt, 2);
             frames.extend_from_slice(&self.buffer);
             self.next_number = 3;
+            self.digest ^= frame::stored_checksum(&self.buffer);
         }
         self.begin_segment(header, &frames, self.options.segment_bytes + frames.len() as u64)?;
         if self.options.has(WalBug::CheckpointBeforeTail) { self.append(tail) } else { Ok(()) }
@@ -210,9 +223,13 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
+    fn new_salt(&mut self) -> u64 {
+        newest::new_salt(&mut self.disk, newest::log_id(self.open.header.salt))
+    }
+
     fn next_segment(&mut self, needed: u64) -> Result<(), WalError> {
         let SegmentHeader { generation, segment, .. } = self.open.header;
-        let (segment, first_number, salt) = (segment + 1, self.next_number, self.disk.salt());
+        let (segment, first_number, salt) = (segment + 1, self.next_number, self.new_salt());
         let header = SegmentHeader { generation, segment, first_number, salt };
         self.begin_segment(header, &[], self.options.segment_bytes.max(SEGMENT_HEAD_BYTES as u64 + needed))
     }
@@ -222,6 +239,7 @@ impl<D: Disk> Log<D> {
         let durable = self.next_number - 1;
         self.open = create_segment(&mut self.disk, &self.options, header, durable, frames, preallocated_bytes)?;
         self.is_settled = true;
+        self.write_end_mark()?;
         self.newest.write(&mut self.disk, header.file())
     }
 

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! LOCK                    held while a process uses the folder
-//! newest-segment          the name of the newest segment
+//! newest-segment          the name of the newest segment, and the end mark
 //! g000002-s000001.log     generation 2: the checkpoint that started it, its tail, then what was appended
 //! g000002-s000002.log     what was appended after that
 //! ```
@@ -18,10 +18,15 @@
 //! `newest-segment`. A log that ends before its mark or lacks its newest segment is rejected. The idea is from
 //! "Protocol-Aware Recovery for Consensus-Based Storage" (Alagappan et al., FAST 2018, section 3).
 //!
-//! The mark has no sync of its own: it becomes durable with the next frame, or after 20 ms without a write. If the
-//! process is killed, nothing is lost. After a power loss the mark may be one frame behind. So one loss can go
-//! unnoticed: the power fails within those 20 ms, and the disk loses exactly the last frame although it was synced. A
-//! second sync before each report would prevent that, but nearly double the time of a write.
+//! An older copy of a segment agrees with its own mark. So the number of the frame is also written to `newest-segment`,
+//! with a digest of all frames (the end mark). This file and each segment contain the random ID of their log, which
+//! reveals a file of another node.
+//!
+//! The marks have no sync of their own: the mark of a segment becomes durable with the next frame, the end mark with
+//! the next segment or after 20 ms without a write. If the process is killed, both are complete. After a power loss
+//! they may be behind. So a loss can go unnoticed if the power fails within those 20 ms, and the disk also loses
+//! exactly the last frame or gets an older copy of the newest segment. A second sync before each report would prevent
+//! that, but nearly double the time of a write.
 //!
 //! **Opening.** Bytes that can be read are not always on the disk: the process may have died between a write and its
 //! sync, or a sync failed, and then the system never writes those bytes again. So opening a log writes and syncs the

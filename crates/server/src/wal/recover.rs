@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::frame::{self, Found, Kind};
 use super::log::{Log, OpenSegment, WalOptions, create_segment};
-use super::newest::{self, NewestFile};
+use super::newest::{self, EndMark, NewestFile};
 use super::segment::{SEGMENT_HEAD_BYTES, SegmentHeader, SegmentName, decode_mark};
 use super::{Disk, WalError};
 use crate::Recovered;
@@ -12,23 +12,25 @@ use crate::wal::WalBug;
 
 /// Reads the newest generation. Everything that it returns is durable.
 pub(super) fn open<D: Disk>(mut disk: D, options: WalOptions) -> Result<(Log<D>, Recovered), WalError> {
-    let mut reader = Reader { options, next_number: 1, recovered: Recovered::default() };
-    let recorded = newest::read(&disk)?;
+    let (recorded, mark) = newest::read(&disk)?.unzip();
+    let mark = mark.unwrap_or_else(|| EndMark { log_id: newest::log_id(disk.salt()), ..EndMark::default() });
+    let mut reader = Reader { options, mark, next_number: 1, digest: 0, recovered: Recovered::default() };
     let generation = reader.newest_generation(&mut disk)?;
     if !options.ignores_losses() {
         check_newest(&disk, recorded, generation.as_ref())?;
     }
-    let newest = NewestFile::open(&mut disk, recorded.is_some())?;
+    let newest = NewestFile::open(&mut disk, recorded.is_some(), mark)?;
     let open = match generation {
         None => {
-            let header = SegmentHeader { generation: 1, segment: 1, first_number: 1, salt: disk.salt() };
+            let salt = newest::new_salt(&mut disk, mark.log_id);
+            let header = SegmentHeader { generation: 1, segment: 1, first_number: 1, salt };
             create_segment(&mut disk, &options, header, 0, &[], options.segment_bytes)?
         }
         Some(generation) => reader.generation(&mut disk, &generation)?,
     };
     newest.write(&mut disk, open.header.file())?;
-    let next_number = reader.next_number;
-    let mut log = Log { disk, options, open, next_number, is_settled: false, newest, buffer: Vec::new() };
+    let Reader { next_number, digest, .. } = reader;
+    let mut log = Log { disk, options, open, next_number, digest, is_settled: false, newest, buffer: Vec::new() };
     log.mark()?;
     log.tidy()?;
     Ok((log, reader.recovered))
@@ -44,7 +46,8 @@ fn check_newest(disk: &impl Disk, recorded: Option<SegmentName>, found: Option<&
             "this file is missing, but segments of the log are there",
         )),
         Some(recorded) if recorded > newest.unwrap_or_default() => {
-            Err(WalError::corrupt(disk.path(&recorded.name()), None, "this segment of the log is missing"))
+            let problem = format!("this segment of the log is missing, or {} is from another node", newest::NAME);
+            Err(WalError::corrupt(disk.path(&recorded.name()), None, problem))
         }
         None | Some(_) => Ok(()),
     }
@@ -84,7 +87,10 @@ struct End {
 
 struct Reader {
     options: WalOptions,
+    mark: EndMark,
     next_number: u64,
+    /// The digest of the frames so far; see [`EndMark::digest`].
+    digest: u32,
     recovered: Recovered,
 }
 
@@ -143,6 +149,19 @@ impl Reader {
         let Some((header, durable)) = header.zip(mark) else {
             return Err(WalError::corrupt(disk.path(&name), Some(0), "the head of the segment is damaged"));
         };
+        if newest::log_id(header.salt) != self.mark.log_id && !self.options.ignores_losses() {
+            let problem =
+                format!("this segment and {} belong to different logs; one is from another node", newest::NAME);
+            return Err(WalError::corrupt(disk.path(&name), None, problem));
+        }
+        if header.file() == (SegmentName { generation, segment })
+            && segment > 1
+            && header.first_number != self.next_number
+        {
+            let previous = SegmentName { generation, segment: segment - 1 }.name();
+            let problem = format!("this segment does not end where {name} begins; one is an older copy or incomplete");
+            return Err(WalError::corrupt(disk.path(&previous), None, problem));
+        }
         if (header.generation, header.segment, header.first_number) != (generation, segment, self.next_number) {
             let problem = format!(
                 "the segment says that it is segment {} of generation {} and begins with frame {}; expected {segment}, \
@@ -160,9 +179,13 @@ impl Reader {
         let mut offset = SEGMENT_HEAD_BYTES;
         let damaged =
             |offset: usize, problem: &str| WalError::corrupt(disk.path(&read.name), Some(offset as u64), problem);
+        let is_marked = read.header.generation == self.mark.generation && !self.options.ignores_losses();
         loop {
             while let Some(found) = self.read_frame(read, offset) {
                 self.take(found).map_err(|problem| damaged(offset, problem))?;
+                if is_marked && found.number == self.mark.frame && self.digest != self.mark.digest {
+                    return Err(damaged(offset, "this segment or an earlier one is an older copy with other frames"));
+                }
                 offset = found.end;
             }
             if !self.options.has(WalBug::SkipDamagedRecords) || !self.skip_damaged(read, &mut offset) {
@@ -174,9 +197,11 @@ impl Reader {
         if self.options.has(WalBug::KeepTornWrite) && is_last || self.options.has(WalBug::TruncateAtDamage) {
             return Ok(end);
         }
-        if self.next_number <= read.durable {
+        // An older copy of a segment agrees with its own mark. Only the end mark or the next segment reveals it.
+        let durable = if is_marked && is_last { read.durable.max(self.mark.frame) } else { read.durable };
+        if self.next_number <= durable {
             let found = if end.torn { "a damaged frame" } else { "the log ends here" };
-            return Err(damaged(offset, &format!("{found}, but frames up to number {} were durable", read.durable)));
+            return Err(damaged(offset, &format!("{found}, but frames up to number {durable} were durable")));
         }
         if end.torn && !is_last {
             return Err(damaged(offset, "a damaged frame, and a later segment is there"));
@@ -219,6 +244,7 @@ impl Reader {
             Kind::Snapshot => self.recovered.snapshot = Some(Bytes::copy_from_slice(found.payload)),
         }
         self.next_number += 1;
+        self.digest ^= found.checksum;
         Ok(())
     }
 

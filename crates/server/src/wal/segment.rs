@@ -76,7 +76,7 @@ pub(super) struct SegmentHeader {
     pub(super) segment: u64,
     /// The number of the first frame in this segment.
     pub(super) first_number: u64,
-    /// Part of the checksums of this segment's frames.
+    /// Part of the checksums of this segment's frames. The upper half is the ID of the log.
     pub(super) salt: u64,
 }
 

@@ -45,8 +45,11 @@ impl Node {
     pub(super) fn new(seed: u64, crashes: &'static [Crash]) -> Self {
         let mut rng = Rng::stream(seed, "lives");
         let segment_bytes = rng.pick(&[160, 700, 5000, 64 << 10]);
+        let disk = SimDisk::new();
+        // Odd seeds write as on a real disk, even seeds as in a simulated run.
+        disk.folder.borrow_mut().writes_end_marks = seed % 2 == 1;
         Self {
-            disk: SimDisk::new(),
+            disk,
             rng,
             options: options(segment_bytes),
             harm: Harm::Nothing,

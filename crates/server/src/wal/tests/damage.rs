@@ -31,9 +31,13 @@ fn without_last_mark(before: &[u8], after: &[u8]) -> Vec<u8> {
 }
 
 /// Writes one more frame, and returns the bytes of the last segment before it, and after it but for the mark.
+/// Undoes the end mark.
 fn append_unmarked(log: &mut Log, segment: &Path, records: &[Bytes]) -> (Vec<u8>, Vec<u8>) {
     let before = fs::read(segment).unwrap();
+    let newest = segment.with_file_name(crate::wal::newest::NAME);
+    let end_mark = fs::read(&newest).unwrap();
     log.append(records).unwrap();
+    fs::write(newest, end_mark).unwrap();
     let after = without_last_mark(&before, &fs::read(segment).unwrap());
     (before, after)
 }

@@ -1,6 +1,7 @@
 //! Crashes, damaged files and full disks.
 
 mod damage;
+mod replaced;
 
 use std::fs;
 use std::path::Path;
