@@ -131,3 +131,23 @@ fn a_test_offers_the_installation_on_a_terminal_and_names_the_command_otherwise(
     with_reply("y").expect_printed(255, &["install the conda-forge package kv=1.1", "kv 1.1.5 got 1.1"]);
     assert!(project.0.path().join("results/kv@1.1-register").is_dir());
 }
+
+#[test]
+fn the_suggested_command_is_quoted() {
+    let project = Project::new(CONDA);
+    fs::rename(project.0.path().join("kv.toml"), project.0.path().join("kv; id.toml")).unwrap();
+    project.run(&["test", "kv; id.toml"]).expect_error(255, &["rashomon install 'kv; id.toml'"]);
+}
+
+#[test]
+fn a_broken_installation_is_not_repaired_from_the_old_downloads() {
+    let project = Project::new(&format!("{CONDA}\nbinaries = ['kv']"));
+    project.install("kv.toml").expect_printed(0, &["unpacked in"]);
+    let cache = project.0.path().join("rashomon");
+    let root = fs::read_dir(cache.join("systems")).unwrap().next().unwrap().unwrap().path();
+    fs::remove_file(root.join("bin/kv")).unwrap();
+    let old_download = cache.join("conda/pkgs/kv-1.2.3");
+    fs::create_dir_all(&old_download).unwrap();
+    project.install("kv.toml").expect_printed(0, &["unpacked in"]);
+    assert!(root.join("bin/kv").is_file() && !old_download.exists());
+}

@@ -100,6 +100,14 @@ impl Catalog {
     /// There is no such name or file, or the file is not a valid description.
     pub fn find(&self, argument: &str) -> Result<DescribedSystem, DescriptionError> {
         let (name, version) = split_version(argument);
+        if let Some((system, rest)) = argument.split_once('@')
+            && system != name
+            && self.built_in.iter().any(|description| description.name == system)
+            && !Path::new(name).exists()
+        {
+            let problem = format!("{rest:?} is not a version: write a number such as 3.6, or leave out @{rest}");
+            return Err(DescriptionError::Malformed { path: argument.into(), problem });
+        }
         let mut description = self.find_description(name)?;
         let Some(version) = version else { return Ok(self.system(description, name.into())) };
         if description.install.versions.is_empty() {
@@ -123,6 +131,11 @@ impl Catalog {
         };
         let SavedSystem { named, description } = SavedSystem::deserialize(saved).map_err(malformed)?;
         self.verify(&description)?;
+        // Results are named after the version that runs, also if the plan was edited.
+        let named = match (split_version(&named), description.selected_version()) {
+            ((name, Some(_)), Some(version)) => format!("{name}@{version}"),
+            ((name, _), _) => name.to_owned(),
+        };
         Ok(self.system(description, named))
     }
 

@@ -8,7 +8,7 @@ use rashomon_plan::Sizes;
 use reqwest::Url;
 
 use super::http::{HttpApi, Request};
-use super::{Description, Probe};
+use super::{Description, Probe, SystemVersion};
 use crate::http::{example_nodes, of_node, try_requests};
 use crate::install::on_machine;
 use crate::process::ClientTools;
@@ -69,6 +69,9 @@ impl Description {
             return Err("there is no command: add one that starts a node, such as command = [\"./server\"]".into());
         }
         self.install.check()?;
+        if matches!(self.version, Some(SystemVersion::Text(_))) && self.selected_version().is_some() {
+            return Err("results would name `version` for each of install.versions: remove `version`".into());
+        }
         self.check_protocol()?;
         let settings = self.default_settings().map_err(|error| format!("a default is wrong: {error}"))?;
         if let Some(secret) = self.pass_environment.iter().find(|name| OWN_SECRETS.contains(&name.as_str())) {

@@ -80,6 +80,24 @@ fn a_version_is_selected_by_its_beginning() {
         assert_eq!(install.select(given), selected);
     }
     assert!(catalog().find("store@1").unwrap_err().to_string().contains("store has no versions"));
+    for argument in ["store@v1", "store@latest", "store@1@2"] {
+        assert!(catalog().find(argument).unwrap_err().to_string().contains("is not a version"), "{argument}");
+    }
+}
+
+#[test]
+fn a_fixed_version_is_rejected_if_versions_can_be_selected() {
+    let problem = problem_without("[install]", "version = '1.0'\n[install]\nversions = ['2.0']");
+    assert!(problem.contains("remove `version`"), "{problem}");
+}
+
+#[test]
+fn an_edited_plan_is_named_after_the_version_that_runs() {
+    use rashomon_plan::Definition;
+
+    let description = catalog().parse(&WHOLE.replace("[install]", "[install]\nversions = ['2.0']"), "kv.toml").unwrap();
+    let saved = serde_json::json!({ "named": "kv.toml@1.0", "description": description });
+    assert_eq!(catalog().restore(&saved).unwrap().argument(), "kv.toml@2.0");
 }
 
 #[test]

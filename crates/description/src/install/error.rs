@@ -146,6 +146,10 @@ impl InstallError {
     pub(super) fn of_download(self, packages: &[String], install: &Install) -> Self {
         let Self::Failed { command, problem } = self else { return self };
         let advice = match install.selected.as_ref().filter(|version| !install.versions.contains(version)) {
+            _ if problem.to_lowercase().contains("no space left on device") => {
+                "the disk is full; free some space, or set XDG_CACHE_HOME to a folder on another disk".into()
+            }
+            _ if problem.contains("JAVA_HOME") => "set JAVA_HOME to the folder of a JDK, or unset it".into(),
             Some(version) => {
                 format!("check that version {version} exists; the tested versions are {}", install.versions.join(", "))
             }

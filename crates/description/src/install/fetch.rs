@@ -129,6 +129,13 @@ pub(super) fn lock(
     locked.map_err(InstallError::io(format!("lock {}", path.display())))
 }
 
+/// Takes the lock with this name if it is free.
+pub(super) fn try_lock(cache: &Path, name: &str) -> Option<Flock<File>> {
+    let folder = cache.join("locks");
+    make_folder(&folder).ok()?;
+    Flock::lock(File::create(folder.join(name)).ok()?, FlockArg::LockExclusiveNonblock).ok()
+}
+
 /// The packages that would be installed, each with its version: lines such as `Inst liblzf1 (3.6-3 Debian:12.14 [amd64])`.
 fn missing_packages(plan: &str) -> Vec<String> {
     let package = |line: &str| {

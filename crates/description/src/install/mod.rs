@@ -108,13 +108,15 @@ impl Installer {
         }
         let filled = install.filled().map_err(InstallError::Malformed)?;
         let name = folder_name(&filled);
-        let _lock = fetch::lock(&self.cache, &format!("system-{name}"), report)?;
+        let _lock = fetch::lock(&self.cache, &lock_name(&name), report)?;
         // Another process may have installed it in the meantime.
         match self.find(install, &own) {
             Err(error) if error.is_fixed_by_install() => {}
             found => return found,
         }
         let unfinished = self.systems().join(format!(".{name}-{}", std::process::id()));
+        // A killed process in another container may have had the same id.
+        let _ = fs::remove_dir_all(&unfinished);
         let unpacked = self.unpack(&filled, &unfinished, report);
         // `remove_unfinished` tries again.
         let _ = fs::remove_dir_all(&unfinished);
@@ -134,12 +136,13 @@ impl Installer {
 
     /// Removes unfinished installations of dead processes and of this process, which must not continue.
     pub fn remove_unfinished(&self) {
-        let is_alive = |id: &str| id != std::process::id().to_string() && Path::new("/proc").join(id).exists();
         for entry in fs::read_dir(self.systems()).into_iter().flatten().flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
-            let process = name.strip_prefix('.').and_then(|name| name.rsplit_once('-')).map(|(_, process)| process);
-            if process.is_some_and(|process| !is_alive(process)) {
-                // Another process may remove it at the same time.
+            let Some((name, process)) = name.strip_prefix('.').and_then(|name| name.rsplit_once('-')) else { continue };
+            // Only the lock shows whether the process is alive: it may run in another container with the same cache.
+            let lock = fetch::try_lock(&self.cache, &lock_name(name));
+            if lock.is_some() || process == std::process::id().to_string() {
+                // The next installation tries again.
                 let _ = fs::remove_dir_all(entry.path());
             }
         }
@@ -183,6 +186,11 @@ fn needs_cache(install: &Install) -> bool {
 /// Whether `--binary` replaces the server. Another `java` runs the same jars.
 fn is_server_replaced(install: &Install, own: &BTreeMap<String, PathBuf>) -> bool {
     own.keys().any(|name| install.maven.is_empty() || !["java", "javac"].contains(&name.as_str()))
+}
+
+/// The lock that a process holds while it installs into the folder with this name.
+fn lock_name(folder: &str) -> String {
+    format!("system-{folder}")
 }
 
 fn first_package(install: &Install) -> &str {

@@ -31,6 +31,8 @@ pub struct Programs {
 const FOLDERS: [&str; 6] = ["usr/local/bin", "usr/bin", "bin", "usr/local/sbin", "usr/sbin", "sbin"];
 /// Programs may be in deeper folders: `usr/lib/jvm/java-17-openjdk-amd64/bin`.
 const DEEPEST: usize = 6;
+/// Programs of the machine that run a server from the packages.
+const RUNTIMES: [&str; 2] = ["java", "python3"];
 const VERSION_DEADLINE: Duration = Duration::from_secs(15);
 
 impl Programs {
@@ -59,8 +61,6 @@ impl Programs {
     /// The exact version of an installed package. The name of a jar needs no group.
     #[must_use]
     pub fn package_version(&self, name: &str) -> Option<&str> {
-        // Python changes the spelling of names.
-        let normalized = |name: &str| name.to_lowercase().replace('_', "-");
         let is_named = |package: &str| {
             [package, package.rsplit(':').next().unwrap_or(package)].map(normalized).contains(&normalized(name))
         };
@@ -124,18 +124,38 @@ impl Programs {
                 format!("install.client_library is {name:?}: use a name in {}", root.join(MANIFEST).display());
             return Err(InstallError::Malformed(problem));
         }
-        if !is_server_replaced(install, own) {
-            programs.version = programs.installed_version(install).unwrap_or_default().into();
+        if let Some(selected) = install.selected_version().filter(|_| !is_server_replaced(install, own)) {
+            programs.version = programs.installed_version(install, selected)?;
         }
         Ok(programs)
     }
 
-    /// The selected version, completed by the package manager: conda installs `17` as `17.6`.
-    fn installed_version<'a>(&'a self, install: &'a Install) -> Option<&'a str> {
-        let selected = install.selected_version()?;
-        let is_listed = |name: &str| install.packages().iter().any(|package| package.contains(name));
-        let package = self.packages.iter().find(|(name, version)| is_within(version, selected) && is_listed(name));
-        Some(package.map_or(selected, |(_, version)| version))
+    /// The selected version, completed by the package manager: conda installs `17` as `17.6`. Fails if nothing shows
+    /// that the server has this version.
+    fn installed_version(&self, install: &Install, selected: &str) -> Result<String, InstallError> {
+        if install.version.as_ref().is_some_and(|version| version.wants.contains(selected)) {
+            // `checked` runs the program.
+            return Ok(selected.into());
+        }
+        let has_runtime = install.binaries.iter().any(|name| RUNTIMES.contains(&name.as_str()));
+        let is_from_machine = !has_runtime && !self.paths.values().any(|path| path.starts_with(&self.root));
+        if let Some(name) = install.binaries.first().filter(|_| is_from_machine) {
+            return Err(InstallError::Missing { program: name.clone() });
+        }
+        let listed = normalized(&install.packages().join(" "));
+        let packages = self.packages.iter().filter(|(name, _)| listed.contains(&normalized(name)));
+        // Debian writes `EPOCH:VERSION-REVISION`.
+        let mut versions = packages.filter_map(|(_, version)| version.rsplit(':').next());
+        let is_selected = |version: &&str| {
+            is_within(version, selected) || version.split(['-', '+']).next().is_some_and(|start| start == selected)
+        };
+        versions.find(is_selected).map(String::from).ok_or_else(|| {
+            InstallError::Malformed(format!(
+                "no package in {} has the version {selected}: use {{{{ version }}}} in the package of the server, or \
+                 in install.version.wants",
+                self.root.join(MANIFEST).display()
+            ))
+        })
     }
 
     /// Checks the version. A program given by `--binary` may have any.
@@ -146,6 +166,8 @@ impl Programs {
         let mut command = Command::new(&path);
         clean_environment(&mut command).args(arguments).envs(self.environment());
         let said = super::fetch::output_of(&mut command, VERSION_DEADLINE, &mut |_| {})?;
+        // MariaDB prints its own path, which may contain another version, and differs between machines.
+        let said = said.replace(&path.display().to_string(), program);
         if !own.contains_key(program) && !says_version(&said, wants) {
             let (program, wants) = (path.display().to_string(), wants.clone());
             return Err(InstallError::WrongVersion { program, found: first_line(&said), wants });
@@ -169,6 +191,11 @@ impl fmt::Display for Programs {
             false => write!(f, "unpacked in {}", self.root.display()),
         }
     }
+}
+
+/// Python changes the spelling of the names of packages.
+fn normalized(name: &str) -> String {
+    name.to_lowercase().replace('_', "-")
 }
 
 fn runnable(name: &str, path: &Path) -> Result<PathBuf, InstallError> {

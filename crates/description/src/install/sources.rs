@@ -18,6 +18,10 @@ impl Job<'_> {
     pub(super) fn install_conda(&mut self, packages: &[String]) -> Result<Vec<String>, InstallError> {
         let mut command = tool("micromamba")?;
         let (folder, _lock) = self.shared_folder("conda")?;
+        if self.root.exists() {
+            // The broken installation consists of hard links to these files, so they may be broken, too.
+            let _ = fs::remove_dir_all(folder.join("pkgs"));
+        }
         command.args(["create", "--yes", "--override-channels", "--channel", "conda-forge", "--root-prefix"]);
         // Packages contain their own path, which must be the final one.
         command.arg(&folder).arg("--prefix").arg(self.into).arg("--relocate-prefix").arg(self.root).args(packages);

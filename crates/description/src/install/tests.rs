@@ -114,3 +114,59 @@ fn a_missing_jdk_is_not_fixed_by_another_installation() {
     let error = InstallError::missing_on_machine("javac");
     assert!(error.to_string().contains("get a JDK") && !error.is_fixed_by_install(), "{error}");
 }
+
+#[test]
+fn the_selected_version_must_be_that_of_a_package() {
+    let cache = tempfile::tempdir().unwrap();
+    let root = unpacked(cache.path(), "echo probe v2.1");
+    fs::write(root.join(MANIFEST), "libother=9.9\nrashomon-probe=5:2.1-3\n").unwrap();
+    let find = |version: &str| {
+        let install = Install { versions: vec![version.into()], version: None, ..probe() };
+        Installer::at(cache.path().into()).find(&install, &BTreeMap::new())
+    };
+    assert_eq!(find("2.1").unwrap().version(), "2.1-3");
+    let error = find("9.9").unwrap_err().to_string();
+    assert!(error.contains("has the version 9.9: use {{ version }}"), "{error}");
+}
+
+#[test]
+fn a_program_of_the_machine_never_gets_the_selected_version() {
+    let cache = tempfile::tempdir().unwrap();
+    unpacked(cache.path(), "echo probe v2.1");
+    let install = Install { versions: vec!["2.1".into()], binaries: vec!["sh".into()], version: None, ..probe() };
+    let error = Installer::at(cache.path().into()).find(&install, &BTreeMap::new()).unwrap_err();
+    assert_eq!(error.to_string(), "`sh` is not installed");
+}
+
+#[test]
+fn the_path_of_a_program_is_not_part_of_its_version() {
+    let cache = tempfile::tempdir().unwrap();
+    unpacked(&cache.path().join("1.9"), "echo $0 Ver 2.1");
+    let programs = Installer::at(cache.path().join("1.9")).find(&probe(), &BTreeMap::new()).unwrap();
+    assert_eq!(programs.version(), "rashomon-probe-server Ver 2.1");
+}
+
+#[test]
+fn an_unfinished_installation_is_kept_while_its_lock_is_held() {
+    let cache = tempfile::tempdir().unwrap();
+    // No process in this namespace has this id.
+    let folders = ["running", "killed"].map(|name| cache.path().join(format!("systems/.{name}-99999999")));
+    for folder in &folders {
+        fs::create_dir_all(folder).unwrap();
+    }
+    let _lock = fetch::lock(cache.path(), &lock_name("running"), &mut |_| {}).unwrap();
+    Installer::at(cache.path().into()).remove_unfinished();
+    assert_eq!(folders.map(|folder| folder.exists()), [true, false]);
+}
+
+#[test]
+fn a_full_disk_and_a_wrong_java_home_are_not_blamed_on_the_network() {
+    for (problem, advice) in [
+        ("write: No space left on device", "the disk is full"),
+        ("The JAVA_HOME environment variable is not defined correctly", "set JAVA_HOME"),
+    ] {
+        let failed = InstallError::Failed { command: "mvn".into(), problem: problem.into() };
+        let error = failed.of_download(&[], &probe()).to_string();
+        assert!(error.contains(advice) && !error.contains("network"), "{error}");
+    }
+}

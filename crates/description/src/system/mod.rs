@@ -14,7 +14,7 @@ use rashomon_nemesis::FaultKind;
 use rashomon_plan::{
     Abilities, Client, ClientConfig, ClientSource, Cluster, Configuration, Definition, Environment, FinalReads,
     FinishedRun, Guarantees, Health, HealthProbe, Host, Installation, Layout, LockSettings, Plan, Setting, SettingKind,
-    Settings, Setup, SetupCommand, Sizes, System, SystemError, SystemInfo, parse_duration, version_in,
+    Settings, Setup, SetupCommand, Sizes, System, SystemError, SystemInfo, parse_duration, quote, version_in,
 };
 use rashomon_report::{Remark, VerdictFile};
 use rashomon_sandbox::NodeCommand;
@@ -106,7 +106,7 @@ impl DescribedSystem {
         let found = Installer::new().and_then(|installer| installer.find(&self.description.install, &plan.programs));
         let programs = found.map_err(|error| {
             let install = if error.is_fixed_by_install() {
-                format!("; install it with: rashomon install {}", self.argument)
+                format!("; install it with: rashomon install {}", quote(&self.argument))
             } else {
                 String::new()
             };

@@ -58,8 +58,9 @@ impl DescribedSystem {
         };
         let servers = usize::from(self.servers(cluster.plan));
         let nodes: Vec<NodeValues> = cluster.hosts.iter().take(servers).map(values).collect();
-        let root = self.installed(cluster.plan)?.root();
-        Ok(Template::new(&self.description, cluster.plan.settings.as_map(), &nodes, &values(host), root))
+        let (programs, settings) = (self.installed(cluster.plan)?, cluster.plan.settings.as_map());
+        let template = Template::new(&self.description, settings, &nodes, &values(host), programs.root());
+        Ok(template.with_paths(|name| programs.path(name)))
     }
 
     pub(super) fn node_command(&self, programs: &Programs, command: &Command, data: &Path) -> NodeCommand {

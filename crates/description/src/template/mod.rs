@@ -123,6 +123,8 @@ impl<'a> Template<'a> {
         let roles: BTreeMap<&String, Vec<Value>> = roles.collect();
         let role = role_of(own);
         let is_first_of_role = role.is_some_and(|role| with_role(role).next() == Some(own));
+        let binaries: BTreeMap<&String, &String> =
+            description.install.binaries.iter().map(|name| (name, name)).collect();
         let values = context! {
             node => own.number,
             name => own.name,
@@ -135,11 +137,20 @@ impl<'a> Template<'a> {
             first_start => true,
             settings => settings,
             version => description.selected_version().map_or(Value::UNDEFINED, Value::from),
+            binaries => binaries,
             ttl_ms => ttl_ms(settings),
             // Templates append paths such as `/usr` to the root.
             root => root.trim_end_matches('/'),
         };
         Self { description, node: own.number, role, is_first_of_role, values }
+    }
+
+    /// Lets `binaries` contain the paths of the programs instead of their names.
+    pub(crate) fn with_paths(self, path_of: impl Fn(&str) -> PathBuf) -> Self {
+        let names = self.description.install.binaries.iter();
+        let binaries: BTreeMap<&String, String> =
+            names.map(|name| (name, path_of(name).display().to_string())).collect();
+        Self { values: context! { binaries => binaries, ..self.values.clone() }, ..self }
     }
 
     /// The templates for all starts after the first one.
@@ -291,6 +302,15 @@ mod tests {
 
     fn problem(more: &str) -> String {
         description(more).unwrap_err().to_string()
+    }
+
+    #[test]
+    fn a_shell_command_gets_the_path_of_a_replaced_program() {
+        let description = description("[[process]]\ncommand = ['sh', '-c', 'exec {{ binaries.x }}']").unwrap();
+        let nodes = NodeValues::examples(1);
+        let template = Template::new(&description, &BTreeMap::new(), &nodes, &nodes[0], Path::new("/r"));
+        let template = template.with_paths(|name| format!("/opt/{name}-2").into());
+        assert_eq!(template.for_restarts().commands().unwrap()[0].argv[2], "exec /opt/x-2");
     }
 
     #[test]
