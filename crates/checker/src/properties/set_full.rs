@@ -72,6 +72,9 @@ pub(super) fn check(run: &mut Run<'_>, linearizable: bool) -> Result<Inconclusiv
     }
     if lost > 0 {
         run.damage(Damage::LostElements { lost, acknowledged });
+    } else if !lost_after.is_empty() {
+        // These elements were read, but never acknowledged.
+        run.damage(Damage::Violations { kind: AnomalyKind::Lost, count: lost_after.len() as u64 });
     }
     run.latencies("stable", stable_after);
     run.latencies("lost", lost_after);

@@ -310,3 +310,17 @@ fn an_empty_history_is_valid() {
     assert!(report.verdict.is_valid());
     assert_eq!(report.statistics.objects, 0);
 }
+
+#[test]
+fn an_element_that_was_only_read_is_not_counted_as_acknowledged() {
+    let history = recorded(
+        "1 invoke add x 1; 1 info add x 1
+         2 read x [1]
+         3 add x 2
+         4 read x [2]",
+    );
+    let report = check_set(&history, &Options::default()).unwrap();
+    let text = serde_json::to_string(&report).unwrap();
+    assert!(!text.contains("acknowledged elements") && !text.contains("came before"), "{text}");
+    assert!(!witness(&report).operations.is_empty());
+}

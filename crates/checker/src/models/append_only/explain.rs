@@ -83,11 +83,13 @@ impl Explain<'_> {
 
     fn apart(&self, left: u32, right: u32, left_put: u32, right_put: u32) -> (Kind, String) {
         let (one, other) = (self.name(left_put), self.name(right_put));
-        let text = format!(
-            "{}: there {one} came before {other}. But {}: there {other} came before {one}.",
-            self.partition.did(left),
-            self.partition.did(right),
-        );
+        let (left, right) = (self.partition.did(left), self.partition.did(right));
+        // A set has no order.
+        let text = if self.put() == "added" {
+            format!("{left}, with {one} but without {other}. But {right}, with {other} but without {one}.")
+        } else {
+            format!("{left}: there {one} came before {other}. But {right}: there {other} came before {one}.")
+        };
         (Kind::IncompatibleReads, text)
     }
 
