@@ -17,7 +17,8 @@ use tokio_rustls::rustls::Error as TlsError;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 /// Some servers without TLS wait for more after they received its first message.
-const HANDSHAKE_DEADLINE: Duration = Duration::from_secs(5);
+/// The first handshake of a JVM takes more than 5 s on a busy machine.
+const HANDSHAKE_DEADLINE: Duration = Duration::from_secs(15);
 
 /// A connection to a server. After writing, flush it.
 pub enum Stream {
