@@ -1,6 +1,5 @@
 //! What the harness needs to know about a fault: [`FaultType`] for one fault, and [`FaultInfo`] for its kind.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -8,6 +7,7 @@ use rashomon_core::{Environment, NodeId, Rng};
 
 use crate::{
     ActiveFaults, Direction, Fault, FaultCommand, FaultKind, NodeSelector, ScheduleOptions, Selector, Targets,
+    VariantInfo,
 };
 
 /// How a fault starts and ends. It does no I/O, so real and simulated runs get the same commands.
@@ -30,8 +30,8 @@ pub trait FaultType: fmt::Display {
     /// if nothing of the fault remains.
     fn without(&self, gone: NodeId) -> Option<Fault>;
 
-    /// The same fault for only this node of a cluster of `count` nodes; `None` if the fault can't target a chosen node.
-    fn for_node(&self, _node: NodeId, _count: u16) -> Option<Fault> {
+    /// The same fault for these nodes of a cluster of `count` nodes; `None` if the fault can't target them.
+    fn for_nodes(&self, _nodes: NodeSelector, _count: u16) -> Option<Fault> {
         None
     }
 
@@ -45,6 +45,26 @@ pub trait FaultType: fmt::Display {
 
     /// Whether timeouts may take a running node for dead.
     fn breaks_timing(&self) -> bool {
+        false
+    }
+
+    /// Whether its nodes may miss data after its end. No system survives that on a majority, so such faults stay on a minority.
+    fn is_lasting(&self) -> bool {
+        false
+    }
+
+    /// Whether it may be wrong for other nodes, such as the node of an event or the replacement for an unknown leader.
+    fn has_fixed_targets(&self) -> bool {
+        self.is_lasting()
+    }
+
+    /// Whether real servers need a disk that can fail and lose data.
+    fn needs_disk(&self) -> bool {
+        false
+    }
+
+    /// Whether it has parameters that the simulation lacks.
+    fn needs_real_servers(&self) -> bool {
         false
     }
 }
@@ -73,8 +93,8 @@ pub struct FaultInfo {
     pub description: &'static str,
     /// The smallest cluster in which the fault has an effect.
     pub min_nodes: u16,
-    /// Whether real servers don't support the fault.
-    pub is_simulated_only: bool,
+    /// Whether only real servers that a TOML file describes support the fault.
+    pub needs_description: bool,
     /// The `--NAME-command` options that the fault needs on hosts of the user; `None` if it is not possible there.
     pub host_commands: Option<&'static [&'static str]>,
     /// Whether the fault is only injected if the user names it: it is not part of `all`, and the swarm does not choose it.
@@ -99,6 +119,30 @@ pub struct FaultInfo {
     pub halt: Option<fn(NodeSelector) -> Fault>,
     /// Creates the generator for one schedule.
     pub generator: fn(&ScheduleOptions, &mut Rng) -> Box<dyn FaultGenerator>,
+    /// The ways to inject it into real servers. If there are any, `generator` is only for the simulation.
+    pub variants: &'static [VariantInfo],
+}
+
+impl FaultInfo {
+    /// For the fields that a kind leaves out. Each kind has its own texts, colors and generator.
+    pub(crate) const DEFAULT: Self = Self {
+        name: "",
+        description: "",
+        min_nodes: 1,
+        needs_description: false,
+        host_commands: None,
+        is_opt_in: false,
+        needs_working_cluster: false,
+        restarts_nodes: false,
+        may_lose_data: false,
+        confirmation: Confirmation::Commands,
+        participle: None,
+        explain: |_| String::new(),
+        colors: [""; 2],
+        halt: None,
+        generator: |_, _| unreachable!("each kind has a generator"),
+        variants: &[],
+    };
 }
 
 /// The evidence that confirms a fault in a real run.
@@ -108,6 +152,13 @@ pub enum Confirmation {
     Commands,
     /// Packets were dropped. If they can't be counted: writes no longer succeed.
     DroppedPackets,
+    /// The environment counts something that it has done to the servers. If it has no such counter: the commands have succeeded.
+    Counter {
+        /// Completes "... so far: 12".
+        counted: &'static str,
+        /// What it means if the counter stands still.
+        missing: &'static str,
+    },
     /// No operation succeeds on its nodes.
     NoResponses {
         /// Completes "the node should have been ...".
@@ -124,6 +175,8 @@ pub struct Explanation<'a> {
     pub is_plural: bool,
     /// ` for 2.5 s`; empty if the fault never ended.
     pub duration: &'a str,
+    /// The parameters of the fault, as in the history.
+    pub detail: &'a str,
     /// Whether the fault had ended at the time of the violation.
     pub has_ended: bool,
 }
@@ -191,38 +244,21 @@ impl FaultKind {
 
     /// The smallest cluster in which the fault has an effect.
     #[must_use]
-    pub fn min_nodes(self) -> u16 {
-        self.info().min_nodes
+    pub fn min_nodes(self, environment: Environment) -> u16 {
+        // The simulation does not disturb the links of clients.
+        if (self, environment) == (Self::Packet, Environment::Simulation) { 2 } else { self.info().min_nodes }
     }
 
     /// Whether such servers support the fault. Hosts also need [commands](FaultInfo::host_commands).
     #[must_use]
     pub fn works_in(self, environment: Environment) -> bool {
-        !self.info().is_simulated_only || environment == Environment::Simulation
+        !self.info().needs_description || environment != Environment::Simulation
     }
 
     /// All kinds that can be injected into such a cluster.
     #[must_use]
     pub fn all_in(environment: Environment) -> Vec<Self> {
         Self::ALL.into_iter().filter(|kind| kind.works_in(environment)).collect()
-    }
-
-    /// Parses a selection of faults: names separated by commas, `all` for all that the environment supports without the opt-in ones, or `none`.
-    /// Returns each kind once, in the order of [`FaultKind::ALL`].
-    ///
-    /// # Errors
-    /// [`SelectionError`] if a name is unknown, or the cluster doesn't support the fault.
-    pub fn parse_list(text: &str, environment: Environment) -> Result<Vec<Self>, SelectionError> {
-        let names = match text.trim() {
-            "none" => return Ok(Vec::new()),
-            "all" => return Ok(Self::all_in(environment).into_iter().filter(|kind| !kind.info().is_opt_in).collect()),
-            names => names,
-        };
-        let kinds: BTreeSet<Self> = names.split(',').map(|name| name.trim().parse()).collect::<Result<_, _>>()?;
-        match kinds.iter().find(|kind| !kind.works_in(environment)) {
-            Some(kind) => Err(SelectionError::Unsupported { kind: *kind, environment }),
-            None => Ok(kinds.into_iter().collect()),
-        }
     }
 }
 
@@ -258,6 +294,14 @@ pub enum SelectionError {
         /// Where the run happens.
         environment: Environment,
     },
+    /// A variant or its value is wrong.
+    #[error("{variant}: {problem}")]
+    Variant {
+        /// As the user wrote it.
+        variant: String,
+        /// What is possible instead.
+        problem: String,
+    },
 }
 
 impl FromStr for FaultKind {
@@ -278,45 +322,6 @@ mod tests {
             assert_eq!(kind.to_string().parse(), Ok(kind));
             assert_eq!(serde_json::to_value(kind).unwrap(), kind.name());
             assert!(!kind.info().description.is_empty());
-            assert_eq!(
-                kind.info().description.contains("simulated only"),
-                !kind.works_in(Environment::Sandbox),
-                "{kind}"
-            );
         }
-    }
-
-    #[test]
-    fn a_selection_is_a_list_or_all_or_none() {
-        let read = |text| FaultKind::parse_list(text, Environment::Sandbox);
-        assert_eq!(read("pause, partition,pause"), Ok(vec![FaultKind::Partition, FaultKind::Pause]));
-        assert_eq!(read("none"), Ok(vec![]));
-        let real = vec![
-            FaultKind::Partition,
-            FaultKind::Kill,
-            FaultKind::Pause,
-            FaultKind::Clock,
-            FaultKind::Membership,
-            FaultKind::Client,
-        ];
-        assert_eq!(read("all"), Ok(real));
-        assert_eq!(FaultKind::parse_list("all", Environment::Simulation), Ok(FaultKind::ALL[..9].to_vec()));
-    }
-
-    #[test]
-    fn errors_about_unknown_names_list_the_known_ones() {
-        let error = FaultKind::parse_list("partition,meteor", Environment::Sandbox).unwrap_err().to_string();
-        assert!(error.starts_with("unknown fault \"meteor\"; known are partition, kill, pause, power, "), "{error}");
-        assert!(FaultKind::ALL.iter().all(|kind| error.contains(kind.name())) && error.ends_with(", or all, or none"));
-        assert!(FaultKind::parse_list("", Environment::Simulation).is_err());
-    }
-
-    #[test]
-    fn real_servers_reject_simulated_faults() {
-        let error = FaultKind::parse_list("kill,power", Environment::Sandbox).unwrap_err().to_string();
-        let expected =
-            "real servers don't support the fault power; use partition, kill, pause, clock, membership, client";
-        assert!(error.starts_with(expected), "{error}");
-        assert!(FaultKind::parse_list("kill,power", Environment::Simulation).is_ok());
     }
 }

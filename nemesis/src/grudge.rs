@@ -102,6 +102,15 @@ impl Grudge {
         self.drops.iter().flat_map(|(receiver, senders)| senders.iter().map(|sender| (*sender, *receiver)))
     }
 
+    /// Drops the packets on exactly these links.
+    pub(crate) fn of_links(links: &crate::Links) -> Self {
+        let mut grudge = Self::default();
+        for (sender, receiver) in &links.0 {
+            grudge.drops.entry(*receiver).or_default().insert(*sender);
+        }
+        grudge
+    }
+
     /// The same grudge with renamed nodes. Nodes without a new name are left out.
     pub(crate) fn renamed(&self, name: impl Fn(NodeId) -> Option<NodeId>) -> Self {
         let mut renamed = Self::default();

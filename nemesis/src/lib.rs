@@ -29,6 +29,8 @@ mod grudge;
 mod runner;
 mod schedule;
 mod targets;
+mod trigger;
+mod variant;
 
 pub use executor::{
     ActiveFault, ActiveFaults, Effect, EndingFault, Executor, FaultEvent, KindSummary, NemesisError, Summary,
@@ -38,6 +40,11 @@ pub use fault_type::{
 };
 pub use faults::{Fault, FaultCommand, FaultKind};
 pub use grudge::{Direction, Grudge};
-pub use runner::{EffectObserver, FaultInjector, InjectError, Nemesis};
-pub use schedule::{RangeMs, Schedule, ScheduleError, ScheduleOptions, ScheduledFault, Step, StepKind};
+pub use runner::{EffectObserver, EventPoll, FaultInjector, InjectError, Nemesis, NoEffect};
+pub use schedule::{
+    ExactFault, ExactTargets, RangeMs, Retarget, Schedule, ScheduleError, ScheduleOptions, ScheduledFault, Step,
+    StepKind, Storms,
+};
 pub use targets::{Clients, Links, NodeGroup, NodeSelector, Selector, Targets};
+pub use trigger::{Event, Trigger, UnknownEvent};
+pub use variant::{Amount, Parameter, Selection, Variant, VariantInfo};

@@ -95,6 +95,29 @@ impl NodeGroup {
         }
     }
 
+    /// The group with this name on the command line: `one`, `minority`, `majority`, `all` or `leader`.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|group| group.argument() == name)
+    }
+
+    /// See [`Self::named`].
+    #[must_use]
+    pub fn argument(self) -> &'static str {
+        match self {
+            Self::One => "one",
+            Self::Minority => "minority",
+            Self::Majority => "majority",
+            Self::All => "all",
+            Self::Leader => "leader",
+        }
+    }
+
+    /// The groups of random nodes that make sense for `count` nodes.
+    pub(crate) fn deck(count: u16) -> Deck<Self> {
+        Deck::new(Self::ALL.into_iter().filter(|group| *group == Self::One || group.size(count) > 1).collect())
+    }
+
     /// The number of targets in a cluster of `count` nodes.
     #[must_use]
     pub fn size(self, count: u16) -> u16 {
@@ -110,17 +133,36 @@ impl NodeGroup {
 impl NodeSelector {
     /// Random nodes of a cluster of `count` nodes.
     pub(crate) fn random(group: NodeGroup, count: u16, rng: &mut Rng) -> Self {
-        Self { group, nodes: shuffled_nodes(count, rng).into_iter().take(group.size(count).into()).collect() }
+        Self { group, nodes: shuffled_nodes(count, rng).into_iter().take(group.size(count).max(1).into()).collect() }
     }
 
     /// A generator that uses each group that makes sense for `count` nodes before it repeats one.
     pub(crate) fn generator(count: u16, build: impl Fn(Self, &mut Rng) -> Fault + 'static) -> Box<dyn FaultGenerator> {
-        let is_distinct = |group: &NodeGroup| *group == NodeGroup::One || group.size(count) > 1;
-        let mut groups = Deck::new(NodeGroup::ALL.into_iter().filter(is_distinct).collect());
+        let mut groups = NodeGroup::deck(count);
         Box::new(move |targets_leader: bool, rng: &mut Rng| {
             let group = if targets_leader { NodeGroup::Leader } else { groups.deal(rng) };
             build(Self::random(group, count, rng), rng)
         })
+    }
+
+    /// A generator that targets n1, then n2, and so on.
+    pub(crate) fn in_turn(count: u16, build: fn(Self) -> Fault) -> Box<dyn FaultGenerator> {
+        let mut last = 0;
+        Box::new(move |_: bool, _: &mut Rng| {
+            last = last % count + 1;
+            build(NodeId(last).into())
+        })
+    }
+
+    /// Exactly these nodes of a cluster of `count` nodes.
+    pub(crate) fn these(nodes: BTreeSet<NodeId>, count: u16) -> Self {
+        let group = match nodes.len() {
+            1 => NodeGroup::One,
+            len if len == usize::from(count) => NodeGroup::All,
+            len if len * 2 > usize::from(count) => NodeGroup::Majority,
+            _ => NodeGroup::Minority,
+        };
+        Self { group, nodes }
     }
 
     /// See [`FaultType::without`](crate::FaultType::without).
@@ -170,6 +212,17 @@ pub(crate) fn shuffled_nodes(count: u16, rng: &mut Rng) -> Vec<NodeId> {
 pub struct Links(pub BTreeSet<(NodeId, NodeId)>);
 
 impl Links {
+    /// Stands for all clients, as one end of a link.
+    pub const CLIENTS: NodeId = NodeId(0);
+
+    /// The links between these nodes and the clients: `deaf` for the links to the nodes, `mute` for the links from them.
+    #[must_use]
+    pub fn with_clients(nodes: &BTreeSet<NodeId>, direction: Direction) -> Self {
+        let to = nodes.iter().map(|node| (Self::CLIENTS, *node)).filter(|_| direction != Direction::Mute);
+        let from = nodes.iter().map(|node| (*node, Self::CLIENTS)).filter(|_| direction != Direction::Deaf);
+        Self(to.chain(from).collect())
+    }
+
     /// All links of a cluster of `count` nodes.
     #[must_use]
     pub fn all(count: u16) -> Self {
@@ -192,7 +245,8 @@ impl Links {
 impl fmt::Display for Links {
     /// `n1>n2 n3>n2`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let links: Vec<String> = self.0.iter().map(|(from, to)| format!("{from}>{to}")).collect();
+        let name = |end: &NodeId| if *end == Self::CLIENTS { "clients".into() } else { end.to_string() };
+        let links: Vec<String> = self.0.iter().map(|(from, to)| format!("{}>{}", name(from), name(to))).collect();
         f.write_str(if links.is_empty() { "no links" } else { "" })?;
         f.write_str(&links.join(" "))
     }

@@ -13,7 +13,7 @@ use rashomon_plan::{FaultSettings, FaultTarget, Plan, SystemRef, TestOptions, pa
 use rashomon_report::{comparison_page, comparison_table};
 use rashomon_workloads::WorkloadRef;
 
-use crate::cli::test::{faults, parse_length, parse_pair, parse_workload, random_seed, whole_millis};
+use crate::cli::test::{parse_length, parse_pair, parse_workload, random_seed, select_faults, whole_millis};
 use crate::cli::{Failure, Output, exit, install};
 use crate::process::{ChildRuns, run_command};
 use crate::results::saved_runs::SavedRuns;
@@ -182,7 +182,7 @@ impl CompareArgs {
             ..defaults
         };
         if let Some(names) = &self.nemesis {
-            options.nemesis = Some(faults(names, &options)?);
+            select_faults(names, &mut options)?;
         }
         options.plan(seed).map_err(|error| Failure::Input(error.into()))
     }
@@ -198,6 +198,7 @@ fn long_partitions(system: SystemRef) -> TestOptions {
             duration_ms: Some(12_000),
             gap_ms: Some(4_000),
             cuts_clients: true,
+            ..FaultSettings::default()
         },
         rate: Some(200),
         time_limit_ms: Some(50_000),

@@ -1,5 +1,5 @@
 //! `rashomon doctor`: checks whether this machine can run tests, and shows how to fix what is missing. It tries
-//! everything out, in a temporary sandbox with two nodes, a real partition and a real kill.
+//! everything out, in a temporary sandbox with two nodes, and real faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -17,7 +17,7 @@ use rashomon_core::NodeId;
 use rashomon_description::install::missing_tools;
 use rashomon_description::{Description, Installer};
 use rashomon_nemesis::{FaultCommand, FaultInjector, InjectError};
-use rashomon_sandbox::{Entered, Inside, NodeCommand, Sandbox, SandboxError, enter};
+use rashomon_sandbox::{Entered, Inside, Node, NodeCommand, Sandbox, SandboxError, enter};
 
 use super::Failure;
 use crate::environment::SandboxInjector;
@@ -219,7 +219,7 @@ fn sync_times(folder: &Path) -> io::Result<Vec<Duration>> {
     times
 }
 
-/// Builds a sandbox with two nodes, and injects a partition, a pause and a kill.
+/// Builds a sandbox with two nodes, and tries what each fault needs.
 fn try_sandbox(inside: &Inside, folder: &Path) -> Vec<Finding> {
     let start = Instant::now();
     let built = match Sandbox::build(inside, 2, folder) {
@@ -237,15 +237,31 @@ fn try_sandbox(inside: &Inside, folder: &Path) -> Vec<Finding> {
         ),
     });
     findings.push(Finding::of_injector("partition", built.try_partition().map_err(Into::into)));
+    let has_disk = built.node(NodeId(1)).and_then(Node::mount_disk);
+    let has_queues = built.start_packet_queues(0);
     findings.push(match launch(&built) {
         Ok(()) => Finding::ok("nodes", "processes run in their namespaces"),
         Err(error) => Finding::missing("nodes", &error),
     });
-    let injector = SandboxInjector { sandbox: Arc::new(built), membership: None, clients: ClientPauses::default() };
+    let injector = SandboxInjector::new(Arc::new(built), 0, ClientPauses::default(), None, None);
     let both = |start, end| Ok(format!("{}; {}", injector.apply(&start)?, injector.apply(&end)?));
     let first = || BTreeSet::from([NodeId(1)]);
     findings.push(Finding::of_injector("pause", both(FaultCommand::Pause(first()), FaultCommand::Resume(first()))));
     findings.push(Finding::of_injector("kill", both(FaultCommand::Kill(first()), FaultCommand::Start(first()))));
+    // Runs without these faults work anyway.
+    let optional = |what, result: Result<String, InjectError>| match result {
+        Ok(detail) => Finding::ok(what, detail),
+        Err(error) => Finding::note(what, error.to_string()),
+    };
+    let power_off = |()| {
+        fs::write(folder.join("n1/data/not-synced"), "lost")?;
+        injector.apply(&FaultCommand::PowerOff { nodes: first(), is_torn: false })
+    };
+    findings.push(optional("power", has_disk.map_err(Into::into).and_then(power_off)));
+    let queues = has_queues.map(|()| "NFQUEUE can delay, lose and duplicate packets".into());
+    findings.push(optional("packet", queues.map_err(Into::into)));
+    let jump = FaultCommand::JumpClocks { nodes: BTreeSet::from([NodeId(2)]), ahead_ms: -1000 };
+    findings.push(optional("clock", injector.apply(&jump)));
     findings
 }
 

@@ -51,6 +51,13 @@ pub(crate) fn run(args: &ListArgs) -> ExitCode {
     ExitCode::SUCCESS
 }
 
+/// The description of a fault, and a line for each of its variants.
+fn fault_row(kind: FaultKind) -> String {
+    let variants = kind.info().variants.iter();
+    let lines = variants.map(|variant| format!("\n  {:29} {}", format!("{kind}:{variant}"), variant.description));
+    lines.fold(kind.info().description.into(), |row, line| row + &line)
+}
+
 impl Category {
     /// The title, and the names with their descriptions, which may have several lines.
     fn rows(self) -> (&'static str, Vec<(String, String)>) {
@@ -67,10 +74,9 @@ impl Category {
                     .map(|workload| (workload.to_string(), workload.description().into()))
                     .collect(),
             ),
-            Self::Faults => (
-                "Faults",
-                FaultKind::ALL.iter().map(|kind| (kind.to_string(), kind.info().description.into())).collect(),
-            ),
+            Self::Faults => {
+                ("Faults", FaultKind::ALL.iter().map(|kind| (kind.to_string(), fault_row(*kind))).collect())
+            }
             Self::Bugs => {
                 let rows = |system: SystemRef| {
                     let bugs = system.bugs();

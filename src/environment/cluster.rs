@@ -2,21 +2,24 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use rashomon_clients::{ClientPauses, Nodes, Stop, system_error};
 use rashomon_core::NodeId;
-use rashomon_nemesis::FaultInjector;
+use rashomon_disk::Disk;
+use rashomon_nemesis::{FaultInjector, FaultKind};
 use rashomon_plan::{ClientSource, Cluster, Host, Hosts, Plan, SharedState};
-use rashomon_sandbox::{Inside, NetNamespace, Sandbox, UnexpectedExit, last_lines};
+use rashomon_sandbox::{Inside, NetNamespace, Node, Sandbox, UnexpectedExit, last_lines};
 use tokio::sync::mpsc::UnboundedReceiver;
 
+use super::administrator::Administrator;
 use super::hosts::{HostsInjector, access, connect};
 use super::injector::SandboxInjector;
-use super::setup::{CHECK_EVERY, read_version, run_setup, start_nodes};
+use super::setup::{CHECK_EVERY, prepare_faults, read_version, run_setup, start_nodes};
 
 pub(crate) struct RunningCluster {
     nodes: Nodes,
@@ -24,7 +27,7 @@ pub(crate) struct RunningCluster {
 }
 
 enum Servers {
-    Started { sandbox: Arc<Sandbox>, hosts: Vec<Host>, exits: Mutex<Exits> },
+    Started { sandbox: Arc<Sandbox>, hosts: Vec<Host>, exits: Mutex<Exits>, injector: OnceLock<Arc<SandboxInjector>> },
     Foreign(Hosts),
 }
 
@@ -56,9 +59,10 @@ impl RunningCluster {
         }
         let inside = inside.context("this process has not entered a sandbox")?;
         let (sandbox, new) = Sandbox::build(inside, plan.nodes, folder)?;
+        prepare_faults(plan, &sandbox)?;
         let host = |node: NodeId| {
             let data = sandbox.data_folder(node)?;
-            Ok(Host { node: NodeId(node.0), ip: Sandbox::address(node).into(), data })
+            Ok(Host { node: NodeId(node.0), ip: Sandbox::address(node).into(), data, replacements: 0 })
         };
         let hosts: Vec<Host> = sandbox.nodes().map(host).collect::<Result<_>>()?;
         let cluster = Cluster { plan, hosts: &hosts, folder };
@@ -82,7 +86,10 @@ impl RunningCluster {
             shared: SharedState::default(),
         };
         let exits = Mutex::new(Exits { reported: Vec::new(), new });
-        Ok(Self { nodes, servers: Servers::Started { sandbox: Arc::new(sandbox), hosts, exits } })
+        Ok(Self {
+            nodes,
+            servers: Servers::Started { sandbox: Arc::new(sandbox), hosts, exits, injector: OnceLock::new() },
+        })
     }
 
     /// Joins the running nodes to a cluster, if they don't do that themselves.
@@ -109,14 +116,62 @@ impl RunningCluster {
     /// The fault injector for the nodes and the clients.
     pub(crate) fn injector(&self, plan: &Plan, clients: ClientPauses) -> Result<Arc<dyn FaultInjector>> {
         Ok(match &self.servers {
-            Servers::Started { sandbox, .. } => {
+            Servers::Started { sandbox, hosts, injector, .. } => {
+                ensure!(
+                    sandbox.is_traced() || !plan.schedule.kinds().contains(&FaultKind::Clock),
+                    "the fault clock needs ptrace: remove `trace = false` from the description, or leave out the fault"
+                );
+                // A cluster is installed long before it is used, so nothing of its setup is lost.
+                sandbox.nodes().filter_map(|node| sandbox.node(node).ok()).for_each(Node::sync_all);
+                let administrator = Some(Administrator::new(plan, hosts, self.nodes.folder.to_path_buf())?);
                 let membership =
                     plan.system.abilities().membership.map(|members| members.connect(&self.nodes.addresses));
                 let membership = membership.transpose().map_err(|error| system_error(&error))?;
-                Arc::new(SandboxInjector { sandbox: Arc::clone(sandbox), membership, clients })
+                let new = SandboxInjector::new(Arc::clone(sandbox), plan.seed, clients, membership, administrator);
+                injector.get_or_init(|| Arc::new(new)).clone()
             }
             Servers::Foreign(hosts) => Arc::new(HostsInjector::new(hosts, clients)),
         })
+    }
+
+    /// See [`SandboxInjector::repair_damaged`].
+    pub(crate) fn repair_damaged(&self, all: bool) -> Result<()> {
+        Ok(self.sandbox_injector().map_or(Ok(()), |injector| injector.repair_damaged(all))?)
+    }
+
+    /// The nodes that had a damaged file.
+    pub(crate) fn damaged_nodes(&self) -> Vec<NodeId> {
+        self.sandbox_injector().map(SandboxInjector::damaged_nodes).unwrap_or_default()
+    }
+
+    /// See [`SandboxInjector::refusals`].
+    pub(crate) fn refusals(&self, node: NodeId) -> usize {
+        self.sandbox_injector().map_or(0, |injector| injector.refusals(node))
+    }
+
+    fn sandbox_injector(&self) -> Option<&SandboxInjector> {
+        let Servers::Started { injector, .. } = &self.servers else { return None };
+        injector.get().map(AsRef::as_ref)
+    }
+
+    /// Kills a node for the rest of the run.
+    pub(crate) fn retire(&self, node: NodeId) -> Result<()> {
+        Ok(self.node(node).map(Node::kill).transpose().map(drop)?)
+    }
+
+    /// The disk of a node, if faults need one.
+    pub(crate) fn disk(&self, node: NodeId) -> Option<&Disk> {
+        self.node(node)?.disk().ok()
+    }
+
+    /// The bytes of a node's log in which faults excuse errors.
+    pub(crate) fn tolerated_log(&self, node: NodeId) -> Vec<Range<u64>> {
+        self.node(node).map(Node::tolerated_log).unwrap_or_default()
+    }
+
+    fn node(&self, node: NodeId) -> Option<&Node> {
+        let Servers::Started { sandbox, .. } = &self.servers else { return None };
+        sandbox.node(node).ok()
     }
 
     /// Details of the environment that may explain differences between runs.

@@ -1,6 +1,8 @@
 //! Where the nodes of a real run are: in a sandbox, or on hosts that the user runs.
 
+mod administrator;
 mod cluster;
+mod damage;
 mod hosts;
 mod injector;
 mod setup;

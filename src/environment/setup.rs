@@ -10,8 +10,9 @@ use anyhow::{Context, Result, bail};
 use futures_util::future::try_join_all;
 use rashomon_clients::system_error;
 use rashomon_core::NodeId;
-use rashomon_plan::{Access, Cluster, Host, SetupCommand, http_client, version_in};
-use rashomon_sandbox::{NodeCommand, Sandbox, last_lines};
+use rashomon_nemesis::{Event, FaultKind, ScheduledFault};
+use rashomon_plan::{Access, Cluster, Host, Plan, SetupCommand, http_client, version_in};
+use rashomon_sandbox::{NodeCommand, Sandbox, WallClock, last_lines};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
@@ -23,6 +24,23 @@ const RETRY_AFTER: Duration = Duration::from_millis(250);
 const FIRST_NODE_DEADLINE: Duration = Duration::from_secs(5);
 /// How much of the output of a command is searched for the version.
 const MAX_VERSION_BYTES: u64 = 4096;
+
+/// Sets up what the faults of the plan need. A fault that this machine can't inject is an error now, before any server runs.
+pub(super) fn prepare_faults(plan: &Plan, sandbox: &Sandbox) -> Result<()> {
+    let waits_for_sync =
+        |entry: &ScheduledFault| entry.when.as_ref().is_some_and(|trigger| trigger.event == Event::Sync);
+    if plan.schedule.entries.iter().any(|entry| entry.fault.needs_disk() || waits_for_sync(entry)) {
+        sandbox.nodes().try_for_each(|node| sandbox.node(node)?.mount_disk())?;
+    }
+    let kinds = plan.schedule.kinds();
+    if kinds.contains(&FaultKind::Packet) {
+        sandbox.start_packet_queues(plan.seed)?;
+    }
+    if kinds.contains(&FaultKind::Clock) {
+        WallClock::check_machine()?;
+    }
+    Ok(())
+}
 
 /// Starts each node as soon as its own steps are done.
 pub(super) async fn start_nodes(cluster: &Cluster<'_>, sandbox: &Sandbox) -> Result<()> {
@@ -36,20 +54,29 @@ pub(super) async fn start_nodes(cluster: &Cluster<'_>, sandbox: &Sandbox) -> Res
     try_join_all(hosts.map(|host| start_node(cluster, host, sandbox))).await.map(drop)
 }
 
-/// The output of the steps goes to `init.log` beside the node's log.
 async fn start_node(cluster: &Cluster<'_>, host: &Host, sandbox: &Sandbox) -> Result<()> {
-    let (plan, node) = (cluster.plan, host.node);
-    let prepare = || {
-        let steps = plan.system.abilities().setup.map(|setup| setup.init_commands(cluster, host));
-        Ok((plan.system.start(cluster, host)?, steps.transpose()?.unwrap_or_default()))
-    };
-    let (command, steps) =
-        prepare().map_err(|error| system_error(&error)).with_context(|| format!("preparing {node}"))?;
-    for step in &steps {
-        run_step(step, sandbox, "init.log").await.with_context(|| format!("initializing {node}"))?;
+    let command = prepare_node(cluster, host, sandbox).await?;
+    sandbox.launch(host.node, command).with_context(|| format!("starting {}", host.node))
+}
+
+/// Fills an empty data folder, and returns the command of the node. The output of the steps goes to `init.log` beside its log.
+pub(super) async fn prepare_node(cluster: &Cluster<'_>, host: &Host, sandbox: &Sandbox) -> Result<NodeCommand> {
+    let command = node_command(cluster, host)?;
+    let steps = cluster.plan.system.abilities().setup.map(|setup| setup.init_commands(cluster, host)).transpose();
+    let steps = steps.map_err(|error| system_error(&error)).with_context(|| format!("preparing {}", host.node))?;
+    for step in &steps.unwrap_or_default() {
+        run_step(step, sandbox, "init.log").await.with_context(|| format!("initializing {}", host.node))?;
     }
-    let command = NodeCommand { client_port: Some(plan.system.port(plan, node)), ..command };
-    sandbox.launch(node, command).with_context(|| format!("starting {node}"))
+    Ok(command)
+}
+
+pub(super) fn node_command(cluster: &Cluster<'_>, host: &Host) -> Result<NodeCommand> {
+    let (plan, node) = (cluster.plan, host.node);
+    let command = plan.system.start(cluster, host).map_err(|error| system_error(&error));
+    Ok(NodeCommand {
+        client_port: Some(plan.system.port(plan, node)),
+        ..command.with_context(|| format!("preparing {node}"))?
+    })
 }
 
 /// If the URL never responds, the error is reported later, when all nodes should be ready.
@@ -86,7 +113,7 @@ pub(super) async fn read_version(cluster: &Cluster<'_>, sandbox: &Sandbox) -> Re
 }
 
 /// Returns the path of the file with the output of the command.
-async fn run_step(step: &SetupCommand, sandbox: &Sandbox, log_name: &str) -> Result<PathBuf> {
+pub(super) async fn run_step(step: &SetupCommand, sandbox: &Sandbox, log_name: &str) -> Result<PathBuf> {
     let SetupCommand { node, command, wait_for, retries, within } = step;
     let (log, deadline, seconds) =
         (sandbox.log(*node)?.with_file_name(log_name), Instant::now() + *within, within.as_secs());

@@ -178,10 +178,16 @@ fn check_script(plan: &Plan, script: &Script) -> Result<()> {
 fn check_faults(plan: &Plan) -> Result<()> {
     for (number, entry) in plan.schedule.entries.iter().enumerate() {
         let kind = entry.fault.kind();
+        let has_description = plan.system.abilities().administration.is_some();
         ensure!(
-            kind.works_in(plan.environment),
-            "fault {number} is of the kind {kind}, which is not possible in the environment {}",
-            plan.environment
+            has_description || !kind.info().needs_description,
+            "fault {number} is of the kind {kind}, which {} does not support",
+            plan.system.name()
+        );
+        let needs_real_servers = entry.fault.needs_real_servers() || entry.when.is_some();
+        ensure!(
+            !needs_real_servers || plan.environment != Environment::Simulation,
+            "fault {number} only works for real servers"
         );
         if let Some(node) =
             entry.fault.targets(None, plan.nodes).nodes.into_iter().find(|node| node.0 == 0 || node.0 > plan.nodes)

@@ -83,11 +83,7 @@ fn parts_that_are_missing_or_can_not_work_are_named() {
         (r#""nodes": 3"#, r#""nodes": 0"#, "it has 0 nodes, and raft needs more than 0"),
         (r#""clients": 6"#, r#""clients": 0"#, "it has 0 clients, not 1 to 1000"),
         (r#""nodes": [2]"#, r#""nodes": [4]"#, "fault 0 is done to n4, and there are 3 nodes"),
-        (
-            r#"{"kill": {"#,
-            r#"{"power": {"#,
-            "fault 0 is of the kind power, which is not possible in the environment sandbox",
-        ),
+        (r#"{"kill": {"#, r#"{"upgrade": {"#, "fault 0 is of the kind upgrade, which raft does not support"),
     ] {
         let text = error_message(part, instead);
         assert!(text.contains(expected), "{text}");

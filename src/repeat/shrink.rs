@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use rashomon_core::NodeId;
 use rashomon_history::read_history;
-use rashomon_nemesis::{FaultKind, Schedule, ScheduledFault};
+use rashomon_nemesis::{Schedule, ScheduledFault};
 use rashomon_plan::{Finding, Plan};
 use rashomon_report::describe::{counted, duration};
 use rashomon_simulation::shrink::{FirstFailing, ddmin, moved, renumber_paused, until, without_node};
@@ -225,8 +225,11 @@ fn nodes(plan: &mut Plan, search: &mut Search<'_>) {
     if plan.hosts.is_some() {
         return;
     }
-    let for_faults = plan.schedule.kinds().into_iter().map(FaultKind::min_nodes).max().unwrap_or(1);
-    let min_nodes = for_faults.max(plan.layout().min_nodes);
+    let for_faults = plan.schedule.kinds().into_iter().map(|kind| kind.min_nodes(plan.environment)).max().unwrap_or(1);
+    // Any system may lose data that is damaged on a majority.
+    let lasting = plan.schedule.entries.iter().filter(|entry| entry.fault.is_lasting());
+    let damaged = lasting.map(|entry| entry.fault.targets(None, plan.nodes).nodes.len() as u16).max().unwrap_or(0);
+    let min_nodes = for_faults.max(plan.layout().min_nodes).max(2 * damaged + 1);
     search.bisect(plan, min_nodes.into(), plan.nodes.into(), |plan, nodes| {
         let mut smaller = plan.clone();
         while u64::from(smaller.nodes) > nodes {

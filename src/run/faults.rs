@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use rashomon_clients::{ClientPauses, RunClient};
-use rashomon_core::NodeId;
 use rashomon_nemesis::Nemesis;
 use rashomon_plan::Plan;
 use tokio::sync::watch;
@@ -17,12 +16,14 @@ use super::{POLL_INTERVAL, Run};
 
 /// How much longer than planned a run may take on a busy machine.
 const LONGEST_EXTENSION: Duration = Duration::from_secs(30);
+/// How soon a server that refuses a damaged file gets it back.
+const REPAIR_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Run<'_> {
     /// Runs the clients while the nemesis follows its schedule. When this returns, all faults are healed, whatever the
     /// clients do.
     pub(super) async fn drive_under_faults(&self) -> Result<()> {
-        let Self { plan, cluster, nodes, watch, workload, stop, progress, .. } = self;
+        let Self { plan, cluster, nodes, workload, stop, progress, .. } = self;
         let _following = progress.follow(workload);
         let pauses = ClientPauses::default();
         let injector = cluster.injector(plan, pauses.clone())?;
@@ -39,15 +40,14 @@ impl Run<'_> {
                 progress.fault(&current.borrow());
             }
         };
-        let leader = || {
-            let leader = watch.leader().and_then(|node| u16::try_from(node + 1).ok());
-            std::future::ready(leader.map(NodeId))
-        };
+        let leader = || std::future::ready(self.leader());
+        let delay = nemesis.delay();
         let (end, ended) = watch::channel(false);
         let timing = async move {
             tokio::select! {
                 () = stop.requested() => {}
-                () = self.long_enough() => {}
+                () = self.keep_repairing() => {}
+                () = self.long_enough(&delay) => {}
             }
             // The clients may have ended already.
             let _ = end.send(true);
@@ -63,15 +63,32 @@ impl Run<'_> {
             // Without its clients, the run shows nothing more.
             workload.run(plan, clients, &ended, stop).await.inspect_err(|_| stop.request())
         };
-        let (broken, driven, (), ()) = tokio::join!(nemesis.run(leader, ends), driving, show, timing);
+        let (broken, driven, (), ()) = tokio::join!(
+            nemesis.run(leader, |event, targets| self.watch_for(event, targets), ends),
+            driving,
+            show,
+            timing
+        );
         broken.context("breaking the cluster")?;
         driven
     }
 
-    /// Returns after the time limit. On a busy machine the clients get more time, until enough operations have succeeded.
-    async fn long_enough(&self) {
+    /// Never returns. After an error, the recovery tries again and reports it.
+    async fn keep_repairing(&self) {
+        while self.cluster.repair_damaged(false).is_ok() {
+            tokio::time::sleep(REPAIR_INTERVAL).await;
+        }
+        std::future::pending().await
+    }
+
+    /// Returns after the time limit and the delay of the schedule. On a busy machine the clients get more time, until enough operations have succeeded.
+    async fn long_enough(&self, delay: &watch::Receiver<Duration>) {
         let limit = Duration::from_millis(self.plan.time_limit_ms);
-        tokio::time::sleep(limit).await;
+        let started_at = Instant::now();
+        let end = || started_at + limit + *delay.borrow();
+        while Instant::now() < end() {
+            tokio::time::sleep_until(end()).await;
+        }
         let give_up = Instant::now() + limit.min(LONGEST_EXTENSION);
         while self.workload.counts.read()[0] < rashomon_plan::min_successes(self.plan) && Instant::now() < give_up {
             tokio::time::sleep(POLL_INTERVAL).await;

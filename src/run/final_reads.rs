@@ -43,8 +43,8 @@ impl Run<'_> {
 
     /// One reader for each node that receives the final reads.
     pub(super) fn readers(&self) -> Result<Vec<RunClient>> {
-        let client_nodes = self.plan.layout().client_nodes;
-        client_nodes.into_iter().map(|assigned_node| RunClient::reader(self.plan, assigned_node, &self.nodes)).collect()
+        let client_nodes = self.plan.layout().client_nodes.into_iter().filter(|node| !self.watch.is_retired(*node));
+        client_nodes.map(|assigned_node| RunClient::reader(self.plan, assigned_node, &self.nodes)).collect()
     }
 }
 

@@ -206,7 +206,7 @@ mod tests {
 
         let lines = logs.0[0].around(&[(Time(0), recorder.now())]).unwrap();
         assert_eq!(lines.iter().map(|(_, line)| line.text.as_str()).collect::<Vec<_>>(), ["panic: in the run"]);
-        let matches = rashomon_description::logs::scan(&path, logs.size(NodeId(1)), &["panic:".into()]).unwrap();
+        let matches = rashomon_description::logs::scan(&path, logs.size(NodeId(1)), &[], &["panic:".into()]).unwrap();
         assert_eq!(matches.len(), 1, "{matches:?}");
     }
 

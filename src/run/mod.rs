@@ -5,6 +5,7 @@
 
 mod catch_up;
 pub(crate) mod embedded;
+mod events;
 mod faults;
 mod files;
 mod final_reads;
@@ -22,7 +23,7 @@ use anyhow::{Context, Result};
 use jiff::Timestamp;
 use rashomon_clients::{Nodes, Stop, WorkloadRun};
 use rashomon_history::read_history;
-use rashomon_plan::{CheckResult, FinishedRun, Plan};
+use rashomon_plan::{CheckResult, DamagedNode, FinishedRun, Plan};
 use rashomon_report::VerdictFile;
 use rashomon_sandbox::Inside;
 
@@ -108,7 +109,10 @@ async fn run_through(
     // What servers log while they are stopped is caused by the teardown, so it is no evidence.
     let logs = log_watch.finish(&workload.recorder());
     let mut violation = None;
+    let damaged = cluster.damaged_nodes();
     let inspected = inspection.violation().await.context("inspecting the servers").map(|found| violation = found);
+    let describe = |node| DamagedNode { node, refusals: cluster.refusals(node), is_retired: watch.is_retired(node) };
+    let damaged_nodes = damaged.iter().copied().map(describe).collect();
     let leaders = watch.leaders();
     let statuses = if recovered_after_ms.is_some() { watch.latest() } else { Vec::new() };
     drop(watch);
@@ -127,9 +131,9 @@ async fn run_through(
     let server_checks = [
         server_checks::check_crashes_and_recovery(plan, &exits, not_recovered.as_ref(), is_interrupted)
             .filter(|_| !is_disk_full),
-        server_checks::check_logs(plan, folder, &logs),
+        server_checks::check_logs(plan, folder, &logs, &cluster),
         violation.as_ref().map(CheckResult::of_violation),
-        server_checks::check_stored_data(plan, folder, &statuses),
+        server_checks::check_stored_data(plan, folder, &statuses, &damaged),
     ];
     let run = FinishedRun {
         clients: workload.clients(),
@@ -144,6 +148,7 @@ async fn run_through(
         unexpected_exits: exits.iter().map(server_checks::with_cause).collect(),
         failed_helpers: cluster.failed_helpers(),
         bypassed_nodes: workload.traffic.bypassed(),
+        damaged_nodes,
         is_untraced: cluster.is_untraced(),
         ..FinishedRun::new(plan.clone(), history)
     };

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use rashomon_clients::{RunClient, is_invalid};
+use rashomon_core::list_nodes;
 use rashomon_history::{Call, Key, MicroOp, Outcome, ProcessId, ReadValue, Returned, Value, shortened};
 use rashomon_workloads::Interface;
 use tokio::time::{Instant, sleep};
@@ -18,6 +19,8 @@ use super::{POLL_INTERVAL, Run};
 const BROKEN_DEADLINE: Duration = Duration::from_secs(3);
 /// How long an acknowledged write may stay invisible.
 const RETURN_DEADLINE: Duration = Duration::from_secs(10);
+/// How long a node with a damaged file may take to recover, in addition to twice its first start.
+const DAMAGED_DEADLINE: Duration = Duration::from_secs(10);
 const MAX_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// The number of the first lock that is acquired as a write. The workload never gets that far.
 const FIRST_LOCK: u64 = 1_000_000_000;
@@ -104,11 +107,37 @@ impl Run<'_> {
     /// took. `first_start` is how long the cluster took to become ready at the beginning.
     pub(super) async fn recover(&self, first_start: Duration) -> Result<Result<Duration, NotRecovered>> {
         let (started_at, limit) = (Instant::now(), self.plan.system.info().ready_deadline);
+        let damaged = self.cluster.damaged_nodes();
+        if damaged.is_empty() {
+            return self.recover_within(limit, first_start).await;
+        }
+        for repairs in [false, true] {
+            self.cluster.repair_damaged(repairs)?;
+            if self.recover_within(limit.min(DAMAGED_DEADLINE + first_start * 2), first_start).await?.is_ok() {
+                return Ok(Ok(started_at.elapsed()));
+            }
+        }
+        // A node may refuse to serve with a damaged file. The others must work without it, if the system can do without a node.
+        for node in &damaged {
+            self.cluster.retire(*node)?;
+            self.watch.retire(*node);
+        }
+        let recovered = self.recover_within(limit, first_start).await?;
+        Ok(recovered.map(|_| started_at.elapsed()).map_err(|problem| NotRecovered {
+            problem: format!("{} without {}, which had a damaged file", problem.problem, list_nodes(&damaged)),
+            is_violation: false,
+            ..problem
+        }))
+    }
+
+    async fn recover_within(&self, limit: Duration, first_start: Duration) -> Result<Result<Duration, NotRecovered>> {
+        let started_at = Instant::now();
         let mut recovery = Recovery::new(self, started_at + limit)?;
         let mut readers = self.readers()?;
         let cpu_waits = self.cluster.cpu_waits();
         let (mut interval, mut stalled) = (POLL_INTERVAL, Duration::ZERO);
         loop {
+            self.cluster.repair_damaged(false)?;
             let is_settled = self.watch.is_settled();
             let is_broken = self.stop.is_requested() || !self.cluster.unexpected_exits().is_empty();
             if is_broken {

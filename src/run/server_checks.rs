@@ -16,6 +16,7 @@ use tokio::task::{JoinError, JoinHandle};
 use super::Run;
 use super::log_times::Logs;
 use super::recovery::NotRecovered;
+use crate::environment::RunningCluster;
 use crate::results::RunFolder;
 
 /// With less free space, a server may fail because of the machine.
@@ -106,7 +107,12 @@ fn describe(exit: &UnexpectedExit) -> (String, String) {
 }
 
 /// The result of the check `log`, if it found something. Logs that can't be read are skipped.
-pub(super) fn check_logs(plan: &Plan, folder: &RunFolder, logs: &Logs) -> Option<CheckResult> {
+pub(super) fn check_logs(
+    plan: &Plan,
+    folder: &RunFolder,
+    logs: &Logs,
+    cluster: &RunningCluster,
+) -> Option<CheckResult> {
     let patterns = plan.system.info().fail_on_log;
     if patterns.is_empty() || plan.environment != Environment::Sandbox {
         return None;
@@ -116,18 +122,19 @@ pub(super) fn check_logs(plan: &Plan, folder: &RunFolder, logs: &Logs) -> Option
         let line = move |found: LogMatch| {
             format!("{node} wrote on line {} of nodes/{node}/node.log: {}", found.line, found.text)
         };
-        scan(&log, logs.size(node), patterns).unwrap_or_default().into_iter().map(line)
+        scan(&log, logs.size(node), &cluster.tolerated_log(node), patterns).unwrap_or_default().into_iter().map(line)
     });
     let summary = "a server wrote an error to its log that it must never write";
     let findings = lines.map(|line| (summary.to_owned(), line)).collect();
     CheckResult::of_findings("log", "search for the texts of fail_on_log", KnownKind::ERROR_IN_LOG, findings)
 }
 
-/// The result of the check `stored data`, if the system has one.
+/// The result of the check `stored data`, if the system has one. Nodes that had a damaged file are left out.
 pub(super) fn check_stored_data(
     plan: &Plan,
     folder: &RunFolder,
     statuses: &[Option<NodeStatus>],
+    damaged: &[NodeId],
 ) -> Option<CheckResult> {
     if plan.environment != Environment::Sandbox {
         return None;
@@ -137,7 +144,8 @@ pub(super) fn check_stored_data(
         data: folder.nodes().join(node.to_string()).join("data"),
         commit_index: statuses.get(usize::from(node.0) - 1).copied().flatten().map_or(0, |status| status.commit_index),
     };
-    let nodes: Vec<StoppedNode> = (1..=plan.nodes).map(NodeId).map(stopped).collect();
+    let nodes: Vec<StoppedNode> =
+        (1..=plan.nodes).map(NodeId).filter(|node| !damaged.contains(node)).map(stopped).collect();
     plan.system.abilities().stored_data?.check_stored(plan, &nodes)
 }
 

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use rashomon_clients::node_name;
+use rashomon_core::NodeId;
 use rashomon_history::Recorder;
 use rashomon_plan::{HealthProbe, NodeRole, NodeStatus};
 use rashomon_report::Leadership;
@@ -21,6 +22,8 @@ const PROBE_DEADLINE: Duration = Duration::from_secs(1);
 struct Observed {
     leaders: Vec<Leadership>,
     latest: Vec<Option<NodeStatus>>,
+    /// The nodes that nothing waits for any more, by index.
+    retired: BTreeSet<usize>,
 }
 
 impl Observed {
@@ -42,7 +45,7 @@ pub(crate) struct Watch {
 
 impl Watch {
     pub(crate) fn start(probes: Vec<Box<dyn HealthProbe>>, recorder: &Arc<Recorder>) -> Self {
-        let observed = Arc::new(Mutex::new(Observed { leaders: Vec::new(), latest: vec![None; probes.len()] }));
+        let observed = Arc::new(Mutex::new(Observed { latest: vec![None; probes.len()], ..Observed::default() }));
         let tasks = probes
             .into_iter()
             .enumerate()
@@ -53,6 +56,18 @@ impl Watch {
 
     pub(crate) fn latest(&self) -> Vec<Option<NodeStatus>> {
         self.observed.lock().unwrap_or_else(PoisonError::into_inner).latest.clone()
+    }
+
+    /// From now on, the node counts as ready.
+    pub(crate) fn retire(&self, node: NodeId) {
+        let mut observed = self.observed.lock().unwrap_or_else(PoisonError::into_inner);
+        observed.retired.insert(node.index());
+        let ready = NodeStatus { commit_index: 0, role: NodeRole::Standalone, term: 0, leader: None, is_ready: true };
+        observed.latest[node.index()] = Some(ready);
+    }
+
+    pub(crate) fn is_retired(&self, node: NodeId) -> bool {
+        self.observed.lock().unwrap_or_else(PoisonError::into_inner).retired.contains(&node.index())
     }
 
     /// The index of the leader of the latest term among the nodes that answered the last poll.
@@ -129,6 +144,9 @@ async fn poll(node: usize, mut probe: Box<dyn HealthProbe>, observed: Arc<Mutex<
         let status = timeout(PROBE_DEADLINE, probe.status()).await.ok().flatten();
         {
             let mut observed = observed.lock().unwrap_or_else(PoisonError::into_inner);
+            if observed.retired.contains(&node) {
+                return;
+            }
             if let Some(status) = status
                 && status.role == NodeRole::Leader
                 && observed.is_new_leader(node, status.term)
@@ -153,7 +171,7 @@ mod tests {
         let is_new = |role, leader| {
             let status = NodeStatus { role, term: 9, commit_index: 0, leader: Some(leader), is_ready: true };
             let leaders = vec![Leadership { time_ns: Time::ZERO, node: "n1".into(), term: 9 }];
-            Observed { leaders, latest: vec![Some(status), None] }.is_new_leader(1, 5)
+            Observed { leaders, latest: vec![Some(status), None], ..Observed::default() }.is_new_leader(1, 5)
         };
         assert!(!is_new(NodeRole::Leader, 0));
         assert!(is_new(NodeRole::Follower, 1));

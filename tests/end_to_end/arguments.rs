@@ -19,8 +19,8 @@ fn unknown_names_list_the_known_ones() {
     rejected("--workload regster", &["regster", "register, append, set"]);
     rejected("--nemesis partition,meteor", &["meteor", "partition", "kill", "pause"]);
     rejected(
-        "--nemesis kill,power",
-        &["power", "real servers don't support the fault power", "partition, kill, pause"],
+        "--simulate --nemesis kill,wipe",
+        &["simulated servers don't support the fault wipe", "partition, kill, pause"],
     );
     rejected("--bug RR-99", &["RR-99", "RR-01"]);
     rejected("raft --bug LK-01", &["LK-01 is a bug of lock", "rashomon test lock --bug LK-01"]);
@@ -42,8 +42,8 @@ fn numbers_out_of_range_name_the_range() {
 
 #[test]
 fn a_fault_without_effect_is_rejected_with_the_supported_ones() {
-    let clock = ["the fault clock has no effect on raft", "partition, kill, pause, membership"];
-    rejected("raft --nemesis kill,clock", &clock);
+    let membership = ["the fault membership has no effect on lock", "partition, kill, pause, power"];
+    rejected("lock --nemesis kill,membership", &membership);
     let client = ["the fault client has no effect on txn", "packet"];
     rejected("txn --simulate --nemesis client", &client);
 }

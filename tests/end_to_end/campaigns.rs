@@ -232,7 +232,7 @@ fn mistakes_are_reported_with_line_and_column_before_anything_runs() {
             "[[runs]]\nsystem = 'raft'\nworkload = ['set', 'bank']",
             "nightly.toml:3:20: raft does not support the workload bank",
         ),
-        ("[[runs]]\nsystem = 'raft'\nnemesis = 'power'", "nightly.toml:3:11: "),
+        ("[[runs]]\nsystem = 'raft'\nnemesis = 'wipe'", "nightly.toml:3:11: "),
         ("[[runs]]\nsystem = 'redis'\nset = { fsync = 'no' }", "nightly.toml:3:17: redis has no setting \"fsync\""),
         ("[[runs]]\nsystem = 'raft'\nnodes = []", "nightly.toml:3:9: nodes is an empty list"),
         ("[[runs]]\nsystem = 'raft'\nexclude = [{ nodes = 3 }]", "nightly.toml:3:12: this pattern excludes nothing"),

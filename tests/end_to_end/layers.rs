@@ -54,7 +54,9 @@ fn the_harness_depends_on_no_system_under_test() {
 #[test]
 fn the_sandbox_does_not_depend_on_the_harness() {
     let is_basic = |folder: &Path| {
-        ["crates/core", "crates/command", "crates/testing"].iter().any(|basic| folder == Path::new(basic))
+        ["crates/core", "crates/command", "crates/disk", "crates/testing"]
+            .iter()
+            .any(|basic| folder == Path::new(basic))
     };
     let wrong: Vec<_> = dependencies()
         .into_iter()

@@ -77,13 +77,14 @@ pub(crate) fn expect_nothing_left(results: &Path, before: &Host) {
     assert_eq!(&Host::snapshot(), before);
 }
 
-/// Times from the first instant to the middle of the faults, in milliseconds.
+/// Times from the first instant to the middle of the faults, in milliseconds. `RASHOMON_KILLS` sets their number.
 fn kill_times_ms() -> impl Iterator<Item = u64> {
     let seed = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().subsec_nanos();
     println!("the times follow from {seed}");
     let mut rng = Rng::stream(seed.into(), "kill times");
     // Half of them are during the set-up, when it is hardest to clean up.
-    (0..20).map(move |number| rng.between(0, if number % 2 == 0 { 599 } else { 5999 }))
+    let count = std::env::var("RASHOMON_KILLS").map_or(20, |count| count.parse().unwrap());
+    (0..count).map(move |number| rng.between(0, if number % 2 == 0 { 599 } else { 5999 }))
 }
 
 #[test]
@@ -94,7 +95,8 @@ fn kill_9_of_the_controller_at_any_time_leaves_only_a_readable_history() {
     let before = Host::snapshot();
     for (number, kill_after_ms) in kill_times_ms().enumerate() {
         let results = tempfile::tempdir().unwrap();
-        let controller = start(results.path(), &format!("raft --nodes 3 --time-limit 20s --seed {number}"));
+        let faults = if number % 4 == 0 { "" } else { "--nemesis all --fault-overlap 3 --fault-duration 300ms" };
+        let controller = start(results.path(), &format!("raft --nodes 3 --time-limit 20s --seed {number} {faults}"));
         std::thread::sleep(Duration::from_millis(kill_after_ms));
         drop(controller);
         expect_nothing_left(results.path(), &before);

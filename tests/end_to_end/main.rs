@@ -17,6 +17,7 @@ mod etcd;
 mod etcd_reports;
 mod explanations;
 mod false_alarms;
+mod faults;
 mod files;
 mod hdfs;
 mod histories;

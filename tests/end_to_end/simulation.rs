@@ -67,11 +67,6 @@ fn a_log_without_fsync_loses_nothing_when_it_is_killed_and_is_found_when_the_pow
 }
 
 #[test]
-fn a_simulated_fault_is_rejected_for_real_servers() {
-    run_rashomon(&["test", "raft", "--nemesis", "power"]).expect_error(254, &["power"]);
-}
-
-#[test]
 fn a_swarm_lists_what_never_occurred() {
     let text = simulate("--seed 1 --count 3 --workload register --nemesis none").output.stdout;
     let never = text.lines().find(|line| line.starts_with("never seen")).expect("something is missing");

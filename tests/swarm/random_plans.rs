@@ -111,7 +111,7 @@ fn nodes_and_faults_fit_together() {
     let partitions = TestOptions { nemesis: Some(vec![FaultKind::Partition]), ..any_raft() };
     assert!(plans(&partitions).iter().all(|plan| plan.nodes >= 2 && !plan.schedule.entries.is_empty()));
     let alone = TestOptions { nodes: Some(1), ..any_raft() };
-    assert!(plans(&alone).iter().all(|plan| plan.nemesis.iter().all(|kind| kind.min_nodes() == 1)));
+    assert!(plans(&alone).iter().all(|plan| plan.nemesis.iter().all(|kind| kind.min_nodes(plan.environment) == 1)));
 }
 
 #[test]

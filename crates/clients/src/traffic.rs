@@ -104,7 +104,7 @@ impl Traffic {
                     None => Effect::Missing("no client noticed it".into()),
                 };
             }
-            Confirmation::Commands => return Effect::Observed(String::new()),
+            Confirmation::Commands | Confirmation::Counter { .. } => return Effect::Observed(String::new()),
         };
         let is_on_hosts = plan.hosts.is_some();
         let certain_at = if is_on_hosts { since + COMMAND_DELAY } else { since };

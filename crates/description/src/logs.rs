@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
+use std::ops::Range;
 use std::path::Path;
 
 use rashomon_command::masked;
@@ -44,23 +45,26 @@ pub fn default_patterns() -> Vec<String> {
 }
 
 /// Finds the lines in the first `size` bytes of a log that contain one of the texts: the first ones, if there are many. A text that
-/// begins with `^` must be at the beginning of the line.
+/// begins with `^` must be at the beginning of the line. Lines that begin in a range of `skipped` bytes don't count.
 ///
 /// # Errors
 /// The file can't be read.
-pub fn scan(log: &Path, size: u64, patterns: &[String]) -> io::Result<Vec<LogMatch>> {
+pub fn scan(log: &Path, size: u64, skipped: &[Range<u64>], patterns: &[String]) -> io::Result<Vec<LogMatch>> {
     let mut log = BufReader::new(File::open(log)?.take(size));
     let (mut matches, mut bytes, mut line) = (Vec::new(), Vec::new(), 0);
     while matches.len() < MATCHES_MAX {
         bytes.clear();
+        let at = size - log.get_ref().limit() - log.buffer().len() as u64;
         if log.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut bytes)? == 0 {
             break;
         }
         line += 1;
         let text = String::from_utf8_lossy(&bytes);
-        if patterns.iter().any(|pattern| {
-            pattern.strip_prefix('^').map_or_else(|| text.contains(pattern), |start| text.starts_with(start))
-        }) {
+        if !skipped.iter().any(|range| range.contains(&at))
+            && patterns.iter().any(|pattern| {
+                pattern.strip_prefix('^').map_or_else(|| text.contains(pattern), |start| text.starts_with(start))
+            })
+        {
             matches.push(LogMatch { line, text: shortened(masked(text.trim_end()), 500) });
         }
         if !bytes.ends_with(b"\n") {
@@ -81,11 +85,12 @@ mod tests {
         let long = "x".repeat(300_000);
         std::fs::write(&log, format!("started\n{long}panic: too late\npanic: boom\n\nWARNING: DATA RACE\nno panic"))
             .unwrap();
-        let found = scan(&log, u64::MAX, &default_patterns()).unwrap();
+        let found = scan(&log, u64::MAX, &[], &default_patterns()).unwrap();
         let expected = [(3, "panic: boom"), (5, "WARNING: DATA RACE")];
         assert_eq!(found, expected.map(|(line, text)| LogMatch { line, text: text.into() }));
-        assert_eq!(scan(&log, u64::MAX, &[]).unwrap(), []);
-        assert!(scan(&folder.path().join("none"), u64::MAX, &[]).is_err());
+        assert_eq!(scan(&log, u64::MAX, &[0..5, 100..300_030], &default_patterns()).unwrap(), found[1..]);
+        assert_eq!(scan(&log, u64::MAX, &[], &[]).unwrap(), []);
+        assert!(scan(&folder.path().join("none"), u64::MAX, &[], &[]).is_err());
     }
 
     #[test]
@@ -108,7 +113,7 @@ mod tests {
         ];
         let log = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&log, [harmless, crashes].concat().join("\n")).unwrap();
-        let found = scan(log.path(), u64::MAX, &default_patterns()).unwrap();
+        let found = scan(log.path(), u64::MAX, &[], &default_patterns()).unwrap();
         assert_eq!(found.iter().map(|found| found.text.as_str()).collect::<Vec<_>>(), crashes);
     }
 }

@@ -85,12 +85,10 @@ pub fn health_probe(node: SocketAddr) -> Result<Box<dyn HealthProbe>, SystemErro
     Ok(Box::new(http_client::StatusClient::new(node)?))
 }
 
-/// The faults that have an effect on a system, without these kinds. Our servers do not read the wall clock; a simulated one has one
-/// clock for everything.
+/// The faults that have an effect on one of our systems, without these kinds.
 #[must_use]
 pub fn faults_except(without: &[FaultKind], environment: Environment) -> Vec<FaultKind> {
     let mut faults = FaultKind::all_in(environment);
-    let has_clock = environment == Environment::Simulation;
-    faults.retain(|kind| !without.contains(kind) && (*kind != FaultKind::Clock || has_clock));
+    faults.retain(|kind| !without.contains(kind));
     faults
 }

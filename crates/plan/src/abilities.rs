@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use rashomon_core::NodeId;
 use rashomon_history::{Call, Returned};
-use rashomon_nemesis::FaultKind;
+use rashomon_nemesis::{FaultKind, NodeSelector};
 use rashomon_report::{Remark, VerdictFile};
 use rashomon_server::{BugDescription, LeftOut};
 use rashomon_workloads::{Parameters, WorkloadRef};
@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use crate::{
     CheckResult, ClientConfig, Cluster, Environment, FinishedRun, Future, HealthProbe, Host, Layout, Membership,
-    NodeRole, NodeStatus, Plan, Setting, Settings, SetupCommand, Simulator, Sizes, SystemError, Violation,
+    NodeRole, NodeStatus, Plan, Setting, Settings, SetupCommand, Simulator, Sizes, SystemError, SystemRef, Violation,
 };
 
 /// The abilities of a system. A system names those that it implements:
@@ -38,6 +38,8 @@ pub struct Abilities<'a> {
     pub setup: Option<&'a dyn Setup>,
     /// Needed for the fault `membership`.
     pub membership: Option<&'a dyn DynamicMembership>,
+    /// Needed for the faults `wipe`, `upgrade` and `custom`, and an alternative to `membership`.
+    pub administration: Option<&'a dyn Administration>,
     /// Adds checks during a run in the sandbox.
     pub inspector: Option<&'a dyn Inspector>,
     /// Adds a check after a run in the sandbox.
@@ -60,6 +62,7 @@ impl Default for Abilities<'_> {
             installation: None,
             setup: None,
             membership: None,
+            administration: None,
             inspector: None,
             stored_data: None,
             simulator: None,
@@ -172,6 +175,14 @@ pub trait Installation {
     /// What is missing, and the command that installs it.
     fn prepare(&self, plan: &Plan) -> Result<(), SystemError>;
 
+    /// Only finds the programs of the servers, as for the version that a run upgrades to.
+    ///
+    /// # Errors
+    /// As for [`prepare`](Self::prepare).
+    fn find_programs(&self, plan: &Plan) -> Result<(), SystemError> {
+        self.prepare(plan)
+    }
+
     /// The names of the programs that `--binary` can replace.
     fn replaceable_programs(&self) -> &[String] {
         &[]
@@ -233,6 +244,43 @@ pub trait DynamicMembership {
     /// # Errors
     /// Why the cluster can't be reached.
     fn connect(&self, nodes: &Arc<[SocketAddr]>) -> Result<Box<dyn Membership>, SystemError>;
+}
+
+/// Changes a running cluster with commands on its hosts.
+pub trait Administration {
+    /// The names of its custom faults.
+    fn custom_faults(&self) -> Vec<String>;
+
+    /// By name: the nodes that a custom fault can target, as in [`ScheduleOptions::custom`](rashomon_nemesis::ScheduleOptions::custom).
+    ///
+    /// # Errors
+    /// Why they can't be determined.
+    fn custom_targets(&self, servers: u16, settings: &Settings) -> Result<BTreeMap<String, NodeSelector>, SystemError>;
+
+    /// The steps of a custom fault on a host, or without a name those that remove and add it as a member.
+    ///
+    /// # Errors
+    /// There is no such fault, or a template is wrong.
+    fn steps(&self, cluster: &Cluster<'_>, host: &Host, name: Option<&str>) -> Result<FaultSteps, SystemError>;
+
+    /// The same system, but it looks for its programs anew: in this version, or else in its own.
+    ///
+    /// # Errors
+    /// There is no such version.
+    fn in_version(&self, version: Option<&str>) -> Result<SystemRef, SystemError>;
+}
+
+/// The commands of a fault on one host.
+#[derive(Clone, Debug)]
+pub struct FaultSteps {
+    /// They begin the fault, and confirm it.
+    pub begin: Vec<SetupCommand>,
+    /// They end the fault.
+    pub end: Vec<SetupCommand>,
+    /// Whether the server may exit in between. It is started again afterwards.
+    pub may_exit: bool,
+    /// Whether the node is killed and prepared like a new one before `end`.
+    pub erases: bool,
 }
 
 /// Checks the servers while the workload runs.

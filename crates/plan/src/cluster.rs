@@ -85,6 +85,8 @@ pub struct Host {
     pub ip: IpAddr,
     /// Its folder for data: empty before the first start, and kept over restarts.
     pub data: PathBuf,
+    /// How often faults have deleted its data.
+    pub replacements: u32,
 }
 
 /// The nodes of a run that is being started.

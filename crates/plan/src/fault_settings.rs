@@ -2,11 +2,13 @@
 
 use std::convert::Infallible;
 use std::fmt;
+use std::path::PathBuf;
 use std::str::FromStr;
 
-use rashomon_nemesis::{RangeMs, ScheduleOptions};
+use rashomon_nemesis::{Event, FaultKind, NodeGroup, RangeMs, ScheduleOptions, Storms, UnknownEvent, Variant};
 use serde::{Deserialize, Serialize};
 
+use crate::quote;
 use crate::text::duration_argument;
 
 /// The settings of faults, besides their kinds.
@@ -24,6 +26,33 @@ pub struct FaultSettings {
     /// Whether partitions cut clients off together with the node that they use. Otherwise clients reach all nodes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub cuts_clients: bool,
+    /// A kind of fault that has some here is limited to them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub variants: Vec<Variant>,
+    /// What faults wait for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub when: Option<FaultTrigger>,
+    /// The maximum number of faults at the same time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub overlap: Option<u16>,
+    /// Periods with faults and without.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub storms: Option<Storms>,
+    /// The file from which the schedule was read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub schedule_file: Option<PathBuf>,
+    /// What the fault `upgrade` starts: a version, or another program as `NAME=PATH`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub upgrade_to: Option<String>,
+}
+
+/// The event that faults wait for: `sync`, `kill=leader-change`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct FaultTrigger {
+    /// The faults that wait; `None` for all.
+    pub kind: Option<FaultKind>,
+    /// What they wait for.
+    pub event: Event,
 }
 
 /// Which nodes faults target.
@@ -35,19 +64,49 @@ pub enum FaultTarget {
     Any,
     /// The node that is the leader or coordinator when the fault begins.
     Leader,
+    /// n1, then n2, and so on.
+    Rolling,
+    /// The links between the clients and all nodes.
+    Clients,
+    /// This many random nodes.
+    #[serde(untagged)]
+    Group(NodeGroup),
     /// One of the nodes with this role.
     #[serde(untagged)]
     Role(String),
 }
 
+impl FaultTarget {
+    /// The names of all targets that are no roles.
+    pub const NAMES: [&str; 8] = ["any", "leader", "one", "minority", "majority", "all", "rolling", "clients"];
+}
+
 impl FaultSettings {
+    /// Whether the simulation lacks one of the settings.
+    pub(crate) fn needs_real_servers(&self) -> bool {
+        !self.variants.is_empty() || !self.timing_options().is_empty()
+    }
+
+    fn timing_options(&self) -> String {
+        let storms =
+            |storms: Storms| format!("{}/{}", duration_argument(storms.storm_ms), duration_argument(storms.quiet_ms));
+        let options = [
+            ("fault-when", self.when.as_ref().map(ToString::to_string)),
+            ("fault-overlap", self.overlap.map(|overlap| overlap.to_string())),
+            ("fault-storms", self.storms.map(storms)),
+            ("schedule", self.schedule_file.as_ref().map(|path| path.display().to_string())),
+            ("upgrade-to", self.upgrade_to.clone()),
+        ];
+        options.into_iter().filter_map(|(name, value)| Some(format!(" --{name} {}", quote(&value?)))).collect()
+    }
+
     /// Whether nothing was chosen.
     #[must_use]
     pub fn is_default(&self) -> bool {
         *self == Self::default()
     }
 
-    /// The options on the command line, each with a space before it. Defaults are omitted.
+    /// The options on the command line, each with a space before it. Defaults and variants are omitted.
     pub fn options(&self) -> String {
         let target = match &self.target {
             FaultTarget::Any => String::new(),
@@ -56,7 +115,11 @@ impl FaultSettings {
         let option =
             |name: &str, ms: Option<u64>| ms.map_or(String::new(), |ms| format!(" --{name} {}", duration_argument(ms)));
         let clients = if self.cuts_clients { " --partition-clients" } else { "" };
-        target + &option("fault-duration", self.duration_ms) + &option("fault-gap", self.gap_ms) + clients
+        target
+            + &option("fault-duration", self.duration_ms)
+            + &option("fault-gap", self.gap_ms)
+            + clients
+            + &self.timing_options()
     }
 
     /// The minimum time before the first fault, if the settings determine it; otherwise 0.
@@ -72,10 +135,9 @@ impl FaultSettings {
     /// Applies these settings to the options for random schedules. If the times of faults are set, the cluster gets
     /// time to recover between them.
     pub fn apply(&self, options: ScheduleOptions) -> ScheduleOptions {
-        let options = match self.target {
-            FaultTarget::Any | FaultTarget::Role(_) => options,
-            FaultTarget::Leader => ScheduleOptions { leader_percent: 100, ..options },
-        };
+        let leader_percent = if self.target == FaultTarget::Leader { 100 } else { options.leader_percent };
+        let (lanes, variants, storms) = (self.overlap.unwrap_or(options.lanes), self.variants.clone(), self.storms);
+        let options = ScheduleOptions { leader_percent, lanes, variants, storms, ..options };
         if self.duration_ms.is_none() && self.gap_ms.is_none() {
             return options;
         }
@@ -87,7 +149,7 @@ impl FaultSettings {
         ScheduleOptions {
             duration_ms: self.duration_ms.map_or(options.duration_ms, exactly),
             quiet_ms: self.gap_ms.map_or(default_gap, exactly),
-            lanes: 1,
+            lanes: self.overlap.unwrap_or(1),
             companion_percent: 0,
             ..options
         }
@@ -101,6 +163,9 @@ impl fmt::Display for FaultSettings {
             FaultTarget::Any => {}
             FaultTarget::Role(role) => write!(f, ", all on the role {role}")?,
             FaultTarget::Leader => f.write_str(", all on the leader")?,
+            FaultTarget::Rolling => f.write_str(", on one node after the other")?,
+            FaultTarget::Clients => f.write_str(", all on the links of the clients")?,
+            FaultTarget::Group(group) => write!(f, ", each on {}", group.name())?,
         }
         if self.cuts_clients {
             f.write_str(", with clients on both sides of partitions")?;
@@ -108,9 +173,12 @@ impl fmt::Display for FaultSettings {
         if let Some(ms) = self.duration_ms {
             write!(f, ", {ms} ms each")?;
         }
-        match self.gap_ms {
-            Some(ms) => write!(f, ", {ms} ms apart"),
-            None => Ok(()),
+        if let Some(ms) = self.gap_ms {
+            write!(f, ", {ms} ms apart")?;
+        }
+        match self.timing_options().as_str() {
+            "" => Ok(()),
+            options => write!(f, ", with{options}"),
         }
     }
 }
@@ -120,6 +188,9 @@ impl fmt::Display for FaultTarget {
         f.write_str(match self {
             Self::Any => "any",
             Self::Leader => "leader",
+            Self::Rolling => "rolling",
+            Self::Clients => "clients",
+            Self::Group(group) => group.argument(),
             Self::Role(role) => role,
         })
     }
@@ -132,14 +203,33 @@ impl FromStr for FaultTarget {
         Ok(match name {
             "any" => Self::Any,
             "leader" => Self::Leader,
-            role => Self::Role(role.into()),
+            "rolling" => Self::Rolling,
+            "clients" => Self::Clients,
+            name => NodeGroup::named(name).map_or_else(|| Self::Role(name.into()), Self::Group),
         })
+    }
+}
+
+impl fmt::Display for FaultTrigger {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.kind.iter().try_for_each(|kind| write!(f, "{kind}="))?;
+        self.event.fmt(f)
+    }
+}
+
+impl FromStr for FaultTrigger {
+    type Err = UnknownEvent;
+
+    fn from_str(text: &str) -> Result<Self, UnknownEvent> {
+        let with_kind = text.split_once('=').and_then(|(kind, event)| Some((Some(kind.parse().ok()?), event)));
+        let (kind, event) = with_kind.unwrap_or((None, text));
+        Ok(Self { kind, event: event.parse()? })
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use rashomon_nemesis::{FaultKind, Schedule};
+    use rashomon_nemesis::Schedule;
 
     use super::*;
 

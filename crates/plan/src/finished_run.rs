@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rashomon_core::Time;
+use rashomon_core::{NodeId, Time};
 use rashomon_history::{Call, History, Operation};
 use rashomon_nemesis::Summary;
 use rashomon_report::Leadership;
@@ -43,6 +43,8 @@ pub struct FinishedRun {
     pub failed_helpers: Vec<String>,
     /// The nodes in whose name operations succeeded while they were paused or dead.
     pub bypassed_nodes: Vec<String>,
+    /// The nodes that had a damaged file.
+    pub damaged_nodes: Vec<DamagedNode>,
     /// Whether only the first process of each node was watched for crashes.
     pub is_untraced: bool,
 
@@ -64,6 +66,17 @@ pub struct FinishedRun {
     pub lamport: Option<Lamport>,
 }
 
+/// A node in which faults have damaged files.
+#[derive(Clone, Copy, Debug)]
+pub struct DamagedNode {
+    /// Its number.
+    pub node: NodeId,
+    /// How often its server exited with a damaged file, and got the file back.
+    pub refusals: usize,
+    /// Whether it did not recover, and was left out of the final reads.
+    pub is_retired: bool,
+}
+
 impl FinishedRun {
     /// A run in which nothing was observed besides the history.
     #[must_use]
@@ -83,6 +96,7 @@ impl FinishedRun {
             unexpected_exits: Vec::new(),
             failed_helpers: Vec::new(),
             bypassed_nodes: Vec::new(),
+            damaged_nodes: Vec::new(),
             is_untraced: false,
             wrong_exchange: None,
             clients_started_at: Time::ZERO,

@@ -34,8 +34,8 @@ mod text;
 mod verdict;
 
 pub use abilities::{
-    Abilities, Configuration, Definition, DynamicMembership, FinalReads, Guarantees, Health, Inspector, Installation,
-    PlantedBugs, Setup, StoppedNode, StoredData, UnfinishedWork,
+    Abilities, Administration, Configuration, Definition, DynamicMembership, FaultSteps, FinalReads, Guarantees,
+    Health, Inspector, Installation, PlantedBugs, Setup, StoppedNode, StoredData, UnfinishedWork,
 };
 pub use access::{Access, AccessError, Login, http_client};
 pub use check_result::CheckResult;
@@ -43,8 +43,8 @@ pub use client::{
     Client, ClientConfig, Future, HealthProbe, Membership, NeverPaused, NodeRole, NodeStatus, PauseGate, SharedState,
 };
 pub use cluster::{Cluster, Host, Layout, SetupCommand, Sizes};
-pub use fault_settings::{FaultSettings, FaultTarget};
-pub use finished_run::{Check, FinishedRun, Violation};
+pub use fault_settings::{FaultSettings, FaultTarget, FaultTrigger};
+pub use finished_run::{Check, DamagedNode, FinishedRun, Violation};
 pub use hosts::{HostCommands, Hosts};
 pub use locks::LockSettings;
 pub use options::{PlanError, TestOptions};

@@ -6,14 +6,15 @@ use std::time::Duration;
 
 use rashomon_core::NodeId;
 use rashomon_history::Call;
-use rashomon_nemesis::{FaultKind, Schedule};
+use rashomon_nemesis::{FaultKind, Schedule, Selection};
 use rashomon_workloads::{Generator, Parameters, RequestedConsistency, Role, UnknownWorkload, WorkloadRef};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::text::duration_argument;
 use crate::{
-    Environment, FaultSettings, Hosts, Layout, Script, Setting, Settings, Simulation, SystemError, SystemRef, quote,
+    Environment, FaultSettings, Hosts, Installation, Layout, Script, Setting, Settings, Simulation, SystemError,
+    SystemRef, quote,
 };
 
 /// The version of the format of `plan.json`. It increases if older versions would misunderstand a plan.
@@ -125,10 +126,7 @@ impl Plan {
     /// The kinds of faults as on the command line.
     #[must_use]
     pub fn nemesis_text(&self) -> String {
-        if self.nemesis.is_empty() {
-            return "none".into();
-        }
-        self.nemesis.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+        Selection { kinds: self.nemesis.clone(), variants: self.faults.variants.clone() }.to_string()
     }
 
     /// The command that creates this plan again.
@@ -139,7 +137,9 @@ impl Plan {
         }
         let mut command =
             format!("rashomon test {} --workload {}", quote(self.system.argument()), self.workload.name());
-        command.push_str(&format!(" --nemesis {}", self.nemesis_text()));
+        if self.faults.schedule_file.is_none() {
+            command.push_str(&format!(" --nemesis {}", quote(&self.nemesis_text())));
+        }
         let sizes = self.system.sizes(self.workload, &self.settings);
         match &self.hosts {
             Some(hosts) => command.push_str(&hosts.options()),
@@ -244,7 +244,31 @@ impl Plan {
     /// # Errors
     /// What is missing, and the command that installs it.
     pub fn prepare(&self) -> Result<(), SystemError> {
-        self.system.abilities().installation.map_or(Ok(()), |installation| installation.prepare(self))
+        self.system.abilities().installation.map_or(Ok(()), |installation| installation.prepare(self))?;
+        let is_installed =
+            |plan: Self| plan.system.abilities().installation.map_or(Ok(()), |it| it.find_programs(&plan));
+        self.upgraded()?.map_or(Ok(()), is_installed)
+    }
+
+    /// The plan for the nodes that the fault `upgrade` has restarted; `None` without `--upgrade-to`.
+    ///
+    /// # Errors
+    /// The system has no such version or program.
+    pub fn upgraded(&self) -> Result<Option<Self>, SystemError> {
+        let Some(target) = &self.faults.upgrade_to else { return Ok(None) };
+        let abilities = self.system.abilities();
+        let administration = abilities.administration.ok_or("only a system with a description can be upgraded")?;
+        let (version, programs) = match target.split_once('=') {
+            None => (Some(target.as_str()), BTreeMap::new()),
+            Some((name, path)) => {
+                let known = abilities.installation.map(Installation::replaceable_programs).unwrap_or_default();
+                if !known.iter().any(|known| known == name) {
+                    return Err(format!("{name} is not in `install.binaries` of the description").into());
+                }
+                (None, self.programs.clone().into_iter().chain([(name.into(), path.into())]).collect())
+            }
+        };
+        Ok(Some(Self { system: administration.in_version(version)?, programs, ..self.clone() }))
     }
 
     /// The version of the system on this machine, as far as it is known without running a node.

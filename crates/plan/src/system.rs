@@ -13,7 +13,8 @@ use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 use crate::{
-    Abilities, Client, ClientConfig, Cluster, Definition, Host, Plan, PlantedBugs, Setting, Settings, Simulator, Sizes,
+    Abilities, Administration, Client, ClientConfig, Cluster, Definition, Host, Plan, PlantedBugs, Setting, Settings,
+    Simulator, Sizes,
 };
 
 /// Why a system can't do something, in a sentence that says what to do.
@@ -140,6 +141,12 @@ impl SystemRef {
     #[must_use]
     pub fn bugs(&self) -> Vec<BugDescription> {
         self.abilities().planted_bugs.map(PlantedBugs::bugs).unwrap_or_default()
+    }
+
+    /// The faults that its description defines.
+    #[must_use]
+    pub fn custom_faults(&self) -> Vec<String> {
+        self.abilities().administration.map(Administration::custom_faults).unwrap_or_default()
     }
 
     /// The system as plans store it: its [`Definition`], or else its name.

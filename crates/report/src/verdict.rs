@@ -270,6 +270,8 @@ impl KnownKind {
     pub const NO_RECOVERY: &str = "no recovery";
     /// The name of [`KnownKind::ErrorInLog`].
     pub const ERROR_IN_LOG: &str = "error in the log";
+    /// The name of [`KnownKind::LostWrite`].
+    pub const LOST_WRITE: &str = "lost write";
 
     /// Parses the `kind` of an anomaly. No other code compares these names.
     #[must_use]
@@ -278,7 +280,7 @@ impl KnownKind {
             Self::CRASH => Self::Crash,
             Self::NO_RECOVERY => Self::NoRecovery,
             Self::ERROR_IN_LOG => Self::ErrorInLog,
-            "lost write" => Self::LostWrite,
+            Self::LOST_WRITE => Self::LostWrite,
             "lost" => Self::LostChange,
             "stale read" => Self::StaleRead,
             "fencing token given twice" | "fencing tokens not in order" | "fencing token changed while held" => {

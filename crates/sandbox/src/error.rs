@@ -48,6 +48,12 @@ pub enum SandboxError {
         "can't change the clock of {node}: its processes are not traced; see `trace` in docs/reference/description.md"
     )]
     ClockWithoutTrace { node: NodeId },
+    #[error("can't mount the disks that power losses and disk errors need: {error}; leave out these faults, run as root, or fix it with: {}", self.fix().unwrap_or_default())]
+    NoFuse { error: io::Error },
+    #[error("{node} has no disk that can fail")]
+    NoDisk { node: NodeId },
+    #[error("can't queue packets to delay or lose them: {error}; fix it with: {}", self.fix().unwrap_or_default())]
+    NoPacketQueue { error: io::Error },
     #[error("{node} is still there {deadline_ms} ms after SIGKILL")]
     NotDead { node: NodeId, deadline_ms: u128 },
 }
@@ -68,7 +74,10 @@ impl SandboxError {
             Self::NoNamespaces { .. } => namespace_fix().map(|(_, fix)| fix),
             Self::Program { .. } => Some("sudo modprobe -a bridge veth"),
             Self::Iptables { .. } => Some("sudo modprobe -a nf_tables nft_compat ip_tables iptable_filter"),
+            Self::NoFuse { .. } => Some("sudo modprobe fuse && sudo chmod 666 /dev/fuse"),
+            Self::NoPacketQueue { .. } => Some("sudo modprobe -a nfnetlink_queue xt_NFQUEUE"),
             Self::NoProc { .. }
+            | Self::NoDisk { .. }
             | Self::ManyThreads { .. }
             | Self::NodeCount { .. }
             | Self::Io { .. }

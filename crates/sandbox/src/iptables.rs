@@ -14,6 +14,8 @@ use super::NetNamespace;
 
 /// All rules are in this chain, so that rules of the tested system are not affected.
 const CHAIN: &str = "RASHOMON";
+/// Comes after [`CHAIN`], so packets that a partition drops are not queued.
+const QUEUE_CHAIN: &str = "RASHOMON-QUEUE";
 /// Clients that a partition separates from some nodes, too, connect from [`client_address_for`] their node.
 const WITH_CLIENTS: Ipv4Addr = Ipv4Addr::new(255, 255, 254, 255);
 
@@ -79,6 +81,20 @@ pub(crate) fn render_rules(senders: &[Ipv4Addr], hook: bool) -> String {
     }
     rules.push_str("COMMIT\n");
     rules
+}
+
+/// Like [`render_rules`], but hands the packets from these addresses or networks to queue 0. Packets that the host sends to
+/// itself are left alone: that is how duplicates arrive.
+#[must_use]
+pub(crate) fn render_queue_rules(senders: &[String], hook: bool) -> String {
+    let mut rules = format!("*filter\n:{QUEUE_CHAIN} - [0:0]\n");
+    if hook {
+        let _ = writeln!(rules, "-A INPUT ! -i lo -j {QUEUE_CHAIN}");
+    }
+    for sender in senders {
+        let _ = writeln!(rules, "-A {QUEUE_CHAIN} -s {sender} -j NFQUEUE --queue-num 0 --queue-bypass");
+    }
+    rules + "COMMIT\n"
 }
 
 /// Parses the counters of the chain from the output of `iptables-save -c`.

@@ -16,14 +16,15 @@
 //! 2. [`Sandbox::build`] creates the network and the folders. It returns the sandbox and a channel that reports nodes
 //!    that ended although they were not killed.
 //! 3. [`Sandbox::launch`] starts a node for the first time. [`Sandbox::node`] returns the [`Node`], which can be killed,
-//!    paused and restarted, and whose clock can be changed. [`Sandbox::drop_packets`] cuts links between nodes.
+//!    paused and restarted, and whose clock can be changed. [`Sandbox::drop_packets`] cuts links between nodes,
+//!    and [`Sandbox::disturb_packets`] makes them slow or lossy. With [`Node::mount_disk`], a node can lose what it has not synced.
 //! 4. [`Sandbox::shut_down`] kills all nodes. The rest disappears with the controller, however that ends.
 //!
 //! A node is every process in its network namespace, so faults also reach daemons. The controller traces these processes to learn
 //! when one of them crashes.
 //!
 //! Nothing is visible outside: network namespaces are file descriptors, and interfaces and rules exist inside them. So
-//! two runs do not disturb each other, and there is nothing to clean up. The only mount, `/proc`, is in a private mount
+//! two runs do not disturb each other, and there is nothing to clean up. All mounts are in a private mount
 //! namespace. `/run` is not changed: results may be there.
 //!
 //! For an ordinary user all of this happens in a user namespace, in which the user is called root. Files that are
@@ -42,6 +43,7 @@ mod listening;
 mod namespace;
 mod node;
 mod outer;
+mod packets;
 mod partitions;
 mod processes;
 mod sandbox;
@@ -53,6 +55,7 @@ pub use error::SandboxError;
 pub use iptables::{IptablesError, client_address_for};
 pub use namespace::NetNamespace;
 pub use node::{Node, NodeCommand, UnexpectedExit, exit_code, last_lines, quote};
+pub use packets::{Disturbance, HostLink};
 pub use partitions::Links;
 pub use processes::{Processes, SignalError};
 pub use sandbox::Sandbox;

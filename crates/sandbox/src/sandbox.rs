@@ -8,7 +8,7 @@ use std::net::Ipv4Addr;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::Mutex;
+use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use rashomon_core::NodeId;
@@ -17,6 +17,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use super::identity::add_host_names;
 use super::iptables::Iptables;
 use super::node::Node;
+use super::packets::PacketQueues;
 use super::partitions::Partitions;
 use super::{Inside, NetNamespace, NodeCommand, SandboxError, UnexpectedExit, client_address_for};
 
@@ -24,13 +25,14 @@ use super::{Inside, NetNamespace, NodeCommand, SandboxError, UnexpectedExit, cli
 #[derive(Debug)]
 pub struct Sandbox {
     pub(super) partitions: Mutex<Partitions>,
+    pub(super) packet_queues: OnceLock<PacketQueues>,
     pub(super) iptables: Iptables,
     nodes: BTreeMap<NodeId, Node>,
     tcp_rto_max_ms: Option<u32>,
 }
 
 const BRIDGE: &str = "rashomon";
-const MAX_NODES: u16 = 200;
+pub(super) const MAX_NODES: u16 = 200;
 /// TCP waits longer and longer before it retries: after a cut of 10 s, connections only recovered 3.4 s after the cut
 /// had ended. With this limit it took 0.9 s.
 const TCP_RTO_MAX_MS: u32 = 1000;
@@ -72,7 +74,16 @@ impl Sandbox {
         }
         add_host_names(NodeId::all(nodes), folder).map_err(SandboxError::io("give the nodes their host names"))?;
         let iptables = inside.tools.iptables.clone();
-        Ok((Self { partitions: Mutex::default(), iptables, nodes: built, tcp_rto_max_ms }, exits_out))
+        Ok((
+            Self {
+                partitions: Mutex::default(),
+                packet_queues: OnceLock::new(),
+                iptables,
+                nodes: built,
+                tcp_rto_max_ms,
+            },
+            exits_out,
+        ))
     }
 
     /// Moves the address [`client_address_for`] a node to a host of its own, for client programs that can't choose their address.
@@ -112,7 +123,8 @@ impl Sandbox {
 
     /// Starts a node for the first time. Every later start uses the same command.
     pub fn launch(&self, node: NodeId, command: NodeCommand) -> Result<(), SandboxError> {
-        self.node(node)?.launch(command)
+        let node = self.node(node)?;
+        node.set_command(command).and_then(|()| node.start())
     }
 
     /// Starts an additional process on a node's host. The caller must wait for it. Its output is appended to `log`.
@@ -139,9 +151,9 @@ impl Sandbox {
         self.nodes.values().map(|node| node.processes().cpu_wait()).collect()
     }
 
-    /// Kills all processes of all nodes. They are not reported as unexpected exits.
+    /// Kills all processes of all nodes, and unmounts their disks. They are not reported as unexpected exits.
     pub fn shut_down(&self) -> Result<(), SandboxError> {
-        self.at_once(self.nodes(), Node::kill).map(drop)
+        self.at_once(self.nodes(), |node| node.kill().and(node.unmount_disk())).map(drop)
     }
 
     /// The processes, the network and the clock of a node.
@@ -162,6 +174,13 @@ impl Sandbox {
             let results = threads.into_iter().map(|thread| thread.join());
             results.map(|result| result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
         })
+    }
+}
+
+impl Drop for Sandbox {
+    /// The data of a cluster that did not start may explain why.
+    fn drop(&mut self) {
+        self.nodes.values().for_each(|node| drop(node.unmount_disk()));
     }
 }
 

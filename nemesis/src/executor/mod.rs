@@ -24,6 +24,8 @@ pub struct Executor {
     events: Vec<FaultEvent>,
     summary: Summary,
     is_finishing: bool,
+    /// What it means if other faults leave a fault nothing to do.
+    if_nothing_to_do: fn(String) -> Effect,
 }
 
 /// The faults that have started and not ended, by number. Faults may overlap.
@@ -107,7 +109,19 @@ impl Executor {
             events: Vec::new(),
             summary: Summary { kinds },
             is_finishing: false,
+            if_nothing_to_do: Effect::Contradicted,
         }
+    }
+
+    /// A fault that other faults leave nothing to do is only not confirmed, instead of failed. In a real run, a failed fault
+    /// makes the verdict `unknown`.
+    pub(crate) fn allowing_overlaps(self) -> Self {
+        Self { if_nothing_to_do: Effect::Missing, ..self }
+    }
+
+    /// Adds a step to the schedule.
+    pub(crate) fn insert(&mut self, step: Step) {
+        self.steps.insert(self.steps.partition_point(|other| *other < step), step);
     }
 
     /// The time of the next step, in milliseconds since the start of the schedule.
@@ -132,7 +146,10 @@ impl Executor {
     ) -> Option<Vec<FaultCommand>> {
         let kind = fault.kind();
         let mut targets = fault.targets(leader, self.active.cluster_size);
-        let commands = fault.start(&targets, &self.active);
+        let commands = match leader {
+            None if fault.wants_leader() && fault.has_fixed_targets() => Err("no leader is known".into()),
+            _ => fault.start(&targets, &self.active),
+        };
         if commands.is_err() && kind.info().needs_working_cluster {
             // A request that was never sent needs no undoing.
             targets = Targets::default();
@@ -148,7 +165,7 @@ impl Executor {
         let active =
             ActiveFault { fault: fault.clone(), targets, effect: None, description: String::new(), has_failed: false };
         self.active.faults.insert(number, active);
-        commands.map_err(|reason| self.observe(number, Effect::Contradicted(reason))).ok()
+        commands.map_err(|reason| self.observe(number, (self.if_nothing_to_do)(reason))).ok()
     }
 
     /// Reports the result of the commands that start a fault: what they did, or why one failed.
@@ -293,6 +310,12 @@ impl ActiveFaults {
     #[must_use]
     pub fn down(&self) -> BTreeSet<NodeId> {
         self.nodes_in(&[NodeState::Down, NodeState::PoweredOff])
+    }
+
+    /// The nodes that are down or paused.
+    #[must_use]
+    pub fn not_running(&self) -> BTreeSet<NodeId> {
+        self.nodes_in(&[NodeState::Down, NodeState::PoweredOff, NodeState::Paused])
     }
 
     /// Starts those of these nodes that no fault keeps down or would make exit again. Nodes that a fault pauses are paused again.

@@ -52,13 +52,17 @@ fn disk(numbers: &[u16], failure: DiskFailure) -> Fault {
     Fault::Disk(Disk { nodes: at(numbers), failure })
 }
 
-fn clock(number: u16, ahead_ms: u32, rate_ppm: i32) -> Fault {
-    Fault::Clock(Clock { nodes: at(&[number]), skew: ClockSkew { ahead_ms, rate_ppm } })
+fn clock(number: u16, ahead_ms: i32, rate_ppm: i32) -> Fault {
+    Fault::Clock(Clock {
+        nodes: at(&[number]),
+        skew: ClockSkew { ahead_ms, rate_ppm, strobe: None },
+        jumps_back: false,
+    })
 }
 
 #[test]
 fn the_description_names_the_leader() {
-    let leader = Fault::Power(Power(NodeSelector { group: NodeGroup::Leader, ..at(&[1]) }));
+    let leader = Fault::Power(Power { nodes: NodeSelector { group: NodeGroup::Leader, ..at(&[1]) }, is_torn: false });
     let mut cluster = cluster(3);
     cluster.executor.start(7, &leader, Some(NodeId(2)), "");
     assert_eq!(cluster.last_detail(), "the leader (n2)");
@@ -88,8 +92,8 @@ fn a_fault_is_confirmed_once_and_a_contradiction_is_final() {
 fn servers_start_when_no_fault_keeps_them_down() {
     let mut cluster = cluster(3);
     assert_eq!(cluster.begin(Fault::Kill(Kill(at(&[1, 2])))), "kill n1, n2");
-    assert_eq!(cluster.begin(Fault::Power(Power(at(&[2, 3])))), "power off n2, n3");
-    assert_eq!(cluster.begin(Fault::Power(Power(at(&[2])))), "not: n2 already without power");
+    assert_eq!(cluster.begin(Fault::Power(Power { nodes: at(&[2, 3]), is_torn: false })), "power off n2, n3");
+    assert_eq!(cluster.begin(Fault::Power(Power { nodes: at(&[2]), is_torn: false })), "not: n2 already without power");
     assert_eq!(cluster.begin(Fault::Kill(Kill(at(&[3])))), "not: n3 already down");
     assert_eq!(cluster.begin(Fault::Pause(Pause(at(&[3])))), "not: n3 already down or paused");
     assert_eq!(cluster.end(0), "start n1");

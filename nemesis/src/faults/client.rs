@@ -7,26 +7,18 @@ use rashomon_core::{NodeId, Rng};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ActiveFaults, Clients, Confirmation, Fault, FaultCommand, FaultGenerator, FaultInfo, FaultType, ScheduleOptions,
-    Selector, Targets,
+    ActiveFaults, Clients, Fault, FaultCommand, FaultGenerator, FaultInfo, FaultType, ScheduleOptions, Selector,
+    Targets,
 };
 
 pub(super) const INFO: FaultInfo = FaultInfo {
     name: "client",
     description: "pause clients for longer than their leases, then resume them",
-    min_nodes: 1,
-    is_simulated_only: false,
     host_commands: Some(&[]),
-    is_opt_in: false,
-    needs_working_cluster: false,
-    restarts_nodes: false,
-    may_lose_data: false,
-    confirmation: Confirmation::Commands,
-    participle: None,
     explain: |parts| format!("{} paused{}", parts.subject_was(), parts.duration),
     colors: ["#7d6660", "#bfa59e"],
-    halt: None,
     generator,
+    ..FaultInfo::DEFAULT
 };
 
 /// Pauses these clients, like a long garbage collection.

@@ -6,30 +6,59 @@ use std::fmt;
 use rashomon_core::{NodeId, Rng, list_nodes};
 use serde::{Deserialize, Serialize};
 
+use crate::variant::{Amount, Parameter};
 use crate::{
-    ActiveFaults, Confirmation, Fault, FaultCommand, FaultGenerator, FaultInfo, FaultType, NodeSelector,
-    ScheduleOptions, Selector, Targets,
+    ActiveFaults, Fault, FaultCommand, FaultGenerator, FaultInfo, FaultType, NodeSelector, ScheduleOptions, Selector,
+    Targets, VariantInfo,
 };
 
 pub(super) const INFO: FaultInfo = FaultInfo {
     name: "clock",
-    description: "wall clocks that jump ahead and run faster or slower; simulated servers have no other clock",
-    min_nodes: 1,
-    is_simulated_only: false,
-    host_commands: None,
-    is_opt_in: false,
-    needs_working_cluster: false,
-    restarts_nodes: false,
-    may_lose_data: false,
-    confirmation: Confirmation::Commands,
-    participle: None,
+    description: "wrong wall clocks; simulated servers have no other clock",
     explain: |parts| format!("{} had a wrong clock", parts.subject),
     colors: ["#b8a400", "#e0d23c"],
-    halt: None,
     generator,
+    variants: &[
+        VariantInfo {
+            parameter: Parameter::Amount(&OFFSET),
+            ..VariantInfo::plain("jump", "the clock jumps ahead or back, by up to 2s", |nodes, variant, rng| {
+                let ahead_ms = variant.amount().unwrap_or_else(|| signed(100, 2000, rng));
+                temporary(nodes, ClockSkew { ahead_ms, ..ClockSkew::default() })
+            })
+        },
+        VariantInfo {
+            parameter: Parameter::Amount(&RATE),
+            ..VariantInfo::plain("drift", "the clock runs faster or slower, by up to 10%", |nodes, variant, rng| {
+                let rate_ppm = variant.amount().unwrap_or_else(|| signed(10, 100, rng) * 1000);
+                temporary(nodes, ClockSkew { rate_ppm, ..ClockSkew::default() })
+            })
+        },
+        VariantInfo {
+            parameter: Parameter::Amount(&OFFSET),
+            ..VariantInfo::plain(
+                "strobe",
+                "the clock jumps forth and back by up to 2s, every 1 to 268 ms",
+                |nodes, variant, rng| {
+                    let ahead_ms = variant.amount().unwrap_or_else(|| signed(100, 2000, rng));
+                    let strobe = Some(Strobe { ahead_ms, every_ms: rng.pick(&[1, 8, 67, 268]) });
+                    temporary(nodes, ClockSkew { strobe, ..ClockSkew::default() })
+                },
+            )
+        },
+    ],
+    ..FaultInfo::DEFAULT
 };
 
-/// Some clocks jump forward, and then run faster or slower for some time. A clock never jumps back.
+const OFFSET: Amount = Amount {
+    name: "DURATION",
+    units: &[("ms", 1.0), ("s", 1e3), ("m", 6e4), ("h", 3.6e6)],
+    range: -1_800_000_000..=1_800_000_000,
+    expected: "-500h to 500h, in ms, s, m or h",
+};
+const RATE: Amount =
+    Amount { name: "PERCENT", units: &[("%", 1e4)], range: -990_000..=10_000_000, expected: "-99% to 1000%" };
+
+/// Some clocks jump, and then are wrong for some time. A simulated clock never jumps back.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Clock {
     /// The nodes whose clocks are wrong.
@@ -38,15 +67,30 @@ pub struct Clock {
     /// The error of the clocks.
     #[serde(rename = "trouble")]
     pub skew: ClockSkew,
+    /// Whether the jump is taken back at the end.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub jumps_back: bool,
 }
 
 /// The error of a clock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ClockSkew {
-    /// The jump forward at the start of the fault, in milliseconds.
-    pub ahead_ms: u32,
+    /// The jump at the start of the fault, in milliseconds.
+    pub ahead_ms: i32,
     /// The microseconds that the clock gains or loses per second.
     pub rate_ppm: i32,
+    /// Further jumps while the fault lasts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub strobe: Option<Strobe>,
+}
+
+/// A clock that keeps jumping forth and back.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Strobe {
+    /// The size of each jump in milliseconds.
+    pub ahead_ms: i32,
+    /// The time between two jumps in milliseconds.
+    pub every_ms: u32,
 }
 
 impl FaultType for Clock {
@@ -55,21 +99,20 @@ impl FaultType for Clock {
     }
 
     fn start(&self, targets: &Targets, others: &ActiveFaults) -> Result<Vec<FaultCommand>, String> {
-        let jump = FaultCommand::JumpClocks { nodes: targets.nodes.clone(), ahead_ms: self.skew.ahead_ms };
-        let jump = (self.skew.ahead_ms > 0).then_some(jump);
-        Ok(jump.into_iter().chain([rates(clocks(others).chain([(self, targets)]))]).collect())
+        Ok(self.commands(targets, self.skew.ahead_ms, &Vec::from_iter(clocks(others).chain([(self, targets)]))))
     }
 
-    fn end(&self, _targets: &Targets, others: &ActiveFaults) -> Vec<FaultCommand> {
-        vec![rates(clocks(others))]
+    fn end(&self, targets: &Targets, others: &ActiveFaults) -> Vec<FaultCommand> {
+        let ahead_ms = if self.jumps_back { self.skew.ahead_ms.saturating_neg() } else { 0 };
+        self.commands(targets, ahead_ms, &Vec::from_iter(clocks(others)))
     }
 
     fn without(&self, gone: NodeId) -> Option<Fault> {
         Some(Fault::Clock(Self { nodes: self.nodes.without(gone)?, ..*self }))
     }
 
-    fn for_node(&self, node: NodeId, _count: u16) -> Option<Fault> {
-        Some(Fault::Clock(Self { nodes: node.into(), ..*self }))
+    fn for_nodes(&self, nodes: NodeSelector, _count: u16) -> Option<Fault> {
+        Some(Fault::Clock(Self { nodes, ..*self }))
     }
 
     fn describe(&self, targets: &Targets) -> String {
@@ -79,6 +122,31 @@ impl FaultType for Clock {
     fn breaks_timing(&self) -> bool {
         true
     }
+
+    fn needs_real_servers(&self) -> bool {
+        self.jumps_back || self.skew.ahead_ms < 0 || self.skew.strobe.is_some()
+    }
+}
+
+impl Clock {
+    /// Makes the targets jump, and gives all clocks the errors of the active faults.
+    fn commands(&self, targets: &Targets, ahead_ms: i32, active: &[(&Self, &Targets)]) -> Vec<FaultCommand> {
+        let jump = (ahead_ms != 0).then(|| FaultCommand::JumpClocks { nodes: targets.nodes.clone(), ahead_ms });
+        let rates = (self.skew.rate_ppm != 0 || !self.jumps_back).then(|| rates(active.iter().copied()));
+        let strobes = active
+            .iter()
+            .flat_map(|(clock, targets)| targets.nodes.iter().filter_map(|node| Some((*node, clock.skew.strobe?))));
+        let strobes = self.skew.strobe.map(|_| FaultCommand::StrobeClocks(strobes.collect()));
+        [jump, rates, strobes].into_iter().flatten().collect()
+    }
+}
+
+fn temporary(nodes: NodeSelector, skew: ClockSkew) -> Fault {
+    Fault::Clock(Clock { nodes, skew, jumps_back: true })
+}
+
+fn signed(min: u64, max: u64, rng: &mut Rng) -> i32 {
+    rng.between(min, max) as i32 * rng.pick(&[1, -1])
 }
 
 fn clocks(faults: &ActiveFaults) -> impl Iterator<Item = (&Clock, &Targets)> {
@@ -100,14 +168,14 @@ fn rates<'a>(faults: impl Iterator<Item = (&'a Clock, &'a Targets)>) -> FaultCom
     FaultCommand::ClockRates(rates)
 }
 
-/// In half of the cases the clock also jumps.
+/// For simulated servers. In half of the cases the clock also jumps.
 fn generator(options: &ScheduleOptions, _rng: &mut Rng) -> Box<dyn FaultGenerator> {
     let (max_rate_ppm, max_ahead_ms) = (u64::from(options.clock_rate_ppm), u64::from(options.clock_ahead_ms));
     NodeSelector::generator(options.nodes, move |nodes, rng| {
         let rate_ppm = rng.between(max_rate_ppm / 10, max_rate_ppm) as i32;
-        let ahead_ms = if rng.chance(50) { rng.between(0, max_ahead_ms) as u32 } else { 0 };
-        let skew = ClockSkew { ahead_ms, rate_ppm: if rng.chance(50) { rate_ppm } else { -rate_ppm } };
-        Fault::Clock(Clock { nodes, skew })
+        let ahead_ms = if rng.chance(50) { rng.between(0, max_ahead_ms) as i32 } else { 0 };
+        let skew = ClockSkew { ahead_ms, rate_ppm: if rng.chance(50) { rate_ppm } else { -rate_ppm }, strobe: None };
+        Fault::Clock(Clock { nodes, skew, jumps_back: false })
     })
 }
 
@@ -116,12 +184,21 @@ impl fmt::Display for ClockSkew {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let percent = f64::from(self.rate_ppm.unsigned_abs()) / 10_000.0;
         let change = if self.rate_ppm < 0 { "slower" } else { "faster" };
-        match (self.ahead_ms, self.rate_ppm) {
-            (0, 0) => f.write_str("correct"),
-            (0, _) => write!(f, "{percent}% {change}"),
-            (ahead, 0) => write!(f, "{ahead} ms ahead"),
-            (ahead, _) => write!(f, "{ahead} ms ahead, {percent}% {change}"),
-        }
+        let side = if self.ahead_ms < 0 { "behind" } else { "ahead" };
+        let parts = [
+            (self.ahead_ms != 0).then(|| format!("{} ms {side}", self.ahead_ms.unsigned_abs())),
+            (self.rate_ppm != 0).then(|| format!("{percent}% {change}")),
+            self.strobe.map(|strobe| strobe.to_string()),
+        ];
+        let parts = Vec::from_iter(parts.into_iter().flatten());
+        f.write_str(if parts.is_empty() { "correct" } else { "" })?;
+        f.write_str(&parts.join(", "))
+    }
+}
+
+impl fmt::Display for Strobe {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "jumping by {} ms and back every {} ms", self.ahead_ms, self.every_ms)
     }
 }
 
@@ -137,9 +214,10 @@ mod tests {
 
     #[test]
     fn clock_errors_are_shown_in_milliseconds_and_percent() {
-        let shown = |ahead_ms, rate_ppm| ClockSkew { ahead_ms, rate_ppm }.to_string();
+        let shown = |ahead_ms, rate_ppm| ClockSkew { ahead_ms, rate_ppm, strobe: None }.to_string();
         assert_eq!(shown(300, 50_000), "300 ms ahead, 5% faster");
         assert_eq!(shown(0, -2_500), "0.25% slower");
         assert_eq!(shown(20, 0), "20 ms ahead");
+        assert_eq!(shown(-20, 0), "20 ms behind");
     }
 }

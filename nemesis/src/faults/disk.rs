@@ -1,4 +1,4 @@
-//! Disks are slow, fail to sync, are full, or flip a bit.
+//! Disks are slow, fail, are full, or damage files.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,31 +7,63 @@ use rashomon_core::{Deck, NodeId, Rng, list_nodes};
 use serde::{Deserialize, Serialize};
 
 use crate::targets::random_node;
+use crate::variant::{Amount, MICROSECONDS, Parameter, Variant};
 use crate::{
     ActiveFaults, Confirmation, Fault, FaultCommand, FaultGenerator, FaultInfo, FaultType, NodeGroup, NodeSelector,
-    NodeState, ScheduleOptions, Selector, Targets,
+    NodeState, ScheduleOptions, Selector, Targets, VariantInfo,
 };
 
 pub(super) const INFO: FaultInfo = FaultInfo {
     name: "disk",
-    description: "slow or failing syncs, full disks, and bit flips on the disk of one node (simulated only)",
-    min_nodes: 1,
-    is_simulated_only: true,
-    host_commands: None,
-    is_opt_in: false,
-    needs_working_cluster: false,
-    restarts_nodes: false,
+    description: "slow, failing and full disks; with three or more nodes also damaged files, always on the same minority",
     may_lose_data: true,
-    confirmation: Confirmation::Commands,
-    participle: None,
+    confirmation: Confirmation::Counter {
+        counted: "disk requests delayed or failed",
+        missing: "the server did not use its disk",
+    },
     explain: |parts| {
         format!("{} had trouble with {} disk", parts.subject, if parts.is_plural { "their" } else { "its" })
     },
     colors: ["#8a6d1d", "#c7a23c"],
-    halt: None,
     generator,
+    variants: &[
+        VariantInfo {
+            parameter: Parameter::Amount(&SYNC_DELAY),
+            ..VariantInfo::plain("slow-sync", "each sync takes longer, by up to 500ms", |nodes, variant, rng| {
+                let us = variant.amount().unwrap_or_else(|| rng.pick(&[5_000, 25_000, 100_000, 500_000]));
+                disk(nodes, DiskFailure::SlowSync { us: us.unsigned_abs() })
+            })
+        },
+        VariantInfo::plain("sync-error", "syncs fail with EIO; at the end the node loses power", |nodes, _, _| {
+            disk(nodes, DiskFailure::SyncError)
+        }),
+        VariantInfo::plain(
+            "io-error",
+            "reads, writes and syncs fail with EIO; at the end the node restarts",
+            |nodes, _, _| disk(nodes, DiskFailure::IoError),
+        ),
+        VariantInfo::plain("full", "writes fail with ENOSPC; at the end the node restarts", |nodes, _, _| {
+            disk(nodes, DiskFailure::Full)
+        }),
+        damage("bit-flip", "one bit of a file changes while the node is down", |nodes, variant, _| {
+            damaged(nodes, variant, DamageKind::BitFlip)
+        }),
+        damage("truncate", "a file loses its end while the node is down", |nodes, variant, _| {
+            damaged(nodes, variant, DamageKind::Truncate)
+        }),
+        damage("delete", "a file is deleted while the node is down", |nodes, variant, _| {
+            damaged(nodes, variant, DamageKind::Delete)
+        }),
+        damage("outdated", "a file is replaced by an older copy while the node is down", |nodes, variant, _| {
+            damaged(nodes, variant, DamageKind::Outdated)
+        }),
+    ],
+    ..FaultInfo::DEFAULT
 };
 
+/// A process can't be killed or paused while it waits for a sync.
+const SYNC_DELAY: Amount =
+    Amount { name: "DURATION", units: MICROSECONDS, range: 1..=4_000_000, expected: "1us to 4s" };
 /// The smallest cluster in which a majority remains without one node.
 const NODES_TO_FLIP: u16 = 3;
 
@@ -47,7 +79,7 @@ pub struct Disk {
 }
 
 /// A disturbance of a disk.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DiskFailure {
     /// Every sync takes longer.
@@ -60,8 +92,36 @@ pub enum DiskFailure {
     SyncError,
     /// The disk is full. The server must exit, and is restarted when the fault ends.
     Full,
-    /// One bit of the durable data changes. The server is killed at once, and reads the data when it restarts.
+    /// One bit of the durable data of a simulated server changes. It is killed at once, and reads the data when it restarts.
     BitFlip,
+    /// All requests to a real disk fail. The server may exit, and is restarted when the fault ends.
+    IoError,
+    /// A real server is killed, and one of its files is damaged. It may refuse to start.
+    Damage(Damage),
+}
+
+/// What happens to a file.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Damage {
+    /// The kind of damage.
+    pub kind: DamageKind,
+    /// A pattern with `*` and `?` for its name or its path in the data folder; `None` for any file that the server has changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub files: Option<String>,
+}
+
+/// The ways to damage a file.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DamageKind {
+    /// One bit changes.
+    BitFlip,
+    /// It ends at a random position.
+    Truncate,
+    /// It is gone.
+    Delete,
+    /// It has the content of about a second before.
+    Outdated,
 }
 
 /// The active disturbances of a disk.
@@ -73,6 +133,24 @@ pub struct DiskState {
     pub sync_error: bool,
     /// The disk is full.
     pub full: bool,
+    /// Every request fails.
+    pub io_error: bool,
+}
+
+const fn damage(
+    name: &'static str,
+    description: &'static str,
+    build: fn(NodeSelector, &Variant, &mut Rng) -> Fault,
+) -> VariantInfo {
+    VariantInfo { name, description, parameter: Parameter::Pattern, default_from_nodes: NODES_TO_FLIP, build }
+}
+
+fn damaged(nodes: NodeSelector, variant: &Variant, kind: DamageKind) -> Fault {
+    disk(nodes, DiskFailure::Damage(Damage { kind, files: variant.text().map(Into::into) }))
+}
+
+fn disk(nodes: NodeSelector, failure: DiskFailure) -> Fault {
+    Fault::Disk(Disk { nodes, failure })
 }
 
 impl FaultType for Disk {
@@ -81,6 +159,9 @@ impl FaultType for Disk {
     }
 
     fn start(&self, targets: &Targets, others: &ActiveFaults) -> Result<Vec<FaultCommand>, String> {
+        if let DiskFailure::Damage(damage) = &self.failure {
+            return Ok(vec![FaultCommand::Damage { nodes: targets.nodes.clone(), damage: damage.clone() }]);
+        }
         if self.failure != DiskFailure::BitFlip {
             return Ok(vec![states(disks(others).chain([(self, targets)]))]);
         }
@@ -93,14 +174,21 @@ impl FaultType for Disk {
         match self.failure {
             DiskFailure::SlowSync { .. } => vec![repair],
             // The server must restart with the contents of the disk, without data that could not be synced.
-            DiskFailure::SyncError => [vec![repair, FaultCommand::PowerOff(targets.nodes.clone())], restart].concat(),
-            DiskFailure::Full => [vec![repair], restart].concat(),
-            DiskFailure::BitFlip => restart,
+            DiskFailure::SyncError => {
+                [vec![repair, FaultCommand::PowerOff { nodes: targets.nodes.clone(), is_torn: false }], restart]
+                    .concat()
+            }
+            DiskFailure::Full | DiskFailure::IoError => [vec![repair], restart].concat(),
+            DiskFailure::BitFlip | DiskFailure::Damage(_) => restart,
         }
     }
 
     fn without(&self, gone: NodeId) -> Option<Fault> {
-        Some(Fault::Disk(Self { nodes: self.nodes.without(gone)?, ..*self }))
+        self.for_nodes(self.nodes.without(gone)?, 0)
+    }
+
+    fn for_nodes(&self, nodes: NodeSelector, _count: u16) -> Option<Fault> {
+        Some(disk(nodes, self.failure.clone()))
     }
 
     fn describe(&self, targets: &Targets) -> String {
@@ -110,13 +198,25 @@ impl FaultType for Disk {
     fn node_state(&self) -> Option<NodeState> {
         match self.failure {
             DiskFailure::SlowSync { .. } => None,
-            DiskFailure::SyncError | DiskFailure::Full => Some(NodeState::MayExit),
-            DiskFailure::BitFlip => Some(NodeState::Down),
+            DiskFailure::SyncError | DiskFailure::Full | DiskFailure::IoError => Some(NodeState::MayExit),
+            DiskFailure::BitFlip | DiskFailure::Damage(_) => Some(NodeState::Down),
         }
     }
 
     fn breaks_timing(&self) -> bool {
         matches!(self.failure, DiskFailure::SlowSync { .. })
+    }
+
+    fn is_lasting(&self) -> bool {
+        matches!(self.failure, DiskFailure::BitFlip | DiskFailure::Damage(_))
+    }
+
+    fn needs_disk(&self) -> bool {
+        !self.is_lasting()
+    }
+
+    fn needs_real_servers(&self) -> bool {
+        matches!(self.failure, DiskFailure::IoError | DiskFailure::Damage(_))
     }
 }
 
@@ -126,7 +226,7 @@ fn disks(faults: &ActiveFaults) -> impl Iterator<Item = (&Disk, &Targets)> {
         .filter_map(|(fault, targets)| if let Fault::Disk(disk) = fault { Some((disk, targets)) } else { None })
 }
 
-/// The combined effect of these faults. A bit flip is an event and has no state.
+/// The combined effect of these faults. Damage is an event and has no state.
 fn states<'a>(faults: impl Iterator<Item = (&'a Disk, &'a Targets)>) -> FaultCommand {
     let mut states: BTreeMap<NodeId, DiskState> = BTreeMap::new();
     for (disk, targets) in faults {
@@ -136,7 +236,8 @@ fn states<'a>(faults: impl Iterator<Item = (&'a Disk, &'a Targets)>) -> FaultCom
                 DiskFailure::SlowSync { us } => state.slow_sync_us = state.slow_sync_us.max(us),
                 DiskFailure::SyncError => state.sync_error = true,
                 DiskFailure::Full => state.full = true,
-                DiskFailure::BitFlip => {}
+                DiskFailure::IoError => state.io_error = true,
+                DiskFailure::BitFlip | DiskFailure::Damage(_) => {}
             }
         }
     }
@@ -144,20 +245,20 @@ fn states<'a>(faults: impl Iterator<Item = (&'a Disk, &'a Targets)>) -> FaultCom
     FaultCommand::Disks(states)
 }
 
-/// Bits flip only on the disk of one node: no system survives the loss of data on a majority of its disks.
+/// For simulated servers. Bits flip only on the disk of one node: no system survives the loss of data on a majority of its disks.
 fn generator(options: &ScheduleOptions, rng: &mut Rng) -> Box<dyn FaultGenerator> {
     let (count, max_delay_us) = (options.nodes, options.longest_delay_us);
     let mut failures = vec![DiskFailure::SlowSync { us: max_delay_us }, DiskFailure::SyncError, DiskFailure::Full];
     failures.extend((count >= NODES_TO_FLIP).then_some(DiskFailure::BitFlip));
-    let mut failures = Deck::new(failures);
+    let mut deck = Deck::new(Vec::from_iter(0..failures.len()));
     let flipped = NodeSelector { group: NodeGroup::One, nodes: [random_node(count, rng)].into() };
     Box::new(move |targets_leader: bool, rng: &mut Rng| {
-        let failure = match failures.deal(rng) {
+        let failure = match failures[deck.deal(rng)].clone() {
             DiskFailure::SlowSync { us } => DiskFailure::SlowSync { us: (us / rng.pick(&[1, 5, 20, 100])).max(1) },
             // The leader may be a different node each time.
             DiskFailure::BitFlip if targets_leader => DiskFailure::SyncError,
             failure @ DiskFailure::BitFlip => return Fault::Disk(Disk { nodes: flipped.clone(), failure }),
-            failure @ (DiskFailure::SyncError | DiskFailure::Full) => failure,
+            failure => failure,
         };
         let group = if targets_leader {
             NodeGroup::Leader
@@ -177,7 +278,21 @@ impl fmt::Display for DiskFailure {
             Self::SyncError => f.write_str("syncs fail"),
             Self::Full => f.write_str("disk full"),
             Self::BitFlip => f.write_str("bit flip"),
+            Self::IoError => f.write_str("all requests fail"),
+            Self::Damage(damage) => damage.fmt(f),
         }
+    }
+}
+
+impl fmt::Display for Damage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self.kind {
+            DamageKind::BitFlip => "bit flip",
+            DamageKind::Truncate => "truncated file",
+            DamageKind::Delete => "deleted file",
+            DamageKind::Outdated => "outdated file",
+        })?;
+        self.files.iter().try_for_each(|files| write!(f, " ({files})"))
     }
 }
 
@@ -190,8 +305,12 @@ impl fmt::Display for Disk {
 impl fmt::Display for DiskState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let slow = (self.slow_sync_us > 0).then_some(DiskFailure::SlowSync { us: self.slow_sync_us });
-        let failures =
-            [slow, self.sync_error.then_some(DiskFailure::SyncError), self.full.then_some(DiskFailure::Full)];
+        let failures = [
+            slow,
+            self.sync_error.then_some(DiskFailure::SyncError),
+            self.full.then_some(DiskFailure::Full),
+            self.io_error.then_some(DiskFailure::IoError),
+        ];
         f.write_str(&failures.iter().flatten().map(ToString::to_string).collect::<Vec<_>>().join(" and "))
     }
 }

@@ -12,11 +12,7 @@ use crate::{
 pub(super) const INFO: FaultInfo = FaultInfo {
     name: "kill",
     description: "kill -9, then restart with the same disk: one node, a minority, a majority, all nodes, or the leader",
-    min_nodes: 1,
-    is_simulated_only: false,
     host_commands: Some(&["kill", "start"]),
-    is_opt_in: false,
-    needs_working_cluster: false,
     restarts_nodes: true,
     may_lose_data: true,
     confirmation: Confirmation::NoResponses { state: "dead" },
@@ -25,6 +21,7 @@ pub(super) const INFO: FaultInfo = FaultInfo {
     colors: ["#b8558f", "#d987b3"],
     halt: Some(|nodes| Fault::Kill(Kill(nodes))),
     generator: |options, _| NodeSelector::generator(options.nodes, |nodes, _| Fault::Kill(Kill(nodes))),
+    ..FaultInfo::DEFAULT
 };
 
 /// Sends SIGKILL to these nodes. Data that they have written but not synced survives.
@@ -48,8 +45,8 @@ impl FaultType for Kill {
         Some(Fault::Kill(Self(self.0.without(gone)?)))
     }
 
-    fn for_node(&self, node: NodeId, _count: u16) -> Option<Fault> {
-        Some(Fault::Kill(Self(node.into())))
+    fn for_nodes(&self, nodes: NodeSelector, _count: u16) -> Option<Fault> {
+        Some(Fault::Kill(Self(nodes)))
     }
 
     fn describe(&self, targets: &Targets) -> String {

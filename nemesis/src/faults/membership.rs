@@ -6,29 +6,22 @@ use rashomon_core::{NodeId, Rng, list_nodes};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ActiveFaults, Confirmation, Fault, FaultCommand, FaultGenerator, FaultInfo, FaultType, NodeGroup, NodeSelector,
-    NodeState, ScheduleOptions, Selector, Targets,
+    ActiveFaults, Fault, FaultCommand, FaultGenerator, FaultInfo, FaultType, NodeGroup, NodeSelector, NodeState,
+    ScheduleOptions, Selector, Targets,
 };
 
 pub(super) const INFO: FaultInfo = FaultInfo {
     name: "membership",
     description: "remove a member or the leader from the cluster, then add it again",
     min_nodes: 2,
-    is_simulated_only: false,
-    host_commands: None,
-    is_opt_in: false,
     needs_working_cluster: true,
-    restarts_nodes: false,
-    may_lose_data: false,
-    confirmation: Confirmation::Commands,
-    participle: None,
     explain: |parts| format!("{} removed from the cluster{}", parts.subject_was(), parts.if_ended(" and added again")),
     colors: ["#23408e", "#6482e6"],
-    halt: None,
     generator,
+    ..FaultInfo::DEFAULT
 };
 
-/// Removes these members. Their servers keep running.
+/// Removes these members. Their servers keep running, unless they exit by themselves.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Membership(pub NodeSelector);
 
@@ -53,6 +46,10 @@ impl FaultType for Membership {
 
     fn without(&self, gone: NodeId) -> Option<Fault> {
         Some(Fault::Membership(Self(self.0.without(gone)?)))
+    }
+
+    fn for_nodes(&self, nodes: NodeSelector, count: u16) -> Option<Fault> {
+        (nodes.nodes.len() <= NodeGroup::Minority.size(count).max(1).into()).then_some(Fault::Membership(Self(nodes)))
     }
 
     fn describe(&self, targets: &Targets) -> String {

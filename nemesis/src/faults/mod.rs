@@ -6,6 +6,7 @@
 
 pub mod client;
 pub mod clock;
+pub mod custom;
 pub mod disk;
 pub mod kill;
 pub mod membership;
@@ -14,6 +15,8 @@ pub mod partition;
 pub mod pause;
 pub mod power;
 pub mod stop;
+pub mod upgrade;
+pub mod wipe;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -22,9 +25,9 @@ use std::ops::Deref;
 use rashomon_core::{NodeId, list_nodes};
 use serde::{Deserialize, Serialize};
 
-use crate::{Clients, FaultInfo, FaultType, Grudge};
-use clock::ClockSkew;
-use disk::DiskState;
+use crate::{Clients, FaultInfo, FaultType, Grudge, Links};
+use clock::{ClockSkew, Strobe};
+use disk::{Damage, DiskState};
 use packet::LinkDisturbance;
 
 /// Derives [`Fault`] and [`FaultKind`] from one list of types.
@@ -86,11 +89,14 @@ faults! {
     membership::Membership,
     client::Client,
     stop::Stop,
+    wipe::Wipe,
+    upgrade::Upgrade,
+    custom::Custom,
 }
 
 /// A command for the environment that runs the cluster. Faults start and end with them.
 ///
-/// A simulated server may have exited because its disk failed or was full. Commands for running servers skip it, and
+/// A server may have exited because its disk failed, was full or was damaged. Commands for running servers skip it, and
 /// [`FaultCommand::Start`] starts it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum FaultCommand {
@@ -103,7 +109,12 @@ pub enum FaultCommand {
     /// Shut these servers down cleanly, and wait until they have ended.
     Stop(BTreeSet<NodeId>),
     /// Cut the power of these machines, even if no server runs on them.
-    PowerOff(BTreeSet<NodeId>),
+    PowerOff {
+        /// The affected nodes.
+        nodes: BTreeSet<NodeId>,
+        /// See [`power::Power::is_torn`].
+        is_torn: bool,
+    },
     /// Start those of these servers that are not running.
     Start(BTreeSet<NodeId>),
     /// Pause these processes.
@@ -114,15 +125,42 @@ pub enum FaultCommand {
     Disks(BTreeMap<NodeId, DiskState>),
     /// Flip a bit of the durable data on the disks of these nodes.
     FlipBit(BTreeSet<NodeId>),
-    /// Move the clocks of these nodes forward.
+    /// Kill these servers, and damage one file of each.
+    Damage {
+        /// The affected nodes.
+        nodes: BTreeSet<NodeId>,
+        /// What happens to which file.
+        damage: Damage,
+    },
+    /// Delete the data of this server, which is not running, and prepare it like a new one.
+    Erase(NodeId),
+    /// Use the other version from the next start of this server on.
+    Upgrade(NodeId),
+    /// Run the commands that begin a custom fault.
+    BeginCustom {
+        /// Its name in the description.
+        name: String,
+        /// Where the commands run.
+        node: NodeId,
+    },
+    /// Run the commands that end a custom fault, if it has begun.
+    EndCustom {
+        /// Its name in the description.
+        name: String,
+        /// Where the commands run.
+        node: NodeId,
+    },
+    /// Move the clocks of these nodes.
     JumpClocks {
         /// The affected nodes.
         nodes: BTreeSet<NodeId>,
-        /// Milliseconds.
-        ahead_ms: u32,
+        /// Milliseconds; negative for a jump back.
+        ahead_ms: i32,
     },
     /// Change the rate of exactly these clocks from now on, in microseconds gained or lost per second.
     ClockRates(BTreeMap<NodeId, i32>),
+    /// Make exactly these clocks jump forth and back from now on.
+    StrobeClocks(BTreeMap<NodeId, Strobe>),
     /// Remove this member from the cluster. Its server keeps running.
     RemoveMember(NodeId),
     /// Add this member to the cluster again.
@@ -138,19 +176,34 @@ impl fmt::Display for FaultCommand {
             Self::Cut(grudge) if grudge.is_empty() => f.write_str("heal all partitions"),
             Self::Cut(grudge) => write!(f, "cut {grudge}"),
             Self::Packets(links) => {
-                list(f, "links", links.iter().map(|((from, to), bad)| format!("{from}>{to} {bad}")))
+                list(f, "links", links.iter().map(|(link, bad)| format!("{} {bad}", Links([*link].into()))))
             }
             Self::Kill(nodes) => write!(f, "kill {}", list_nodes(nodes)),
             Self::Stop(nodes) => write!(f, "stop {}", list_nodes(nodes)),
-            Self::PowerOff(nodes) => write!(f, "power off {}", list_nodes(nodes)),
+            Self::PowerOff { nodes, .. } => write!(f, "power off {}", list_nodes(nodes)),
             Self::Start(nodes) => write!(f, "start {}", list_nodes(nodes)),
             Self::Pause(nodes) => write!(f, "pause {}", list_nodes(nodes)),
             Self::Resume(nodes) => write!(f, "resume {}", list_nodes(nodes)),
             Self::Disks(disks) => list(f, "disks", disks.iter().map(|(node, state)| format!("{node} {state}"))),
             Self::FlipBit(nodes) => write!(f, "flip a bit on {}", list_nodes(nodes)),
-            Self::JumpClocks { nodes, ahead_ms } => write!(f, "clocks of {} {ahead_ms} ms ahead", list_nodes(nodes)),
+            Self::Damage { nodes, damage } => write!(f, "{damage} on {}", list_nodes(nodes)),
+            Self::Erase(node) => write!(f, "erase {node}"),
+            Self::Upgrade(node) => write!(f, "upgrade {node}"),
+            Self::BeginCustom { name, node } => write!(f, "begin {name} on {node}"),
+            Self::EndCustom { name, node } => write!(f, "end {name} on {node}"),
+            Self::JumpClocks { nodes, ahead_ms } => {
+                write!(
+                    f,
+                    "clocks of {} {}",
+                    list_nodes(nodes),
+                    ClockSkew { ahead_ms: *ahead_ms, ..ClockSkew::default() }
+                )
+            }
+            Self::StrobeClocks(strobes) => {
+                list(f, "clocks", strobes.iter().map(|(node, strobe)| format!("{node} {strobe}")))
+            }
             Self::ClockRates(rates) => {
-                let rate = |rate_ppm| ClockSkew { ahead_ms: 0, rate_ppm };
+                let rate = |rate_ppm| ClockSkew { rate_ppm, ..ClockSkew::default() };
                 list(f, "clock rates", rates.iter().map(|(node, rate_ppm)| format!("{node} {}", rate(*rate_ppm))))
             }
             Self::RemoveMember(node) => write!(f, "remove {node}"),
@@ -177,7 +230,7 @@ mod tests {
     use super::pause::Pause;
     use super::power::Power;
     use super::*;
-    use crate::{Direction, Links, NodeGroup, NodeSelector};
+    use crate::{Direction, NodeGroup, NodeSelector};
 
     fn describe(fault: &Fault, leader: Option<u16>, count: u16) -> String {
         fault.describe(&fault.targets(leader.map(NodeId), count))
@@ -212,9 +265,9 @@ mod tests {
     fn faults_have_a_short_description_and_can_be_serialized() {
         let packets = LinkDisturbance { delay_max_us: 20_000, ..LinkDisturbance::default() };
         let slow = DiskFailure::SlowSync { us: 20_000 };
-        let clock = ClockSkew { ahead_ms: 300, rate_ppm: -50_000 };
+        let clock = ClockSkew { ahead_ms: 300, rate_ppm: -50_000, strobe: None };
         let faults = [
-            (Fault::Power(Power(target(NodeGroup::Leader, 2))), "power: the leader"),
+            (Fault::Power(Power { nodes: target(NodeGroup::Leader, 2), is_torn: false }), "power: the leader"),
             (
                 Fault::Packet(Packet { links: LinkSelector::All, disturbance: packets }),
                 "packet: all links, delayed 0 to 20 ms",
@@ -228,7 +281,7 @@ mod tests {
                 "disk: syncs fail, the leader",
             ),
             (
-                Fault::Clock(Clock { nodes: target(NodeGroup::One, 1), skew: clock }),
+                Fault::Clock(Clock { nodes: target(NodeGroup::One, 1), skew: clock, jumps_back: false }),
                 "clock: 300 ms ahead, 5% slower, one node (n1)",
             ),
             (Fault::Membership(Membership(target(NodeGroup::One, 3))), "membership: remove one node (n3)"),

@@ -1,4 +1,4 @@
-//! Packets between nodes are delayed, reordered, lost or duplicated.
+//! Packets are delayed, reordered, lost or duplicated, links are slow, and connections are reset.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -7,28 +7,71 @@ use rashomon_core::{Deck, NodeId, Rng};
 use serde::{Deserialize, Serialize};
 
 use crate::targets::random_node;
+use crate::variant::{Amount, MICROSECONDS, Parameter, Variant};
 use crate::{
-    ActiveFaults, Confirmation, Direction, Fault, FaultCommand, FaultGenerator, FaultInfo, FaultType, Links, Selector,
-    Targets,
+    ActiveFaults, Confirmation, Direction, Fault, FaultCommand, FaultGenerator, FaultInfo, FaultType, Links, NodeGroup,
+    NodeSelector, Selector, Targets, VariantInfo,
 };
 
 pub(super) const INFO: FaultInfo = FaultInfo {
     name: "packet",
-    description: "delay, lose, duplicate and reorder packets between nodes: on all links, or on those of one node or the leader \
-                  (simulated only)",
-    min_nodes: 2,
-    is_simulated_only: true,
-    host_commands: None,
-    is_opt_in: false,
-    needs_working_cluster: false,
-    restarts_nodes: false,
-    may_lose_data: false,
-    confirmation: Confirmation::Commands,
-    participle: None,
+    description: "disturb packets on all links, on those of some nodes or the leader, or between clients and real servers",
+    confirmation: Confirmation::Counter { counted: "packets disturbed", missing: "no packet was disturbed" },
     explain: |parts| format!("{} sent or received packets late or not at all", parts.subject),
     colors: ["#2f9ad0", "#56b4e9"],
-    halt: None,
     generator: |options, _| Box::new(PacketGenerator::new(options.nodes, options.longest_delay_us)),
+    variants: &[
+        variant("delay", "packets arrive late, by up to 500ms, with a jitter of 10%", &DELAY, |nodes, variant, rng| {
+            let us = amount(variant, &DELAYS_US, rng);
+            packet(nodes, LinkDisturbance { delay_min_us: us - us / 10, delay_max_us: us + us / 10, ..NORMAL }, rng)
+        }),
+        variant("reorder", "each packet has its own delay, from 0 to at most 500ms", &DELAY, |nodes, variant, rng| {
+            packet(nodes, LinkDisturbance { delay_max_us: amount(variant, &DELAYS_US, rng), ..NORMAL }, rng)
+        }),
+        variant("loss", "2% to 60% of the packets are lost", &SHARE, |nodes, variant, rng| {
+            packet(
+                nodes,
+                LinkDisturbance { loss_per_mille: amount(variant, &[20, 100, 300, 600], rng) as u16, ..NORMAL },
+                rng,
+            )
+        }),
+        variant("duplicate", "5% to 90% of the packets arrive twice", &SHARE, |nodes, variant, rng| {
+            packet(
+                nodes,
+                LinkDisturbance { duplicate_per_mille: amount(variant, &[50, 300, 900], rng) as u16, ..NORMAL },
+                rng,
+            )
+        }),
+        variant("bandwidth", "each link carries 64kbit to 1Mbit per second", &RATE, |nodes, variant, rng| {
+            packet(nodes, LinkDisturbance { kbit_per_s: amount(variant, &[64, 256, 1000], rng), ..NORMAL }, rng)
+        }),
+        variant("reset", "2% to 20% of the packets reset their TCP connection", &SHARE, |nodes, variant, rng| {
+            packet(
+                nodes,
+                LinkDisturbance { reset_per_mille: amount(variant, &[20, 50, 200], rng) as u16, ..NORMAL },
+                rng,
+            )
+        }),
+    ],
+    ..FaultInfo::DEFAULT
+};
+
+const DELAY: Amount = Amount { name: "DURATION", units: MICROSECONDS, range: 1..=10_000_000, expected: "1us to 10s" };
+const SHARE: Amount = Amount { name: "PERCENT", units: &[("%", 10.0)], range: 1..=1000, expected: "0.1% to 100%" };
+const RATE: Amount = Amount {
+    name: "RATE",
+    units: &[("kbit", 1.0), ("Mbit", 1e3)],
+    range: 1..=1_000_000,
+    expected: "1kbit to 1000Mbit",
+};
+const DELAYS_US: [u32; 4] = [5_000, 25_000, 100_000, 500_000];
+const NORMAL: LinkDisturbance = LinkDisturbance {
+    delay_min_us: 0,
+    delay_max_us: 0,
+    loss_per_mille: 0,
+    duplicate_per_mille: 0,
+    reset_per_mille: 0,
+    kbit_per_s: 0,
 };
 
 /// A disturbance of some links.
@@ -57,6 +100,15 @@ pub enum LinkSelector {
         /// The node to use if no leader is known.
         otherwise: NodeId,
     },
+    /// The links of some nodes.
+    At {
+        /// One end of the links.
+        nodes: NodeSelector,
+        /// `deaf` for the links to the nodes, `mute` for those from them.
+        direction: Direction,
+        /// Whether the other end is the clients instead of the other nodes. With one node, it always is.
+        with_clients: bool,
+    },
 }
 
 /// A disturbance of packets. If the minimum and the maximum delay differ, packets are reordered.
@@ -70,10 +122,40 @@ pub struct LinkDisturbance {
     pub loss_per_mille: u16,
     /// Duplicated packets per 1,000.
     pub duplicate_per_mille: u16,
+    /// Packets per 1,000 whose TCP connection is reset.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub reset_per_mille: u16,
+    /// The bandwidth of each link in kbit/s; 0 = unlimited.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub kbit_per_s: u32,
+}
+
+fn is_zero<T: Default + PartialEq>(number: &T) -> bool {
+    *number == T::default()
+}
+
+const fn variant(
+    name: &'static str,
+    description: &'static str,
+    amount: &'static Amount,
+    build: fn(NodeSelector, &Variant, &mut Rng) -> Fault,
+) -> VariantInfo {
+    VariantInfo { parameter: Parameter::Amount(amount), ..VariantInfo::plain(name, description, build) }
+}
+
+fn amount(variant: &Variant, defaults: &[u32], rng: &mut Rng) -> u32 {
+    variant.amount().map_or_else(|| rng.pick(defaults), i32::unsigned_abs)
+}
+
+/// A quarter of the faults are between clients and servers.
+fn packet(nodes: NodeSelector, disturbance: LinkDisturbance, rng: &mut Rng) -> Fault {
+    let direction = rng.pick(&[Direction::Both, Direction::Both, Direction::Deaf, Direction::Mute]);
+    let with_clients = nodes.group != NodeGroup::Leader && rng.chance(25);
+    Fault::Packet(Packet { links: LinkSelector::At { nodes, direction, with_clients }, disturbance })
 }
 
 impl LinkDisturbance {
-    /// Combines two disturbances: the larger value of each.
+    /// Combines two disturbances: the worse value of each.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         Self {
@@ -81,6 +163,8 @@ impl LinkDisturbance {
             delay_max_us: self.delay_max_us.max(other.delay_max_us),
             loss_per_mille: self.loss_per_mille.max(other.loss_per_mille),
             duplicate_per_mille: self.duplicate_per_mille.max(other.duplicate_per_mille),
+            reset_per_mille: self.reset_per_mille.max(other.reset_per_mille),
+            kbit_per_s: [self.kbit_per_s, other.kbit_per_s].into_iter().filter(|rate| *rate > 0).min().unwrap_or(0),
         }
     }
 }
@@ -109,8 +193,18 @@ impl FaultType for Packet {
             LinkSelector::Leader { direction, otherwise } => {
                 LinkSelector::Leader { direction: *direction, otherwise: otherwise.without_or_first(gone) }
             }
+            LinkSelector::At { nodes, direction, with_clients } => {
+                LinkSelector::At { nodes: nodes.without(gone)?, direction: *direction, with_clients: *with_clients }
+            }
         };
         Some(Fault::Packet(Self { links, ..*self }))
+    }
+
+    fn for_nodes(&self, nodes: NodeSelector, _count: u16) -> Option<Fault> {
+        Some(Fault::Packet(Self {
+            links: LinkSelector::At { nodes, direction: Direction::Both, with_clients: false },
+            ..*self
+        }))
     }
 
     fn describe(&self, targets: &Targets) -> String {
@@ -119,6 +213,12 @@ impl FaultType for Packet {
 
     fn breaks_timing(&self) -> bool {
         true
+    }
+
+    fn needs_real_servers(&self) -> bool {
+        let has_clients =
+            self.links.resolve(None, 1).links.0.iter().any(|(from, to)| [*from, *to].contains(&Links::CLIENTS));
+        has_clients || self.disturbance.reset_per_mille > 0 || self.disturbance.kbit_per_s > 0
     }
 }
 
@@ -141,7 +241,7 @@ fn combined<'a>(faults: impl Iterator<Item = (&'a Packet, &'a Targets)>) -> Faul
 
 impl Selector for LinkSelector {
     fn wants_leader(&self) -> bool {
-        matches!(self, Self::Leader { .. })
+        matches!(self, Self::Leader { .. } | Self::At { nodes: NodeSelector { group: NodeGroup::Leader, .. }, .. })
     }
 
     fn resolve(&self, leader: Option<NodeId>, count: u16) -> Targets {
@@ -151,11 +251,17 @@ impl Selector for LinkSelector {
             Self::Leader { direction, otherwise } => {
                 Links::at(&[leader.unwrap_or(*otherwise)].into(), count, *direction)
             }
+            Self::At { nodes, direction, with_clients } => match nodes.resolve(leader, count).nodes {
+                nodes if *with_clients || count == 1 => Links::with_clients(&nodes, *direction),
+                nodes => Links::at(&nodes, count, *direction),
+            },
         };
-        Targets { nodes: links.0.iter().flat_map(|(from, to)| [*from, *to]).collect(), links, ..Targets::default() }
+        let ends = links.0.iter().flat_map(|(from, to)| [*from, *to]);
+        Targets { nodes: ends.filter(|end| *end != Links::CLIENTS).collect(), links, ..Targets::default() }
     }
 }
 
+/// For simulated servers.
 struct PacketGenerator {
     nodes: u16,
     max_delay_us: u32,
@@ -257,6 +363,13 @@ impl fmt::Display for LinkSelector {
             Self::Leader { direction: Direction::Both, .. } => f.write_str("to and from the leader"),
             Self::Leader { direction: Direction::Deaf, .. } => f.write_str("to the leader"),
             Self::Leader { direction: Direction::Mute, .. } => f.write_str("from the leader"),
+            Self::At { nodes, direction, with_clients } => {
+                match (direction, if *with_clients { "clients " } else { "" }) {
+                    (Direction::Both, clients) => write!(f, "{clients}to and from {nodes}"),
+                    (Direction::Deaf, clients) => write!(f, "{clients}to {nodes}"),
+                    (Direction::Mute, _) => write!(f, "from {nodes}{}", if *with_clients { " to clients" } else { "" }),
+                }
+            }
         }
     }
 }
@@ -270,6 +383,8 @@ impl fmt::Display for LinkDisturbance {
             (self.delay_max_us, format!("delayed {} to {} ms", millis(self.delay_min_us), millis(self.delay_max_us))),
             (self.loss_per_mille.into(), format!("{}% lost", percent(self.loss_per_mille))),
             (self.duplicate_per_mille.into(), format!("{}% duplicated", percent(self.duplicate_per_mille))),
+            (self.reset_per_mille.into(), format!("{}% reset their connection", percent(self.reset_per_mille))),
+            (self.kbit_per_s, format!("at most {} kbit/s", self.kbit_per_s)),
         ];
         let parts: Vec<String> = parts.into_iter().filter(|(size, _)| *size > 0).map(|(_, part)| part).collect();
         f.write_str(if parts.is_empty() { "normal" } else { "" })?;
@@ -289,8 +404,13 @@ mod tests {
 
     #[test]
     fn disturbances_are_shown_in_milliseconds_and_percent() {
-        let disturbance =
-            LinkDisturbance { delay_min_us: 500, delay_max_us: 20_000, loss_per_mille: 50, duplicate_per_mille: 5 };
+        let disturbance = LinkDisturbance {
+            delay_min_us: 500,
+            delay_max_us: 20_000,
+            loss_per_mille: 50,
+            duplicate_per_mille: 5,
+            ..NORMAL
+        };
         let fault = Packet { links: LinkSelector::All, disturbance };
         assert_eq!(fault.to_string(), "all links, delayed 0.5 to 20 ms, 5% lost, 0.5% duplicated");
         let slow = LinkDisturbance { delay_max_us: 1000, ..LinkDisturbance::default() };

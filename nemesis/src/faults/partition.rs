@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::targets::{random_node, shuffled_nodes};
 use crate::{
     ActiveFaults, Confirmation, Direction, Fault, FaultCommand, FaultGenerator, FaultInfo, FaultType, Grudge,
-    ScheduleOptions, Selector, Targets,
+    NodeGroup, NodeSelector, ScheduleOptions, Selector, Targets,
 };
 
 pub(super) const INFO: FaultInfo = FaultInfo {
@@ -17,18 +17,13 @@ pub(super) const INFO: FaultInfo = FaultInfo {
     description: "drop packets between nodes, but not to clients: halves, random halves, one node, the leader, a minority third, a \
                   ring of majorities, a bridge, one-way",
     min_nodes: 2,
-    is_simulated_only: false,
     host_commands: Some(&["partition"]),
-    is_opt_in: false,
-    needs_working_cluster: false,
-    restarts_nodes: false,
-    may_lose_data: false,
     confirmation: Confirmation::DroppedPackets,
     participle: Some("cut off from another node"),
     explain: |parts| format!("{} cut off", parts.subject_was()),
     colors: ["#7443d1", "#a98bf5"],
-    halt: None,
     generator: |options, _| Box::new(PartitionGenerator::new(options)),
+    ..FaultInfo::DEFAULT
 };
 
 /// The smallest cluster in which both halves have several nodes.
@@ -78,10 +73,12 @@ pub enum Shape {
     Bridge,
     /// One side receives no packets from the other, but can send.
     OneWay,
+    /// The user has chosen the nodes or the links.
+    Named,
 }
 
 impl Shape {
-    /// All shapes.
+    /// All shapes of random partitions.
     pub const ALL: [Self; 8] = [
         Self::Halves,
         Self::RandomHalves,
@@ -105,6 +102,7 @@ impl Shape {
             Self::MajoritiesRing => "ring of majorities",
             Self::Bridge => "bridge",
             Self::OneWay => "one-way",
+            Self::Named => "as requested",
         }
     }
 
@@ -112,7 +110,7 @@ impl Shape {
     #[must_use]
     pub fn min_nodes(self) -> u16 {
         match self {
-            Self::Halves | Self::RandomHalves | Self::OneNode | Self::Leader | Self::OneWay => 2,
+            Self::Halves | Self::RandomHalves | Self::OneNode | Self::Leader | Self::OneWay | Self::Named => 2,
             Self::MinorityThird | Self::Bridge => 3,
             Self::MajoritiesRing => 4,
         }
@@ -145,9 +143,16 @@ impl FaultType for Partition {
         Some(Fault::Partition(Self { shape: self.shape, cut }))
     }
 
-    fn for_node(&self, node: NodeId, count: u16) -> Option<Fault> {
-        let cut = Cut::Grudge(Grudge::around(&[node].into(), count, Direction::Both));
-        Some(Fault::Partition(Self { shape: Shape::OneNode, cut }))
+    fn for_nodes(&self, nodes: NodeSelector, count: u16) -> Option<Fault> {
+        let (first, direction) = (*nodes.nodes.first()?, Direction::Both);
+        let grudge = Grudge::around(&nodes.nodes, count, direction);
+        let (shape, cut) = match nodes.group {
+            _ if grudge.is_empty() => return None,
+            NodeGroup::Leader => (Shape::Leader, Cut::Leader { direction, otherwise: first }),
+            NodeGroup::One => (Shape::OneNode, Cut::Grudge(grudge)),
+            _ => (Shape::Named, Cut::Grudge(grudge)),
+        };
+        Some(Fault::Partition(Self { shape, cut }))
     }
 
     fn describe(&self, targets: &Targets) -> String {
@@ -247,7 +252,7 @@ impl PartitionGenerator {
         Cut::Grudge(match shape {
             Shape::Halves => split(&ordered),
             Shape::RandomHalves => split(&shuffled_nodes(self.nodes, rng)),
-            Shape::OneNode => isolate(1, Direction::Both, rng),
+            Shape::OneNode | Shape::Named => isolate(1, Direction::Both, rng),
             Shape::MinorityThird => isolate((count / 3).max(1), Direction::Both, rng),
             Shape::MajoritiesRing => Grudge::majorities_ring(&shuffled_nodes(self.nodes, rng)),
             Shape::Bridge => {

@@ -12,22 +12,15 @@ use crate::{
 pub(super) const INFO: FaultInfo = FaultInfo {
     name: "pause",
     description: "SIGSTOP, then SIGCONT: one node, a minority, a majority, all nodes, or the leader",
-    min_nodes: 1,
-    is_simulated_only: false,
     host_commands: Some(&["pause", "resume"]),
-    is_opt_in: false,
-    needs_working_cluster: false,
-    restarts_nodes: false,
-    may_lose_data: false,
     confirmation: Confirmation::NoResponses { state: "paused" },
     participle: Some("paused"),
     explain: |parts| format!("{} paused{}", parts.subject_was(), parts.duration),
     colors: ["#d55e00", "#ee7a2b"],
     halt: Some(|nodes| Fault::Pause(Pause(nodes))),
     generator: |options, _| NodeSelector::generator(options.nodes, |nodes, _| Fault::Pause(Pause(nodes))),
+    ..FaultInfo::DEFAULT
 };
-
-const NOT_RUNNING: [NodeState; 3] = [NodeState::Down, NodeState::PoweredOff, NodeState::Paused];
 
 /// Sends SIGSTOP to these nodes, and SIGCONT at the end.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -39,11 +32,11 @@ impl FaultType for Pause {
     }
 
     fn start(&self, targets: &Targets, others: &ActiveFaults) -> Result<Vec<FaultCommand>, String> {
-        Ok(vec![FaultCommand::Pause(targets.except(&others.nodes_in(&NOT_RUNNING), "down or paused")?)])
+        Ok(vec![FaultCommand::Pause(targets.except(&others.not_running(), "down or paused")?)])
     }
 
     fn end(&self, targets: &Targets, others: &ActiveFaults) -> Vec<FaultCommand> {
-        let nodes = &targets.nodes - &others.nodes_in(&NOT_RUNNING);
+        let nodes = &targets.nodes - &others.not_running();
         if nodes.is_empty() { vec![] } else { vec![FaultCommand::Resume(nodes)] }
     }
 
@@ -51,8 +44,8 @@ impl FaultType for Pause {
         Some(Fault::Pause(Self(self.0.without(gone)?)))
     }
 
-    fn for_node(&self, node: NodeId, _count: u16) -> Option<Fault> {
-        Some(Fault::Pause(Self(node.into())))
+    fn for_nodes(&self, nodes: NodeSelector, _count: u16) -> Option<Fault> {
+        Some(Fault::Pause(Self(nodes)))
     }
 
     fn describe(&self, targets: &Targets) -> String {

@@ -13,11 +13,7 @@ pub(super) const INFO: FaultInfo = FaultInfo {
     name: "stop",
     description: "SIGTERM, then restart with the same disk: one node, a minority, a majority, all nodes, or the leader \
                   (not part of `all`)",
-    min_nodes: 1,
-    is_simulated_only: false,
-    host_commands: None,
     is_opt_in: true,
-    needs_working_cluster: false,
     restarts_nodes: true,
     may_lose_data: true,
     confirmation: Confirmation::NoResponses { state: "stopped" },
@@ -26,6 +22,7 @@ pub(super) const INFO: FaultInfo = FaultInfo {
     colors: ["#c2185b", "#f06292"],
     halt: Some(|nodes| Fault::Stop(Stop(nodes))),
     generator: |options, _| NodeSelector::generator(options.nodes, |nodes, _| Fault::Stop(Stop(nodes))),
+    ..FaultInfo::DEFAULT
 };
 
 /// Sends SIGTERM to these nodes, as a service manager does before an upgrade.
@@ -49,8 +46,8 @@ impl FaultType for Stop {
         Some(Fault::Stop(Self(self.0.without(gone)?)))
     }
 
-    fn for_node(&self, node: NodeId, _count: u16) -> Option<Fault> {
-        Some(Fault::Stop(Self(node.into())))
+    fn for_nodes(&self, nodes: NodeSelector, _count: u16) -> Option<Fault> {
+        Some(Fault::Stop(Self(nodes)))
     }
 
     fn describe(&self, targets: &Targets) -> String {

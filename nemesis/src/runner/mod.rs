@@ -1,6 +1,6 @@
 //! Drives the [`Executor`] in real time, and confirms each fault by what the system did while it was active.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,14 +12,27 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, sleep_until, timeout};
 
 use crate::{
-    ActiveFault, Confirmation, Effect, Executor, FaultCommand, FaultEvent, Grudge, NemesisError, Schedule, Step,
-    StepKind, Summary,
+    ActiveFault, Confirmation, Effect, Event, Executor, Fault, FaultCommand, FaultEvent, NemesisError, Schedule, Step,
+    StepKind, Summary, Targets,
 };
 
 /// The time limit for finding the leader.
 const LEADER_DEADLINE: Duration = Duration::from_millis(500);
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// How often the event that a fault waits for is polled.
+const EVENT_POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// If a step ends later than this, the rest of the schedule moves. Otherwise the next faults would be short or empty.
+const MAX_LATENESS: Duration = Duration::from_millis(500);
+
+/// The error of a command that found nothing to act on, such as a kill of a server that has exited. The fault is not confirmed, but
+/// has not failed.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct NoEffect(pub String);
+
+/// Returns the node at which an event has happened since this function was created.
+pub type EventPoll<'a> = Box<dyn FnMut() -> Option<NodeId> + 'a>;
 
 /// The reason why a command failed.
 pub type InjectError = Box<dyn std::error::Error + Send + Sync>;
@@ -32,8 +45,9 @@ pub trait FaultInjector: Send + Sync + 'static {
     /// The command failed, or this environment does not support it.
     fn apply(&self, command: &FaultCommand) -> Result<String, InjectError>;
 
-    /// The number of packets that were ever dropped on the edges of this grudge; `None` if they can't be counted.
-    fn dropped_packets(&self, _grudge: &Grudge) -> Option<u64> {
+    /// The counter that [confirms](Confirmation) this fault, such as the packets that were ever dropped on its links; `None` if
+    /// there is none.
+    fn counter(&self, _fault: &Fault, _targets: &Targets) -> Option<u64> {
         None
     }
 }
@@ -44,10 +58,12 @@ pub type EffectObserver = Box<dyn Fn(&ActiveFault, Instant) -> Effect + Send + S
 /// Runs a schedule on a real cluster: starts and ends each fault at its time, and records its effect.
 pub struct Nemesis {
     schedule: Schedule,
+    nodes: u16,
     executor: Executor,
     injector: Arc<dyn FaultInjector>,
     recorder: Arc<Recorder>,
     current: watch::Sender<String>,
+    delay: watch::Sender<Duration>,
     /// For each active fault whose commands have succeeded.
     baselines: BTreeMap<u64, Baseline>,
     observer: EffectObserver,
@@ -58,8 +74,8 @@ pub struct Nemesis {
 struct Baseline {
     /// Since when the state of the nodes is certain.
     since: Instant,
-    /// If dropped packets confirm the fault and can be counted: their number before it started.
-    dropped_packets: Option<u64>,
+    /// If a counter confirms the fault: its value before the fault started.
+    counter: Option<u64>,
 }
 
 impl Nemesis {
@@ -67,18 +83,20 @@ impl Nemesis {
     #[must_use]
     pub fn new(schedule: Schedule, nodes: u16, injector: Arc<dyn FaultInjector>, recorder: Arc<Recorder>) -> Self {
         Self {
-            executor: Executor::new(&schedule, nodes),
+            executor: Executor::new(&schedule, nodes).allowing_overlaps(),
             schedule,
+            nodes,
             injector,
             recorder,
             current: watch::channel(String::new()).0,
+            delay: watch::channel(Duration::ZERO).0,
             baselines: BTreeMap::new(),
             observer: Box::new(|_, _| Effect::Observed(String::new())),
         }
     }
 
-    /// Lets an observer of the clients confirm faults. Without one, a fault is confirmed when its commands succeed. Partitions are
-    /// confirmed by their dropped packets, if the injector can count them.
+    /// Lets an observer of the clients confirm faults. Without one, a fault is confirmed when its commands succeed. A counter of
+    /// the injector takes precedence.
     #[must_use]
     pub fn with_observer(self, observer: EffectObserver) -> Self {
         Self { observer, ..self }
@@ -90,55 +108,107 @@ impl Nemesis {
         self.current.subscribe()
     }
 
+    /// How far the schedule has moved, because commands took long.
+    #[must_use]
+    pub fn delay(&self) -> watch::Receiver<Duration> {
+        self.delay.subscribe()
+    }
+
     /// Runs the schedule until its end, or until `stop` is ready. Afterwards no fault is active, unless an error is returned.
     ///
     /// `leader` returns the current leader. It is called when a fault that targets the leader begins. If it takes longer than half a
     /// second, the fault uses its randomly chosen replacement.
     ///
+    /// `watch` begins to watch for an event. It gets the nodes of the fault that waits, or `None` if the fault will hit the node of the
+    /// event. Such faults take turns: the next one waits when the one before has ended.
+    ///
     /// # Errors
     /// [`NemesisError`] if a fault can't be ended. A fault that can't be *started* is only recorded as failed.
-    pub async fn run<L, F>(mut self, leader: L, stop: impl Future<Output = ()>) -> Result<Summary, NemesisError>
+    pub async fn run<'a, L, F>(
+        mut self,
+        leader: L,
+        watch: impl Fn(&Event, Option<Targets>) -> EventPoll<'a>,
+        stop: impl Future<Output = ()>,
+    ) -> Result<Summary, NemesisError>
     where
         L: Fn() -> F,
         F: Future<Output = Option<NodeId>>,
     {
         let started_at = tokio::time::Instant::now();
         let mut stop = std::pin::pin!(stop);
-        'steps: while let Some(Step { at_ms, kind, fault: number }) = self.executor.next_step() {
-            loop {
-                let next_check = self.next_check();
-                tokio::select! {
-                    biased;
-                    () = &mut stop => break 'steps,
-                    () = sleep_until(started_at + Duration::from_millis(at_ms)) => break,
-                    () = sleep(next_check.unwrap_or_default()), if next_check.is_some() => self.check_effects().await,
-                }
+        let (mut waiting, mut poll, mut triggered) = (VecDeque::new(), None, None);
+        let mut first_error = Ok(());
+        while first_error.is_ok() && (self.executor.next_step_ms().is_some() || !waiting.is_empty()) {
+            let is_turn = poll.is_none() && triggered.is_none_or(|number| self.executor.active(number).is_none());
+            if let Some(entry) = waiting.front().filter(|_| is_turn).and_then(|number| self.schedule.entry(*number))
+                && let Some(trigger) = &entry.when
+            {
+                let targets = entry.fault.targets(leader_for(&entry.fault, &leader).await, self.nodes);
+                poll = Some(watch(&trigger.event, (!trigger.hits_source).then_some(targets)));
             }
-            match kind {
-                StepKind::Begin => self.start(number, &leader).await,
-                StepKind::End => self.end(number).await?,
+            let (origin, next_check) = (started_at + *self.delay.borrow(), self.next_check());
+            let next_step = self.executor.next_step_ms().map(|at_ms| origin + Duration::from_millis(at_ms));
+            tokio::select! {
+                biased;
+                () = &mut stop => break,
+                () = sleep_until(next_step.unwrap_or(origin)), if next_step.is_some() => {
+                    let Some(Step { kind, fault: number, .. }) = self.executor.next_step() else { continue };
+                    match kind {
+                        StepKind::Begin if self.schedule.entry(number).is_some_and(|entry| entry.when.is_some()) => waiting.push_back(number),
+                        StepKind::Begin => self.start(number, None, &leader).await,
+                        StepKind::End => first_error = self.end(number).await,
+                    }
+                    let lateness = next_step.map(|due| due.elapsed()).filter(|lateness| *lateness > MAX_LATENESS);
+                    self.delay.send_modify(|delay| *delay += lateness.unwrap_or_default());
+                    // An event during a slow command is over by now.
+                    poll = poll.filter(|_| lateness.is_none());
+                }
+                source = next_event(&mut poll) => {
+                    let Some(number) = waiting.pop_front() else { continue };
+                    self.start(number, Some(source), &leader).await;
+                    let at_ms = origin.elapsed().as_millis() as u64 + self.schedule.entry(number).map_or(0, |entry| entry.duration_ms);
+                    self.executor.insert(Step { at_ms, kind: StepKind::End, fault: number });
+                    (poll, triggered) = (None, Some(number));
+                }
+                () = sleep(next_check.unwrap_or_default()), if next_check.is_some() => self.check_effects().await,
             }
         }
+        drop(poll);
         // All faults are ended, even if some of them fail to end.
-        let mut first_error = Ok(());
         for number in self.executor.finish() {
             first_error = first_error.and(self.end(number).await);
         }
         first_error.map(|()| self.executor.into_summary())
     }
 
-    async fn start<F: Future<Output = Option<NodeId>>>(&mut self, number: u64, leader: impl Fn() -> F) {
-        let Some(fault) = self.schedule.fault(number) else { return };
-        let leader = if fault.wants_leader() { timeout(LEADER_DEADLINE, leader()).await.ok().flatten() } else { None };
-        let commands = self.executor.start(number, fault, leader, "");
+    /// `source` is the node of the event that the fault has waited for.
+    async fn start<F: Future<Output = Option<NodeId>>>(
+        &mut self,
+        number: u64,
+        source: Option<NodeId>,
+        leader: impl Fn() -> F,
+    ) {
+        let Some(entry) = self.schedule.entry(number) else { return };
+        let trigger = entry.when.as_ref().zip(source);
+        let at_source = trigger
+            .filter(|(trigger, _)| trigger.hits_source)
+            .and_then(|(_, node)| entry.fault.for_nodes(node.into(), self.nodes));
+        let fault = at_source.as_ref().unwrap_or(&entry.fault);
+        let remark = trigger.map(|(trigger, node)| format!(", when {node} {}", trigger.event.describe()));
+        let commands = self.executor.start(number, fault, leader_for(fault, leader).await, &remark.unwrap_or_default());
         self.record();
         if let Some(commands) = commands {
-            let dropped_packets = self.dropped_packets(number).await;
-            let result = self.apply(commands).await;
-            if result.is_ok() {
-                self.baselines.insert(number, Baseline { since: Instant::now(), dropped_packets });
+            let counter = self.counter(number).await;
+            match self.apply(commands).await {
+                Err(error) if error.is::<NoEffect>() => {
+                    self.executor.observe(number, Effect::Missing(error.to_string()))
+                }
+                Err(error) => self.executor.started(number, Err(error.to_string())),
+                Ok(description) => {
+                    self.baselines.insert(number, Baseline { since: Instant::now(), counter });
+                    self.executor.started(number, Ok(description));
+                }
             }
-            self.executor.started(number, result);
             self.check_effects().await;
         }
         self.current.send_replace(self.executor.describe());
@@ -148,7 +218,10 @@ impl Nemesis {
         self.check_effects().await;
         let Some(ending) = self.executor.end(number) else { return Ok(()) };
         self.record();
-        let result = self.apply(ending.commands.clone()).await;
+        let result = match self.apply(ending.commands.clone()).await {
+            Err(error) if error.is::<NoEffect>() => Ok(error.to_string()),
+            result => result.map_err(|error| error.to_string()),
+        };
         self.baselines.remove(&number);
         // The commands may have started a node, and paused it again for another fault.
         self.baselines.values_mut().for_each(|baseline| baseline.since = Instant::now());
@@ -159,11 +232,11 @@ impl Nemesis {
     }
 
     /// Carries out the commands in order, until one fails.
-    async fn apply(&self, commands: Vec<FaultCommand>) -> Result<String, String> {
+    async fn apply(&self, commands: Vec<FaultCommand>) -> Result<String, InjectError> {
         let injector = Arc::clone(&self.injector);
         let apply = move || commands.iter().map(|command| injector.apply(command)).collect::<Result<Vec<_>, _>>();
         let results = spawn_blocking(apply).await.unwrap_or_else(|panic| Err(panic.into()));
-        results.map(|descriptions| descriptions.join("; ")).map_err(|error| error.to_string())
+        results.map(|descriptions| descriptions.join("; "))
     }
 
     /// How long to wait before the next check; `None` if no fault waits for its confirmation.
@@ -179,11 +252,11 @@ impl Nemesis {
     async fn check_effects(&mut self) {
         for (number, baseline) in self.baselines.clone() {
             let Some(active) = self.executor.active(number) else { continue };
-            let effect = match (&active.effect, baseline.dropped_packets) {
+            let effect = match (&active.effect, baseline.counter.zip(counter_texts(&active.fault))) {
                 (Some(Effect::Contradicted(_)), _) | (Some(Effect::Observed(_)), Some(_)) => continue,
-                (_, Some(before)) => match self.dropped_packets(number).await {
-                    Some(now) if now > before => Effect::Observed(format!("packets dropped so far: {}", now - before)),
-                    _ => Effect::Missing("no packet of the servers was dropped".into()),
+                (_, Some((before, (counted, missing)))) => match self.counter(number).await {
+                    Some(now) if now > before => Effect::Observed(format!("{counted} so far: {}", now - before)),
+                    _ => Effect::Missing(missing.into()),
                 },
                 (_, None) => (self.observer)(active, baseline.since),
             };
@@ -192,14 +265,12 @@ impl Nemesis {
         self.record();
     }
 
-    /// The packets that were ever dropped on the links of a fault, if they confirm it and can be counted.
-    async fn dropped_packets(&self, number: u64) -> Option<u64> {
-        let active = self.executor.active(number)?;
-        if active.fault.kind().info().confirmation != Confirmation::DroppedPackets {
-            return None;
-        }
-        let (injector, grudge) = (Arc::clone(&self.injector), active.targets.grudge.clone());
-        spawn_blocking(move || injector.dropped_packets(&grudge)).await.ok().flatten()
+    /// The counter that confirms a fault, if there is one.
+    async fn counter(&self, number: u64) -> Option<u64> {
+        let ActiveFault { fault, targets, .. } = self.executor.active(number)?;
+        counter_texts(fault)?;
+        let (injector, fault, targets) = (Arc::clone(&self.injector), fault.clone(), targets.clone());
+        spawn_blocking(move || injector.counter(&fault, &targets)).await.ok().flatten()
     }
 
     fn record(&mut self) {
@@ -209,6 +280,30 @@ impl Nemesis {
                 _ => self.recorder.nemesis(number, kind.name(), phase, &detail),
             };
         }
+    }
+}
+
+/// What the counter of a fault counts, and what it means if it stands still; `None` if no counter confirms the fault.
+fn counter_texts(fault: &Fault) -> Option<(&'static str, &'static str)> {
+    match fault.kind().info().confirmation {
+        Confirmation::DroppedPackets => Some(("packets dropped", "no packet of the servers was dropped")),
+        Confirmation::Counter { counted, missing } => Some((counted, missing)),
+        Confirmation::Commands | Confirmation::NoResponses { .. } => None,
+    }
+}
+
+async fn leader_for<F: Future<Output = Option<NodeId>>>(fault: &Fault, leader: impl Fn() -> F) -> Option<NodeId> {
+    if fault.wants_leader() { timeout(LEADER_DEADLINE, leader()).await.ok().flatten() } else { None }
+}
+
+/// Never ready without a poll.
+async fn next_event(poll: &mut Option<EventPoll<'_>>) -> NodeId {
+    let Some(poll) = poll else { return std::future::pending().await };
+    loop {
+        if let Some(node) = poll() {
+            return node;
+        }
+        sleep(EVENT_POLL_INTERVAL).await;
     }
 }
 

@@ -10,7 +10,7 @@ use crate::faults::kill::Kill;
 use crate::faults::membership::Membership;
 use crate::faults::partition::{Cut, Partition, Shape};
 use crate::faults::pause::Pause;
-use crate::{Direction, Fault, FaultKind, KindSummary, NodeGroup, NodeSelector, ScheduledFault};
+use crate::{Direction, FaultKind, Grudge, KindSummary, NodeGroup, NodeSelector, ScheduledFault};
 
 #[derive(Default)]
 struct RecordingInjector {
@@ -42,7 +42,7 @@ impl FaultInjector for RecordingInjector {
         }
     }
 
-    fn dropped_packets(&self, _grudge: &Grudge) -> Option<u64> {
+    fn counter(&self, _fault: &Fault, _targets: &Targets) -> Option<u64> {
         self.dropped_packets
     }
 }
@@ -59,7 +59,7 @@ fn isolate(number: u16) -> Fault {
 fn schedule(entries: Vec<(u64, u64, Fault)>) -> Schedule {
     let entries = entries.into_iter();
     Schedule {
-        entries: entries.map(|(at_ms, duration_ms, fault)| ScheduledFault { at_ms, duration_ms, fault }).collect(),
+        entries: entries.map(|(at_ms, duration_ms, fault)| ScheduledFault::new(at_ms, duration_ms, fault)).collect(),
     }
 }
 
@@ -78,7 +78,12 @@ async fn run(schedule: Schedule, injector: RecordingInjector, stop_after_ms: u64
     let nemesis = Nemesis::new(schedule, 3, Arc::clone(&injector) as Arc<dyn FaultInjector>, recorder);
     let current = nemesis.current();
     let stop = tokio::time::sleep(Duration::from_millis(stop_after_ms));
-    let result = nemesis.run(|| async { Some(NodeId(3)) }, stop).await;
+    // Each event happens at n2, after a tenth of a second.
+    let watch = |_: &Event, _| -> EventPoll<'static> {
+        let since = tokio::time::Instant::now();
+        Box::new(move || (since.elapsed() >= Duration::from_millis(100)).then_some(NodeId(2)))
+    };
+    let result = nemesis.run(|| async { Some(NodeId(3)) }, watch, stop).await;
     assert!(current.borrow().is_empty() || result.is_err(), "{} is still active", *current.borrow());
     Outcome { calls: injector.lines(), history: read_history(&path).unwrap(), result }
 }
@@ -182,6 +187,25 @@ async fn a_partition_that_drops_no_packet_is_not_confirmed() {
     let last = outcome.history.nemesis().last().unwrap();
     assert_eq!(last.detail, "heal all partitions; no packet of the servers was dropped");
     assert_eq!(outcome.result.unwrap().to_string(), "partition 0 of 1, kill 1 of 1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn faults_that_wait_for_an_event_take_turns_and_delay_no_others() {
+    let kill = || Fault::Kill(Kill(target(&[1])));
+    let mut plan = schedule(vec![(10, 50, kill()), (20, 50, kill()), (30, 100, isolate(3))]);
+    for (entry, hits_source) in plan.entries.iter_mut().zip([true, false]) {
+        entry.when = Some(crate::Trigger { event: Event::LeaderChange, hits_source });
+    }
+    let outcome = run(plan, RecordingInjector::default(), 60_000).await;
+    assert_eq!(outcome.calls, ["cut n1 n2 | n3", "kill n2", "heal all partitions", "start n2", "kill n1", "start n1"]);
+    assert!(outcome.history.nemesis().any(|event| event.detail == "one node (n2), when n2 became the leader"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fault_that_another_one_leaves_nothing_to_do_has_not_failed() {
+    let kill = || Fault::Kill(Kill(target(&[1])));
+    let outcome = run(schedule(vec![(10, 50, kill()), (20, 20, kill())]), RecordingInjector::default(), 60_000).await;
+    assert_eq!(outcome.result.unwrap().kinds[&FaultKind::Kill], KindSummary { injected: 2, confirmed: 1, failed: 0 });
 }
 
 #[test]

@@ -1,5 +1,6 @@
-//! Random fault schedules.
+//! Fault schedules, and how random ones are generated.
 
+mod exact;
 mod options;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,9 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use rashomon_core::{Deck, NodeId, Rng};
 use serde::{Deserialize, Serialize};
 
-pub use options::{RangeMs, ScheduleError, ScheduleOptions};
+pub use exact::{ExactFault, ExactTargets};
+pub use options::{RangeMs, ScheduleError, ScheduleOptions, Storms};
 
-use crate::{Direction, Fault, FaultGenerator, FaultKind};
+use crate::{Direction, Fault, FaultGenerator, FaultKind, Links, NodeGroup, NodeSelector, Trigger, variant};
 
 /// A list of faults with their times, saved in the plan of a run.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -28,9 +30,31 @@ pub struct ScheduledFault {
     pub duration_ms: u64,
     /// The fault.
     pub fault: Fault,
+    /// What the fault waits for; only for real servers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub when: Option<Trigger>,
+}
+
+/// Other targets for all faults of a schedule.
+#[derive(Clone, Copy, Debug)]
+pub enum Retarget<'a> {
+    /// Each fault hits one of these nodes, of which there is at least one.
+    OneOf(&'a [NodeId]),
+    /// Each fault hits this many random nodes.
+    Group(NodeGroup),
+    /// The faults of each kind hit n1, then n2, and so on.
+    InTurn,
+    /// Each fault hits the links between all clients and all nodes.
+    Clients,
 }
 
 impl ScheduledFault {
+    /// A fault that begins at its time.
+    #[must_use]
+    pub fn new(at_ms: u64, duration_ms: u64, fault: Fault) -> Self {
+        Self { at_ms, duration_ms, fault, when: None }
+    }
+
     /// The end in milliseconds since the start of the schedule.
     #[must_use]
     pub fn end_ms(&self) -> u64 {
@@ -57,29 +81,41 @@ impl Schedule {
         let mut rng = Rng::stream(seed, "schedule");
         let times = random_times(options, &mut rng);
         let kinds = deal_kinds(options, times.len(), &mut rng);
-        let mut faults = Generators::new(options, &kinds, &mut rng);
+        let mut faults = Generators::new(options, &kinds, seed, &mut rng);
         let mut entries: Vec<ScheduledFault> = times
             .into_iter()
             .zip(kinds)
-            .map(|((at_ms, duration_ms), kind)| ScheduledFault {
-                at_ms,
-                duration_ms,
-                fault: faults.next(kind, &mut rng),
-            })
+            .map(|((at_ms, duration_ms), kind)| ScheduledFault::new(at_ms, duration_ms, faults.next(kind, &mut rng)))
             .collect();
         entries.extend(companions(options, &entries, &mut faults, &mut Rng::stream(seed, "companions")));
         entries.sort_by_key(|entry| entry.at_ms);
         Ok(Self { entries })
     }
 
-    /// The same schedule, but each fault targets one of `nodes`, which must not be empty. The cluster has `count` nodes.
+    /// The same schedule with other targets. The cluster has `count` nodes.
     ///
     /// # Errors
-    /// The kind of a fault that can't target a chosen node.
-    pub fn for_nodes(mut self, nodes: &[NodeId], count: u16, seed: u64) -> Result<Self, FaultKind> {
-        let (mut deck, mut rng) = (Deck::new(nodes.to_vec()), Rng::stream(seed, "targets"));
+    /// The kind of a fault that can't have these targets.
+    pub fn retarget(mut self, targets: Retarget<'_>, count: u16, seed: u64) -> Result<Self, FaultKind> {
+        let all = Vec::from_iter(NodeId::all(count));
+        let mut deck = Deck::new(if let Retarget::OneOf(nodes) = targets { nodes.to_vec() } else { all.clone() });
+        let (mut rng, mut turns) = (Rng::stream(seed, "targets"), BTreeMap::<FaultKind, usize>::new());
         for ScheduledFault { fault, .. } in &mut self.entries {
-            *fault = fault.for_node(deck.deal(&mut rng), count).ok_or(fault.kind())?;
+            let turn = turns.entry(fault.kind()).and_modify(|turn| *turn += 1).or_default();
+            let retargeted = match targets {
+                // These have an order of their own.
+                _ if fault.kind() == FaultKind::Upgrade => continue,
+                Retarget::Group(group @ (NodeGroup::One | NodeGroup::Minority)) if fault.is_lasting() => {
+                    fault.for_nodes(NodeSelector::random(group, count, &mut Rng::stream(seed, "minority")), count)
+                }
+                Retarget::Group(group) => fault.for_nodes(NodeSelector::random(group, count, &mut rng), count),
+                Retarget::OneOf(_) => fault.for_nodes(deck.deal(&mut rng).into(), count),
+                Retarget::InTurn => fault.for_nodes(all[*turn % all.len()].into(), count),
+                Retarget::Clients => {
+                    exact::for_links(fault, &Links::with_clients(&all.iter().copied().collect(), Direction::Both))
+                }
+            };
+            *fault = retargeted.ok_or(fault.kind())?;
         }
         Ok(self)
     }
@@ -90,7 +126,7 @@ impl Schedule {
         self.entries.iter().map(|entry| entry.fault.kind()).collect()
     }
 
-    /// The begins and ends of all faults, in order of time.
+    /// The begins and ends of all faults, in order of time. A fault that waits for an event has no end yet.
     #[must_use]
     pub fn timeline(&self) -> Vec<Step> {
         let faults = (0u64..).zip(&self.entries);
@@ -99,7 +135,11 @@ impl Schedule {
                 // Even a fault without duration ends after its begin.
                 let end_ms = entry.end_ms().max(entry.at_ms + 1);
                 let both = [(entry.at_ms, StepKind::Begin), (end_ms, StepKind::End)];
-                both.map(|(at_ms, kind)| Step { at_ms, kind, fault })
+                both.map(|(at_ms, kind)| Step { at_ms, kind, fault }).into_iter().take(if entry.when.is_some() {
+                    1
+                } else {
+                    2
+                })
             })
             .collect();
         steps.sort_unstable();
@@ -109,8 +149,11 @@ impl Schedule {
     /// The fault with this number.
     #[must_use]
     pub fn fault(&self, number: u64) -> Option<&Fault> {
-        let entry = usize::try_from(number).ok().and_then(|index| self.entries.get(index));
-        entry.map(|entry| &entry.fault)
+        self.entry(number).map(|entry| &entry.fault)
+    }
+
+    pub(crate) fn entry(&self, number: u64) -> Option<&ScheduledFault> {
+        usize::try_from(number).ok().and_then(|index| self.entries.get(index))
     }
 }
 
@@ -140,16 +183,26 @@ struct Generators {
     /// The number of faults of each kind before the one that must target the leader.
     before_leader: BTreeMap<FaultKind, usize>,
     leader_percent: u32,
+    nodes: u16,
+    /// For real servers: the targets of all lasting faults, unless the user wants the leader.
+    minority: Option<NodeSelector>,
 }
 
 impl Generators {
-    fn new(options: &ScheduleOptions, dealt: &[FaultKind], rng: &mut Rng) -> Self {
+    fn new(options: &ScheduleOptions, dealt: &[FaultKind], seed: u64, rng: &mut Rng) -> Self {
         // Even a kind that the schedule lacks uses random numbers, unless it is opt-in.
         let kinds = FaultKind::ALL.into_iter().filter(|kind| !kind.info().is_opt_in || options.kinds.contains(kind));
         let count = |kind: FaultKind| dealt.iter().filter(|other| **other == kind).count();
         let before_leader = kinds.clone().map(|kind| (kind, rng.below(count(kind).clamp(1, 2)))).collect();
-        let generators = kinds.map(|kind| (kind, (kind.info().generator)(options, rng))).collect();
-        Self { generators, before_leader, leader_percent: options.leader_percent }
+        let minority = NodeSelector::random(NodeGroup::Minority, options.nodes, &mut Rng::stream(seed, "minority"));
+        let minority = (options.is_real && options.leader_percent < 100)
+            .then(|| NodeSelector::these(minority.nodes, options.nodes));
+        let generator = |kind: FaultKind| {
+            let plain = (kind.info().generator)(options, rng);
+            (kind, variant::generator(kind, options).unwrap_or(plain))
+        };
+        let generators = kinds.map(generator).collect();
+        Self { generators, before_leader, leader_percent: options.leader_percent, nodes: options.nodes, minority }
     }
 
     fn of(&mut self, kind: FaultKind) -> &mut dyn FaultGenerator {
@@ -162,12 +215,26 @@ impl Generators {
         if let Some(left @ 1..) = before_leader {
             self.before_leader.insert(kind, left - 1);
         }
-        self.of(kind).next(by_chance || before_leader == Some(0), rng)
+        self.generate(kind, by_chance || before_leader == Some(0), rng)
+    }
+
+    fn generate(&mut self, kind: FaultKind, targets_leader: bool, rng: &mut Rng) -> Fault {
+        let fault = self.of(kind).next(targets_leader, rng);
+        let minority = self.minority.clone().filter(|_| fault.is_lasting());
+        minority.and_then(|minority| fault.for_nodes(minority, self.nodes)).unwrap_or(fault)
     }
 }
 
 /// The begin and the duration of each fault in milliseconds, sorted by begin.
 fn random_times(options: &ScheduleOptions, rng: &mut Rng) -> Vec<(u64, u64)> {
+    if let Some(Storms { storm_ms, quiet_ms }) = options.storms {
+        let storm = |from_ms: u64| {
+            let time_limit_ms = storm_ms.min(options.time_limit_ms - from_ms);
+            let times = random_times(&ScheduleOptions { time_limit_ms, storms: None, ..options.clone() }, rng);
+            times.into_iter().map(move |(at_ms, duration_ms)| (from_ms + at_ms, duration_ms))
+        };
+        return (0..options.time_limit_ms).step_by((storm_ms + quiet_ms).max(1) as usize).flat_map(storm).collect();
+    }
     let lanes = u64::from(options.lanes.max(1));
     let wanted = (options.kinds.len() as u64 * 2).div_ceil(lanes);
     let mut times: Vec<(u64, u64)> = (0..lanes).flat_map(|_| random_lane(options, wanted, rng)).collect();
@@ -231,7 +298,7 @@ fn companions(
         let duration_ms = lasting.min(options.time_limit_ms.saturating_sub(at_ms));
         let kind = rng.pick(&others);
         let direction = rng.pick(&[Direction::Both, Direction::Deaf, Direction::Mute]);
-        companions.push(ScheduledFault { at_ms, duration_ms, fault: faults.of(kind).companion(direction, rng) });
+        companions.push(ScheduledFault::new(at_ms, duration_ms, faults.of(kind).companion(direction, rng)));
     }
     companions
 }

@@ -1,8 +1,11 @@
 //! Options for random schedules.
 
+use std::collections::BTreeMap;
+
+use rashomon_core::Environment;
 use serde::{Deserialize, Serialize};
 
-use crate::FaultKind;
+use crate::{FaultKind, NodeSelector, Variant};
 
 /// A range of durations in milliseconds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -11,6 +14,15 @@ pub struct RangeMs {
     pub min: u64,
     /// The maximum in milliseconds.
     pub max: u64,
+}
+
+/// Periods with faults, and periods without any between them. A run begins with faults.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Storms {
+    /// The length of each period with faults, in milliseconds.
+    pub storm_ms: u64,
+    /// The length of each period without faults, in milliseconds.
+    pub quiet_ms: u64,
 }
 
 /// Options for [`crate::Schedule::random`].
@@ -41,6 +53,14 @@ pub struct ScheduleOptions {
     /// The percentage of faults on the leader that get a companion: a partition, packet, pause or disk fault of another kind that
     /// begins during the first one and also targets the leader. Companions don't count for the lanes.
     pub companion_percent: u32,
+    /// Whether the servers are real. Then faults come in [variants](crate::FaultInfo::variants).
+    pub is_real: bool,
+    /// A kind that has some here is limited to them.
+    pub variants: Vec<Variant>,
+    /// The custom faults of the system, each with the nodes that it can target. The group is `Leader` if it only targets that.
+    pub custom: BTreeMap<String, NodeSelector>,
+    /// `None` for faults during the whole run.
+    pub storms: Option<Storms>,
 }
 
 impl ScheduleOptions {
@@ -61,6 +81,10 @@ impl ScheduleOptions {
             clock_ahead_ms: 2000,
             leader_percent: 20,
             companion_percent: 0,
+            is_real: false,
+            variants: Vec::new(),
+            custom: BTreeMap::new(),
+            storms: None,
         }
     }
 
@@ -68,7 +92,20 @@ impl ScheduleOptions {
         if self.nodes == 0 {
             return Err(ScheduleError::NoNodes);
         }
-        if let Some(kind) = self.kinds.iter().find(|kind| kind.min_nodes() > self.nodes) {
+        let named =
+            self.variants.iter().filter(|variant| variant.kind == FaultKind::Custom).map(|variant| &variant.name);
+        let is_missing = |name: &&String| self.custom.get(*name).is_none_or(|targets| targets.nodes.is_empty());
+        let is_custom = self.kinds.contains(&FaultKind::Custom);
+        let missing = if named.clone().next().is_some() {
+            named.clone().find(is_missing)
+        } else {
+            self.custom.keys().find(is_missing)
+        };
+        if is_custom && (missing.is_some() || self.custom.is_empty()) {
+            return Err(ScheduleError::NoCustomFault { name: missing.map_or("custom", String::as_str).into() });
+        }
+        let environment = if self.is_real { Environment::Sandbox } else { Environment::Simulation };
+        if let Some(kind) = self.kinds.iter().find(|kind| kind.min_nodes(environment) > self.nodes) {
             return Err(ScheduleError::TooFewNodes { kind: *kind });
         }
         for (what, range) in [("duration of a fault", self.duration_ms), ("pause between faults", self.quiet_ms)] {
@@ -91,6 +128,20 @@ pub enum ScheduleError {
     TooFewNodes {
         /// The fault.
         kind: FaultKind,
+    },
+    /// The system has no such custom fault for this cluster.
+    #[error("no node can run the fault {name}: check the [[fault]] in the description, its `on` and its `role`")]
+    NoCustomFault {
+        /// The requested fault.
+        name: String,
+    },
+    /// A fault of the user's schedule does not fit the cluster.
+    #[error("fault {number} of the schedule: {problem}")]
+    Exact {
+        /// Its position, from 1.
+        number: usize,
+        /// What is wrong.
+        problem: String,
     },
     /// A minimum is larger than its maximum.
     #[error("the minimum {what} ({} ms) is larger than the maximum ({} ms)", range.min, range.max)]

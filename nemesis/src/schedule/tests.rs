@@ -109,7 +109,8 @@ fn a_short_run_has_as_many_kinds_as_fit() {
 fn all_shapes_occur_and_all_targets_exist() {
     for nodes in [2, 3, 4, 5, 7, 9] {
         let kinds = FaultKind::ALL.to_vec();
-        let options = ScheduleOptions { time_limit_ms: 900_000, kinds, ..default_options(nodes) };
+        let (custom, is_real) = ([("backup".into(), NodeId(2).into())].into(), nodes % 2 == 1);
+        let options = ScheduleOptions { time_limit_ms: 900_000, kinds, custom, is_real, ..default_options(nodes) };
         let schedule = Schedule::random(&options, u64::from(nodes)).unwrap();
         let mut shapes: BTreeMap<Shape, usize> = BTreeMap::new();
         let members: BTreeSet<NodeId> = NodeId::all(nodes).collect();

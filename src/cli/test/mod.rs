@@ -1,5 +1,6 @@
 //! `rashomon test`: one run, or several.
 
+mod fault_args;
 mod host_args;
 
 use std::path::{Path, PathBuf};
@@ -9,10 +10,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use clap::{Args, Command, FromArgMatches};
 use rashomon_checker::transactions::Consistency;
-use rashomon_nemesis::FaultKind;
-use rashomon_plan::{
-    Environment, FaultSettings, FaultTarget, Plan, PlanError, SystemRef, TestOptions, parse_duration, similar,
-};
+use rashomon_plan::{Environment, Plan, PlanError, SystemRef, TestOptions, parse_duration};
 use rashomon_simulation::swarm::{SwarmOptions, random_plan};
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
@@ -21,6 +19,8 @@ use crate::cli::output::{Output, OutputArgs};
 use crate::cli::{Failure, install, many, real_run, simulated_run};
 use crate::process::receive_plan;
 use crate::systems;
+use fault_args::FaultArgs;
+pub(super) use fault_args::select_faults;
 use host_args::HostArgs;
 
 const EXAMPLES: &str = "\
@@ -29,6 +29,7 @@ Examples:
   rashomon test raft --bug RR-01                    the same with a planted bug, which should be found
   rashomon test raft --simulate --count 10000       ten thousand simulated runs, each with its own seed
   rashomon test redis --set appendfsync=no          a real system (`rashomon install` downloads it)
+  rashomon test redis --nemesis power,disk          power losses and failing disks
   rashomon test etcd@3.6                            a real system in another version
   rashomon test ./my-server.toml                    your own server (`rashomon init` creates such a file)
   rashomon test etcd --hosts a:2379,b:2379,c:2379   servers that you run yourself
@@ -47,21 +48,6 @@ pub(crate) struct TestArgs {
     /// What the clients do (`rashomon list workloads`) [default: the first one of the system]
     #[arg(long, value_name = "NAME", value_parser = parse_workload)]
     workload: Option<WorkloadRef>,
-    /// Faults to inject, separated by commas (`rashomon list faults`), or `all`, or `none` [default: partition,kill,pause]
-    #[arg(long, value_name = "FAULTS")]
-    nemesis: Option<String>,
-    /// Nodes to target: any, leader, or a role of the system
-    #[arg(long, value_name = "NODES", default_value = "any")]
-    fault_target: FaultTarget,
-    /// Duration of each fault [default: 1.5s to 3.5s, or that of the system]
-    #[arg(long, value_name = "DURATION", value_parser = parse_length)]
-    fault_duration: Option<Duration>,
-    /// Time without faults before each fault [default: 0.7s to 1.5s, or that of the system]
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
-    fault_gap: Option<Duration>,
-    /// Partitions also cut off the clients of a node, not only the node: clients only reach the servers on their side
-    #[arg(long)]
-    partition_clients: bool,
     /// Run in the simulation instead of real processes
     #[arg(long)]
     simulate: bool,
@@ -106,6 +92,8 @@ pub(crate) struct TestArgs {
     threads: Option<u16>,
     #[command(flatten)]
     output: OutputArgs,
+    #[command(flatten)]
+    faults: FaultArgs,
     #[command(flatten)]
     hosts: HostArgs,
 }
@@ -204,13 +192,6 @@ impl TestArgs {
             bug,
             workload: self.workload,
             consistency: self.consistency,
-            nemesis: None,
-            faults: FaultSettings {
-                target: self.fault_target.clone(),
-                duration_ms: millis(self.fault_duration)?,
-                gap_ms: millis(self.fault_gap)?,
-                cuts_clients: self.partition_clients,
-            },
             nodes: self.nodes,
             clients: self.clients,
             rate: self.rate,
@@ -218,8 +199,7 @@ impl TestArgs {
             operation_deadline_ms: millis(self.operation_deadline)?,
             ..TestOptions::new(system)
         };
-        let nemesis = self.nemesis.as_deref().map(|names| faults(names, &options)).transpose()?;
-        Ok(TestOptions { nemesis, ..options })
+        self.faults.apply(options)
     }
 }
 
@@ -231,19 +211,6 @@ fn known_bug(system: &SystemRef, id: &str, simulate: bool) -> Result<String, Fai
     }
     let (owner, mode) = (owner.name(), if simulate { " --simulate" } else { "" });
     Err(Failure::Input(anyhow!("{} is a bug of {owner}: rashomon test {owner}{mode} --bug {}", bug.id, bug.id)))
-}
-
-pub(super) fn faults(names: &str, options: &TestOptions) -> Result<Vec<FaultKind>, Failure> {
-    if names.trim() == "all" {
-        return options.all_faults().map_err(|error| Failure::Input(error.into()));
-    }
-    let known = FaultKind::ALL.map(FaultKind::name);
-    FaultKind::parse_list(names, options.environment).map_err(|error| {
-        let unknown = names.split(',').map(str::trim).find(|name| !known.contains(name));
-        let hint = unknown.and_then(|name| similar(name, known));
-        let hint = hint.map_or(String::new(), |known| format!("; did you mean {known:?}?"));
-        Failure::Input(anyhow!("--nemesis: {error}{hint}"))
-    })
 }
 
 pub(super) fn whole_millis(duration: Duration) -> Result<u64, Failure> {

@@ -56,7 +56,8 @@ fn an_exit_without_the_text_in_the_log_is_not_by_design() {
 
 #[test]
 fn mistakes_about_roles_are_rejected() {
-    run_rashomon(&["test", SYSTEM, "--fault-target", "router"]).expect_error(254, &["any, leader, store, witness"]);
+    run_rashomon(&["test", SYSTEM, "--fault-target", "router"])
+        .expect_error(254, &["rolling, clients, store, witness"]);
     run_rashomon(&["test", SYSTEM, "--nodes", "1"]).expect_error(254, &["at least 2"]);
     let (folder, text) = (tempfile::tempdir().unwrap(), fs::read_to_string(SYSTEM).unwrap());
     let file = folder.path().join("roles.toml");

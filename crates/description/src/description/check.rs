@@ -34,6 +34,7 @@ impl Description {
             return Err("workloads is empty: list at least one workload that it supports".into());
         }
         self.check_roles()?;
+        self.check_faults()?;
         self.defaults.apply(Sizes::default())?;
         let is_user = |user: &str| {
             user.starts_with(|c: char| c.is_ascii_lowercase()) && user.chars().all(|c| is_name(c) || c == '_')
@@ -58,8 +59,15 @@ impl Description {
         if self.port == 0 {
             return Err("port is 0: set it to the port on which a node serves clients".into());
         }
-        let mut limits =
-            self.init.iter().chain(&self.setup).map(|step| step.within_s).chain([self.ready_s]).chain(self.build_s);
+        let fault_steps = self.fault_steps();
+        let mut limits = self
+            .init
+            .iter()
+            .chain(&self.setup)
+            .chain(fault_steps.iter().map(|(_, step)| step))
+            .map(|step| step.within_s)
+            .chain([self.ready_s])
+            .chain(self.build_s);
         if limits.any(|seconds| !(1..=MAX_SECONDS).contains(&seconds)) {
             return Err(format!(
                 "ready_s, within_s and build_s are time limits in seconds: they must be above 0 and at most {MAX_SECONDS}"
@@ -125,6 +133,9 @@ impl Description {
                 .and(template.init())
                 .and(template.setup())
                 .and(template.version());
+            let filled = filled
+                .and(self.custom_faults.iter().try_for_each(|fault| template.is_target_of(fault).map(drop)))
+                .and(self.fault_steps().iter().try_for_each(|(name, step)| template.fault_step(name, step).map(drop)));
             let url = filled.and(template.first_answers_at()).map_err(|error| error.to_string())?;
             url.map_or(Ok(()), |url| check_url("first_answers_at", &url))?;
         }
@@ -141,7 +152,13 @@ impl Description {
     /// own, so they would not find it.
     pub(crate) fn check_commands(&self, folder: &Path) -> Result<(), String> {
         let processes = self.processes.iter().map(|process| &process.command);
-        let steps = self.init.iter().chain(&self.setup).map(|step| &step.command);
+        let fault_steps = self.fault_steps();
+        let steps = self
+            .init
+            .iter()
+            .chain(&self.setup)
+            .chain(fault_steps.iter().map(|(_, step)| step))
+            .map(|step| &step.command);
         let of_nodes = processes.chain(steps).chain(self.version_command()).chain([&self.client_build]);
         let probes = self.probes().filter_map(|probe| match probe {
             Probe::Command(command) | Probe::Watch { watch: command } => Some(command),

@@ -51,6 +51,11 @@ impl Description {
                 lines.push(format!("run to {purpose}{on}: {variables}{}", self.line(&step.command)));
             }
         }
+        lines.extend(
+            self.fault_steps()
+                .iter()
+                .map(|(name, step)| format!("run for the fault {name}: {}", self.line(&step.command))),
+        );
         lines.extend(self.version_command().map(|command| format!("run to get the version: {}", self.line(command))));
         for probe in self.probes() {
             lines.push(match probe {
@@ -84,7 +89,15 @@ impl Description {
         let setup =
             self.init.iter().chain(&self.setup).map(|step| &step.command).chain(self.version_command()).flatten();
         let probes = self.probes().flat_map(Probe::templates);
-        let named = processes.chain(setup).chain(probes).chain(&self.client).flat_map(|word| named_variables(word));
+        let membership = self.membership.iter().flat_map(|membership| [&membership.remove, &membership.add]);
+        let faults =
+            self.custom_faults.iter().flat_map(|fault| [&fault.begin, &fault.confirm, &fault.end]).chain(membership);
+        let named = processes
+            .chain(setup)
+            .chain(probes)
+            .chain(faults.flatten())
+            .chain(&self.client)
+            .flat_map(|word| named_variables(word));
         let names = named.chain(self.pass_environment.iter().map(String::as_str));
         names.filter(|name| !OWN_SECRETS.contains(name)).collect()
     }

@@ -6,6 +6,7 @@
 mod check;
 mod defaults;
 mod effects;
+mod faults;
 pub mod http;
 mod install;
 mod parts;
@@ -26,6 +27,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Protocol, logs};
 pub use defaults::Defaults;
+pub use faults::{CustomFault, Membership};
 pub use install::{Install, Version};
 pub(crate) use install::{Source, go_parts, is_within, maven_parts};
 pub use parts::{File, Probe, Process, Restart, Step, SystemVersion};
@@ -60,7 +62,7 @@ pub struct Description {
     /// The largest number of nodes that works; any number if left out.
     #[serde(rename = "most_nodes", default, skip_serializing_if = "Option::is_none")]
     pub max_nodes: Option<u16>,
-    /// The faults that make sense for it; if left out, all faults for real servers except membership changes.
+    /// The faults that make sense for it; all if left out. Those that it defines by commands need not be listed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub faults: Option<Vec<FaultKind>>,
     /// The port on which a node serves clients.
@@ -150,6 +152,12 @@ pub struct Description {
     /// Commands that run on a node before its first start, one after the other.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub init: Vec<Step>,
+    /// How a member is removed and added.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub membership: Option<Membership>,
+    /// Faults of the user.
+    #[serde(default, rename = "fault", skip_serializing_if = "Vec::is_empty")]
+    pub custom_faults: Vec<CustomFault>,
     /// The folder of the TOML file, which paths that begin with `./` are relative to. Never part of a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) folder: Option<PathBuf>,

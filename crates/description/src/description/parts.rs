@@ -114,7 +114,7 @@ pub struct Step {
     pub within_s: u64,
 }
 
-fn half_a_minute() -> u64 {
+pub(super) fn half_a_minute() -> u64 {
     30
 }
 

@@ -92,11 +92,11 @@ impl Description {
         for (index, Role { name, nodes, port, .. }) in self.roles.iter().enumerate() {
             let is_name = name.starts_with(|c: char| c.is_ascii_lowercase())
                 && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_');
-            let is_taken = ["any", "leader"].contains(&name.as_str())
+            let is_taken = rashomon_plan::FaultTarget::NAMES.contains(&name.as_str())
                 || self.roles[..index].iter().any(|other| other.name == *name);
             if !is_name || is_taken {
                 return Err(format!(
-                    "a role is named {name:?}: use a new name of lower-case letters, digits and underscores, other than any and leader"
+                    "a role is named {name:?}: use a new name of lower-case letters, digits and underscores, that --fault-target does not have already"
                 ));
             }
             if [*nodes, *port].contains(&Some(0)) {

@@ -1,5 +1,6 @@
 //! A described system as a system under test.
 
+mod administration;
 mod remarks;
 mod start;
 
@@ -197,6 +198,7 @@ impl System for DescribedSystem {
             final_reads: self,
             installation: Some(self),
             setup: Some(self),
+            administration: Some(self),
             definition: Some(self),
             ..Abilities::default()
         }
@@ -257,11 +259,13 @@ impl Configuration for DescribedSystem {
     }
 
     fn faults(&self, workload: WorkloadRef, environment: Environment) -> Vec<FaultKind> {
-        // A description has no way to change the members.
-        let all = || {
-            FaultKind::all_in(Environment::Sandbox).into_iter().filter(|kind| *kind != FaultKind::Membership).collect()
-        };
-        let mut faults = self.description.faults.clone().unwrap_or_else(all);
+        let Description { faults: listed, membership, custom_faults, .. } = &self.description;
+        let mut faults = FaultKind::ALL.to_vec();
+        faults.retain(|kind| match kind {
+            FaultKind::Membership => membership.is_some(),
+            FaultKind::Custom => !custom_faults.is_empty(),
+            _ => listed.as_ref().is_none_or(|listed| listed.contains(kind)),
+        });
         // A client that is paused between two requests to a store holds nothing that others wait for.
         faults.retain(|kind| *kind != FaultKind::Client || workload.has_leases());
         faults.retain(|kind| kind.works_in(environment));
@@ -326,6 +330,10 @@ impl Installation for DescribedSystem {
         self.description.check_promises(plan.settings.as_map(), plan.workload)?;
         self.description.build()?;
         self.client_tools(plan).map(drop)
+    }
+
+    fn find_programs(&self, plan: &Plan) -> Result<(), SystemError> {
+        self.installed(plan).map(drop)
     }
 
     fn replaceable_programs(&self) -> &[String] {

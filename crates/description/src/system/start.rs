@@ -14,12 +14,16 @@ use crate::supervisor::Supervised;
 use crate::template::{Command, FilledStep, NodeValues, Template};
 
 impl DescribedSystem {
-    /// Writes the files of a node, and returns its command.
+    /// Writes the files that a node lacks, and returns its command.
     pub(super) fn start_server(&self, cluster: &Cluster<'_>, host: &Host) -> Result<NodeCommand, SystemError> {
         let programs = self.installed(cluster.plan)?;
         let template = self.template(cluster, host)?;
         for (path, content) in template.files()? {
             let path = host.data.join(path);
+            // Before an upgrade, the server may have changed them.
+            if path.exists() {
+                continue;
+            }
             let folder = path.parent().unwrap_or(&host.data);
             fs::create_dir_all(folder).map_err(|error| format!("creating {}: {error}", folder.display()))?;
             fs::write(&path, content).map_err(|error| format!("writing {}: {error}", path.display()))?;
@@ -60,7 +64,7 @@ impl DescribedSystem {
         let nodes: Vec<NodeValues> = cluster.hosts.iter().take(servers).map(values).collect();
         let (programs, settings) = (self.installed(cluster.plan)?, cluster.plan.settings.as_map());
         let template = Template::new(&self.description, settings, &nodes, &values(host), programs.root());
-        Ok(template.with_paths(|name| programs.path(name)))
+        Ok(template.with_paths(|name| programs.path(name)).replaced(host.replacements))
     }
 
     pub(super) fn node_command(&self, programs: &Programs, command: &Command, data: &Path) -> NodeCommand {

@@ -15,7 +15,7 @@ use serde::Serialize;
 
 pub(crate) use limited::{fill, within_limits};
 
-use crate::description::{Description, Restart, Step};
+use crate::description::{CustomFault, Description, Restart, Step};
 
 /// A node, as templates see it.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -135,6 +135,7 @@ impl<'a> Template<'a> {
             roles => roles,
             nodes => Vec::from_iter(nodes.iter().map(value_of)),
             first_start => true,
+            replaced => 0,
             settings => settings,
             version => description.selected_version().map_or(Value::UNDEFINED, Value::from),
             binaries => binaries,
@@ -151,6 +152,11 @@ impl<'a> Template<'a> {
         let binaries: BTreeMap<&String, String> =
             names.map(|name| (name, path_of(name).display().to_string())).collect();
         Self { values: context! { binaries => binaries, ..self.values.clone() }, ..self }
+    }
+
+    /// The templates after faults have deleted the data of the node this many times.
+    pub(crate) fn replaced(self, times: u32) -> Self {
+        Self { values: context! { replaced => times, ..self.values.clone() }, ..self }
     }
 
     /// The templates for all starts after the first one.
@@ -222,6 +228,20 @@ impl<'a> Template<'a> {
         steps.filter_map(|(number, step)| self.step(&format!("init {number}"), step, true).transpose()).collect()
     }
 
+    /// A command of the fault with this name.
+    pub(crate) fn fault_step(&self, name: &str, step: &Step) -> Result<Option<FilledStep>, TemplateError> {
+        self.step(&format!("the fault {name}"), step, true)
+    }
+
+    pub(crate) fn is_target_of(&self, fault: &CustomFault) -> Result<bool, TemplateError> {
+        Ok(self.has_role(fault.role.as_deref())
+            && self.is_on(
+                &format!("the fault {}", fault.name),
+                fault.on.as_deref().filter(|_| !fault.is_for_leader()),
+                true,
+            )?)
+    }
+
     fn step(&self, field: &str, step: &Step, is_default_node: bool) -> Result<Option<FilledStep>, TemplateError> {
         if !self.has_role(step.role.as_deref()) || !self.is_on(field, step.on.as_deref(), is_default_node)? {
             return Ok(None);
@@ -280,7 +300,7 @@ impl<'a> Template<'a> {
         limited::fill(template, &self.values).map_err(|problem| TemplateError {
             field: field.into(),
             problem: format!(
-                "{problem} of {:?}; there are node, name, ip, data, port, role, nodes, roles, settings, first_start, ttl_ms and root",
+                "{problem} of {:?}; there are node, name, ip, data, port, role, nodes, roles, settings, first_start, replaced, ttl_ms and root",
                 shortened(template, 500)
             ),
         })

@@ -2,7 +2,7 @@
 //!
 //! An option works, or it is an error. A run that ignores one would pass without testing what the user asked for.
 
-use rashomon_nemesis::{FaultKind, ScheduleError};
+use rashomon_nemesis::{Event, FaultKind, ScheduleError};
 use rashomon_workloads::WorkloadRef;
 
 use super::TestOptions;
@@ -58,10 +58,15 @@ impl TestOptions {
             (Environment::Simulation, _) if self.system.simulator().is_none() => {
                 impossible(format!("{name} can't be simulated: it runs as real processes"))
             }
-            (Environment::Simulation, _) if matches!(self.faults.target, FaultTarget::Role(_)) => impossible(format!(
-                "--fault-target {}: simulated nodes have no roles; use any or leader",
-                self.faults.target
-            )),
+            (Environment::Simulation, _) if !matches!(self.faults.target, FaultTarget::Any | FaultTarget::Leader) => {
+                impossible(format!(
+                    "--fault-target {}: simulated nodes have no roles or groups; use any or leader",
+                    self.faults.target
+                ))
+            }
+            (Environment::Simulation, _) if self.faults.needs_real_servers() => impossible(
+                "variants of faults, --fault-when, --fault-overlap, --fault-storms, --schedule and --upgrade-to only work for real servers",
+            ),
             (Environment::Hosts, None) => impossible("the environment hosts needs --hosts"),
             (Environment::Sandbox | Environment::Simulation, Some(_)) => {
                 impossible(format!("--hosts does not fit the environment {}", self.environment))
@@ -108,6 +113,16 @@ impl TestOptions {
     fn unsupported_fault_reason(&self, kind: FaultKind, workload: WorkloadRef, possible: &[FaultKind]) -> String {
         if let Some(Err(missing)) = self.hosts.as_ref().map(|hosts| hosts.commands.can(kind)) {
             return format!("on your hosts the fault {kind} needs {missing}");
+        }
+        let system = self.system.name();
+        match (kind, self.system.abilities().administration) {
+            (FaultKind::Membership, Some(_)) => {
+                return format!("the fault membership needs a table [membership] in the description of {system}");
+            }
+            (FaultKind::Custom, Some(_)) => {
+                return format!("the fault custom needs a [[fault]] in the description of {system}");
+            }
+            _ => {}
         }
         let known: Vec<_> = possible.iter().map(|kind| kind.name()).collect();
         let (name, environment) = (self.system.name(), self.environment);
@@ -200,14 +215,27 @@ pub(super) fn check_plan(plan: Plan) -> Result<Plan, PlanError> {
     if plan.faults.cuts_clients && !plan.nemesis.contains(&FaultKind::Partition) {
         return impossible("--partition-clients needs partitions: use --nemesis partition, and at least two nodes");
     }
-    if plan.faults.target == FaultTarget::Leader
+    let events = || plan.schedule.entries.iter().filter_map(|entry| Some(&entry.when.as_ref()?.event));
+    let names_leader =
+        plan.faults.schedule_file.is_some() && plan.schedule.entries.iter().any(|entry| entry.fault.wants_leader());
+    let needs_leader = [
+        ("--fault-target leader", plan.faults.target == FaultTarget::Leader),
+        ("the event leader-change", events().any(|event| *event == Event::LeaderChange)),
+        ("the target leader", names_leader),
+    ];
+    if let Some((option, _)) = needs_leader.iter().find(|(_, is_used)| *is_used)
         && !plan.system.abilities().health.reports_leader()
         && plan.layout().servers > 1
     {
-        return impossible(format!(
-            "--fault-target leader: {name} does not say which node leads; add `leader` to its description"
-        ));
+        return impossible(format!("{option}: {name} does not say which node leads; add `leader` to its description"));
     }
+    if plan.hosts.is_some() && events().any(|event| *event != Event::LeaderChange) {
+        return impossible("the events log and sync only work for servers that Rashomon starts");
+    }
+    if plan.nemesis.contains(&FaultKind::Upgrade) != plan.faults.upgrade_to.is_some() {
+        return impossible("the fault upgrade and --upgrade-to need each other");
+    }
+    plan.upgraded().or_else(|error| impossible(format!("--upgrade-to: {error}")))?;
     let guarantees = plan.guarantees();
     if let (Some(level), true) = (guarantees.consistency, plan.workload.all_checks(&guarantees).is_empty()) {
         return impossible(format!(

@@ -1,15 +1,16 @@
 //! Turns the options of the user into a plan.
 
 mod check;
+mod schedule;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use rashomon_nemesis::{FaultKind, RangeMs, Schedule, ScheduleOptions};
+use rashomon_nemesis::{ExactFault, FaultKind, Schedule};
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
 use crate::text::duration_argument;
-use crate::{Environment, FaultSettings, FaultTarget, Hosts, PLAN_VERSION, Plan, Settings, SystemRef, quote};
+use crate::{Environment, FaultSettings, Hosts, PLAN_VERSION, Plan, Settings, SystemRef, quote};
 pub use check::PlanError;
 use check::impossible;
 
@@ -39,6 +40,8 @@ pub struct TestOptions {
     pub nemesis: Option<Vec<FaultKind>>,
     /// Further settings of the faults.
     pub faults: FaultSettings,
+    /// The faults of [`FaultSettings::schedule_file`]; `nemesis` has their kinds.
+    pub exact_faults: Vec<ExactFault>,
     /// The number of servers.
     pub nodes: Option<u16>,
     /// The number of concurrent clients.
@@ -49,37 +52,6 @@ pub struct TestOptions {
     pub time_limit_ms: Option<u64>,
     /// How long one operation may take.
     pub operation_deadline_ms: Option<u64>,
-}
-
-/// Shortens the faults of a short run, so that each kind happens at least once.
-fn fit_all_kinds(options: ScheduleOptions) -> ScheduleOptions {
-    let longest_ms = options.duration_ms.max + options.quiet_ms.max;
-    let per_kind_ms = options.time_limit_ms / options.kinds.len().max(1) as u64;
-    if per_kind_ms >= longest_ms {
-        return options;
-    }
-    let scaled = |range: RangeMs| RangeMs {
-        min: (range.min * per_kind_ms / longest_ms).max(1),
-        max: (range.max * per_kind_ms / longest_ms).max(1),
-    };
-    ScheduleOptions { duration_ms: scaled(options.duration_ms), quiet_ms: scaled(options.quiet_ms), ..options }
-}
-
-/// Moves all faults to the role that the plan targets, if there is one.
-fn target_role(plan: Plan) -> Result<Plan, PlanError> {
-    let FaultTarget::Role(role) = &plan.faults.target else { return Ok(plan) };
-    let roles = plan.system.abilities().configuration.roles(&plan);
-    let Some(nodes) = roles.get(role) else {
-        let known = Vec::from_iter(["any", "leader"].into_iter().chain(roles.keys().map(String::as_str))).join(", ");
-        return impossible(format!(
-            "--fault-target {role}: {} has no such role; use one of {known}",
-            plan.system.name()
-        ));
-    };
-    match plan.schedule.clone().for_nodes(nodes, plan.layout().servers, plan.seed) {
-        Ok(schedule) => Ok(Plan { schedule, ..plan }),
-        Err(kind) => impossible(format!("--fault-target {role}: the fault {kind} can't target a role; leave it out")),
-    }
 }
 
 impl TestOptions {
@@ -97,6 +69,7 @@ impl TestOptions {
             consistency: None,
             nemesis: None,
             faults: FaultSettings::default(),
+            exact_faults: Vec::new(),
             nodes: None,
             clients: None,
             rate: None,
@@ -131,6 +104,7 @@ impl TestOptions {
     #[must_use]
     pub fn possible_faults(&self, workload: WorkloadRef) -> Vec<FaultKind> {
         let mut faults = self.system.abilities().configuration.faults(workload, self.environment);
+        faults.retain(|kind| !kind.info().needs_description || self.system.abilities().administration.is_some());
         if let Some(hosts) = &self.hosts {
             faults.retain(|kind| hosts.commands.can(*kind).is_ok());
         }
@@ -146,7 +120,7 @@ impl TestOptions {
         let settings = self.settings.complete(self.system.name(), &self.system.settings())?;
         let servers = self.servers(&self.system.sizes(workload, &settings))?;
         let mut faults = self.possible_faults(workload);
-        faults.retain(|kind| kind.min_nodes() <= servers && !kind.info().is_opt_in);
+        faults.retain(|kind| kind.min_nodes(self.environment) <= servers && !kind.info().is_opt_in);
         Ok(faults)
     }
 
@@ -168,16 +142,7 @@ impl TestOptions {
                 DEFAULT_FAULTS.into_iter().filter(|kind| possible.contains(kind)).collect()
             }
         };
-        let clients = self.clients.unwrap_or(sizes.clients);
-        let time_limit_ms = self.time_limit_ms.unwrap_or(sizes.time_limit_ms);
-        let options = ScheduleOptions { clients, ..ScheduleOptions::new(servers, nemesis.clone(), time_limit_ms) };
-        let defaults = FaultSettings {
-            duration_ms: sizes.fault_duration_ms,
-            gap_ms: sizes.fault_gap_ms,
-            ..FaultSettings::default()
-        };
-        let schedule = Schedule::random(&self.faults.apply(fit_all_kinds(defaults.apply(options))), seed)?;
-        let plan = check::check_plan(Plan {
+        let plan = Plan {
             plan_version: PLAN_VERSION,
             rashomon_version: env!("CARGO_PKG_VERSION").into(),
             system,
@@ -189,20 +154,20 @@ impl TestOptions {
             environment: self.environment,
             hosts: self.hosts.clone(),
             nodes: servers + sizes.extra_nodes,
-            clients,
+            clients: self.clients.unwrap_or(sizes.clients),
             rate: self.rate.unwrap_or(sizes.rate),
-            time_limit_ms,
+            time_limit_ms: self.time_limit_ms.unwrap_or(sizes.time_limit_ms),
             operation_deadline_ms: self.operation_deadline_ms.unwrap_or(sizes.operation_deadline_ms),
             seed,
             nemesis,
             faults: self.faults.clone(),
-            schedule,
+            schedule: Schedule::default(),
             script: None,
             simulation: None,
             max_keys: None,
             command: None,
-        })?;
-        target_role(plan)
+        };
+        check::check_plan(self.with_schedule(plan, &sizes)?)
     }
 
     /// The command that creates the simulated plan of this seed.
@@ -231,21 +196,5 @@ impl TestOptions {
         option("consistency", self.consistency.map(|level| level.to_string()));
         option("bug", self.bug.clone());
         command + &self.faults.options() + &format!(" --seed {seed}")
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_kind_of_fault_fits_into_a_short_run() {
-        for time_limit_ms in [2_000, 5_000, 10_000, 30_000] {
-            for seed in 0..100 {
-                let options = ScheduleOptions::new(5, DEFAULT_FAULTS.to_vec(), time_limit_ms);
-                let schedule = Schedule::random(&fit_all_kinds(options), seed).unwrap();
-                assert_eq!(schedule.kinds().len(), DEFAULT_FAULTS.len(), "{time_limit_ms} ms, seed {seed}");
-            }
-        }
     }
 }

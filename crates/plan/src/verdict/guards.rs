@@ -82,6 +82,11 @@ fn took_effect(plan: &Plan, kind: FaultKind, faults: &[FaultInterval]) -> Option
     if let Some((fault, reason)) = of_kind.iter().find_map(|fault| Some((fault.name(), fault.failed.as_ref()?))) {
         return Some(guard(&every, false, format!("{counts}; {fault}: {reason}")));
     }
+    let event =
+        plan.schedule.entries.iter().find_map(|entry| entry.when.as_ref().filter(|_| entry.fault.kind() == kind));
+    if let Some(trigger) = event.filter(|_| of_kind.is_empty()) {
+        return Some(guard(&every, false, format!("{counts}: the event {} never happened", trigger.event)));
+    }
     if confirmed == of_kind.len() {
         return Some(guard(&every, confirmed > 0, counts));
     }
@@ -89,6 +94,9 @@ fn took_effect(plan: &Plan, kind: FaultKind, faults: &[FaultInterval]) -> Option
     Some(match plan.hosts {
         _ if confirmed > 0 => guard(&name, true, counts),
         Some(_) => guard(&name, false, format!("{counts}: no client noticed one; check --{kind}-command")),
+        None if kind != FaultKind::Partition => {
+            guard(&name, false, format!("{counts}: the end of each in the history has the reason"))
+        }
         // Nodes need not talk to each other. The verdict lists partitions as not tested.
         None if faults.iter().any(FaultInterval::took_effect) => return None,
         None => guard(
@@ -107,8 +115,14 @@ fn requests_during_faults(plan: &Plan, operations: &[Operation], faults: &[Fault
             fault.took_effect() && fault.started_at <= completed && operation.invoked <= end
         })
     };
-    if plan.layout().servers == 1 {
-        // No other server can respond, so it is enough that clients sent requests.
+    let hits_all = |fault: &FaultInterval| {
+        !matches!(fault.known_kind(), Some(FaultKind::Partition | FaultKind::Packet))
+            && fault.targets.nodes.len() == usize::from(plan.layout().servers)
+    };
+    // What a power loss has done shows afterwards.
+    let is_power = |fault: &FaultInterval| fault.known_kind() == Some(FaultKind::Power);
+    if plan.layout().servers == 1 || faults.iter().all(|fault| hits_all(fault) || is_power(fault)) {
+        // No other server may be able to respond, so it is enough that clients sent requests.
         let during = operations.iter().filter(|operation| during_fault(operation)).count();
         let detail = format!("{during} operations were in progress, at least {MIN_DURING_FAULTS} needed");
         return guard("clients sent requests during faults", during >= MIN_DURING_FAULTS, detail);

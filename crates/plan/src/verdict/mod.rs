@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use rashomon_checker::Options;
 use rashomon_history::Operation;
-use rashomon_report::{CheckerReport, Guard, Verdict, VerdictFile};
+use rashomon_report::{CheckerReport, Guard, KnownKind, Verdict, VerdictFile};
 use rashomon_workloads::ModelError;
 
 use crate::{CheckResult, Environment, FinishedRun, Plan};
@@ -138,6 +138,12 @@ impl Finding {
     pub fn first_of(verdict: &VerdictFile) -> Option<Self> {
         let checker = verdict.checkers.iter().find(|checker| checker.verdict == Verdict::Invalid)?;
         let kind = verdict.anomalies.first().map_or_else(String::new, |anomaly| anomaly.kind.clone());
+        // Which proof a check finds for lost writes depends on chance.
+        let kind = if has_lost_writes(verdict) && KnownKind::named(&kind).is_none() {
+            KnownKind::LOST_WRITE.into()
+        } else {
+            kind
+        };
         Some(Self { check: checker.name.clone(), kind, text: verdict.summary.clone() })
     }
 
@@ -147,8 +153,14 @@ impl Finding {
     pub fn is_in(&self, verdict: &VerdictFile) -> bool {
         let mut found = verdict.checkers.iter().filter(|checker| checker.verdict == Verdict::Invalid);
         found.any(|checker| checker.name == self.check)
-            && (self.kind.is_empty() || verdict.anomalies.iter().any(|anomaly| anomaly.kind == self.kind))
+            && (self.kind.is_empty()
+                || verdict.anomalies.iter().any(|anomaly| anomaly.kind == self.kind)
+                || self.kind == KnownKind::LOST_WRITE && has_lost_writes(verdict))
     }
+}
+
+fn has_lost_writes(verdict: &VerdictFile) -> bool {
+    verdict.anomalies.iter().any(|anomaly| anomaly.lost_writes.is_some_and(|writes| writes.lost > 0))
 }
 
 impl fmt::Display for Finding {

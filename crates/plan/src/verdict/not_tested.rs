@@ -9,7 +9,7 @@ use rashomon_report::describe::counted;
 use rashomon_report::statistics::{FaultInterval, fault_intervals};
 
 use super::client_guards::{Unsuccessful, nodes_that_stopped_writing, nodes_without_writes, types_without_success};
-use crate::{Environment, FinishedRun};
+use crate::{DamagedNode, Environment, FinishedRun};
 
 /// A node that has answered within this time before a fault was at work.
 const SERVING_WITHIN_NS: u64 = 500_000_000;
@@ -25,6 +25,7 @@ pub(super) fn not_tested(run: &FinishedRun) -> Vec<String> {
     for kind in &plan.nemesis {
         let of_kind: Vec<&FaultInterval> = faults.iter().filter(|fault| fault.known_kind() == Some(*kind)).collect();
         gaps.extend(without_effect(run, *kind, &of_kind));
+        gaps.extend(missing_variants(run, *kind, &of_kind));
         gaps.extend(only_idle_nodes(operations, *kind, &of_kind));
         gaps.extend(spared_nodes(run, *kind, &of_kind));
     }
@@ -47,13 +48,34 @@ pub(super) fn not_tested(run: &FinishedRun) -> Vec<String> {
             "why helper processes exited with an error while their node was starting or running: {helpers}"
         ));
     }
+    for DamagedNode { node, refusals, is_retired } in &run.damaged_nodes {
+        let gap = if *is_retired { "the final reads at" } else { "exits and logged errors of" };
+        let reaction = match refusals {
+            _ if *is_retired => "it did not recover".into(),
+            0 => "it kept running".into(),
+            _ => format!("it refused to run {}, and got the file back", counted(*refusals, "time")),
+        };
+        gaps.push(format!("{gap} {node} after one of its files was damaged: {reaction}"));
+    }
+    let waiting = plan.schedule.entries.iter().filter(|entry| entry.when.is_some()).count();
+    let missing = plan.schedule.entries.len().saturating_sub(faults.len()).min(waiting);
+    if missing > 0 {
+        gaps.push(format!("{missing} of {} still waited for their event at the end", counted(waiting, "fault")));
+    }
     if run.is_untraced {
         gaps.push("crashes below the first process of a node can't be noticed: the processes were not traced".into());
     }
     let mut others = plan.system.abilities().configuration.faults(plan.workload, plan.environment);
-    others.retain(|kind| !plan.nemesis.contains(kind) && !kind.info().is_opt_in && kind.min_nodes() <= servers(run));
-    let others: String = others.iter().map(|kind| format!("{kind}, ")).collect();
-    gaps.push(format!("these faults were not injected: {others}power loss (a kill keeps data that was not synced)"));
+    others.retain(|kind| {
+        !plan.nemesis.contains(kind) && !kind.info().is_opt_in && kind.min_nodes(plan.environment) <= servers(run)
+    });
+    if !others.is_empty() {
+        let name = |kind: &FaultKind| match kind {
+            FaultKind::Power => "power (a kill keeps data that was not synced)",
+            _ => kind.name(),
+        };
+        gaps.push(format!("these faults were not injected: {}", Vec::from_iter(others.iter().map(name)).join(", ")));
+    }
     gaps
 }
 
@@ -67,9 +89,21 @@ fn without_effect(run: &FinishedRun, kind: FaultKind, faults: &[&FaultInterval])
     let all = counted(faults.len(), kind.name());
     (idle > 0).then(|| match run.plan.hosts {
         Some(_) => format!("no client noticed {idle} of {all}"),
+        None if kind != FaultKind::Partition => {
+            format!("{idle} of {} found nothing to act on", counted(faults.len(), &format!("{kind} fault")))
+        }
         None if idle < faults.len() => format!("{idle} of {all} only cut links that the servers did not use"),
         None => "partitions dropped no packet: there was no traffic between the nodes that they separated".into(),
     })
+}
+
+/// A random schedule uses each variant of a kind before it repeats one.
+fn missing_variants(run: &FinishedRun, kind: FaultKind, faults: &[&FaultInterval]) -> Option<String> {
+    let settings = &run.plan.faults;
+    let is_chosen = settings.schedule_file.is_some() || settings.variants.iter().any(|variant| variant.kind == kind);
+    let all = kind.info().variants.iter().filter(|variant| variant.default_from_nodes <= servers(run)).count();
+    (!is_chosen && faults.len() < all)
+        .then(|| format!("{} of the {all} variants of {kind}: the run was too short", all - faults.len()))
 }
 
 /// Kills or pauses that only hit nodes which were still starting, or were unavailable for other reasons.

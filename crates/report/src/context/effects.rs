@@ -57,9 +57,13 @@ pub(super) fn on(fault: &FaultInterval, involved: &Involved<'_>, all: &BTreeSet<
         fault.ended.map(|ended| format!(" for {}", duration(ended.0 - fault.started_at.0))).unwrap_or_default();
     let has_ended = fault.ended.is_some_and(|ended| ended <= to);
     let text = match kind {
-        Some(kind) => {
-            (kind.info().explain)(&Explanation { subject: &subject, is_plural, duration: &duration, has_ended })
-        }
+        Some(kind) => (kind.info().explain)(&Explanation {
+            subject: &subject,
+            is_plural,
+            duration: &duration,
+            detail: &fault.detail,
+            has_ended,
+        }),
         // Histories of other tools have other faults.
         None => format!("{subject} {} affected by {}", if is_plural { "were" } else { "was" }, fault.kind),
     };

@@ -100,6 +100,14 @@ impl Processes {
 }
 
 impl WallClock {
+    /// Checks that clocks can be changed on this machine.
+    ///
+    /// # Errors
+    /// [`ClockError::Machine`].
+    pub fn check_machine() -> Result<(), ClockError> {
+        Vdso::of_this_machine().map(drop)
+    }
+
     /// Sets the clock of a stopped process, in which no thread is reading the clock.
     ///
     /// # Errors

@@ -10,7 +10,7 @@ use object::{Object, ObjectSegment, ObjectSymbol};
 
 use super::{ClockError, WallClock};
 
-/// `wrong_clock.s`: three numbers, an entry of eight bytes for each of [`FUNCTIONS`], and the code that they jump to.
+/// `wrong_clock.s`: five numbers, an entry of eight bytes for each of [`FUNCTIONS`], and the code that they jump to.
 #[cfg(target_arch = "x86_64")]
 #[expect(unsafe_code, reason = "the assembler code is only read here, and guarantees its length")]
 mod code {
@@ -18,7 +18,7 @@ mod code {
 
     unsafe extern "C" {
         #[link_name = "rashomon_wrong_clock"]
-        pub(super) safe static WRONG_CLOCK: [u8; 256];
+        pub(super) safe static WRONG_CLOCK: [u8; 288];
     }
 }
 
@@ -29,7 +29,7 @@ mod code {
 }
 
 const FUNCTIONS: [&str; 3] = ["__vdso_clock_gettime", "__vdso_gettimeofday", "__vdso_time"];
-const ENTRIES_AT: u64 = 24;
+const ENTRIES_AT: u64 = 40;
 
 /// The address range of the vDSO in a process.
 pub(super) struct Mapping {
@@ -110,7 +110,8 @@ impl Vdso {
         }
         // In units of 2^-32: 10% are 429 million.
         let rate = (i64::from(clock.rate_ppm) << 32) / 1_000_000;
-        let mut code: Vec<u8> = [clock.since_ns, clock.ahead_ns, rate].into_iter().flat_map(i64::to_le_bytes).collect();
+        let numbers = [clock.since_ns, clock.ahead_ns, rate, clock.strobe_ns, clock.strobe_bit];
+        let mut code: Vec<u8> = numbers.into_iter().flat_map(i64::to_le_bytes).collect();
         code.extend_from_slice(&code::WRONG_CLOCK[code.len()..]);
         let jumps = (0..).zip(self.functions).map(|(number, function)| {
             let distance = self.code_at + ENTRIES_AT + 8 * number - (function + JUMP_LENGTH);

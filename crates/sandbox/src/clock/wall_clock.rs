@@ -10,18 +10,21 @@ pub struct WallClock {
     pub(super) ahead_ns: i64,
     /// The microseconds that the clock gains or loses per second.
     pub(super) rate_ppm: i32,
+    /// The clock is this much further ahead while the machine time has the bit `strobe_bit`.
+    pub(super) strobe_ns: i64,
+    pub(super) strobe_bit: i64,
 }
 
 impl WallClock {
     /// Whether the clock shows the same time as the machine.
     #[must_use]
     pub fn is_right(&self) -> bool {
-        (self.ahead_ns, self.rate_ppm) == (0, 0)
+        (self.ahead_ns, self.rate_ppm, self.strobe_ns) == (0, 0, 0)
     }
 
-    /// The clock after a jump forward.
+    /// The clock after a jump, which goes back if `ahead_ms` is negative.
     #[must_use]
-    pub fn jumped(self, ahead_ms: u32) -> Self {
+    pub fn jumped(self, ahead_ms: i32) -> Self {
         let now = self.at(machine_ns());
         Self { ahead_ns: now.ahead_ns + i64::from(ahead_ms) * 1_000_000, ..now }
     }
@@ -30,6 +33,13 @@ impl WallClock {
     #[must_use]
     pub fn at_rate(self, rate_ppm: i32) -> Self {
         if rate_ppm == self.rate_ppm { self } else { Self { rate_ppm, ..self.at(machine_ns()) } }
+    }
+
+    /// The clock that keeps jumping `ahead_ms` forth and back. The time between two jumps is `every_ms`, rounded to 2^n ns.
+    #[must_use]
+    pub fn with_strobe(self, ahead_ms: i32, every_ms: u32) -> Self {
+        let strobe_bit = (i64::from(every_ms) * 1_500_000).checked_ilog2().map_or(0, |bit| 1 << bit);
+        Self { strobe_ns: i64::from(ahead_ms) * 1_000_000, strobe_bit, ..self }
     }
 
     /// The same clock with another reference time.
@@ -51,9 +61,9 @@ mod tests {
 
     #[test]
     fn jumps_and_drifts_add_up() {
-        let clock = WallClock { since_ns: 1_000_000_000, ahead_ns: 5, rate_ppm: 100_000 };
+        let clock = WallClock { since_ns: 1_000_000_000, ahead_ns: 5, rate_ppm: 100_000, ..WallClock::default() };
         let later = clock.at(3_000_000_000);
-        assert_eq!(later, WallClock { since_ns: 3_000_000_000, ahead_ns: 200_000_005, rate_ppm: 100_000 });
+        assert_eq!(later, WallClock { since_ns: 3_000_000_000, ahead_ns: 200_000_005, ..clock });
         let (jumped, slower) = (WallClock::default().jumped(1500), WallClock::default().at_rate(-50));
         assert_eq!((jumped.ahead_ns, jumped.rate_ppm), (1_500_000_000, 0));
         assert_eq!((slower.ahead_ns, slower.rate_ppm), (0, -50));

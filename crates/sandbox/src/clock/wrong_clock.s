@@ -2,7 +2,7 @@
 # Code for the vDSO of a process with a wrong wall clock. vdso.rs copies it there, fills in the numbers, and makes the kernel's
 # functions jump to the three entries. It is position-independent, and follows the calling convention of C.
 #
-# Wrong time = time + AHEAD + (time - SINCE) * RATE, all in nanoseconds.
+# Wrong time = time + AHEAD + (time - SINCE) * RATE, all in nanoseconds. STROBE is added while the time has the bit STROBE_BIT.
 
     .section .rodata.rashomon_wrong_clock, "a"
     .balign 16
@@ -13,6 +13,8 @@ rashomon_wrong_clock:
 .Lahead: .quad 0
 # In units of 2^-32.
 .Lrate: .quad 0
+.Lstrobe: .quad 0
+.Lstrobe_bit: .quad 0
 
 # The entries, eight bytes each.
     jmp .Lclock_gettime
@@ -84,11 +86,14 @@ rashomon_wrong_clock:
     shrd rax, rdx, 32
     add rax, rcx
     add rax, [rip + .Lahead]
-    xor edx, edx
+    test [rip + .Lstrobe_bit], rcx
+    jz 2f
+    add rax, [rip + .Lstrobe]
+2:  xor edx, edx
     mov ecx, 1000000000
     div rcx
     ret
 
 # vdso.rs expects this length.
-    .org rashomon_wrong_clock + 256
+    .org rashomon_wrong_clock + 288
     .text

@@ -5,9 +5,12 @@
 //! - any of its processes dies of a signal that means a bug, such as SIGSEGV,
 //! - its first process or its server fails: the server is the last process that listens on the port for clients,
 //! - or all of its processes have ended.
+//!
+//! While a fault gives the node a reason to fail, such as a full disk, this is [tolerated](Node::tolerate_failures).
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::Range;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::ExitStatus;
@@ -19,9 +22,10 @@ use std::time::Duration;
 use nix::libc::{SIGABRT, SIGBUS, SIGFPE, SIGHUP, SIGILL, SIGINT, SIGKILL, SIGSEGV, SIGSYS, SIGTERM, SIGTRAP};
 use nix::unistd::Pid;
 use rashomon_core::NodeId;
+use rashomon_disk::Disk;
 
 use super::tracer::{Event, Exit, Tracer};
-use super::{NodeCommand, Shared, last_lines};
+use super::{Node, NodeCommand, Shared, last_lines};
 use crate::listening::listeners;
 
 const POLL_EVERY: Duration = Duration::from_millis(50);
@@ -71,6 +75,29 @@ pub fn exit_code(status: ExitStatus) -> Option<i32> {
     status.code().or(status.signal().map(|signal| 128 + signal))
 }
 
+impl Node {
+    /// While this is on, the node is right to exit and to log errors. No [`UnexpectedExit`] is reported.
+    pub fn tolerate_failures(&self, is_on: bool) {
+        let log_len = std::fs::metadata(self.log_path()).map_or(0, |log| log.len());
+        let mut incarnation = self.shared.lock();
+        match (incarnation.tolerates_failures(), is_on) {
+            (false, true) => incarnation.tolerated_log.push(log_len..u64::MAX),
+            (true, false) => incarnation.tolerated_log.iter_mut().for_each(|range| range.end = range.end.min(log_len)),
+            (true, true) | (false, false) => {}
+        }
+    }
+
+    /// The bytes of the log that were written while failures were tolerated.
+    pub fn tolerated_log(&self) -> Vec<Range<u64>> {
+        self.shared.lock().tolerated_log.clone()
+    }
+
+    /// Whether an exit was tolerated since the node was last started or killed.
+    pub fn has_failed(&self) -> bool {
+        self.shared.lock().has_failed
+    }
+}
+
 impl Shared {
     /// Follows the processes of the node until all have ended, and reports unexpected exits. Returns the status of the first
     /// process.
@@ -103,7 +130,7 @@ impl Shared {
             } else if is_bug || !status.success() && (is_first || was_server) {
                 is_reported = true;
                 self.report((!is_first).then_some(name), status);
-            } else if !status.success() {
+            } else if !status.success() && !self.lock().tolerates_failures() {
                 let failed = &mut self.lock().failed_helpers;
                 if failed.len() < MAX_FAILED_HELPERS {
                     failed.insert(format!("{name} on {} ({status})", self.node));
@@ -127,6 +154,7 @@ impl Shared {
             });
             tracer.run(|event| match event {
                 Event::Executed(process) => self.set_clock_of_new_program(process),
+                Event::SyncsAll => self.disk.get().into_iter().for_each(Disk::sync_all),
                 Event::Exited(exit) => on_exit(exit),
             });
         });
@@ -141,6 +169,12 @@ impl Shared {
     }
 
     fn report(&self, process: Option<String>, status: ExitStatus) {
+        let mut incarnation = self.lock();
+        if incarnation.tolerates_failures() {
+            incarnation.has_failed = true;
+            return;
+        }
+        drop(incarnation);
         let log = self.log_path();
         let last_lines = last_lines(&log);
         // If there is no receiver any more, the run is over.

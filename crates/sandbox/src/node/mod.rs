@@ -1,5 +1,6 @@
 //! One node: the processes in a network namespace, their log and their data.
 
+mod disk;
 mod exit;
 mod tracer;
 
@@ -7,18 +8,20 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::ops::Range;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, channel};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use std::{fmt, iter};
 
 use crate::{NetNamespace, Processes, SignalError, WallClock, identity};
 use nix::unistd::{Pid, gettid};
 use rashomon_core::NodeId;
+use rashomon_disk::Disk;
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::SandboxError;
@@ -96,6 +99,8 @@ struct Shared {
     is_exit_expected: AtomicBool,
     /// The clock of the host on which the processes run. It outlives them.
     clock: Mutex<WallClock>,
+    /// Mounted on the data folder, if faults need it.
+    disk: OnceLock<Disk>,
     exits: UnboundedSender<UnexpectedExit>,
 }
 
@@ -112,6 +117,15 @@ struct Incarnation {
     failed_helpers: BTreeSet<String>,
     /// How many processes of all starts ended with one of [`NodeCommand::restart_codes`].
     restarts: usize,
+    /// The last range has no end while failures are tolerated.
+    tolerated_log: Vec<Range<u64>>,
+    has_failed: bool,
+}
+
+impl Incarnation {
+    fn tolerates_failures(&self) -> bool {
+        self.tolerated_log.last().is_some_and(|range| range.end == u64::MAX)
+    }
 }
 
 /// A node runs as long as any of its processes does.
@@ -147,9 +161,15 @@ impl Node {
             ended: Condvar::new(),
             is_exit_expected: AtomicBool::new(false),
             clock: Mutex::default(),
+            disk: OnceLock::new(),
             exits,
         };
         Ok(Self { shared: Arc::new(shared) })
+    }
+
+    /// The name of the node in the sandbox.
+    pub fn id(&self) -> NodeId {
+        self.shared.node
     }
 
     pub(super) fn data_folder(&self) -> PathBuf {
@@ -193,15 +213,15 @@ impl Node {
         self.shared.lock().is_traced
     }
 
-    /// Stores the command and starts it.
-    pub(super) fn launch(&self, command: NodeCommand) -> Result<(), SandboxError> {
+    /// Stores the command for all later starts.
+    pub fn set_command(&self, command: NodeCommand) -> Result<(), SandboxError> {
         let file = self.shared.folder.join("command");
         fs::write(&file, format!("{command}\n")).map_err(SandboxError::io(format!("write {}", file.display())))?;
         self.shared.lock().command = Some(command);
-        self.start()
+        Ok(())
     }
 
-    /// Starts a node that has ended again, with the command of [`Sandbox::launch`](crate::Sandbox::launch).
+    /// Starts a node that has ended again, with its [command](Self::set_command).
     pub fn start(&self) -> Result<(), SandboxError> {
         let node = self.shared.node;
         let incarnation = self.shared.lock();
@@ -225,6 +245,7 @@ impl Node {
         if !self.wait_for_exit(KILL_DEADLINE) {
             return Err(SandboxError::NotDead { node: self.shared.node, deadline_ms: KILL_DEADLINE.as_millis() });
         }
+        self.shared.lock().has_failed = false;
         Ok(count)
     }
 
@@ -351,13 +372,15 @@ impl Shared {
     /// Starts the command, sends the result of that, and returns when all processes have ended. Needs a thread of its own.
     fn run(&self, command: &NodeCommand, log: &File, started: &Sender<io::Result<()>>) {
         // Sending can't fail: the receiver waits for the result.
-        let tracer = match Tracer::spawn(|| self.process(command, log), !command.is_untraced) {
+        let tracer = match Tracer::spawn(|| self.process(command, log), !command.is_untraced, self.disk.get().is_some())
+        {
             Ok(tracer) => tracer,
             Err(error) => return drop(started.send(Err(error))),
         };
         self.is_exit_expected.store(false, Ordering::SeqCst);
         let mut incarnation = self.lock();
         incarnation.number += 1;
+        incarnation.has_failed = false;
         incarnation.state = State::Running { is_paused: false };
         incarnation.is_traced = tracer.is_tracing;
         incarnation.tracer = Some(gettid());

@@ -1,7 +1,7 @@
 //! Follows all processes of a node with ptrace(2).
 //!
 //! Only the parent of a process learns how it ended, and wrappers and supervisors don't pass that on. A tracer learns it, too, and
-//! needs no rights. System calls are not traced: a process only stops briefly for signals, forks and new programs.
+//! needs no rights. A process only stops briefly for signals, forks, new programs, and if wanted for `sync` and `syncfs`.
 
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Command, ExitStatus};
@@ -24,6 +24,8 @@ pub(super) struct Tracer {
 pub(super) enum Event {
     /// It has loaded a program, and is stopped before the first instruction.
     Executed(Pid),
+    /// It is about to call `sync` or `syncfs`.
+    SyncsAll,
     /// It has ended.
     Exited(Exit),
 }
@@ -36,20 +38,32 @@ pub(super) struct Exit {
     pub(super) name: String,
 }
 
-const OPTIONS: c_int =
-    libc::PTRACE_O_TRACEFORK | libc::PTRACE_O_TRACEVFORK | libc::PTRACE_O_TRACECLONE | libc::PTRACE_O_TRACEEXEC;
+const OPTIONS: c_int = libc::PTRACE_O_TRACEFORK
+    | libc::PTRACE_O_TRACEVFORK
+    | libc::PTRACE_O_TRACECLONE
+    | libc::PTRACE_O_TRACEEXEC
+    | libc::PTRACE_O_TRACESECCOMP;
 /// Processes and threads, but only children and tracees of this thread.
 const OWN: c_int = libc::__WALL | libc::__WNOTHREAD;
 
 impl Tracer {
     /// Starts a command. It is not traced if `wants_trace` is false, or if this machine forbids ptrace.
-    pub(super) fn spawn(command: impl Fn() -> io::Result<Command>, wants_trace: bool) -> io::Result<Self> {
+    pub(super) fn spawn(
+        command: impl Fn() -> io::Result<Command>,
+        wants_trace: bool,
+        reports_syncs: bool,
+    ) -> io::Result<Self> {
         if wants_trace {
             let mut traced = command()?;
-            // SAFETY: between fork and exec, the closure makes one system call, and neither locks nor allocates.
+            // SAFETY: between fork and exec, the closure only makes system calls, and neither locks nor allocates.
             #[expect(unsafe_code, reason = "a child asks to be traced between fork and exec")]
             unsafe {
-                traced.pre_exec(|| Ok(ptrace(libc::PTRACE_TRACEME as _, Pid::from_raw(0), 0)?));
+                traced.pre_exec(move || {
+                    if reports_syncs {
+                        stop_at_syncs()?;
+                    }
+                    Ok(ptrace(libc::PTRACE_TRACEME as _, Pid::from_raw(0), 0)?)
+                });
             }
             // If the error is not that of ptrace, it comes again below.
             if let Ok(child) = traced.spawn() {
@@ -87,12 +101,47 @@ impl Tracer {
                     report(Event::Executed(process));
                     (libc::PTRACE_CONT, 0)
                 }
+                libc::PTRACE_EVENT_SECCOMP => {
+                    report(Event::SyncsAll);
+                    (libc::PTRACE_CONT, 0)
+                }
                 _ => (libc::PTRACE_CONT, 0),
             };
             // This only fails if the thread was killed meanwhile.
             let _ = ptrace(request as _, process, signal);
         }
     }
+}
+
+/// Installs a seccomp filter that hands `sync` and `syncfs` to the tracer. FUSE does not see them.
+fn stop_at_syncs() -> nix::Result<()> {
+    use libc::{BPF_ABS, BPF_JEQ, BPF_JMP, BPF_LD, BPF_RET, BPF_W, sock_filter};
+    // AUDIT_ARCH_X86_64 and AUDIT_ARCH_AARCH64: 32-bit programs have other numbers for their calls.
+    const ARCHITECTURE: u32 = if cfg!(target_arch = "x86_64") { 0xc000_003e } else { 0xc000_00b7 };
+    let instruction = |code: u32, k, jt, jf| sock_filter { code: code as u16, jt, jf, k };
+    let load = |offset: usize| instruction(BPF_LD | BPF_W | BPF_ABS, offset as u32, 0, 0);
+    let skip = |value, if_equal, otherwise| instruction(BPF_JMP | BPF_JEQ, value, if_equal, otherwise);
+    let mut filter = [
+        load(std::mem::offset_of!(libc::seccomp_data, arch)),
+        skip(ARCHITECTURE, 0, 4),
+        load(std::mem::offset_of!(libc::seccomp_data, nr)),
+        skip(libc::SYS_sync as u32, 1, 0),
+        skip(libc::SYS_syncfs as u32, 0, 1),
+        instruction(BPF_RET, libc::SECCOMP_RET_TRACE, 0, 0),
+        instruction(BPF_RET, libc::SECCOMP_RET_ALLOW, 0, 0),
+    ];
+    let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_mut_ptr() };
+    // SAFETY: the pointers are valid during the call.
+    #[expect(unsafe_code, reason = "nix has no wrapper for seccomp")]
+    let result = unsafe {
+        libc::syscall(
+            libc::SYS_seccomp,
+            libc::SECCOMP_SET_MODE_FILTER,
+            libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW,
+            &raw const program,
+        )
+    };
+    Errno::result(result).map(drop)
 }
 
 /// Attaches again with `PTRACE_SEIZE`, without which SIGSTOP and SIGCONT don't work. The process stays stopped at its start.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rashomon_core::NodeId;
 use rashomon_history::Key;
-use rashomon_nemesis::{FaultKind, Schedule};
+use rashomon_nemesis::Schedule;
 
 use crate::shrink::calls::{self, restrict_to_keys, with_steps};
 use crate::shrink::ddmin::{FirstFailing, ddmin};
@@ -236,7 +236,8 @@ pub(super) fn all_but_two_operations(plan: &mut Plan, search: &Search<'_>) {
 /// Removes nodes.
 pub(super) fn nodes(plan: &mut Plan, search: &Search<'_>) {
     loop {
-        let min_nodes = plan.schedule.kinds().into_iter().map(FaultKind::min_nodes).max().unwrap_or(1);
+        let min_nodes =
+            plan.schedule.kinds().into_iter().map(|kind| kind.min_nodes(plan.environment)).max().unwrap_or(1);
         let expendable = plan.layout().expendable;
         if plan.nodes <= min_nodes {
             return;
@@ -261,6 +262,7 @@ mod tests {
     #[test]
     fn paused_clients_stay_paused_under_their_new_numbers() {
         let pause = |clients: &[u16]| ScheduledFault {
+            when: None,
             at_ms: 5,
             duration_ms: 10,
             fault: Fault::Client(Client(Clients(clients.iter().copied().collect()))),

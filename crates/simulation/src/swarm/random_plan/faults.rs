@@ -27,7 +27,10 @@ pub(super) fn random_kinds(
         1..=3 => vec![rng.pick(&all)],
         _ => all.into_iter().filter(|_| rng.chance(percent)).collect(),
     };
-    options.nemesis.clone().unwrap_or(kept.into_iter().filter(|kind| kind.min_nodes() <= nodes).collect())
+    options
+        .nemesis
+        .clone()
+        .unwrap_or(kept.into_iter().filter(|kind| kind.min_nodes(options.environment) <= nodes).collect())
 }
 
 /// When faults happen, how long they last, and how severe they are.
@@ -95,7 +98,7 @@ pub(super) fn last_partition(size: &Size, consensus: &ConsensusSettings, rng: &m
     nodes.truncate(usize::from(size.nodes - 1) / 2);
     let grudge = Grudge::around(&nodes.into_iter().collect(), size.nodes, Direction::Both);
     let fault = Fault::Partition(Partition { shape: Shape::RandomHalves, cut: Cut::Grudge(grudge) });
-    ScheduledFault { at_ms: size.time_limit_ms - duration_ms, duration_ms, fault }
+    ScheduledFault::new(size.time_limit_ms - duration_ms, duration_ms, fault)
 }
 
 /// Faults that wait for rare moments. Most are so short that messages from before are still on their way when they end. There are

@@ -24,7 +24,8 @@ pub(super) struct Size {
 
 impl Size {
     pub(super) fn random(options: &TestOptions, time_limit_divisor: u64, rng: &mut Rng) -> Self {
-        let needed = options.nemesis.iter().flatten().map(|kind| kind.min_nodes()).max().unwrap_or(1);
+        let needed =
+            options.nemesis.iter().flatten().map(|kind| kind.min_nodes(options.environment)).max().unwrap_or(1);
         let nodes = rng.pick(&[3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 5, 5, 5, 4, 4, 7, 2, 1]).max(needed);
         let clients = rng.pick(&[1, 2, 3, 4, 5, 6, 8, 10, 15]);
         let shortest = rng.between(2_000, 12_000).min(rng.between(2_000, 12_000)) / time_limit_divisor;

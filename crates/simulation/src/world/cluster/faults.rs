@@ -26,7 +26,7 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
     /// Carries out a command, and returns a description for the history.
     ///
     /// # Errors
-    /// There is no bit to flip, or the command is for members or clients, which a cluster does not know.
+    /// There is no bit to flip, or the command is for members, clients or real servers, which a cluster does not know.
     pub fn apply(&mut self, command: &FaultCommand) -> Result<String, String> {
         match command {
             FaultCommand::Cut(grudge) => {
@@ -39,21 +39,19 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
             }
             FaultCommand::Kill(nodes) => nodes.iter().for_each(|node| self.crash(*node, Crash::Process)),
             FaultCommand::Stop(nodes) => nodes.iter().for_each(|node| self.shut_down(*node)),
-            FaultCommand::PowerOff(nodes) => nodes.iter().for_each(|node| self.crash(*node, Crash::Power)),
+            FaultCommand::PowerOff { nodes, .. } => nodes.iter().for_each(|node| self.crash(*node, Crash::Power)),
             FaultCommand::Start(nodes) => nodes.iter().for_each(|node| self.start(*node)),
             FaultCommand::Pause(nodes) => nodes.iter().for_each(|node| self.pause(*node)),
             FaultCommand::Resume(nodes) => nodes.iter().for_each(|node| self.resume(*node)),
             FaultCommand::Disks(disks) => self.disturb_disks(disks),
             FaultCommand::FlipBit(nodes) => return self.flip_bits(nodes),
             FaultCommand::JumpClocks { nodes, ahead_ms } => {
-                nodes.iter().for_each(|node| self.jump_clock(*node, u64::from(*ahead_ms) * 1000));
+                nodes.iter().for_each(|node| self.jump_clock(*node, u64::from(ahead_ms.unsigned_abs()) * 1000));
             }
             FaultCommand::ClockRates(rates) => {
                 self.nodes().for_each(|node| self.set_clock_rate(node, rates.get(&node).copied().unwrap_or(0)));
             }
-            FaultCommand::RemoveMember(_) | FaultCommand::AddMember(_) | FaultCommand::PauseClients(_) => {
-                return Err(format!("this is no command for the nodes: {command}"));
-            }
+            _ => return Err(format!("this is no command for simulated nodes: {command}")),
         }
         Ok(command.to_string())
     }

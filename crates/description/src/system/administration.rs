@@ -1,0 +1,73 @@
+//! The commands with which faults change a described cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use rashomon_core::NodeId;
+use rashomon_nemesis::{NodeGroup, NodeSelector};
+use rashomon_plan::{
+    Administration, Cluster, FaultSteps, Host, Settings, SystemError, SystemRef, is_version, split_version,
+};
+
+use super::DescribedSystem;
+use crate::description::Step;
+use crate::template::{NodeValues, Template};
+
+impl Administration for DescribedSystem {
+    fn custom_faults(&self) -> Vec<String> {
+        self.description.custom_faults.iter().map(|fault| fault.name.clone()).collect()
+    }
+
+    fn custom_targets(&self, servers: u16, settings: &Settings) -> Result<BTreeMap<String, NodeSelector>, SystemError> {
+        let (nodes, mut targets) = (NodeValues::examples(servers), BTreeMap::new());
+        for node in &nodes {
+            let template = Template::new(&self.description, settings.as_map(), &nodes, node, Path::new("/"));
+            for fault in &self.description.custom_faults {
+                let is_target = template.is_target_of(fault)?;
+                let group = if fault.is_for_leader() { NodeGroup::Leader } else { NodeGroup::One };
+                let selector =
+                    targets.entry(fault.name.clone()).or_insert(NodeSelector { group, nodes: BTreeSet::new() });
+                selector.nodes.extend(is_target.then_some(NodeId(node.number)));
+            }
+        }
+        Ok(targets)
+    }
+
+    fn steps(&self, cluster: &Cluster<'_>, host: &Host, name: Option<&str>) -> Result<FaultSteps, SystemError> {
+        let ([begin, end], may_exit, erases) = match name {
+            None => {
+                let membership = self.description.membership.as_ref().ok_or("the description has no [membership]")?;
+                (membership.steps(), true, !membership.keeps_data)
+            }
+            Some(name) => {
+                let fault = self.description.custom_faults.iter().find(|fault| fault.name == name);
+                let fault = fault.ok_or_else(|| format!("the description has no fault {name}"))?;
+                (fault.steps(), fault.may_exit, false)
+            }
+        };
+        let (programs, template) = (self.installed(cluster.plan)?, self.template(cluster, host)?);
+        let commands = |steps: Vec<Step>| -> Result<Vec<_>, SystemError> {
+            let filled =
+                steps.iter().filter_map(|step| template.fault_step(name.unwrap_or("membership"), step).transpose());
+            filled.map(|step| Ok(self.setup_command(programs, step?, host))).collect()
+        };
+        Ok(FaultSteps { begin: commands(begin)?, end: commands(end)?, may_exit, erases })
+    }
+
+    fn in_version(&self, version: Option<&str>) -> Result<SystemRef, SystemError> {
+        let (mut description, mut argument) = (self.description.clone(), self.argument.clone());
+        if let Some(version) = version {
+            if !is_version(version) || description.install.versions.is_empty() {
+                let name = &description.name;
+                return Err(format!(
+                    "{name} has no version {version:?}: name one of `install.versions`, or a program as NAME=PATH"
+                )
+                .into());
+            }
+            argument = format!("{}@{}", split_version(&argument).0, description.install.select(version));
+            description.check(self.protocols)?;
+        }
+        let system = Self::new(description, self.protocols, argument, self.is_built_in);
+        Ok(SystemRef::new(Self { built_in_folder: self.built_in_folder, ..system }))
+    }
+}

@@ -1,0 +1,191 @@
+//! A file system that knows what is durable, and loses the rest on command.
+//!
+//! [`model`] has the rules. [`Disk`] mounts them with FUSE, below the page cache of the kernel. So it works for any program,
+//! whether that uses `write`, `mmap`, `O_DIRECT` or `O_DSYNC`. FUSE is not told about `sync` and `syncfs`: whoever runs the program
+//! must call [`Disk::sync_all`] for them.
+
+mod folder;
+pub mod model;
+mod requests;
+mod session;
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use nix::mount::{MntFlags, umount2};
+use nix::sys::statvfs::statvfs;
+use nix::unistd::syncfs;
+use rashomon_core::{Rng, Time};
+
+use folder::Folder;
+use model::{FileSystem, Loss};
+
+/// The kernel sends 16 writes at a time.
+const MAX_FLUSHES: usize = 256;
+
+/// A mounted file system.
+#[derive(Debug)]
+pub struct Disk {
+    shared: Arc<Shared>,
+    mount_point: PathBuf,
+}
+
+/// How a disk misbehaves. By default it works.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Failures {
+    /// Each sync takes this much longer.
+    pub slow_sync: Duration,
+    /// Syncs fail with EIO, and make nothing durable.
+    pub sync_error: bool,
+    /// Writes, syncs, changes of directories and reads of data that the kernel has not cached fail with EIO.
+    pub io_error: bool,
+    /// Writes and new files fail with ENOSPC. As on btrfs and ZFS, overwriting needs space, too.
+    pub full: bool,
+}
+
+/// The steps of a power loss. A process can't die while it waits for a sync, and must not learn that the sync has failed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Power {
+    /// Syncs finish.
+    On,
+    /// Syncs wait. Send SIGKILL now.
+    Failing,
+    /// Syncs fail. Wait until the processes are dead, and call [`Disk::lose_unsynced`].
+    Off,
+}
+
+#[derive(Debug)]
+struct Shared {
+    state: Mutex<State>,
+    power_changed: Condvar,
+    folder: Folder,
+}
+
+#[derive(Debug)]
+struct State {
+    files: FileSystem<Folder>,
+    failures: Failures,
+    power: Power,
+    /// The requests that `failures` have delayed or rejected.
+    affected: u64,
+    writes: u64,
+    /// Increases with each unmount. Late requests of an earlier mount must change nothing.
+    mount_number: u64,
+    /// See [`Disk::stall_next_sync`].
+    stall: Option<Duration>,
+}
+
+impl Disk {
+    /// Mounts an empty file system. The bytes of its files are in the new folder `storage`.
+    ///
+    /// # Errors
+    /// `/dev/fuse` can't be opened, or this process may not mount. In a user namespace it needs no further rights.
+    pub fn mount(mount_point: &Path, storage: &Path) -> io::Result<Self> {
+        fs::create_dir(storage)?;
+        let folder = Folder(storage.canonicalize()?);
+        let files = FileSystem::new(folder.clone(), time_of(SystemTime::now()));
+        let state = State {
+            files,
+            failures: Failures::default(),
+            power: Power::On,
+            affected: 0,
+            writes: 0,
+            mount_number: 0,
+            stall: None,
+        };
+        let shared = Arc::new(Shared { state: Mutex::new(state), power_changed: Condvar::new(), folder });
+        session::start(&shared, mount_point)?;
+        Ok(Self { shared, mount_point: mount_point.into() })
+    }
+
+    /// Replaces the failures. Returns the earlier ones.
+    pub fn set_failures(&self, failures: Failures) -> Failures {
+        std::mem::replace(&mut self.shared.lock().failures, failures)
+    }
+
+    /// How many requests were ever delayed or rejected by failures.
+    pub fn affected_requests(&self) -> u64 {
+        self.shared.lock().affected
+    }
+
+    /// Makes the next sync take this much longer, so that a fault can hit during it. `None` cancels that.
+    pub fn stall_next_sync(&self, duration: Option<Duration>) {
+        self.shared.lock().stall = duration;
+    }
+
+    /// Whether the sync of [`Self::stall_next_sync`] has begun.
+    pub fn has_stalled(&self) -> bool {
+        self.shared.lock().stall.is_none()
+    }
+
+    /// How many writes the disk has ever received.
+    pub fn writes(&self) -> u64 {
+        self.shared.lock().writes
+    }
+
+    /// Makes everything durable, also mapped pages that only the kernel has.
+    pub fn sync_all(&self) {
+        // This fails if the disk is being mounted again, and then the kernel has nothing.
+        let _ = File::open(&self.mount_point).map(syncfs);
+        // The kernel does not wait for its writes. Each `statfs` waits behind some of them; other writes may never end.
+        for _ in 0..MAX_FLUSHES {
+            let before = self.writes();
+            if statvfs(&self.mount_point).is_err() || self.writes() == before {
+                break;
+            }
+        }
+        self.shared.lock().files.sync_all();
+    }
+
+    /// Takes the next step of a power loss.
+    pub fn set_power(&self, power: Power) {
+        self.shared.lock().power = power;
+        self.shared.power_changed.notify_all();
+    }
+
+    /// Loses what is not durable, see [`FileSystem::lose_power`], and turns the power on. The disk is mounted again, so that the
+    /// kernel forgets what it has cached.
+    ///
+    /// # Errors
+    /// The storage or the mount failed.
+    pub fn lose_unsynced(&self, tear: Option<&mut Rng>) -> io::Result<Loss> {
+        self.detach()?;
+        let loss = self.shared.lock().files.lose_power(tear)?;
+        self.set_power(Power::On);
+        session::start(&self.shared, &self.mount_point)?;
+        Ok(loss)
+    }
+
+    /// Unmounts the disk, and leaves its files in the folder that it has covered. Later calls do nothing.
+    ///
+    /// # Errors
+    /// The files can't be moved.
+    pub fn unmount(&self) -> io::Result<()> {
+        if !self.shared.folder.0.exists() {
+            return Ok(());
+        }
+        self.detach()?;
+        self.shared.folder.export(&self.shared.lock().files, &self.mount_point)
+    }
+
+    fn detach(&self) -> io::Result<()> {
+        umount2(&self.mount_point, MntFlags::MNT_DETACH)?;
+        self.shared.lock().mount_number += 1;
+        Ok(())
+    }
+}
+
+impl Shared {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        state.files.advance(time_of(SystemTime::now()));
+        state
+    }
+}
+
+fn time_of(time: SystemTime) -> Time {
+    Time(time.duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos().try_into().unwrap_or(u64::MAX))
+}

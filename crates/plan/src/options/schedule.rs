@@ -1,0 +1,171 @@
+//! Turns the options for faults into a schedule.
+
+use rashomon_nemesis::{Fault, FaultKind, NodeGroup, RangeMs, Retarget, Schedule, ScheduleOptions, Trigger};
+
+use super::check::impossible;
+use super::{PlanError, TestOptions};
+use crate::text::duration_argument;
+use crate::{FaultSettings, FaultTarget, Plan, Sizes};
+
+/// By default, a run with an exact schedule lasts this much longer than its last fault.
+const AFTER_LAST_FAULT_MS: u64 = 3_000;
+/// The default time limits have room for this many faults.
+const FAULTS_IN_DEFAULT_TIME: u64 = 3;
+
+impl TestOptions {
+    /// Adds the schedule and the time limit to a plan that has everything else.
+    pub(super) fn with_schedule(&self, plan: Plan, sizes: &Sizes) -> Result<Plan, PlanError> {
+        let servers = plan.layout().servers;
+        let custom = plan.system.abilities().administration.map(|admin| admin.custom_targets(servers, &plan.settings));
+        let options = ScheduleOptions {
+            clients: plan.clients,
+            is_real: true,
+            custom: custom.transpose().or_else(|error| impossible(error.to_string()))?.unwrap_or_default(),
+            ..ScheduleOptions::new(servers, plan.nemesis.clone(), plan.time_limit_ms)
+        };
+        if let Some(end_ms) = self.exact_faults.iter().map(|fault| fault.at_ms + fault.duration_ms).max() {
+            let time_limit_ms = self.time_limit_ms.unwrap_or(end_ms + AFTER_LAST_FAULT_MS);
+            if time_limit_ms < end_ms {
+                return impossible(format!(
+                    "the schedule ends after {}: increase --time-limit",
+                    duration_argument(end_ms)
+                ));
+            }
+            let schedule = Schedule::exact(&self.exact_faults, &options, plan.seed)?;
+            return check_custom_targets(Plan { schedule, time_limit_ms, ..plan }, &options);
+        }
+        let defaults = FaultSettings {
+            duration_ms: sizes.fault_duration_ms,
+            gap_ms: sizes.fault_gap_ms,
+            ..FaultSettings::default()
+        };
+        let options = defaults.apply(options);
+        let time_limit_ms = self.time_limit_ms.unwrap_or(plan.time_limit_ms.max(self.time_for_all_faults(&options)));
+        let options = self.faults.apply(fit_all_kinds(ScheduleOptions { time_limit_ms, ..options }));
+        let plan = retarget(Plan { schedule: Schedule::random(&options, plan.seed)?, time_limit_ms, ..plan })?;
+        for kind in &plan.nemesis {
+            let count = plan.schedule.entries.iter().filter(|entry| entry.fault.kind() == *kind).count();
+            let wanted = self.wanted_faults(*kind, &options);
+            if count < wanted && (wanted > 1 || *kind == FaultKind::Upgrade) {
+                return impossible(format!(
+                    "only {count} of the {wanted} faults of the kind {kind} fit into the run: increase --time-limit, or leave it out"
+                ));
+            }
+        }
+        add_triggers(check_custom_targets(plan, &options)?)
+    }
+
+    /// How many faults of a kind a run needs: one for each variant that was named, or for each node if they take turns.
+    fn wanted_faults(&self, kind: FaultKind, options: &ScheduleOptions) -> usize {
+        let takes_turns = kind == FaultKind::Upgrade || self.faults.target == FaultTarget::Rolling;
+        let variants = match options.variants.iter().filter(|variant| variant.kind == kind).count() {
+            0 if kind == FaultKind::Custom => options.custom.len(),
+            named => named,
+        };
+        variants.max(if takes_turns { options.nodes.into() } else { 1 })
+    }
+
+    /// The time that all wanted faults need; 0 if the default is enough.
+    fn time_for_all_faults(&self, options: &ScheduleOptions) -> u64 {
+        let options = self.faults.apply(options.clone());
+        // All kinds are equally frequent.
+        let per_kind = options.kinds.iter().map(|kind| self.wanted_faults(*kind, &options)).max().unwrap_or(0);
+        let faults = (options.kinds.len() * per_kind) as u64;
+        let is_enough = faults <= FAULTS_IN_DEFAULT_TIME && per_kind <= 1;
+        if is_enough { 0 } else { faults * (options.duration_ms.max + options.quiet_ms.max) }
+    }
+}
+
+/// Shortens the faults of a short run, so that each kind happens at least once.
+fn fit_all_kinds(options: ScheduleOptions) -> ScheduleOptions {
+    let longest_ms = options.duration_ms.max + options.quiet_ms.max;
+    let per_kind_ms = options.time_limit_ms / options.kinds.len().max(1) as u64;
+    if per_kind_ms >= longest_ms {
+        return options;
+    }
+    let scaled = |range: RangeMs| RangeMs {
+        min: (range.min * per_kind_ms / longest_ms).max(1),
+        max: (range.max * per_kind_ms / longest_ms).max(1),
+    };
+    ScheduleOptions { duration_ms: scaled(options.duration_ms), quiet_ms: scaled(options.quiet_ms), ..options }
+}
+
+/// Moves all faults to the nodes of `--fault-target`.
+fn retarget(plan: Plan) -> Result<Plan, PlanError> {
+    let (roles, target) = (plan.system.abilities().configuration.roles(&plan), &plan.faults.target);
+    let targets = match target {
+        FaultTarget::Any | FaultTarget::Leader => return Ok(plan),
+        FaultTarget::Rolling => Retarget::InTurn,
+        FaultTarget::Clients => Retarget::Clients,
+        FaultTarget::Group(group) => Retarget::Group(*group),
+        FaultTarget::Role(role) if roles.contains_key(role) => Retarget::OneOf(&roles[role]),
+        FaultTarget::Role(role) => {
+            let known =
+                Vec::from_iter(FaultTarget::NAMES.into_iter().chain(roles.keys().map(String::as_str))).join(", ");
+            return impossible(format!(
+                "--fault-target {role}: {} has no such role; use one of {known}",
+                plan.system.name()
+            ));
+        }
+    };
+    match plan.schedule.clone().retarget(targets, plan.layout().servers, plan.seed) {
+        Ok(schedule) => Ok(Plan { schedule, ..plan }),
+        Err(kind) => {
+            impossible(format!("--fault-target {target}: the fault {kind} can't have this target; leave it out"))
+        }
+    }
+}
+
+/// On another node than its description allows, a custom fault may break any system.
+fn check_custom_targets(plan: Plan, options: &ScheduleOptions) -> Result<Plan, PlanError> {
+    for entry in &plan.schedule.entries {
+        let Fault::Custom(custom) = &entry.fault else { continue };
+        let is_allowed = options.custom.get(&custom.name).is_some_and(|allowed| match entry.fault.wants_leader() {
+            true => allowed.group == NodeGroup::Leader || allowed.nodes.len() == usize::from(options.nodes),
+            false => allowed.group != NodeGroup::Leader && custom.nodes.nodes.is_subset(&allowed.nodes),
+        });
+        if !is_allowed {
+            return impossible(format!(
+                "the fault {} can't target {}: see its `on` and `role`",
+                custom.name, custom.nodes
+            ));
+        }
+    }
+    Ok(plan)
+}
+
+/// Makes the faults of `--fault-when` wait. Without `--fault-target`, they hit the node of the event if they can.
+fn add_triggers(mut plan: Plan) -> Result<Plan, PlanError> {
+    let Some(when) = &plan.faults.when else { return Ok(plan) };
+    let mut waiting = plan
+        .schedule
+        .entries
+        .iter_mut()
+        .filter(|entry| when.kind.is_none_or(|kind| kind == entry.fault.kind()))
+        .peekable();
+    if waiting.peek().is_none() {
+        return impossible(format!("--fault-when {when}: the run has no such fault; add it to --nemesis"));
+    }
+    for entry in waiting {
+        let hits_source = plan.faults.target == FaultTarget::Any && !entry.fault.has_fixed_targets();
+        entry.when = Some(Trigger { event: when.event.clone(), hits_source });
+    }
+    Ok(plan)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::options::DEFAULT_FAULTS;
+
+    #[test]
+    fn every_kind_of_fault_fits_into_a_short_run() {
+        for time_limit_ms in [2_000, 5_000, 10_000, 30_000] {
+            for seed in 0..100 {
+                let options = ScheduleOptions::new(5, DEFAULT_FAULTS.to_vec(), time_limit_ms);
+                let schedule = Schedule::random(&fit_all_kinds(options), seed).unwrap();
+                assert_eq!(schedule.kinds().len(), DEFAULT_FAULTS.len(), "{time_limit_ms} ms, seed {seed}");
+            }
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! Events that a fault can wait for.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+/// Makes a fault wait, from its time in the schedule on. Its duration counts from the event.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Trigger {
+    /// What the fault waits for.
+    pub event: Event,
+    /// Whether the fault hits the node of the event instead of its own targets.
+    pub hits_source: bool,
+}
+
+/// Something that happens at one node.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub enum Event {
+    /// The node writes this text to its log.
+    Log(String),
+    /// The node becomes the leader after another one.
+    LeaderChange,
+    /// The node has begun a sync, and waits for it.
+    Sync,
+}
+
+/// The text is not an [`Event`].
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{0:?} is not an event: use log:TEXT, leader-change or sync")]
+pub struct UnknownEvent(String);
+
+impl Event {
+    /// Completes "when n2 ...".
+    pub(crate) fn describe(&self) -> String {
+        match self {
+            Self::Log(text) => format!("logged {text:?}"),
+            Self::LeaderChange => "became the leader".into(),
+            Self::Sync => "waited for a sync".into(),
+        }
+    }
+}
+
+impl FromStr for Event {
+    type Err = UnknownEvent;
+
+    fn from_str(text: &str) -> Result<Self, UnknownEvent> {
+        match (text, text.strip_prefix("log:")) {
+            ("leader-change", _) => Ok(Self::LeaderChange),
+            ("sync", _) => Ok(Self::Sync),
+            (_, Some(logged)) if !logged.is_empty() => Ok(Self::Log(logged.into())),
+            _ => Err(UnknownEvent(text.into())),
+        }
+    }
+}
+
+impl fmt::Display for Event {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Log(text) => write!(f, "log:{text}"),
+            Self::LeaderChange => f.write_str("leader-change"),
+            Self::Sync => f.write_str("sync"),
+        }
+    }
+}
+
+impl TryFrom<String> for Event {
+    type Error = UnknownEvent;
+
+    fn try_from(text: String) -> Result<Self, UnknownEvent> {
+        text.parse()
+    }
+}
+
+impl From<Event> for String {
+    fn from(event: Event) -> Self {
+        event.to_string()
+    }
+}

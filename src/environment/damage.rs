@@ -1,0 +1,140 @@
+//! Damages one file of a node, and repairs it if the server refuses to run.
+
+use std::fs::{self, Permissions};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use rashomon_core::{Rng, count};
+use rashomon_nemesis::faults::disk::DamageKind;
+use wildmatch::WildMatch;
+
+/// A damaged file is kept in memory.
+const MAX_FILE_BYTES: u64 = 256 << 20;
+
+/// A file in a data folder, with its content when it was chosen.
+pub(super) struct ChosenFile {
+    path: PathBuf,
+    /// The path in the data folder.
+    name: String,
+    content: Vec<u8>,
+}
+
+/// What is needed to repair a file.
+pub(super) struct DamagedFile {
+    path: PathBuf,
+    original: Vec<u8>,
+    permissions: Permissions,
+    /// The checksum after the damage; `None` if the file was deleted.
+    damaged: Option<u32>,
+}
+
+/// The files with data that have changed after `since`, and whose name or path matches the pattern, in random order.
+pub(super) fn choose(
+    data: &Path,
+    pattern: Option<&str>,
+    since: SystemTime,
+    rng: &mut Rng,
+) -> impl Iterator<Item = ChosenFile> + use<> {
+    let (pattern, mut folders, mut files) = (pattern.map(WildMatch::new), vec![data.to_owned()], Vec::new());
+    while let Some(folder) = folders.pop() {
+        // The server may still be running, and remove files. Links are not followed.
+        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+            let (path, Ok(file)) = (entry.path(), entry.metadata()) else { continue };
+            let name = path.strip_prefix(data).unwrap_or(&path).display().to_string();
+            let matches =
+                |pattern: &WildMatch| pattern.matches(&name) || pattern.matches(&entry.file_name().to_string_lossy());
+            let is_wanted = pattern.as_ref().is_none_or(matches) && file.modified().is_ok_and(|time| time > since);
+            if file.is_dir() {
+                folders.push(path);
+            } else if file.is_file() && is_wanted && file.len() <= MAX_FILE_BYTES {
+                files.push((name, path));
+            }
+        }
+    }
+    files.sort();
+    rng.shuffle(&mut files);
+    files.into_iter().filter_map(|(name, path)| {
+        let content = fs::read(&path).ok().filter(|content| used_len(content) > 0)?;
+        Some(ChosenFile { path, name, content })
+    })
+}
+
+impl ChosenFile {
+    /// Damages the file, whose server must not run. Returns a description; `None` if that would change nothing.
+    pub(super) fn damage(self, kind: DamageKind, rng: &mut Rng) -> io::Result<Option<(String, DamagedFile)>> {
+        let Self { path, name, content: older } = self;
+        let Some(file) = fs::symlink_metadata(&path).ok().filter(|file| file.is_file()) else { return Ok(None) };
+        let original = fs::read(&path)?;
+        let (at, len) = (rng.below(used_len(&original).max(1)), count(original.len() as u64));
+        let (description, damaged) = match kind {
+            _ if original.is_empty() => return Ok(None),
+            DamageKind::BitFlip => {
+                let (bit, mut flipped) = (rng.below(8), original.clone());
+                flipped[at] ^= 1 << bit;
+                (format!("flipped bit {bit} of byte {} in {name}", count(at as u64)), Some(flipped))
+            }
+            DamageKind::Truncate => {
+                (format!("truncated {name} from {len} to {} bytes", count(at as u64)), Some(original[..at].to_vec()))
+            }
+            DamageKind::Delete => (format!("deleted {name} ({len} bytes)"), None),
+            DamageKind::Outdated if older == original => return Ok(None),
+            DamageKind::Outdated => (format!("replaced {name} ({len} bytes) by an older copy"), Some(older)),
+        };
+        damaged.as_ref().map_or_else(|| fs::remove_file(&path), |damaged| fs::write(&path, damaged))?;
+        let damaged = damaged.map(|damaged| crc32fast::hash(&damaged));
+        Ok(Some((description, DamagedFile { path, original, permissions: file.permissions(), damaged })))
+    }
+}
+
+impl DamagedFile {
+    /// Restores the file, unless the server has changed it meanwhile: then the old content would be further damage.
+    pub(super) fn repair(self) -> io::Result<()> {
+        let is_unchanged = match fs::symlink_metadata(&self.path) {
+            Ok(file) => file.is_file() && Some(crc32fast::hash(&fs::read(&self.path)?)) == self.damaged,
+            Err(_) => self.damaged.is_none() && self.path.parent().is_some_and(Path::is_dir),
+        };
+        if is_unchanged {
+            fs::write(&self.path, self.original)?;
+            fs::set_permissions(&self.path, self.permissions)?;
+        }
+        Ok(())
+    }
+}
+
+/// Logs are often created with their final size. Damage in the zeros at their end would test little.
+fn used_len(content: &[u8]) -> usize {
+    const ZEROS: [u8; 4096] = [0; 4096];
+    let unused = content.rchunks(ZEROS.len()).take_while(|chunk| **chunk == ZEROS[..chunk.len()]).map(<[u8]>::len);
+    content[..content.len() - unused.sum::<usize>()].iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn damage_hits_the_data_of_a_matching_file_and_is_repaired_unless_the_server_has_changed_it() {
+        let (data, mut rng) = (tempfile::tempdir().unwrap(), Rng::from_seed(1));
+        let (log, original) = (data.path().join("wal/1.log"), [&b"newer"[..], &[0; 9000]].concat());
+        fs::create_dir(data.path().join("wal")).unwrap();
+        fs::write(data.path().join("config"), "port = 1").unwrap();
+        std::os::unix::fs::symlink("config", data.path().join("link.log")).unwrap();
+        for kind in [DamageKind::BitFlip, DamageKind::Truncate, DamageKind::Delete, DamageKind::Outdated] {
+            for is_changed in [false, true] {
+                fs::write(&log, "older").unwrap();
+                let chosen = choose(data.path(), Some("*.log"), SystemTime::UNIX_EPOCH, &mut rng).next().unwrap();
+                fs::write(&log, &original).unwrap();
+                let (description, damaged) = chosen.damage(kind, &mut rng).unwrap().unwrap();
+                assert!(description.contains("wal/1.log"), "{description}");
+                assert!(!fs::read(&log).unwrap_or_default().starts_with(b"newer"), "{description}");
+                if is_changed {
+                    fs::write(&log, "rebuilt").unwrap();
+                }
+                damaged.repair().unwrap();
+                assert_eq!(fs::read(&log).unwrap(), if is_changed { b"rebuilt".to_vec() } else { original.clone() });
+            }
+        }
+        assert!(choose(data.path(), None, SystemTime::now(), &mut rng).next().is_none(), "no file has changed since");
+    }
+}

@@ -1,0 +1,155 @@
+//! Power losses, failing disks and damaged files.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, SystemTime};
+
+use rashomon_core::{NodeId, Rng, count, counted, list_nodes};
+use rashomon_disk::model::Loss;
+use rashomon_disk::{Failures, Power};
+use rashomon_nemesis::faults::disk::{Damage, DamageKind, DiskState};
+use rashomon_nemesis::{InjectError, NoEffect};
+use rashomon_sandbox::{Node, Sandbox, SandboxError};
+
+use super::{Excuse, Faults, SandboxInjector};
+use crate::environment::damage::choose;
+
+/// How much older the copy of an outdated file is.
+const OUTDATED_BY: Duration = Duration::from_secs(1);
+const OUTDATED_CANDIDATES: usize = 4;
+
+impl SandboxInjector {
+    /// Repairs the files of servers that have exited with a damaged one, or of `all` that run with one, and starts them again. A
+    /// server is right to refuse such a file. Without a repair, it would be missing for the rest of the run.
+    pub(crate) fn repair_damaged(&self, all: bool) -> Result<(), SandboxError> {
+        // If a command is running, the next call does it.
+        self.faults.try_lock().map_or(Ok(()), |mut faults| faults.repair_damaged(all))
+    }
+
+    /// How often a server has exited with a damaged file.
+    pub(crate) fn refusals(&self, node: NodeId) -> usize {
+        self.lock().refusals.iter().filter(|refused| **refused == node).count()
+    }
+
+    /// The nodes that had a damaged file.
+    pub(crate) fn damaged_nodes(&self) -> Vec<NodeId> {
+        self.lock().excuses.iter().filter(|(_, excuse)| *excuse == Excuse::DamagedFile).map(|(node, _)| *node).collect()
+    }
+}
+
+impl Faults {
+    pub(super) fn power_off(&mut self, nodes: &BTreeSet<NodeId>, is_torn: bool) -> Result<String, InjectError> {
+        self.down.extend(nodes);
+        // No node may finish a sync after another one has died.
+        for node in nodes {
+            self.sandbox.node(*node)?.disk()?.set_power(Power::Failing);
+        }
+        let seed = self.rng.next_u64();
+        let losses = self.sandbox.at_once(nodes.clone(), |node| {
+            let mut rng = Rng::stream(seed, &node.id().to_string());
+            Ok(match node.power_off(is_torn.then_some(&mut rng))? {
+                loss if loss == Loss::default() => format!("{} is off, and had synced everything", node.id()),
+                Loss { bytes, files, directory_changes } => format!(
+                    "{} is off, and lost {} bytes in {} and {}",
+                    node.id(),
+                    count(bytes),
+                    counted(files, "file"),
+                    counted(directory_changes, "directory change")
+                ),
+            })
+        })?;
+        if writes(&self.sandbox) == self.writes_before {
+            return Err(
+                NoEffect("no server has written to its data folder, and other files can't lose data".into()).into()
+            );
+        }
+        Ok(losses.join("; "))
+    }
+
+    /// A server whose disk has failed is killed before the disk works again: it may be about to exit, or half dead.
+    pub(super) fn disturb_disks(&mut self, disks: &BTreeMap<NodeId, DiskState>) -> Result<(), InjectError> {
+        for id in Vec::from_iter(self.sandbox.nodes()) {
+            let DiskState { slow_sync_us, sync_error, full, io_error } = disks.get(&id).copied().unwrap_or_default();
+            let fails = sync_error || full || io_error;
+            if !fails && self.excuses.contains(&(id, Excuse::FailingDisk)) {
+                self.sandbox.node(id)?.kill()?;
+            }
+            self.set_excuse(id, Excuse::FailingDisk, fails)?;
+            let slow_sync = Duration::from_micros(slow_sync_us.into());
+            self.sandbox.node(id)?.disk()?.set_failures(Failures { slow_sync, sync_error, io_error, full });
+        }
+        Ok(())
+    }
+
+    pub(super) fn damage(
+        &mut self,
+        nodes: &BTreeSet<NodeId>,
+        Damage { kind, files }: &Damage,
+    ) -> Result<String, InjectError> {
+        self.down.extend(nodes);
+        let (sandbox, mut chosen, mut descriptions) = (self.sandbox.clone(), Vec::new(), Vec::new());
+        if *kind != DamageKind::Outdated {
+            sandbox.at_once(nodes.clone(), Node::kill)?;
+        }
+        for id in nodes.iter().filter(|id| !self.excuses.contains(&(**id, Excuse::FailingDisk))) {
+            let (since, count) = match (kind, files) {
+                // Files that have just changed are likely to change again.
+                (DamageKind::Outdated, _) => (SystemTime::now() - OUTDATED_BY, OUTDATED_CANDIDATES),
+                (_, Some(_)) => (SystemTime::UNIX_EPOCH, 1),
+                (_, None) => (self.prepared_at[id], 1),
+            };
+            let candidates = choose(&sandbox.data_folder(*id)?, files.as_deref(), since, &mut self.rng);
+            chosen.push((*id, Vec::from_iter(candidates.take(count))));
+        }
+        if *kind == DamageKind::Outdated {
+            std::thread::sleep(OUTDATED_BY);
+            sandbox.at_once(nodes.clone(), Node::kill)?;
+        }
+        for (id, candidates) in chosen {
+            self.repair(id)?;
+            let damaged = candidates.into_iter().find_map(|file| file.damage(*kind, &mut self.rng).transpose());
+            let Some((description, file)) = damaged.transpose()? else { continue };
+            sandbox.node(id)?.sync_all();
+            self.set_excuse(id, Excuse::DamagedFile, true)?;
+            self.damaged.insert(id, (file, false));
+            descriptions.push(format!("{id}: {description}"));
+        }
+        if descriptions.is_empty() {
+            let matching = files.as_ref().map(|files| format!(" that matches {files}")).unwrap_or_default();
+            return Err(NoEffect(format!("{} had no suitable file{matching}", list_nodes(nodes))).into());
+        }
+        Ok(descriptions.join("; "))
+    }
+
+    /// See [`SandboxInjector::repair_damaged`].
+    pub(super) fn repair_damaged(&mut self, all: bool) -> Result<(), SandboxError> {
+        let sandbox = self.sandbox.clone();
+        for id in Vec::from_iter(self.damaged.keys().copied()) {
+            let node = sandbox.node(id)?;
+            let has_no_other_excuse =
+                self.excuses.iter().all(|excuse| excuse.0 != id || excuse.1 == Excuse::DamagedFile);
+            if (all || node.has_failed()) && has_no_other_excuse {
+                self.refusals.extend(node.has_failed().then_some(id));
+                node.kill()?;
+                self.repair(id)?;
+                self.restore(id)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Restores the damaged file of a node that is not running, if it has one and its disk works.
+    pub(super) fn repair(&mut self, id: NodeId) -> Result<(), SandboxError> {
+        if !self.excuses.contains(&(id, Excuse::FailingDisk))
+            && let Some((file, _)) = self.damaged.remove(&id)
+        {
+            file.repair().map_err(SandboxError::io(format!("repair a file of {id}")))?;
+            self.sandbox.node(id)?.sync_all();
+        }
+        Ok(())
+    }
+}
+
+/// The writes that all disks have ever received.
+pub(super) fn writes(sandbox: &Sandbox) -> u64 {
+    sandbox.nodes().filter_map(|node| Some(sandbox.node(node).ok()?.disk().ok()?.writes())).sum()
+}

@@ -1,0 +1,97 @@
+//! Changes of members and custom faults: by the API of one of our own systems, or by the commands of a description.
+
+use std::time::SystemTime;
+
+use rashomon_core::NodeId;
+use rashomon_nemesis::{InjectError, NoEffect};
+use rashomon_sandbox::{Node, Sandbox};
+
+use super::{Excuse, Faults};
+use crate::environment::administrator::Administrator;
+
+impl Faults {
+    pub(super) fn remove_member(&mut self, node: NodeId) -> Result<String, InjectError> {
+        // Together with a damaged node, the removed one may be a majority.
+        self.repair_damaged(true)?;
+        if let Some(membership) = &self.membership {
+            return Ok(membership.remove(node.index())?);
+        }
+        if let Some(failed) =
+            self.sandbox.nodes().find(|other| *other != node && self.sandbox.node(*other).is_ok_and(Node::has_failed))
+        {
+            return Err(NoEffect(format!("{failed} is down because of another fault")).into());
+        }
+        self.run_removal(node)
+    }
+
+    fn run_removal(&mut self, node: NodeId) -> Result<String, InjectError> {
+        // Many servers exit when they learn that they are no member.
+        self.set_excuse(node, Excuse::Removed, true)?;
+        self.administer(|admin, sandbox| admin.run(sandbox, &admin.steps(None, node)?.begin))?;
+        self.removed.insert(node);
+        Ok(format!("{node} was removed"))
+    }
+
+    pub(super) fn add_member(&mut self, node: NodeId) -> Result<String, InjectError> {
+        if let Some(membership) = &self.membership {
+            return Ok(membership.add(node.index())?);
+        }
+        if !self.excuses.contains(&(node, Excuse::Removed)) {
+            return Ok("nothing to undo".into());
+        }
+        if !self.removed.contains(&node) {
+            // A member that loses its data may break any promise.
+            self.run_removal(node)?;
+        }
+        let erases = self.administer(|admin, _| admin.steps(None, node))?.erases;
+        if erases {
+            self.sandbox.node(node)?.kill()?;
+            self.erase(node)?;
+        }
+        self.administer(|admin, sandbox| admin.run(sandbox, &admin.steps(None, node)?.end))?;
+        self.removed.remove(&node);
+        self.restore(node)?;
+        self.set_excuse(node, Excuse::Removed, false)?;
+        Ok(format!("{node} was added{}", if erases { " with an empty disk" } else { "" }))
+    }
+
+    pub(super) fn erase(&mut self, node: NodeId) -> Result<String, InjectError> {
+        let description = self.administer(|admin, sandbox| admin.erase(sandbox, node))?;
+        self.prepared_at.insert(node, SystemTime::now());
+        self.damaged.remove(&node);
+        Ok(description)
+    }
+
+    pub(super) fn begin_custom(&mut self, name: &str, node: NodeId) -> Result<String, InjectError> {
+        if self.sandbox.node(node)?.has_failed() {
+            return Err(NoEffect(format!("{node} had exited because of another fault")).into());
+        }
+        let steps = self.administer(|admin, _| admin.steps(Some(name), node))?;
+        self.set_excuse(node, Excuse::Custom(name.into()), steps.may_exit)?;
+        self.custom.insert((node, name.into()));
+        self.administer(|admin, sandbox| admin.run(sandbox, &steps.begin))?;
+        Ok(format!("{name} began on {node}"))
+    }
+
+    pub(super) fn end_custom(&mut self, name: &str, node: NodeId) -> Result<String, InjectError> {
+        if !self.custom.contains(&(node, name.into())) {
+            return Ok("nothing to undo".into());
+        }
+        let steps = self.administer(|admin, _| admin.steps(Some(name), node))?;
+        self.administer(|admin, sandbox| admin.run(sandbox, &steps.end))?;
+        self.custom.remove(&(node, name.into()));
+        if steps.may_exit {
+            self.restore(node)?;
+            self.set_excuse(node, Excuse::Custom(name.into()), false)?;
+        }
+        Ok(format!("{name} ended on {node}"))
+    }
+
+    pub(super) fn administer<T>(
+        &mut self,
+        act: impl FnOnce(&mut Administrator, &Sandbox) -> anyhow::Result<T>,
+    ) -> Result<T, InjectError> {
+        let administrator = self.administrator.as_mut().ok_or("the system has no description")?;
+        act(administrator, &self.sandbox).map_err(|error| format!("{error:#}").into())
+    }
+}

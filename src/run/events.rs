@@ -1,0 +1,86 @@
+//! Watches for the events that faults wait for.
+
+use std::fs::File;
+use std::io::{Read, Seek, SeekFrom};
+use std::time::Duration;
+
+use rashomon_core::NodeId;
+use rashomon_disk::Disk;
+use rashomon_nemesis::{Event, EventPoll, Targets};
+
+use super::Run;
+
+/// How long a sync waits for the fault that is to hit it.
+const STALL: Duration = Duration::from_millis(250);
+/// Servers may write without an end.
+const MAX_BYTES_PER_POLL: u64 = 1 << 20;
+
+impl Run<'_> {
+    /// See [`Nemesis::run`](rashomon_nemesis::Nemesis::run). Only a sync must happen at one of the targets.
+    pub(super) fn watch_for(&self, event: &Event, targets: Option<Targets>) -> EventPoll<'_> {
+        let servers = NodeId::all(self.plan.layout().servers);
+        match event {
+            Event::LeaderChange => {
+                let mut last = self.leader().or_else(|| self.watch.leaders().last()?.node.parse().ok());
+                Box::new(move || {
+                    let leader = self.leader()?;
+                    last.replace(leader).is_none_or(|last| last != leader).then_some(leader)
+                })
+            }
+            Event::Log(text) => {
+                let open = |node: NodeId| {
+                    let mut file = File::open(self.nodes.folder.join(node.to_string()).join("node.log")).ok()?;
+                    file.seek(SeekFrom::End(0)).ok()?;
+                    Some(LogSearch { node, file, end: Vec::new() })
+                };
+                let (mut logs, text) = (Vec::from_iter(servers.filter_map(open)), text.clone());
+                Box::new(move || logs.iter_mut().find_map(|log| log.finds(&text).then_some(log.node)))
+            }
+            Event::Sync => {
+                let nodes = servers.filter(|node| targets.as_ref().is_none_or(|targets| targets.nodes.contains(node)));
+                let stalls = Vec::from_iter(nodes.filter_map(|node| Some(Stall::new(node, self.cluster.disk(node)?))));
+                Box::new(move || stalls.iter().find(|stall| stall.disk.has_stalled()).map(|stall| stall.node))
+            }
+        }
+    }
+
+    pub(super) fn leader(&self) -> Option<NodeId> {
+        self.watch.leader().and_then(|index| u16::try_from(index + 1).ok()).map(NodeId)
+    }
+}
+
+struct LogSearch {
+    node: NodeId,
+    file: File,
+    /// The last bytes so far: the text may begin in them.
+    end: Vec<u8>,
+}
+
+impl LogSearch {
+    fn finds(&mut self, text: &str) -> bool {
+        // After an error, the next poll continues.
+        let _ = self.file.by_ref().take(MAX_BYTES_PER_POLL).read_to_end(&mut self.end);
+        let is_found = String::from_utf8_lossy(&self.end).contains(text);
+        self.end.drain(..self.end.len().saturating_sub(text.len()));
+        is_found
+    }
+}
+
+/// Makes the next sync of a disk wait, until this is dropped.
+struct Stall<'a> {
+    node: NodeId,
+    disk: &'a Disk,
+}
+
+impl<'a> Stall<'a> {
+    fn new(node: NodeId, disk: &'a Disk) -> Self {
+        disk.stall_next_sync(Some(STALL));
+        Self { node, disk }
+    }
+}
+
+impl Drop for Stall<'_> {
+    fn drop(&mut self) {
+        self.disk.stall_next_sync(None);
+    }
+}
