@@ -1,4 +1,5 @@
-"""`create ADDRESS REPLICAS` creates the streams. `leader IP` keeps printing the leader that this node knows."""
+"""`create ADDRESS REPLICAS` creates the streams. `leader IP` keeps printing the leader that this node knows.
+`remove NAME ADDRESS` removes a server from JetStream."""
 
 import json
 import sys
@@ -6,7 +7,7 @@ import time
 from urllib.request import ProxyHandler, build_opener
 
 from connection import Connection
-from jetstream import BUCKET, EVENTS, request
+from jetstream import BUCKET, EVENTS, ServerError, request
 
 
 def create(address, replicas):
@@ -14,6 +15,15 @@ def create(address, replicas):
     for name, prefix, config in (EVENTS, BUCKET):
         common = {"name": name, "subjects": [f"{prefix}.>"], "num_replicas": int(replicas), "allow_direct": True}
         request(connection, f"$JS.API.STREAM.CREATE.{name}", json.dumps({**common, **config}))
+
+
+def remove(name, address):
+    connection = Connection(address, time.monotonic() + 5, {"user": "admin", "pass": "admin"})
+    try:
+        request(connection, "$JS.API.SERVER.REMOVE", json.dumps({"peer": name}))
+    except ServerError as error:
+        if "not a member" not in str(error):
+            raise
 
 
 def leader(ip):
@@ -27,8 +37,9 @@ def leader(ip):
             accounts = []
         streams = [stream for account in accounts for stream in account.get("stream_detail", [])]
         busiest = max(streams, key=lambda stream: (stream["state"]["last_seq"], stream["name"]), default={})
-        print(json.dumps(busiest.get("cluster", {}).get("leader")), flush=True)
+        server = busiest.get("cluster", {}).get("leader")
+        print(json.dumps(server and server.split("-")[0]), flush=True)
         time.sleep(0.5)
 
 
-{"create": create, "leader": leader}[sys.argv[1]](*sys.argv[2:])
+{"create": create, "leader": leader, "remove": remove}[sys.argv[1]](*sys.argv[2:])

@@ -10,6 +10,7 @@ from jetstream import BUCKET, EVENTS, Rejected, ServerError, request
 
 TIMEOUT_S = int(os.environ["RASHOMON_TIMEOUT_MS"]) / 1000
 READS_HAVE_BARRIER = os.environ["RASHOMON_SET_READS"] == "barrier"
+BATCH = {"batch": 100_000} if os.environ["RASHOMON_SET_BATCH"] == "true" else {}
 
 
 def stream_of(key):
@@ -32,9 +33,12 @@ class Client:
 
     def direct_get(self, key, start):
         """The messages of a key at some replica, as (sequence, body)."""
-        query = json.dumps({"seq": start, "next_by_subj": subject_of(key, "*"), "batch": 100_000})
         messages = []
-        for message in self.connection.request(f"$JS.API.DIRECT.GET.{stream_of(key).name}", query):
+        while True:
+            if not (BATCH and messages):
+                query = {"seq": messages[-1][0] + 1 if messages else start, "next_by_subj": subject_of(key, "*"), **BATCH}
+                responses = self.connection.request(f"$JS.API.DIRECT.GET.{stream_of(key).name}", json.dumps(query))
+            message = next(responses)
             if message.status in ("204", "404"):  # The end of the batch, or no messages.
                 return messages
             if message.status:

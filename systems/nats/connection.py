@@ -1,6 +1,7 @@
 """Requests in the text protocol of NATS. Nothing is buffered for a later connection, and nothing is sent twice."""
 
 import collections
+import json
 import socket
 import time
 import uuid
@@ -12,7 +13,7 @@ Message = collections.namedtuple("Message", "status headers body")
 class Connection:
     """All methods raise OSError after `deadline`, a value of time.monotonic(). Close the connection then."""
 
-    def __init__(self, address, deadline):
+    def __init__(self, address, deadline, login=None):
         self.deadline = deadline
         self.socket = socket.create_connection(address.split(":"), self.remaining_s())
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -20,7 +21,8 @@ class Connection:
         self.inbox = f"_INBOX.{uuid.uuid4().hex}"
         self.requests = 0
         self.read_line()
-        self.send('CONNECT {"verbose":false,"headers":true,"no_responders":true}', f"SUB {self.inbox}.* 1")
+        options = {"verbose": False, "headers": True, "no_responders": True, **(login or {})}
+        self.send(f"CONNECT {json.dumps(options)}", f"SUB {self.inbox}.* 1")
 
     def close(self):
         self.input.close()
