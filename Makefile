@@ -5,9 +5,11 @@ TOOLS = target/tools/installed
 MDBOOK = target/tools/mdbook-0.5.2/bin/mdbook
 CARGO_DENY = target/tools/cargo-deny-0.19.0/bin/cargo-deny
 TEST_PROGRAMS = curl:curl go:golang-go javac:default-jdk-headless mvn:maven node:nodejs npm:npm openssl:openssl pkill:procps python3
-TEST_SYSTEMS = consul etcd etcd@3.4 hdfs kafka postgres redis zookeeper
+TEST_SYSTEMS = consul etcd etcd@3.4 hdfs kafka postgres redis redis@7.0 zookeeper
 # These clusters need all processors while they start, so their tests run after the others.
 JVM_TESTS = hdfs:: kafka::
+# These mostly wait for one run after the other, so they run beside the unit tests, which mostly compute.
+LONG_TESTS = documentation::every_command shrink::a_real_run shrink::the_settings
 
 .PHONY: demo install dist test known-servers test-systems bench lint deny docs lint-pipelines fuzz mutants packages build
 
@@ -63,8 +65,11 @@ test: packages
 		$(CARGO) test --workspace --tests --no-run && wait
 	-target/debug/rashomon install $(TEST_SYSTEMS)
 	@: > "$$RASHOMON_NOT_RUN"; status=0; \
+		$(CARGO) test --workspace --test end_to_end -- --test-threads 3 $(LONG_TESTS) > target/long-tests.log 2>&1 & long=$$!; \
+		$(CARGO) test --workspace --lib --bins --no-fail-fast -- --test-threads 2 || status=1; \
 		$(CARGO) test --workspace --doc --no-fail-fast || status=1; \
-		$(CARGO) test --workspace --tests --no-fail-fast -- $(JVM_TESTS:%=--skip %) || status=1; \
+		wait $$long || status=1; cat target/long-tests.log; \
+		$(CARGO) test --workspace --test '*' --no-fail-fast -- $(LONG_TESTS:%=--skip %) $(JVM_TESTS:%=--skip %) || status=1; \
 		$(CARGO) test --workspace --test end_to_end -- --test-threads 1 $(JVM_TESTS) || status=1; \
 		if [ -s "$$RASHOMON_NOT_RUN" ]; then echo 'Not run, or only in part:'; sort -u "$$RASHOMON_NOT_RUN" | sed 's/^/  /'; \
 		else echo 'Not run: none.'; fi; \
