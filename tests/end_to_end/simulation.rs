@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use crate::rashomon::{Run, run_rashomon, split};
+use crate::rashomon::{Run, split};
 
 fn simulate(arguments: &str) -> Run {
     Run::of(&format!("raft --simulate {arguments}"))
