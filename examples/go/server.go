@@ -17,6 +17,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"time"
 )
 
 var (
@@ -71,7 +72,7 @@ func serve(response http.ResponseWriter, request *http.Request) {
 		}
 		if bug == "lost-updates" { // others may write between the comparison and the write
 			mutex.Unlock()
-			file.Sync()
+			time.Sleep(20 * time.Millisecond)
 			mutex.Lock()
 		}
 		write(key, change["to"])
