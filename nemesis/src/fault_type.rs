@@ -156,7 +156,7 @@ pub enum Confirmation {
     Counter {
         /// Completes "... so far: 12".
         counted: &'static str,
-        /// What it means if the counter stands still.
+        /// What it means if the counter does not rise.
         missing: &'static str,
     },
     /// No operation succeeds on its nodes.

@@ -283,7 +283,7 @@ impl Nemesis {
     }
 }
 
-/// What the counter of a fault counts, and what it means if it stands still; `None` if no counter confirms the fault.
+/// What the counter of a fault counts, and what it means if it does not rise; `None` for a fault without a counter.
 fn counter_texts(fault: &Fault) -> Option<(&'static str, &'static str)> {
     match fault.kind().info().confirmation {
         Confirmation::DroppedPackets => Some(("packets dropped", "no packet of the servers was dropped")),
