@@ -11,9 +11,8 @@ use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{FaultSettings, FaultTarget, Plan, SystemRef, TestOptions, parse_duration};
 use rashomon_report::{comparison_page, comparison_table};
-use rashomon_workloads::WorkloadRef;
 
-use crate::cli::test::{parse_length, parse_pair, parse_workload, random_seed, select_faults, whole_millis};
+use crate::cli::test::{find_workload, parse_length, parse_pair, random_seed, select_faults, whole_millis};
 use crate::cli::{Failure, Output, exit, install};
 use crate::process::{ChildRuns, run_command};
 use crate::results::saved_runs::SavedRuns;
@@ -42,8 +41,8 @@ pub(crate) struct CompareArgs {
     #[arg(long)]
     cap: bool,
     /// What the clients do
-    #[arg(long, value_parser = parse_workload)]
-    workload: Option<WorkloadRef>,
+    #[arg(long)]
+    workload: Option<String>,
     /// Faults to inject, separated by commas
     #[arg(long)]
     nemesis: Option<String>,
@@ -170,10 +169,11 @@ impl CompareArgs {
         let system = systems::find(parts.next().unwrap_or_default()).map_err(Failure::Input)?;
         let setting =
             |text| parse_pair(text).map_err(|reason| Failure::Input(anyhow!("invalid setting {text:?}: {reason}")));
+        let workload = self.workload.as_ref().map(|name| find_workload(name, &system)).transpose()?;
         let defaults = if self.cap { long_partitions(system) } else { TestOptions::new(system) };
         let mut options = TestOptions {
             settings: parts.map(setting).collect::<Result<_, _>>()?,
-            workload: self.workload.or(defaults.workload),
+            workload: workload.or(defaults.workload),
             nodes: self.nodes,
             clients: self.clients,
             rate: self.rate.or(defaults.rate),

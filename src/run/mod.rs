@@ -9,6 +9,7 @@ mod events;
 mod faults;
 mod files;
 mod final_reads;
+mod invariants;
 mod log_times;
 mod progress;
 mod recovery;
@@ -31,6 +32,7 @@ use crate::environment::RunningCluster;
 use crate::process::interrupt::stop_on_interrupt;
 use crate::results::{RunFolder, write_json};
 pub(crate) use files::check_and_save_simulated;
+use invariants::Invariants;
 use log_times::LogWatch;
 pub(crate) use progress::Progress;
 use server_checks::Inspection;
@@ -81,11 +83,14 @@ async fn run_through(
     let (run, ready_after) = Run::set_up(plan, folder, inside, stop, progress).await?;
     let system_version = run.read_version(folder).await?;
 
+    let (recorder, history_path) = (run.workload.recorder(), folder.history());
+    let invariants = rashomon_clients::invariants(plan, &run.nodes).context("preparing the invariants")?;
+    let mut invariants = Invariants::new(invariants, &recorder, &history_path);
     let inspection = Inspection::start(&run);
     let (mut recovered_after_ms, mut not_recovered, mut final_reads) = (None, None, (0, 0));
     let observed: Result<()> = async {
         progress.phase("run");
-        run.drive_under_faults().await?;
+        invariants.check_during(run.drive_under_faults()).await?;
 
         inspection.stop();
 
@@ -100,9 +105,13 @@ async fn run_through(
             run.let_replicas_catch_up().await?;
         }
         final_reads = run.final_reads(recovered_after_ms.is_some()).await?;
+        if recovered_after_ms.is_some() {
+            invariants.check_at_end().await;
+        }
         Ok(())
     }
     .await;
+    let invariants = invariants.results();
 
     progress.phase("tear down");
     let Run { cluster, watch, log_watch, workload, .. } = run;
@@ -138,7 +147,7 @@ async fn run_through(
     let run = FinishedRun {
         clients: workload.clients(),
         leaders,
-        server_checks: server_checks.into_iter().flatten().collect(),
+        server_checks: server_checks.into_iter().flatten().chain(invariants).collect(),
         violated_at: violation.map(|violation| violation.at),
         recovered_after_ms,
         final_reads,

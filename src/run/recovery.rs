@@ -230,7 +230,7 @@ impl<'a> Recovery<'a> {
             return Ok(self.acquire(probe, key_prefix).await);
         }
         let workload = &self.run.workload;
-        let mut call = workload.next_write().unwrap_or_else(|| self.run.plan.probe());
+        let mut call = workload.next_write()?.unwrap_or_else(|| self.run.plan.probe());
         if let Call::Write { key, .. } = &mut call {
             *key = self.register.get_or_insert_with(|| key.clone()).clone();
             // The write would hide a value that was lost.

@@ -61,7 +61,9 @@ impl<'a> Run<'a> {
             () = self.stop.requested() => bail!("stopped before the cluster was ready"),
         }
         self.wait_until(Watch::is_settled).await?;
-        if self.plan.system.info().has_custom_clients { self.try_client().await } else { Ok(()) }
+        // A generator that fails has no call to try. The next phase reports its error.
+        let has_call = !self.plan.workload.runs_programs() || self.plan.workload.probe().is_some();
+        if has_call && self.plan.system.info().has_custom_clients { self.try_client().await } else { Ok(()) }
     }
 
     /// The version that the system's command prints, if it has one.

@@ -175,6 +175,10 @@ impl Follower {
     /// Checks the history so far. A violation in it is also one of the complete history.
     fn find_violation(&self) -> Option<String> {
         let plan = read_run_plan(&self.folder).ok()?;
+        if plan.workload.runs_programs() {
+            // The plan may be that of someone else.
+            return None;
+        }
         let budget = ReadBudget { time: Some(CHECK_TIME), memory_bytes: Some(CHECK_MEMORY_BYTES) };
         let history = read_run_history(&self.folder, &ReadOptions { budget, ..ReadOptions::default() }).ok()?;
         let (results, _) = rashomon_plan::check_history(&plan, history.operations(), CHECK_TIME).ok()?;

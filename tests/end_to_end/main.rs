@@ -11,6 +11,7 @@ mod cases;
 mod clean;
 mod comparison;
 mod consul;
+mod custom;
 mod descriptions;
 mod documentation;
 mod etcd;

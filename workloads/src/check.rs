@@ -34,9 +34,18 @@ impl Check {
     /// the system guarantees no more.
     #[must_use]
     pub fn custom(model: impl HistoryModel + 'static, guarantees: &Parameters) -> Self {
-        let run: Run =
-            Box::new(move |parameters, operations, options| check_custom(&model, parameters, operations, options));
-        Self { run, ..Self::consistency(Model::Custom, guarantees) }
+        Self::by_function(guarantees, move |parameters, operations, options| {
+            check_custom(&model, parameters, operations, options)
+        })
+    }
+
+    /// Checks with a function, for a model that must be created for each history.
+    #[must_use]
+    pub fn by_function(
+        guarantees: &Parameters,
+        run: impl Fn(&Parameters, &[Operation], &Options) -> Result<Checked, ModelError> + 'static,
+    ) -> Self {
+        Self { run: Box::new(run), ..Self::consistency(Model::Custom, guarantees) }
     }
 
     /// Checks a built-in property that does not depend on the consistency level, such as the total of a bank.

@@ -33,6 +33,11 @@ pub trait Workload: Sync {
     /// The checks for a system with these guarantees, the most important one first.
     fn checks(&self, guarantees: &Parameters) -> Vec<Check>;
 
+    /// Whether its checks or its generator are programs of the user. Those of a saved plan need the user's consent.
+    fn runs_programs(&self) -> bool {
+        false
+    }
+
     /// What a system must offer to run the workload.
     fn requirements(&self) -> Requirements {
         Requirements::new(Interface::Objects, &[])
@@ -91,6 +96,11 @@ pub trait Generator: Send {
 
     /// Uses at most this many keys at a time, if the workload allows it. Must be called before the first call.
     fn limit_keys(&mut self, _max: usize) {}
+
+    /// Why the generator does not work any more. Then its last call must not be sent, and the run is `unknown`.
+    fn error(&self) -> Option<String> {
+        None
+    }
 }
 
 /// What a system must offer to run a workload.

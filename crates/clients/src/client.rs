@@ -11,8 +11,8 @@ use rashomon_description::INVALID;
 use rashomon_history::{Call, ErrorCode, Outcome, Returned, shortened};
 use rashomon_nemesis::Clients;
 use rashomon_plan::{
-    Access, Client, ClientConfig, Future, HealthProbe, LockSettings, NeverPaused, PauseGate, Plan, SharedState,
-    SystemError,
+    Access, Client, ClientConfig, Future, HealthProbe, Invariant, LockSettings, NeverPaused, PauseGate, Plan,
+    SharedState, SystemError,
 };
 use rashomon_sandbox::{NetNamespace, client_address_for};
 use rashomon_workloads::WorkloadRef;
@@ -164,6 +164,13 @@ pub fn health_probes(plan: &Plan, nodes: &Nodes) -> Result<Vec<Box<dyn HealthPro
         plan.system.abilities().health.health_probe(plan, &config).map_err(|error| system_error(&error))
     };
     (1..=plan.nodes).map(probe).collect()
+}
+
+/// The invariants of the user. Their programs get the addresses that a client of the first node gets.
+pub fn invariants(plan: &Plan, nodes: &Nodes) -> Result<Vec<Invariant>> {
+    let Some(rules) = plan.system.abilities().rules else { return Ok(Vec::new()) };
+    let config = client_config(plan, plan.clients.into(), plan.assigned_node(0), nodes, Arc::new(NeverPaused));
+    rules.invariants(plan, &config).map_err(|error| system_error(&error))
 }
 
 /// `n1` for the index 0.

@@ -20,7 +20,9 @@ mod traffic;
 mod workload_run;
 
 pub use acknowledged::Acknowledged;
-pub use client::{CLIENT_LOG, ClientPauses, Nodes, RunClient, health_probes, is_invalid, node_name, system_error};
+pub use client::{
+    CLIENT_LOG, ClientPauses, Nodes, RunClient, health_probes, invariants, is_invalid, node_name, system_error,
+};
 pub use renamed_keys::{new_key_suffix, with_new_keys};
 pub use stop::Stop;
 pub use traffic::{NodeTraffic, Traffic};

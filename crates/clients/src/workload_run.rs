@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use rashomon_history::{Call, Outcome, ProcessId, Recorder, Value};
 use rashomon_plan::Plan;
 use rashomon_workloads::{Generator, Pace, Role};
@@ -111,7 +111,7 @@ impl WorkloadRun {
         deadline: Instant,
         is_wanted: impl Fn(&Call) -> bool,
     ) -> Result<(u64, u64)> {
-        let mut reads = self.generator().final_reads();
+        let mut reads = self.generate(|generator| generator.final_reads())?;
         reads.extend(self.copy_read.clone());
         reads.retain(is_wanted);
         let reads = Arc::new(reads);
@@ -161,10 +161,11 @@ impl WorkloadRun {
 
     /// The next write of the workload whose effect a read can show. Not for locks, whose calls depend on each other.
     /// `None` if the workload has no such writes.
-    pub fn next_write(&self) -> Option<Call> {
-        let mut generator = self.generator();
-        let mut calls = (0..10_000).map(|_| generator.next_call(0, Role::Writer));
-        calls.find(|call| call.is_write() && !matches!(call, Call::Write { value: Value::Nil, .. }))
+    pub fn next_write(&self) -> Result<Option<Call>> {
+        self.generate(|generator| {
+            let mut calls = (0..10_000).map(|_| generator.next_call(0, Role::Writer));
+            calls.find(|call| call.is_write() && !matches!(call, Call::Write { value: Value::Nil, .. }))
+        })
     }
 
     /// The recorder of the history. The nemesis writes to it, too.
@@ -172,9 +173,11 @@ impl WorkloadRun {
         Arc::clone(&self.recorder)
     }
 
-    /// Locks the generator. All clients wait until the guard is dropped.
-    pub fn generator(&self) -> std::sync::MutexGuard<'_, Box<dyn Generator>> {
-        self.generator.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Uses the generator, while all clients wait. Fails if the generator is a program that has failed.
+    pub fn generate<T>(&self, use_generator: impl FnOnce(&mut dyn Generator) -> T) -> Result<T> {
+        let mut generator = self.generator.lock().unwrap_or_else(PoisonError::into_inner);
+        let generated = use_generator(&mut **generator);
+        generator.error().map_or(Ok(generated), |error| Err(anyhow!(error)))
     }
 
     /// The number of the client of each process.
@@ -264,9 +267,9 @@ impl ClientLoop {
                 return Ok(());
             }
             self.client.pass().await;
-            let call = workload.generator().next_call(self.number, self.role);
+            let call = workload.generate(|generator| generator.next_call(self.number, self.role))?;
             let outcome = workload.operation(&mut self.process, &mut self.client, &call, self.timeout, false).await?;
-            workload.generator().observe(self.number, &call, &outcome);
+            workload.generate(|generator| generator.observe(self.number, &call, &outcome))?;
             // A delayed client does not catch up: bursts of requests would hide the effect of a fault on latency.
             let mut gap = Duration::from_micros(self.pace.next_gap_us());
             if gap.is_zero() && matches!(outcome, Outcome::Fail(_)) {

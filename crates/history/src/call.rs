@@ -176,7 +176,7 @@ pub enum Call {
     Custom(Box<CustomCall>),
 }
 
-/// A call that is not built in. Its result is [`Returned::Done`], a value, a list, a map or a flag.
+/// A call that is not built in. Its result is [`Returned::Done`], or [any JSON](Returned::from_json).
 ///
 /// ```
 /// use rashomon_history::Call;

@@ -22,6 +22,7 @@ mod error;
 pub mod etcd;
 mod event;
 mod history;
+mod json;
 mod key;
 mod outcome;
 mod read;

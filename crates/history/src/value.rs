@@ -3,9 +3,9 @@
 use std::fmt;
 
 use serde::de::{self, Deserialize, Deserializer, Visitor};
-use serde::ser::{Serialize, Serializer};
+use serde::ser::{self, Serialize, Serializer};
 
-/// One value: nothing, a number or a text. In JSON: `null`, `12`, `"twelve"`.
+/// One value: nothing, a number or a text. In JSON: `null`, `12`, `"twelve"`. Custom calls may also have any other JSON.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub enum Value {
     /// Nothing was there.
@@ -15,6 +15,8 @@ pub enum Value {
     Int(i64),
     /// A text.
     Text(Text),
+    /// Any other JSON, as compact text with sorted fields. Create it with [`Value::from_json`].
+    Json(Text),
 }
 
 /// The text of a [`Value`]. It is boxed twice, so that a value takes only two words: a history has many numbers and
@@ -92,6 +94,7 @@ impl fmt::Display for Value {
             Self::Nil => f.write_str("nil"),
             Self::Int(value) => value.fmt(f),
             Self::Text(value) => write!(f, "{value:?}"),
+            Self::Json(json) => json.fmt(f),
         }
     }
 }
@@ -108,6 +111,9 @@ impl Serialize for Value {
             Self::Nil => serializer.serialize_unit(),
             Self::Int(value) => serializer.serialize_i64(*value),
             Self::Text(value) => serializer.serialize_str(value),
+            Self::Json(json) => {
+                serde_json::from_str::<serde_json::Value>(json).map_err(ser::Error::custom)?.serialize(serializer)
+            }
         }
     }
 }

@@ -15,7 +15,8 @@ use serde_json::Value;
 
 use crate::{
     CheckResult, ClientConfig, Cluster, Environment, FinishedRun, Future, HealthProbe, Host, Layout, Membership,
-    NodeRole, NodeStatus, Plan, Setting, Settings, SetupCommand, Simulator, Sizes, SystemError, SystemRef, Violation,
+    NodeRole, NodeStatus, Plan, Rules, Setting, Settings, SetupCommand, Simulator, Sizes, SystemError, SystemRef,
+    Violation,
 };
 
 /// The abilities of a system. A system names those that it implements:
@@ -42,6 +43,8 @@ pub struct Abilities<'a> {
     pub administration: Option<&'a dyn Administration>,
     /// Adds checks during a run in the sandbox.
     pub inspector: Option<&'a dyn Inspector>,
+    /// Adds invariants and guards to real runs.
+    pub rules: Option<&'a dyn Rules>,
     /// Adds a check after a run in the sandbox.
     pub stored_data: Option<&'a dyn StoredData>,
     /// Needed for `--simulate`.
@@ -64,6 +67,7 @@ impl Default for Abilities<'_> {
             membership: None,
             administration: None,
             inspector: None,
+            rules: None,
             stored_data: None,
             simulator: None,
             planted_bugs: None,

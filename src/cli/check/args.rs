@@ -15,6 +15,7 @@ const EXAMPLES: &str = "\
 Examples:
   rashomon check results/latest/history.jsonl           the model follows from the plan.json beside it
   rashomon check --model register --init 0 history.jsonl
+  rashomon check --model-command 'python3 model.py' history.jsonl
   rashomon check --json *.jsonl                          one JSON object a file
   rashomon check store/latest                            a run of Jepsen; also its history.edn, history.txt or jepsen.log
   zcat old.gz | rashomon check -                         from the standard input; old.gz itself can be given too
@@ -42,6 +43,12 @@ pub(crate) struct CheckArgs {
     /// Model to check against [default: from the plan beside the file, or from the calls]
     #[arg(long, value_parser = model_parser(), hide_possible_values = true)]
     pub(super) model: Option<Model>,
+    /// Shell command that runs a model of your own, such as 'python3 model.py'
+    #[arg(long, value_name = "COMMAND", conflicts_with_all = ["model", "init"])]
+    pub(super) model_command: Option<String>,
+    /// Run the model in the plan beside the file without asking
+    #[arg(long)]
+    pub(super) allow_commands: bool,
     /// Initial value of registers, as JSON
     #[arg(long, default_value = "null", value_parser = parse_value, allow_hyphen_values = true)]
     init: Value,

@@ -6,15 +6,21 @@ mod result;
 
 use std::io::{self, Write};
 use std::path::Path;
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
+use std::slice;
+use std::sync::Arc;
 
 use anyhow::{Context, anyhow};
+use rashomon_command::remove_own_secrets;
+use rashomon_custom::{Launcher, check_with_program};
+use rashomon_description::provide_python_package;
 use rashomon_history as history;
 use rashomon_history::History;
 use rashomon_plan::{CheckResult, Plan};
 use rashomon_report::{Verdict, printable};
 use rashomon_workloads::{Checked, Model, ModelError, Parameters};
 
+use crate::cli::foreign_commands::confirm_plan;
 use crate::cli::{Failure, exit};
 use crate::plan_file::PlanFile;
 use crate::results::write_page;
@@ -68,7 +74,11 @@ impl CheckArgs {
         let history = self.reading().read(&file).map_err(|error| Failure::Input(error.into()))?;
         let operations = history.operations();
         let name = file.display().to_string();
-        let check = match self.most_severe(&file, &history) {
+        let plan = if self.model.is_none() && self.model_command.is_none() { plan_next_to(&file) } else { None };
+        if let Some(plan) = plan.as_ref().filter(|plan| plan.workload.runs_programs()) {
+            confirm_plan(plan, self.allow_commands)?;
+        }
+        let check = match self.most_severe(plan, &history) {
             Ok(check) => check,
             // This is not an error of the file: the user did not choose a model.
             Err(error) if self.model.is_none() => return Ok(FileResult::without_model(&name, &history, &error)),
@@ -82,18 +92,33 @@ impl CheckArgs {
     }
 
     /// The check result for the model. If the plan beside the history has several checks, returns the worst result.
-    fn most_severe(&self, file: &Path, history: &History) -> Result<Checked, ModelError> {
+    fn most_severe(&self, plan: Option<Plan>, history: &History) -> Result<Checked, ModelError> {
         let operations = history.operations();
+        if let Some(command) = &self.model_command {
+            let launcher: Launcher = Arc::new(|command| Ok(shell(&command.concat())));
+            return check_with_program(
+                slice::from_ref(command),
+                &launcher,
+                &self.parameters(),
+                operations,
+                &self.options(),
+            );
+        }
         if let Some(exchanges) = history.etcd() {
             let model = self.model.unwrap_or(Model::Etcd);
             return model.check_etcd(&self.parameters(), operations, exchanges, &self.options());
         }
-        let plan = if self.model.is_none() { plan_next_to(file) } else { None };
         let check_with_alternatives =
             || Model::check_with_alternatives(self.model, &self.parameters(), operations, &self.options());
         let Some(plan) = plan else { return check_with_alternatives() };
         let guarantees = plan.guarantees();
         let guarantees = Parameters { consistency: self.consistency.or(guarantees.consistency), ..guarantees };
+        if plan.workload.checks(&guarantees).is_empty() {
+            return Err(ModelError::Program(format!(
+                "the workload {} has no model; add --model-command",
+                plan.workload
+            )));
+        }
         let checks = plan.workload.check(&guarantees, operations, &self.options())?;
         let verdict = |check: &Checked| CheckResult::of(check, operations).checker.verdict;
         let worst = checks.iter().fold(Verdict::Valid, |worst, check| worst.worse(verdict(check)));
@@ -103,6 +128,12 @@ impl CheckArgs {
             .min_by_key(|check| CheckResult::of(check, operations).violated_by().map_or(u64::MAX, |time| time.0))
             .map_or_else(check_with_alternatives, Ok)
     }
+}
+
+fn shell(line: &str) -> Command {
+    let mut command = Command::new("sh");
+    provide_python_package(remove_own_secrets(&mut command, &[]).args(["-c", line]));
+    command
 }
 
 /// The plan that was saved beside the history.

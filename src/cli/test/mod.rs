@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use clap::{Args, Command, FromArgMatches};
 use rashomon_checker::transactions::Consistency;
-use rashomon_plan::{Environment, Plan, PlanError, SystemRef, TestOptions, parse_duration};
+use rashomon_plan::{Environment, Plan, PlanError, SystemRef, TestOptions, parse_duration, similar};
 use rashomon_simulation::swarm::{SwarmOptions, random_plan};
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
@@ -46,8 +46,8 @@ pub(crate) struct TestArgs {
     #[arg(default_value = "raft")]
     system: String,
     /// What the clients do (`rashomon list workloads`) [default: the first one of the system]
-    #[arg(long, value_name = "NAME", value_parser = parse_workload)]
-    workload: Option<WorkloadRef>,
+    #[arg(long, value_name = "NAME")]
+    workload: Option<String>,
     /// Run in the simulation instead of real processes
     #[arg(long)]
     simulate: bool,
@@ -116,8 +116,13 @@ pub(super) fn parse_length(text: &str) -> Result<Duration, String> {
     if length.as_millis() == 0 { Err(format!("{text:?} is too short: use at least 1ms")) } else { Ok(length) }
 }
 
-pub(super) fn parse_workload(name: &str) -> Result<WorkloadRef, String> {
-    parse_named(name, rashomon_workloads::ALL.iter().map(|workload| workload.name()))
+/// A workload that the system defines, or a built-in one.
+pub(super) fn find_workload(name: &str, system: &SystemRef) -> Result<WorkloadRef, Failure> {
+    rashomon_workloads::find(name, system.workloads()).map_err(|error| {
+        let known = system.workloads().iter().chain(rashomon_workloads::ALL).map(|workload| workload.name());
+        let hint = similar(name, known).map_or(String::new(), |known| format!("; did you mean {known:?}?"));
+        Failure::Input(anyhow!("{error}{hint}"))
+    })
 }
 
 fn parse_consistency(name: &str) -> Result<RequestedConsistency, String> {
@@ -190,7 +195,7 @@ impl TestArgs {
             programs: self.programs.iter().cloned().collect(),
             hosts,
             bug,
-            workload: self.workload,
+            workload: self.workload.as_ref().map(|name| find_workload(name, &system)).transpose()?,
             consistency: self.consistency,
             nodes: self.nodes,
             clients: self.clients,

@@ -102,7 +102,7 @@ impl Kv<'_> {
         let name = || Bytes::from(key.as_str());
         let expected = match from {
             Value::Nil => Compare::is_absent(name()),
-            Value::Int(_) | Value::Text(_) => Compare::value(name(), Stored::One(from.clone()).encode()),
+            _ => Compare::value(name(), Stored::One(from.clone()).encode()),
         };
         let put = PutRequest { key: name(), value: Stored::One(to.clone()).encode() };
         let range = RangeRequest { key: name(), range_end: None, serializable: false };

@@ -91,7 +91,7 @@ impl Kv<'_> {
     pub(crate) async fn send(&self, log: &Key, value: &Value) -> CallResult<Returned> {
         let name = match value {
             Value::Int(number) => number.rem_euclid(KEYS),
-            Value::Nil | Value::Text(_) => 0,
+            _ => 0,
         };
         let key = format!("{log}{IN_LOG}{name}").as_str().into();
         let put = PutRequest { key, value: Stored::One(value.clone()).encode() };

@@ -168,7 +168,7 @@ impl Kv {
             Value::Nil => {
                 self.objects.remove(&key);
             }
-            Value::Int(_) | Value::Text(_) => {
+            _ => {
                 self.objects.insert(key, Object::Register(value));
             }
         }

@@ -19,7 +19,7 @@ impl<'a> From<&'a Value> for Tagged<'a> {
         match value {
             Value::Nil => Self::Nil,
             Value::Int(value) => Self::Int(*value),
-            Value::Text(value) => Self::Text(value),
+            Value::Text(value) | Value::Json(value) => Self::Text(value),
         }
     }
 }

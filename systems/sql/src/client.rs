@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use rashomon_history::{Call, Outcome, Returned};
+use rashomon_history::{Call, Outcome, Returned, Value};
 use rashomon_plan::{Client, ClientConfig, Future, SystemError};
 use tokio::time::{Instant, timeout_at};
 
@@ -68,7 +68,20 @@ impl SqlClient {
         Err(SqlError::Aborted("all nodes are replicas"))
     }
 
+    /// The query of an invariant. It returns one text for each row, and does not create our table.
+    async fn query(&mut self, sql: &str) -> Result<Returned> {
+        let mut connection = Connection::open(self.nodes[self.assigned_node], &self.settings).await?;
+        let text =
+            |row: Vec<Option<String>>| Vec::from_iter(row.iter().map(|it| it.as_deref().unwrap_or("NULL"))).join(", ");
+        Ok(Returned::List(connection.query(sql).await?.rows.into_iter().map(|row| text(row).into()).collect()))
+    }
+
     async fn run(&mut self, call: &Call) -> Result<Returned> {
+        if let Call::Custom(custom) = call
+            && let ("query", [Value::Text(sql)]) = (call.f(), &custom.arguments[..])
+        {
+            return self.query(sql).await;
+        }
         let mut connection = if call.only_reads() && self.settings.reads_at_replicas {
             self.connect(self.assigned_node).await?
         } else {

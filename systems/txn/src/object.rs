@@ -156,7 +156,7 @@ fn number(object: Option<&Object>) -> Result<i64, AbortReason> {
     match object {
         None | Some(Object::Register(Value::Nil)) => Ok(0),
         Some(Object::Register(Value::Int(number))) => Ok(*number),
-        Some(Object::Register(Value::Text(_)) | Object::List(_)) => Err(AbortReason::WrongKind),
+        Some(Object::Register(Value::Text(_) | Value::Json(_)) | Object::List(_)) => Err(AbortReason::WrongKind),
     }
 }
 

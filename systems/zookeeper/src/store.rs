@@ -238,7 +238,9 @@ fn element_name(value: &Value) -> String {
     match value {
         Value::Nil => "n".into(),
         Value::Int(number) => format!("i{number}"),
-        Value::Text(text) => text.as_str().bytes().fold("t".to_owned(), |name, byte| format!("{name}{byte:02x}")),
+        Value::Text(text) | Value::Json(text) => {
+            text.as_str().bytes().fold("t".to_owned(), |name, byte| format!("{name}{byte:02x}"))
+        }
     }
 }
 

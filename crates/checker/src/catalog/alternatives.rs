@@ -263,6 +263,6 @@ fn quoted(value: &Value) -> String {
     match value {
         Value::Nil => "null".into(),
         Value::Int(number) => number.to_string(),
-        Value::Text(text) => format!("'{}'", format!("{:?}", text.as_str()).replace('\'', r"'\''")),
+        Value::Text(text) | Value::Json(text) => format!("'{}'", format!("{:?}", text.as_str()).replace('\'', r"'\''")),
     }
 }

@@ -11,6 +11,8 @@ use super::drains::Drained;
 use super::error::ModelError;
 use super::parameters::{Parameters, RequestedConsistency};
 use super::revisions::Revisions;
+use crate::linearizability::explain::rejection::explain_rejection;
+use crate::model::any_state::WithAnyState;
 use crate::models::hints::name_other_type;
 use crate::models::{
     self, AppendList, Bag, Counter, FencedMutex, Files, GrowSet, KeyValue, Mutex, OwnedMutex, Queue,
@@ -19,7 +21,7 @@ use crate::models::{
 use crate::options::Options;
 use crate::properties::{BankRules, Property, PropertyReport, PropertyUnknownReason, PropertyVerdict, check_etcd};
 use crate::recorded::HistoryModel;
-use crate::report::{Report, Verdict};
+use crate::report::{Kind, Report, Verdict};
 use crate::sequential::check_sequential;
 use crate::transactions::{Consistency, TransactionOptions, TransactionReport, TransactionVerdict, check_transactions};
 use crate::verify::{Verification, verify_history, verify_property, verify_sequential, verify_transactions};
@@ -166,7 +168,14 @@ pub fn check_custom(
     operations: &[Operation],
     options: &Options,
 ) -> Result<Checked, ModelError> {
-    let (result, verification) = Check { model: Model::Custom, parameters, operations, options }.linearizable(model)?;
+    let check = Check { model: Model::Custom, parameters, operations, options };
+    let (mut result, verification) = check.linearizable(model)?;
+    if let ModelReport::Linearizability(Report { verdict: Verdict::Invalid(witness), .. }) = &mut result
+        && witness.kind == Kind::NotLinearizable
+    {
+        let limit = options.time_budget.map_or(Duration::MAX, |budget| budget / 2);
+        explain_rejection(&WithAnyState(model), operations, witness, limit);
+    }
     let consistency = parameters.consistency;
     Ok(Checked { model: Model::Custom, consistency, result, verification, operations: None, alternatives: Vec::new() })
 }
@@ -285,7 +294,9 @@ impl Check<'_> {
         match &self.parameters.initial {
             Value::Nil => Ok(0),
             Value::Int(number) => Ok(*number),
-            Value::Text(text) => Err(ModelError::Initial { model: self.model, initial: text.as_str().into() }),
+            Value::Text(text) | Value::Json(text) => {
+                Err(ModelError::Initial { model: self.model, initial: text.as_str().into() })
+            }
         }
     }
 

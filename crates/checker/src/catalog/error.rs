@@ -35,6 +35,9 @@ pub enum ModelError {
     /// A report of etcd has another model, or another history has the model of etcd.
     #[error("the model etcd and the report folders of etcd's robustness tests only fit each other; leave out --model")]
     EtcdReport,
+    /// The program of a custom model failed. The history may be valid or not.
+    #[error("{0}")]
+    Program(String),
     /// The initial value has the wrong type.
     #[error("the initial value of the model {model} must be a number, not {initial:?}; change --init")]
     Initial {

@@ -10,6 +10,14 @@ use crate::operation::Partition;
 #[derive(Debug)]
 pub(crate) struct AnyState(Box<dyn State>);
 
+impl AnyState {
+    /// The state of the model that created it.
+    pub(crate) fn get<S: 'static>(&self) -> &S {
+        let state: &dyn Any = &*self.0;
+        state.downcast_ref().expect(OF_THE_MODEL)
+    }
+}
+
 impl Clone for AnyState {
     fn clone(&self) -> Self {
         (*self.0).copy()
@@ -65,9 +73,7 @@ impl<M: Model> Model for WithAnyState<'_, M> {
     }
 
     fn step(&self, state: &AnyState, call: &M::Call, returned: Option<&M::Return>) -> Option<AnyState> {
-        let state: &dyn Any = &*state.0;
-        let next = self.0.step(state.downcast_ref().expect(OF_THE_MODEL), call, returned);
-        next.map(|next| AnyState(Box::new(next)))
+        self.0.step(state.get(), call, returned).map(|next| AnyState(Box::new(next)))
     }
 
     fn step_from(&self, state: AnyState, call: &M::Call, returned: Option<&M::Return>) -> Option<AnyState> {
@@ -105,9 +111,7 @@ impl<M: Model> Model for WithAnyState<'_, M> {
     }
 
     fn state_heap_bytes(&self, state: &AnyState) -> usize {
-        let state: &dyn Any = &*state.0;
-        let own: &M::State = state.downcast_ref().expect(OF_THE_MODEL);
-        size_of::<M::State>() + self.0.state_heap_bytes(own)
+        size_of::<M::State>() + self.0.state_heap_bytes(state.get())
     }
 
     fn describe(&self, call: &M::Call, returned: Option<&M::Return>) -> String {

@@ -138,7 +138,7 @@ pub(crate) fn name_other_type(
 /// The same digits with the other type.
 fn twin(value: &Value) -> Option<Value> {
     match value {
-        Value::Nil => None,
+        Value::Nil | Value::Json(_) => None,
         Value::Int(number) => Some(number.to_string().into()),
         Value::Text(text) => text.trim().parse().ok().map(Value::Int),
     }

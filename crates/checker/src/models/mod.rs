@@ -97,6 +97,14 @@ impl<M: HistoryModel + ?Sized> HistoryModel for &M {
     fn damage(&self, operations: &[Operation], options: &Options) -> Option<Damage> {
         (**self).damage(operations, options)
     }
+
+    fn rejection(&self, state: &M::State, call: &Call, returned: Option<&Returned>) -> Option<String> {
+        (**self).rejection(state, call, returned)
+    }
+
+    fn describe_state(&self, state: &M::State) -> String {
+        (**self).describe_state(state)
+    }
 }
 
 /// Checks registers, by key: reads, writes, compare-and-sets and deletes. Registers are initially nil.

@@ -120,7 +120,7 @@ fn balances<'a>(
 fn sum(balances: &[(&Key, &Value)]) -> i128 {
     let number = |(_, value): &(&Key, &Value)| match value {
         Value::Int(balance) => i128::from(*balance),
-        Value::Nil | Value::Text(_) => 0,
+        Value::Nil | Value::Text(_) | Value::Json(_) => 0,
     };
     balances.iter().map(number).sum()
 }

@@ -72,7 +72,7 @@ fn decisions(run: &mut Run<'_>) -> Result<(), Halt> {
             match state {
                 Value::Text(text) if text.as_str() == "commit" => decision.committed = decision.committed.min(position),
                 Value::Text(text) if text.as_str() == "abort" => decision.aborted = decision.aborted.min(position),
-                Value::Nil | Value::Int(_) | Value::Text(_) => continue,
+                _ => continue,
             }
             decision.times += 1;
         }

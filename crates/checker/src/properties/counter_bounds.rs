@@ -122,7 +122,7 @@ pub(super) fn sums(operation: &Operation) -> Option<Vec<(&Key, i128)>> {
     let number = |value: &Value| match value {
         Value::Int(number) => Some(i128::from(*number)),
         Value::Nil => Some(0),
-        Value::Text(_) => None,
+        Value::Text(_) | Value::Json(_) => None,
     };
     match (&operation.call, plain(returned)) {
         (Call::Increment { .. } | Call::Add { .. }, Returned::Done) => Some(Vec::new()),

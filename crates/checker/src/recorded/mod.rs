@@ -50,6 +50,17 @@ pub trait HistoryModel: Model<Call = Call, Return = Returned> {
         let _ = (operations, options);
         None
     }
+
+    /// Why the operation is not legal in this state, such as "seat 3 was sold twice". Only for custom models.
+    fn rejection(&self, state: &Self::State, call: &Call, returned: Option<&Returned>) -> Option<String> {
+        let _ = (state, call, returned);
+        None
+    }
+
+    /// The state for an explanation. Only for custom models.
+    fn describe_state(&self, state: &Self::State) -> String {
+        format!("{state:?}")
+    }
 }
 
 /// How calls change the previous state.
@@ -155,5 +166,13 @@ impl<M: HistoryModel> HistoryModel for WithAnyState<'_, M> {
 
     fn damage(&self, operations: &[Operation], options: &Options) -> Option<Damage> {
         self.0.damage(operations, options)
+    }
+
+    fn rejection(&self, state: &AnyState, call: &Call, returned: Option<&Returned>) -> Option<String> {
+        self.0.rejection(state.get(), call, returned)
+    }
+
+    fn describe_state(&self, state: &AnyState) -> String {
+        self.0.describe_state(state.get())
     }
 }

@@ -229,7 +229,7 @@ fn text(value: &Value) -> Cow<'_, str> {
     match value {
         Value::Nil => "".into(),
         Value::Int(number) => number.to_string().into(),
-        Value::Text(text) => text.as_str().into(),
+        Value::Text(text) | Value::Json(text) => text.as_str().into(),
     }
 }
 

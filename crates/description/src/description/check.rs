@@ -30,9 +30,7 @@ impl Description {
         if !self.name.starts_with(|c: char| c.is_ascii_lowercase()) || !self.name.chars().all(is_name) {
             return Err(format!("name is {:?}: use lower-case letters, digits, dashes and dots", self.name));
         }
-        if self.workloads.is_empty() {
-            return Err("workloads is empty: list at least one workload that it supports".into());
-        }
+        self.check_workloads()?;
         self.check_roles()?;
         self.check_faults()?;
         self.defaults.apply(Sizes::default())?;
@@ -81,6 +79,7 @@ impl Description {
             return Err("results would name `version` for each of install.versions: remove `version`".into());
         }
         self.check_protocol()?;
+        self.check_rules(protocols)?;
         let settings = self.default_settings().map_err(|error| format!("a default is wrong: {error}"))?;
         if let Some(secret) = self.pass_environment.iter().find(|name| OWN_SECRETS.contains(&name.as_str())) {
             return Err(format!(
@@ -116,7 +115,7 @@ impl Description {
         if !matches!(protocol, Protocol::Process | Protocol::Http) {
             return Ok(());
         }
-        if let Some(workload) = self.workloads.iter().find(|workload| workload.requirements().decisions) {
+        if let Some(workload) = self.built_in_workloads().find(|workload| workload.requirements().decisions) {
             return Err(format!("the workload {workload} is not possible with the protocols \"process\" and \"http\""));
         }
         http.as_ref().map_or(Ok(()), |http| self.check_requests(http))
@@ -140,7 +139,7 @@ impl Description {
             url.map_or(Ok(()), |url| check_url("first_answers_at", &url))?;
         }
         (0..nodes.len()).try_for_each(|index| self.check_probes(index, settings))?;
-        self.workloads.iter().try_for_each(|workload| self.check_promises(settings, *workload))?;
+        self.built_in_workloads().try_for_each(|workload| self.check_promises(settings, workload))?;
         let tools = ClientTools::default();
         tools.fill("client_build", &self.client_build).and(tools.fill("client", &self.client))?;
         self.http.as_ref().map_or(Ok(()), |http| try_requests(self, http, settings))
@@ -165,7 +164,10 @@ impl Description {
             Probe::Url(_) => None,
         });
         // These run in the folder, so only the program needs a path.
-        let in_folder = probes.chain([&self.client]).filter_map(|command| command.first());
+        let in_folder = probes
+            .chain([&self.client])
+            .chain(self.own_programs().map(|(_, argv)| argv))
+            .filter_map(|command| command.first());
         let is_beside = |word: &String| !word.contains('/') && folder.join(word).is_file();
         let lacks_path = |program: &String| {
             is_beside(program) && !self.install.binaries.contains(program) && on_machine(program).is_none()
@@ -233,7 +235,14 @@ const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OP
 impl Description {
     /// Every workload needs its requests, and each of them must be one.
     fn check_requests(&self, http: &HttpApi) -> Result<(), String> {
-        for workload in &self.workloads {
+        if let Some(name) = http.custom.keys().find(|name| !self.defines_operation(name)) {
+            let known = http.all_requests().map(|(name, _)| name).join(", ");
+            return Err(format!(
+                "[http] has the unknown field `{name}`: use headers, status, redirects, {known}, or the name of an operation \
+                 in [workload.NAME.operations]"
+            ));
+        }
+        for workload in self.built_in_workloads() {
             let calls = workload.requirements().calls;
             if !calls.iter().all(|call| http.all_requests().iter().any(|(name, _)| name == call)) {
                 return Err(format!("the workload {workload} is not possible with the protocol \"http\""));

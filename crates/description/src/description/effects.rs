@@ -72,10 +72,23 @@ impl Description {
         if !self.client.is_empty() {
             lines.push(format!("run as a client: {}", self.line(&self.client)));
         }
+        lines.extend(self.own_programs().map(|(purpose, argv)| format!("run as {purpose}: {}", self.line(argv))));
+        for rule in &self.invariants {
+            let database = rule.database.as_deref().unwrap_or("the first node");
+            lines.extend(rule.query.iter().map(|query| format!("send to {database}: {query}")));
+        }
         let requests = self.http.iter().flat_map(|http| http.requests());
         lines.extend(requests.map(|(_, request)| format!("send as a client: {}", request.request)));
         lines.extend(self.passed_names().iter().map(|name| format!("pass your environment variable {name}")));
         lines
+    }
+
+    /// The models, generators and invariants that are programs, each with its purpose.
+    pub(super) fn own_programs(&self) -> impl Iterator<Item = (&'static str, &Vec<String>)> {
+        let workloads =
+            self.custom_workloads.values().flat_map(|it| [("a model", &it.model), ("a generator", &it.generator)]);
+        let invariants = self.invariants.iter().map(|rule| ("an invariant", &rule.program));
+        workloads.chain(invariants).filter(|(_, argv)| !argv.is_empty())
     }
 
     /// The variables of this process that servers, setup commands, probes and client programs get.
@@ -97,6 +110,7 @@ impl Description {
             .chain(probes)
             .chain(faults.flatten())
             .chain(&self.client)
+            .chain(self.own_programs().flat_map(|(_, argv)| argv))
             .flat_map(|word| named_variables(word));
         let names = named.chain(self.pass_environment.iter().map(String::as_str));
         names.filter(|name| !OWN_SECRETS.contains(name)).collect()

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// The requests of an HTTP API.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
+#[serde(default)]
 pub struct HttpApi {
     /// Headers of all requests; the values are templates.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -63,6 +63,9 @@ pub struct HttpApi {
     /// Releases a lock, or permits of a semaphore.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub release: Option<Request>,
+    /// The requests for operations of the user, by their names.
+    #[serde(flatten)]
+    pub custom: BTreeMap<String, Request>,
 }
 
 /// One request. `"GET /kv/{{ key }}"` is short for `{ request = "GET /kv/{{ key }}" }`.
@@ -146,11 +149,17 @@ impl Statuses {
 
 impl HttpApi {
     /// All requests, with the names of their operations.
-    pub(crate) fn requests(&self) -> impl Iterator<Item = (&'static str, &Request)> {
-        self.all_requests().into_iter().filter_map(|(name, request)| Some((name, request.as_ref()?)))
+    pub(crate) fn requests(&self) -> impl Iterator<Item = (&str, &Request)> {
+        let built_in = self.all_requests().into_iter().filter_map(|(name, request)| Some((name, request.as_ref()?)));
+        built_in.chain(self.custom.iter().map(|(name, request)| (name.as_str(), request)))
     }
 
-    /// All requests that an API can have, by the name of their call.
+    /// The request for the operation with this name, if the API has one.
+    pub(crate) fn named(&self, f: &str) -> Option<&Request> {
+        self.requests().find_map(|(name, request)| (name == f).then_some(request))
+    }
+
+    /// All requests for built-in operations that an API can have, by the name of their call.
     pub(crate) fn all_requests(&self) -> [(&'static str, &Option<Request>); 15] {
         [
             ("read", &self.read),
@@ -174,6 +183,6 @@ impl HttpApi {
     /// The request for a call, if the API has one.
     #[must_use]
     pub fn request(&self, call: &Call) -> Option<&Request> {
-        self.requests().find_map(|(name, request)| (name == call.f()).then_some(request))
+        self.named(call.f())
     }
 }

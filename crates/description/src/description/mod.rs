@@ -13,6 +13,7 @@ mod parts;
 mod promises;
 mod roles;
 mod setting;
+mod workloads;
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -21,10 +22,11 @@ use std::process::Command;
 use std::time::Duration;
 
 use rashomon_command::{RunError, masked, remove_own_secrets, run_watched};
+use rashomon_custom::WorkloadDefinition;
 use rashomon_nemesis::FaultKind;
-use rashomon_workloads::WorkloadRef;
 use serde::{Deserialize, Serialize};
 
+use crate::rules::{GuardRule, InvariantRule};
 use crate::{Protocol, logs};
 pub use defaults::Defaults;
 pub use faults::{CustomFault, Membership};
@@ -51,8 +53,18 @@ pub struct Description {
     pub version: Option<SystemVersion>,
     /// How clients talk to it.
     pub protocol: Protocol,
-    /// The workloads that it supports; the first is the default.
-    pub workloads: Vec<WorkloadRef>,
+    /// The names of the workloads that it supports; the first is the default. Those that it defines need not be listed.
+    #[serde(default)]
+    pub workloads: Vec<String>,
+    /// Workloads with operations of the user, by name.
+    #[serde(default, rename = "workload", skip_serializing_if = "BTreeMap::is_empty")]
+    pub custom_workloads: BTreeMap<String, WorkloadDefinition>,
+    /// What must always hold.
+    #[serde(default, rename = "invariant", skip_serializing_if = "Vec::is_empty")]
+    pub invariants: Vec<InvariantRule>,
+    /// What must occur at least once in a valid run.
+    #[serde(default, rename = "guard", skip_serializing_if = "Vec::is_empty")]
+    pub guards: Vec<GuardRule>,
     /// The default number of nodes.
     #[serde(default = "three")]
     pub nodes: u16,
@@ -177,6 +189,7 @@ impl Description {
             }
             description.processes.push(Process { command, ..Process::default() });
         }
+        description.list_custom_workloads();
         description.fit_nodes_to_roles();
         if description.about.is_empty() {
             description.about = format!("described in {path}");

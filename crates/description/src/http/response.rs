@@ -1,6 +1,6 @@
 //! Interprets a response as the outcome of a call.
 
-use rashomon_history::{Call, Outcome};
+use rashomon_history::{Call, Outcome, Returned};
 use serde_json::{Map, Value as Json, json};
 
 use super::cut_off::PossibleResults;
@@ -42,7 +42,8 @@ impl Response {
             short_reason(format_args!("{INVALID} the server to {}: {problem}: {}", call.f(), self.beginning()))
         };
         // Other results only count if the description contains a pointer to them.
-        let has_result = returns_value || matches!(call, Call::Txn { .. }) || request.value.is_some();
+        let is_custom = matches!(call, Call::Custom(_));
+        let has_result = returns_value || is_custom || matches!(call, Call::Txn { .. }) || request.value.is_some();
         let default = || default_meaning(self.status, returns_value, call.only_reads());
         match listed_meaning(self.status, request, shared).unwrap_or_else(default) {
             StatusMeaning::Ok if !self.has_end && possible.may_be_cut_off(call, &self.body, has_result) => {
@@ -51,6 +52,14 @@ impl Response {
                     "the response has no Content-Length and may be cut off: {body:?}"
                 ))))
             }
+            StatusMeaning::Ok if is_custom => {
+                let result = match &request.value {
+                    Some(pointer) => self.value(pointer).map_err(invalid)?,
+                    None => json!({"status": self.status, "body": self.value("").map_err(invalid)?}),
+                };
+                Ok(Outcome::Ok(Returned::from_json(result)))
+            }
+            StatusMeaning::Nil if is_custom => Ok(Outcome::Ok(Returned::from_json(Json::Null))),
             StatusMeaning::Ok => {
                 let fields = self.fields(call, request, has_result).map_err(invalid)?;
                 Outcome::of_completion(fields, call).map_err(invalid)
@@ -181,7 +190,7 @@ impl From<reqwest::Error> for TransportFailure {
 
 #[cfg(test)]
 mod tests {
-    use rashomon_history::{Returned, Value};
+    use rashomon_history::Value;
 
     use super::*;
 

@@ -21,8 +21,12 @@ pub(crate) fn try_requests(
 ) -> Result<(), String> {
     let nodes = example_nodes(description);
     let node = of_node(&nodes, 0, settings);
-    let has_keys = description.workloads.iter().any(|workload| !workload.has_transactions());
+    let has_keys = description.built_in_workloads().any(|workload| !workload.has_transactions());
     for (name, request) in api.requests() {
+        if description.defines_operation(name) {
+            try_custom(description, name, |call| PreparedRequest::new(api, request, call, nodes[0], &node))?;
+            continue;
+        }
         let build = |key: &str, number: i64| {
             let ready =
                 example(name, key, number).and_then(|call| PreparedRequest::new(api, request, &call, nodes[0], &node));
@@ -44,6 +48,29 @@ pub(crate) fn try_requests(
         }
         if WITH_VALUE.contains(&name) && build("r1", 2)? == first {
             return Err(format!("http.{name} does not contain {{{{ value }}}}: add it to the path or to the body"));
+        }
+    }
+    Ok(())
+}
+
+/// Builds the request for an operation of the user. Its value is only known if the table defines it.
+fn try_custom(
+    description: &Description,
+    name: &str,
+    build: impl Fn(&Call) -> Result<PreparedRequest, String>,
+) -> Result<(), String> {
+    for workload in description.custom_workloads.values() {
+        let Some(call) = workload.example(name) else { continue };
+        let first = build(&call).map_err(|problem| {
+            format!("in http.{name}: {problem}; there are key, value (an argument is value.NAME), node, name, ip, port, nodes and settings")
+        })?;
+        let mut other = call.clone();
+        other.keys_mut().into_iter().for_each(|key| *key = "other".into());
+        if workload.has_several_keys() && build(&other)? == first {
+            return Err(format!(
+                "http.{name} does not contain {{{{ key }}}}, so all keys would be the same object: add it, or write keys = [\"\"] in \
+                 the workload"
+            ));
         }
     }
     Ok(())

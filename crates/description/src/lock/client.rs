@@ -70,7 +70,7 @@ impl<S: LockService> LockClient<S> {
     async fn open(&mut self, owner: &Value, until: Instant) -> Outcome {
         self.service.give_up();
         let name = match owner {
-            Value::Text(name) => name.as_str().to_owned(),
+            Value::Text(name) | Value::Json(name) => name.as_str().to_owned(),
             Value::Nil | Value::Int(_) => owner.to_string(),
         };
         let opened = self.service.open(&name, until).await;

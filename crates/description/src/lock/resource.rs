@@ -52,7 +52,7 @@ impl Resource {
         read_reply(&response, |body| match serde_json::from_slice(body).ok()? {
             ReadBody { value: Content::Many(elements) } => Some(elements),
             ReadBody { value: Content::One(Value::Nil) } => Some(Vec::new()),
-            ReadBody { value: Content::One(Value::Int(_) | Value::Text(_)) } => None,
+            ReadBody { value: Content::One(_) } => None,
         })
     }
 

@@ -30,6 +30,7 @@ fn repeats(repeated: &Json, request: &Json) -> bool {
         (Json::Object(repeated), Json::Object(request)) => {
             request.iter().all(|(name, request)| repeated.get(name).is_none_or(|repeated| repeats(repeated, request)))
         }
+        _ if repeated == request => true,
         _ => plain(repeated).is_some_and(|repeated| Some(repeated) == plain(request)),
     }
 }

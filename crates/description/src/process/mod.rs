@@ -6,6 +6,7 @@
 mod echo;
 mod pipe;
 mod program;
+mod python;
 #[cfg(test)]
 mod tests;
 mod tools;
@@ -24,6 +25,7 @@ use crate::Description;
 use crate::outcome::{INVALID, parse_numbers, short_reason};
 use pipe::{Pipe, Reply};
 pub(crate) use program::{Program, Running};
+pub use python::provide_python_package;
 pub(crate) use tools::{ClientTools, create_atomically};
 
 /// A program that gives up at the deadline has this much time to report it, and keeps running.

@@ -15,7 +15,7 @@ use rashomon_sandbox::NetNamespace;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::{Child, Command};
 
-use super::ClientTools;
+use super::{ClientTools, provide_python_package};
 use crate::{Description, Programs};
 
 /// How to start it.
@@ -63,19 +63,23 @@ impl Program {
             let own: Vec<&str> = (0..addresses.len()).filter(has_role).map(|index| addresses[index].as_str()).collect();
             environment.push((format!("RASHOMON_ROLE_{}", variable(&role.name)), own.join(" ")));
         }
+        let (log, namespace) = (config.log.clone(), config.namespace.clone());
+        Self { environment, log, namespace, ..Self::without_cluster(description, tools, argv) }
+    }
+
+    /// The program with these words, if it needs no node.
+    pub(crate) fn without_cluster(description: &Description, tools: &ClientTools, argv: &[String]) -> Self {
         let argv: Vec<String> = argv.iter().map(|word| description.resolve(word.clone())).collect();
         let mut passed = description.passed_variables();
         passed.extend(tools.programs.iter().flat_map(Programs::environment));
-        // The folder of a description may be read-only, or under version control.
-        passed.push(("PYTHONDONTWRITEBYTECODE".into(), "1".into()));
         Self {
             path: tools.path(argv.first().map_or("", String::as_str)),
             argv,
             folder: description.folder().map(PathBuf::from),
-            environment,
+            environment: Vec::new(),
             passed,
-            log: config.log.clone(),
-            namespace: config.namespace.clone(),
+            log: PathBuf::new(),
+            namespace: None,
         }
     }
 
@@ -84,23 +88,33 @@ impl Program {
         self.argv.join(" ")
     }
 
-    /// Starts it. `timeout` is how long each of its operations may take.
-    pub(crate) fn start(&self, stdin: Stdio, timeout: Duration) -> io::Result<Running> {
-        let mut command = Command::new(&self.path);
-        clean_environment(command.as_std_mut())
+    pub(crate) fn command_without_timeout(&self) -> std::process::Command {
+        let mut command = std::process::Command::new(&self.path);
+        clean_environment(&mut command)
             .args(self.argv.iter().skip(1))
             .envs(self.passed.iter().cloned())
-            .envs(self.environment.iter().map(|(name, value)| (name, value)))
-            .env("RASHOMON_TIMEOUT_MS", timeout.as_millis().max(1).to_string())
-            .stdin(stdin)
-            .stdout(Stdio::piped())
-            .stderr(self.open_log()?);
+            .envs(self.environment.iter().map(|(name, value)| (name, value)));
+        provide_python_package(&mut command);
         if let Some(folder) = &self.folder {
             command.current_dir(folder);
         }
         if let Some(namespace) = &self.namespace {
-            namespace.enter_with(command.as_std_mut());
+            namespace.enter_with(&mut command);
         }
+        command
+    }
+
+    /// `timeout` is how long each of its operations may take.
+    pub(crate) fn command(&self, timeout: Duration) -> std::process::Command {
+        let mut command = self.command_without_timeout();
+        command.env("RASHOMON_TIMEOUT_MS", timeout.as_millis().max(1).to_string());
+        command
+    }
+
+    /// Starts it, with the `timeout` of [`command`](Self::command).
+    pub(crate) fn start(&self, stdin: Stdio, timeout: Duration) -> io::Result<Running> {
+        let mut command = Command::from(self.command(timeout));
+        command.stdin(stdin).stdout(Stdio::piped()).stderr(self.open_log()?);
         let guard = Guard::new(command.as_std_mut())?;
         Ok(Running { child: command.kill_on_drop(true).spawn()?, _guard: guard })
     }

@@ -10,14 +10,15 @@ use std::time::Duration;
 
 use rashomon_core::NodeId;
 use rashomon_driver::{RESOURCE_PORT, resource_command};
-use rashomon_history::Call;
+use rashomon_history::{Call, Operation};
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{
-    Abilities, Client, ClientConfig, ClientSource, Cluster, Configuration, Definition, Environment, FinalReads,
-    FinishedRun, Guarantees, Health, HealthProbe, Host, Installation, Layout, LockSettings, Plan, Setting, SettingKind,
-    Settings, Setup, SetupCommand, Sizes, System, SystemError, SystemInfo, parse_duration, quote, version_in,
+    Abilities, CheckResult, Client, ClientConfig, ClientSource, Cluster, Configuration, Definition, Environment,
+    FinalReads, FinishedRun, Guarantees, Health, HealthProbe, Host, Installation, Invariant, Layout, LockSettings,
+    Plan, Rules, Setting, SettingKind, Settings, Setup, SetupCommand, Sizes, System, SystemError, SystemInfo,
+    parse_duration, quote, version_in,
 };
-use rashomon_report::{Remark, VerdictFile};
+use rashomon_report::{Guard, Remark, VerdictFile};
 use rashomon_sandbox::NodeCommand;
 use rashomon_workloads::{DISCOVERY, Parameters, WorkloadRef};
 use serde::{Deserialize, Serialize};
@@ -37,6 +38,7 @@ const LIST_DELAY: &str = "list_delay";
 #[derive(Debug)]
 pub struct DescribedSystem {
     description: Description,
+    workloads: Vec<WorkloadRef>,
     protocols: &'static [NativeProtocol],
     argument: String,
     is_built_in: bool,
@@ -61,7 +63,8 @@ impl DescribedSystem {
         is_built_in: bool,
     ) -> Self {
         let (programs, client_tools) = (OnceLock::new(), OnceLock::new());
-        Self { description, protocols, argument, is_built_in, built_in_folder: None, programs, client_tools }
+        let workloads = description.create_workloads();
+        Self { description, workloads, protocols, argument, is_built_in, built_in_folder: None, programs, client_tools }
     }
 
     /// Lets `./` refer to these files. They are written to the cache when a run needs them.
@@ -149,7 +152,7 @@ impl System for DescribedSystem {
     }
 
     fn workloads(&self) -> &[WorkloadRef] {
-        &self.description.workloads
+        &self.workloads
     }
 
     fn start(&self, cluster: &Cluster<'_>, host: &Host) -> Result<NodeCommand, SystemError> {
@@ -200,6 +203,7 @@ impl System for DescribedSystem {
             setup: Some(self),
             administration: Some(self),
             definition: Some(self),
+            rules: Some(self),
             ..Abilities::default()
         }
     }
@@ -207,9 +211,9 @@ impl System for DescribedSystem {
 
 impl Configuration for DescribedSystem {
     fn settings(&self) -> Vec<Setting> {
-        let has_locks = self.description.workloads.iter().any(|workload| workload.has_leases());
+        let has_locks = self.workloads.iter().any(|workload| workload.has_leases());
         let locks = if has_locks { LockSettings::declared(self.description.fencing_tokens) } else { Vec::new() };
-        let discovery = self.description.workloads.contains(&DISCOVERY).then(|| {
+        let discovery = self.workloads.contains(&DISCOVERY).then(|| {
             [
                 Setting::new("ttl", SettingKind::Duration, "2000ms", "how long an instance lives after a heartbeat"),
                 Setting::new(LIST_DELAY, SettingKind::Duration, "1s", "how long lists of a service may be out of date"),
@@ -291,6 +295,21 @@ impl Guarantees for DescribedSystem {
 
     fn remarks(&self, run: &FinishedRun, verdict: &VerdictFile) -> Vec<Remark> {
         remarks::remarks(self, run, &verdict.anomalies)
+    }
+}
+
+impl Rules for DescribedSystem {
+    fn invariants(&self, plan: &Plan, config: &ClientConfig) -> Result<Vec<Invariant>, SystemError> {
+        let create = |rule| self.description.invariant(rule, self.protocols, self.client_tools(plan)?, config);
+        self.description.invariants_of(plan.workload.name()).map(create).filter_map(Result::transpose).collect()
+    }
+
+    fn check_operations(&self, plan: &Plan, operations: &[Operation]) -> Vec<CheckResult> {
+        self.description.check_conditions(plan.workload.name(), operations)
+    }
+
+    fn guards(&self, plan: &Plan, operations: &[Operation]) -> Vec<Guard> {
+        self.description.evaluate_guards(plan.workload.name(), operations)
     }
 }
 

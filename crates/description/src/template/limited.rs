@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use std::sync::LazyLock;
 
 use minijinja::value::ValueKind;
-use minijinja::{Environment, Error, ErrorKind, Output, State, UndefinedBehavior, Value, escape_formatter};
+use minijinja::{Environment, Error, ErrorKind, Expression, Output, State, UndefinedBehavior, Value, escape_formatter};
 use rashomon_command::{LimitError, with_limits};
 use rashomon_history::shortened;
 use rashomon_plan::quote;
@@ -37,6 +37,11 @@ pub(crate) fn fill(template: &str, values: &Value) -> Result<String, String> {
         return render(template, values);
     }
     within_limits(|| render(template, values)).map_err(|error| error.to_string())?
+}
+
+/// Compiles an expression such as `result >= 0`. Evaluating it has no limits.
+pub(crate) fn compile_expression(text: &str) -> Result<Expression<'static, 'static>, String> {
+    ENVIRONMENT.compile_expression_owned(text.to_owned()).map_err(|error| shortened(error, 500))
 }
 
 /// Fills in any number of templates within the limits of one.

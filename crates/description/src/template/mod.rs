@@ -13,7 +13,7 @@ use rashomon_history::shortened;
 use rashomon_plan::LockSettings;
 use serde::Serialize;
 
-pub(crate) use limited::{fill, within_limits};
+pub(crate) use limited::{compile_expression, fill, within_limits};
 
 use crate::description::{CustomFault, Description, Restart, Step};
 

@@ -5,7 +5,7 @@ use serde_json::{Map, Value as Json};
 use super::read::{InLine, explain_json, read_returned};
 use crate::error::brief;
 use crate::read::is_result_of;
-use crate::{Call, Outcome};
+use crate::{Call, CustomCall, Outcome};
 
 impl Outcome {
     /// Reads the completion of `call`: the fields of an event, such as `{"type": "ok", "value": 3}`. The fields that
@@ -17,6 +17,12 @@ impl Outcome {
         let has_value = call.returns_value() || matches!(call, Call::Txn { .. });
         if fields.get("type").and_then(Json::as_str) == Some("ok") && has_value && !fields.contains_key("value") {
             return Err(format!("the answer to a {} has no \"value\" (null if nothing was there)", call.f()));
+        }
+        let is_misplaced = |call: &CustomCall| call.arguments.is_empty() && !fields.contains_key("result");
+        if matches!(call, Call::Custom(call) if is_misplaced(call))
+            && fields.get("value").is_some_and(|it| !it.is_null())
+        {
+            return Err(format!("the result of {} must be in \"result\", not in \"value\"", call.f()));
         }
         // An event has more fields, which have no meaning here.
         fields.insert("time".into(), 0.into());

@@ -11,7 +11,7 @@ mod write;
 
 pub(crate) use read::{read_line, read_received};
 pub(crate) use scan::{ScannedKind, Scanner};
-pub(crate) use write::write_line;
+pub(crate) use write::{result_json, write_line};
 
 #[cfg(test)]
 mod tests {

@@ -137,7 +137,7 @@ impl From<Value> for InKey {
         Self(match value {
             Value::Nil => Key::from(""),
             Value::Int(number) => Key::from(number.to_string()),
-            Value::Text(name) => Key::from(name.as_ref()),
+            Value::Text(name) | Value::Json(name) => Key::from(name.as_ref()),
         })
     }
 }
@@ -212,15 +212,8 @@ pub(super) fn read_call(call: &InCall<'_>) -> Result<Call, String> {
     let value = || parse::<Value>(raw, "value");
     let permits = call.permits.unwrap_or(1);
     let keys = || call.keys.iter().map(|key| key.0.clone()).collect();
-    let arguments = || match call.value {
-        None => Ok(Vec::new()),
-        Some(_) if raw.starts_with('[') => parse(raw, "value"),
-        Some(_) => value().map(|value| vec![value]),
-    };
-    match call.custom.map(RawValue::get) {
-        Some(r#""read""#) => return Ok(Call::custom_read(call.f, key, arguments()?)),
-        Some(r#""write""#) => return Ok(Call::custom_write(call.f, key, arguments()?)),
-        _ => {}
+    if let Some(kind @ (r#""read""# | r#""write""#)) = call.custom.map(RawValue::get) {
+        return Ok(Call::custom(call.f, key, parse(raw, "value")?, kind == r#""read""#));
     }
     Ok(match call.f {
         "read" => Call::Read { key },
@@ -258,7 +251,8 @@ pub(super) fn read_call(call: &InCall<'_>) -> Result<Call, String> {
             return Err(format!(
                 "\"f\" is {other:?}; known are read, write, cas, append, add, remove, contains, delete, increment, \
                  enqueue, dequeue, push, pop, drain, open-session, keep-alive, acquire, release, generate, transfer, \
-                 send, poll, assign, log-txn and txn; map other names with --call NAME=CALL"
+                 send, poll, assign, log-txn and txn; map other names with --call NAME=CALL, or mark \
+                 calls of your own model with \"custom\": \"read\" or \"write\""
             ));
         }
     })
@@ -275,11 +269,10 @@ struct InTransfer {
 pub(super) fn read_returned(line: &InLine<'_>, call: &Call) -> Result<Returned, String> {
     let raw = line.value.map_or("null", RawValue::get);
     let returned = match call {
-        Call::Read { .. } | Call::ReadCopy | Call::ReadDecisions => read_result(raw, "value", "value of a read")?,
+        Call::Read { .. } | Call::ReadCopy | Call::ReadDecisions => read_result(raw)?,
         Call::Custom(_) => match line.result.map(RawValue::get) {
             None => Returned::Done,
-            Some(flag @ ("true" | "false")) => Returned::Flag(flag == "true"),
-            Some(raw) => read_result(raw, "result", "result")?,
+            Some(raw) => Returned::from_json(parse(raw, "result")?),
         },
         Call::Drain { .. } => {
             let values: Option<Vec<Value>> = parse(raw, "value of a drain, a list")?;
@@ -317,15 +310,15 @@ pub(super) fn read_returned(line: &InLine<'_>, call: &Call) -> Result<Returned, 
     })
 }
 
-/// A map, a list or a single value. Errors name `field`, or `map_field` for a map.
-fn read_result(raw: &str, field: &str, map_field: &str) -> Result<Returned, String> {
+/// A map, a list or a single value.
+fn read_result(raw: &str) -> Result<Returned, String> {
     Ok(if raw.starts_with('{') {
-        let entries: BTreeMap<String, Value> = parse(raw, map_field)?;
+        let entries: BTreeMap<String, Value> = parse(raw, "value of a read")?;
         Returned::Map(entries.into_iter().map(|(key, value)| (Key::from(key), value)).collect())
     } else if raw.starts_with('[') {
-        Returned::List(parse(raw, field)?)
+        Returned::List(parse(raw, "value")?)
     } else {
-        Returned::Value(parse(raw, field)?)
+        Returned::Value(parse(raw, "value")?)
     })
 }
 

@@ -251,6 +251,25 @@ fn step_result(returned: &Returned) -> OutValue<'_> {
     }
 }
 
+/// The result in one piece, whatever fields of an event it is stored in.
+pub(crate) fn result_json(returned: &Returned) -> serde_json::Value {
+    let out = match returned {
+        Returned::Done => OutValue::Offset(None),
+        Returned::Value(value) => OutValue::One(value),
+        Returned::List(values) => OutValue::List(values),
+        Returned::Swapped => OutValue::Flag(true),
+        Returned::NotSwapped { .. } => OutValue::Flag(false),
+        Returned::Flag(flag) => OutValue::Flag(*flag),
+        Returned::Token(number) | Returned::Offset(number) => OutValue::Offset(Some(*number)),
+        Returned::Map(entries) => OutValue::Map(Entries(entries)),
+        Returned::Records(polled) => records(polled),
+        Returned::Steps(results) => OutValue::Steps(results.iter().map(step_result).collect()),
+        Returned::Txn(ops) => txn(ops),
+        Returned::Versioned { returned, .. } => return result_json(returned),
+    };
+    serde_json::to_value(out).expect("a result is plain data")
+}
+
 fn put_returned<'a>(line: &mut OutLine<'a>, call: &Call, returned: &'a Returned) {
     // The field `value` of a custom call keeps its arguments.
     let is_custom = matches!(call, Call::Custom(_));

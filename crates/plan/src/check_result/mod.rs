@@ -13,7 +13,7 @@ use rashomon_report::describe::sentence;
 use rashomon_report::{
     Anomaly, CheckerReport, FaultContext, LostWrites, Missing, MissingStatus, OperationRecord, OutcomeKind, Verdict,
 };
-use rashomon_workloads::{Checked as ModelCheck, ModelReport, RequestedConsistency};
+use rashomon_workloads::{Checked as ModelCheck, Model, ModelReport, RequestedConsistency};
 
 use crate::{Check, Violation, quote};
 use linearizability::{linearizability, sequential};
@@ -128,6 +128,44 @@ impl CheckResult {
         Some(Self { summary, checker, anomalies: findings.into_iter().map(anomaly).collect() })
     }
 
+    /// The result of an invariant of the user; `None` without findings. They are as for [`of_findings`](Self::of_findings).
+    pub fn of_violated_invariant(name: &str, method: &str, findings: Vec<(String, String)>) -> Option<Self> {
+        let with_name =
+            |(summary, explanation)| (format!("the invariant {name:?} is violated: {summary}"), explanation);
+        Self::of_findings(name, method, name, findings.into_iter().map(with_name).collect())
+    }
+
+    /// The result of an invariant of the user without a violation: how often it held, or why it was not checked.
+    pub fn of_invariant(name: &str, method: &str, held: Result<String, String>) -> Self {
+        match held {
+            Ok(detail) => Self::without_violation(name, method, Verdict::Valid, NO_VIOLATION.into(), detail),
+            Err(reason) => {
+                let summary = format!("the invariant {name:?} could not be checked");
+                Self::without_violation(name, method, Verdict::Unknown, summary, reason)
+            }
+        }
+    }
+
+    /// The result if the program of a model has failed.
+    pub fn of_failed_model(reason: String) -> Self {
+        Self::without_violation(
+            Model::Custom.name(),
+            "search",
+            Verdict::Unknown,
+            "the model did not work".into(),
+            reason,
+        )
+    }
+
+    fn without_violation(name: &str, method: &str, verdict: Verdict, summary: String, reason: String) -> Self {
+        let checker = from_outside(Check::Status, verdict, reason);
+        Self {
+            summary,
+            checker: CheckerReport { name: name.into(), algorithm: method.into(), ..checker },
+            anomalies: Vec::new(),
+        }
+    }
+
     /// The result of these checks if there was no violation until the end.
     pub fn of_passed(check: Check) -> Self {
         Self {
@@ -207,7 +245,7 @@ fn records(witness: &[WitnessOperation], operations: &[Operation]) -> Vec<Operat
 #[cfg(test)]
 mod tests {
     use rashomon_checker::Options;
-    use rashomon_workloads::{Model, Parameters};
+    use rashomon_workloads::Parameters;
 
     use super::*;
 

@@ -42,13 +42,16 @@ impl FinishedRun {
         let is_aborted = self.plan.environment == Environment::Simulation && self.violated_at.is_some();
         let (mut checks, mut idle_checks) =
             if is_aborted { Default::default() } else { check_history(&self.plan, self.operations(), CHECK_TIME)? };
+        let rules = self.plan.system.abilities().rules;
+        checks.extend(rules.iter().flat_map(|rules| rules.check_operations(&self.plan, self.operations())));
         checks.extend_from_slice(&self.server_checks);
         if let Some(violation) = &self.wrong_exchange
             && checks.iter().all(|check| check.checker.verdict != Verdict::Invalid)
         {
             (checks, idle_checks) = (vec![CheckResult::of_violation(violation)], Vec::new());
         }
-        let guards = guards(self);
+        let mut guards = guards(self);
+        guards.extend(rules.iter().flat_map(|rules| rules.guards(&self.plan, self.operations())));
         let guarded = if guards.iter().all(|guard| guard.held) { Verdict::Valid } else { Verdict::Unknown };
         let verdict = checks.iter().fold(guarded, |verdict, check| verdict.worse(check.checker.verdict));
         Ok(RunVerdict { verdict, checks, idle_checks, guards })
@@ -73,7 +76,11 @@ pub fn check_history(
         (options.threads, options.memory_budget_bytes) = (1, Some(1 << 30));
     }
     let (mut results, mut idle) = (Vec::new(), Vec::new());
-    for check in plan.workload.check(&plan.guarantees(), operations, &options)? {
+    let checks = match plan.workload.check(&plan.guarantees(), operations, &options) {
+        Err(ModelError::Program(reason)) => return Ok((vec![CheckResult::of_failed_model(reason)], idle)),
+        checks => checks?,
+    };
+    for check in checks {
         let result = CheckResult::of(&check, operations);
         if is_simulated && check.is_empty() {
             idle.push(result.checker);

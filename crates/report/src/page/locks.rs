@@ -86,7 +86,9 @@ fn owner_of(operation: &Operation) -> Option<&Value> {
 /// The session `c3-7` is the seventh of the client `c3`.
 fn client_of(owner: &Value) -> String {
     match owner {
-        Value::Text(text) => text.as_str().rsplit_once('-').map_or(text.as_str(), |(client, _)| client).to_owned(),
+        Value::Text(text) | Value::Json(text) => {
+            text.as_str().rsplit_once('-').map_or(text.as_str(), |(client, _)| client).to_owned()
+        }
         Value::Nil | Value::Int(_) => format!("owner {owner}"),
     }
 }

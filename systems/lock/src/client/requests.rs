@@ -104,7 +104,7 @@ fn content(value: OneOrMany) -> Option<Reply> {
     match value {
         OneOrMany::Many(elements) => Some(Reply::Content { elements }),
         OneOrMany::One(Value::Nil) => Some(Reply::Content { elements: Vec::new() }),
-        OneOrMany::One(Value::Int(_) | Value::Text(_)) => None,
+        OneOrMany::One(_) => None,
     }
 }
 

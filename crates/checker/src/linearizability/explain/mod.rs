@@ -1,6 +1,7 @@
 //! Turns an invalid history into a witness.
 
 pub(crate) mod first;
+pub(crate) mod rejection;
 pub(crate) mod show;
 mod shrink;
 

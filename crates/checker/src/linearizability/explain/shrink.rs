@@ -110,9 +110,7 @@ impl<M: Model> Shrinker<'_, '_, '_, M> {
                     kept = rest;
                 }
             }
-            if kept.len() <= PAIRED_MAX {
-                kept = without_pairs(kept, is_enough);
-            }
+            kept = without_pairs(kept, is_enough);
             if self.fragments.is_late() || kept.len() == before {
                 let is_minimal = !self.fragments.is_late();
                 return Core { all, kept, is_contradiction: true, is_minimal };
@@ -129,9 +127,9 @@ impl<M: Model> Shrinker<'_, '_, '_, M> {
 }
 
 /// Leaves out two operations at a time, such as the enqueue and the dequeue of the same value.
-fn without_pairs(mut kept: Vec<u32>, is_enough: impl Fn(&[u32]) -> bool) -> Vec<u32> {
+pub(super) fn without_pairs(mut kept: Vec<u32>, is_enough: impl Fn(&[u32]) -> bool) -> Vec<u32> {
     let mut first = 0;
-    while first < kept.len() {
+    while first < kept.len() && kept.len() <= PAIRED_MAX {
         let without = |second: usize| -> Vec<u32> {
             let is_left = |index: &usize| *index != first && *index != second;
             (0..kept.len()).filter(is_left).map(|index| kept[index]).collect()

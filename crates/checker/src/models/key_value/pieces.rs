@@ -51,6 +51,6 @@ pub(super) fn text(value: &Value) -> Cow<'_, str> {
     match value {
         Value::Nil => Cow::Borrowed(""),
         Value::Int(number) => Cow::Owned(number.to_string()),
-        Value::Text(text) => Cow::Borrowed(text),
+        Value::Text(text) | Value::Json(text) => Cow::Borrowed(text),
     }
 }

@@ -135,7 +135,7 @@ pub(super) fn bank_is_wrong(history: History<'_, '_>, rules: &BankRules, clock: 
     clock.each(history).filter(only_reads).filter(|operation| returned(operation).is_some()).any(|operation| {
         let numbers = reads(operation).filter_map(|(_, value)| match value {
             Value::Int(balance) => Some(i128::from(*balance)),
-            Value::Nil | Value::Text(_) => None,
+            Value::Nil | Value::Text(_) | Value::Json(_) => None,
         });
         let (numbers, count): (Vec<i128>, usize) = (numbers.collect(), reads(operation).count());
         let sum: i128 = numbers.iter().sum();

@@ -1,0 +1,269 @@
+"""Clients, generators, models and invariants for Rashomon. One file can have all of them, and ends with `rashomon.main()`.
+
+docs/reference/python.md has examples, and docs/reference/protocol.md describes the lines that this module reads and writes.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+from random import Random
+from types import GeneratorType
+from typing import Any, Callable, Iterable, NamedTuple, Protocol, TypeVar
+
+__all__ = [
+    "Call", "Checkpoint", "Fail", "Generator", "Illegal", "Operation",
+    "address", "generator", "http", "invariant", "main", "model", "operation", "timeout",
+]  # fmt: skip
+
+_Function = TypeVar("_Function", bound=Callable[..., Any])
+
+
+class Fail(Exception):
+    """Raised by an operation that certainly did not happen, and never will. After any other exception its outcome is unknown."""
+
+
+class Illegal(Exception):
+    """Raised by a model if the operation can't have this result in this state. The text becomes the first sentence of the report."""
+
+
+class Call(NamedTuple):
+    """A request: the name of the operation, the object that it is about, and its arguments as any JSON."""
+
+    f: str
+    key: str = ""
+    value: Any = None
+
+
+class Operation:
+    """A call with its outcome: "ok", "fail", or "info" if that is unknown. A model never sees "fail"."""
+
+    def __init__(self, fields: dict[str, Any]) -> None:
+        #: Everything that is known, such as `client` for a generator or `node` for an invariant.
+        self.fields = fields
+        self.f: str = fields["f"]
+        self.key: str = fields.get("key", "")
+        self.value: Any = fields.get("value")
+        self.outcome: str = fields["outcome"]
+        #: None unless the outcome is "ok".
+        self.result: Any = fields.get("result")
+
+    def expect(self, result: Any, message: str | None = None) -> None:
+        """In a model: rejects the operation if it returned something else. An unknown outcome fits every result."""
+        if self.outcome == "ok" and self.result != result:
+            raise Illegal(message or f"{self.f} returned {json.dumps(self.result)} instead of {json.dumps(result)}")
+
+
+class Checkpoint:
+    """The time at which an invariant is checked."""
+
+    def __init__(self, fields: dict[str, Any]) -> None:
+        #: True after the final reads. Otherwise clients are running, and faults may be active.
+        self.is_final: bool = fields["final"]
+        self._history: str = fields["history"]
+
+    def operations(self) -> list[Operation]:
+        """The operations that have completed so far."""
+        with open(self._history, encoding="utf-8") as lines:
+            events = [json.loads(line) for line in lines if line.endswith("\n")]
+        completions = (event for event in events if event["process"] != "nemesis" and event["type"] != "invoke")
+        return [Operation({**event, "outcome": event["type"]}) for event in completions]
+
+
+class Generator(Protocol):
+    """Chooses the calls of all clients. It may only use the random numbers of the `Random` that its constructor gets."""
+
+    def next(self, client: int, is_reader: bool) -> Call:
+        """The next call of a client. Readers should only read: they keep observing a node whose writes hang."""
+
+    def observe(self, operation: Operation) -> None:
+        """Learns an outcome. This method is optional."""
+
+    def final_reads(self) -> Iterable[Call]:
+        """The reads for each node after all faults have ended."""
+
+
+_operations: dict[str, Callable[[Call], Any]] = {}
+_invariants: dict[str, Callable[[Checkpoint], Iterable[str] | None]] = {}
+_registered: dict[str, Any] = {}
+
+
+def operation(*names: str) -> Callable[[_Function], _Function]:
+    """Registers a function that sends the calls with these names. It gets a `Call`, and returns the result."""
+    return _register(_operations, "operation", names)
+
+
+def invariant(*names: str) -> Callable[[_Function], _Function]:
+    """Registers a function for the `[[invariant]]` with this name. It gets a `Checkpoint`, and yields a sentence per violation."""
+    return _register(_invariants, "invariant", names)
+
+
+def model(*, initial: Any) -> Callable[[_Function], _Function]:
+    """Registers a function from a state and an `Operation` to the next state. It may change the state that it gets.
+
+    If several next states are possible, it yields them. States are JSON: no sets, no tuples, and only strings as keys.
+    """
+
+    def register(step: _Function) -> _Function:
+        _registered["model"] = (initial, step)
+        return step
+
+    return register
+
+
+def generator(constructor: _Function) -> _Function:
+    """Registers a class that implements `Generator`."""
+    _registered["generator"] = constructor
+    return constructor
+
+
+def address() -> tuple[str, int]:
+    """The host and the port of the node that this client must use."""
+    host, _, port = os.environ["RASHOMON_ADDRESS"].rpartition(":")
+    return host.strip("[]"), int(port)
+
+
+def timeout() -> float:
+    """The time limit of an operation in seconds."""
+    return int(os.environ["RASHOMON_TIMEOUT_MS"]) / 1000
+
+
+def http(method: str, path: str, body: Any = None, *, ok: Iterable[int] = (200, 201, 204), fail: Iterable[int] = (),
+         headers: dict[str, str] | None = None) -> tuple[int, Any]:  # fmt: skip
+    """Sends one request to the node of this client. Returns the status, and the body as JSON or else as text.
+
+    `body` is sent as JSON, unless it is `bytes`. Raises `Fail` if there is no connection or the status is in `fail`. Any other
+    status that is not in `ok` leaves the outcome unknown.
+    """
+    from http.client import HTTPConnection  # Slow to import, and models don't need it.
+
+    connection = HTTPConnection(*address(), timeout=timeout())
+    try:
+        try:
+            connection.connect()
+        except OSError as error:
+            raise Fail(f"not sent: {error}") from error
+        data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
+        connection.request(method, path, data, {"Content-Type": "application/json", **(headers or {})})
+        response = connection.getresponse()
+        text = response.read().decode(errors="replace")
+    finally:
+        connection.close()
+    if response.status in fail or response.status not in ok:
+        raise (Fail if response.status in fail else OSError)(f"HTTP {response.status}: {text[:200].strip()}")
+    try:
+        return response.status, json.loads(text)
+    except ValueError:
+        return response.status, text
+
+
+def main() -> None:
+    """Responds to the requests on standard input until it is closed. From now on, `print` writes to standard error."""
+    responses = os.fdopen(os.dup(1), "w", encoding="utf-8")
+    os.dup2(2, 1)
+    sys.stdout = sys.stderr
+    for line in sys.stdin.buffer:
+        request = json.loads(line)
+        responses.write(json.dumps(_HANDLERS[request["type"]](request)) + "\n")
+        responses.flush()
+
+
+def _register(table: dict[str, Any], decorator: str, names: tuple[str, ...]) -> Callable[[_Function], _Function]:
+    if not names or not all(isinstance(name, str) for name in names):
+        raise TypeError(f'write @rashomon.{decorator}("NAME")')
+
+    def register(function: _Function) -> _Function:
+        table.update(dict.fromkeys(names, function))
+        return function
+
+    return register
+
+
+def _find(table: dict[str, Any], name: str, decorator: str) -> Any:
+    return table.get(name) or sys.exit(f"{sys.argv[0]} has nothing with @rashomon.{decorator}")
+
+
+# The fields for the results of built-in calls, if that is not `value`.
+_RESULT_FIELDS = {"cas": "swapped", "increment": "current", "contains": "found", "acquire": "token", "send": "offset"}
+
+
+def _invoke(request: dict[str, Any]) -> dict[str, Any]:
+    f, value = request["f"], request.get("value")
+    if f not in _operations:
+        return {"type": "fail", "error": f'not sent: {sys.argv[0]} has nothing with @rashomon.operation("{f}")'}
+    field = "result" if "custom" in request else _RESULT_FIELDS.get(f, "value")
+    return _outcome(field, lambda: _operations[f](Call(f, request.get("key", ""), value)))
+
+
+def _invariant(request: dict[str, Any]) -> dict[str, Any]:
+    name = request["name"]
+    check = _find(_invariants, name, f'invariant("{name}")')
+
+    def violations() -> list[Any]:
+        found = check(Checkpoint(request))
+        if isinstance(found, (bool, str)):
+            raise TypeError(f"an invariant yields a sentence for each violation, but it returned {found!r}")
+        return list(found or ())
+
+    return _outcome("result", violations)
+
+
+def _outcome(field: str, run: Callable[[], Any]) -> dict[str, Any]:
+    try:
+        return {"type": "ok", field: run()}
+    except Fail as error:
+        return {"type": "fail", "error": str(error)}
+    except OSError as error:
+        return {"type": "info", "error": str(error) or type(error).__name__}
+    except Exception as error:
+        import traceback
+
+        traceback.print_exc()
+        return {"type": "info", "error": f"{type(error).__name__}: {error}"}
+
+
+def _init(_: dict[str, Any]) -> dict[str, Any]:
+    return _states([_find(_registered, "model", "model(initial=...)")[0]])
+
+
+def _step(request: dict[str, Any]) -> dict[str, Any]:
+    states: list[Any] = []
+    try:
+        after = _registered["model"][1](request["state"], Operation(request))
+        for state in after if isinstance(after, GeneratorType) else [after]:
+            states += _states([state])["states"]
+    except Illegal as error:
+        return {"states": states, "error": str(error) or None}
+    return {"states": states}
+
+
+def _states(states: list[Any]) -> dict[str, Any]:
+    # JSON would silently turn the key 3 into "3", and a tuple into a list. The next step would not find them.
+    copy = json.loads(json.dumps(states))
+    if copy != states:
+        raise TypeError(f"the state {states[0]!r} is not JSON: use lists instead of tuples, and only strings as keys")
+    return {"states": copy}
+
+
+def _start(request: dict[str, Any]) -> dict[str, Any]:
+    _registered["running"] = _find(_registered, "generator", "generator")(Random(request["seed"]))
+    return {}
+
+
+def _running_generator(request: dict[str, Any]) -> Any:
+    running = _registered["running"]
+    for fields in request["completed"] if hasattr(running, "observe") else ():
+        running.observe(Operation(fields))
+    return running
+
+
+_HANDLERS: dict[str, Callable[[dict[str, Any]], dict[str, Any]]] = {
+    "invoke": _invoke,
+    "invariant": _invariant,
+    "init": _init,
+    "step": _step,
+    "start": _start,
+    "next": lambda request: Call(*_running_generator(request).next(request["client"], request["is_reader"]))._asdict(),
+    "final-reads": lambda request: {"calls": [Call(*call)._asdict() for call in _running_generator(request).final_reads()]},
+}

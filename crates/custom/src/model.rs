@@ -1,0 +1,161 @@
+//! Checks a history against a model that is a program.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Instant;
+
+use rashomon_checker::catalog::{Checked, ModelError, Parameters, check_custom};
+use rashomon_checker::models::HistoryModel;
+use rashomon_checker::{Model, ObjectKey, Options};
+use rashomon_history::{Call, Operation, Outcome, Returned};
+
+use crate::program::{Launcher, Program, ProgramError};
+use crate::steps::{Step, Steps, TextId};
+
+/// Checks a history against the model program `argv`, key by key. If a call has no key, the whole history is one object.
+///
+/// # Errors
+/// [`ModelError::Program`] if the program fails, is not deterministic or rejects nothing: then the verdict is `unknown`.
+pub fn check_with_program(
+    argv: &[String],
+    launcher: &Launcher,
+    parameters: &Parameters,
+    operations: &[Operation],
+    options: &Options,
+) -> Result<Checked, ModelError> {
+    let start = || Program::start("model", argv, launcher);
+    let options = Options { threads: 1, ..*options };
+    let model = ProgramModel {
+        steps: Mutex::new(Steps::new(start()?, options.memory_budget_bytes.unwrap_or(usize::MAX))?),
+        error: OnceLock::new(),
+        has_keys: operations.iter().all(|operation| operation.call.key().is_some_and(|key| !key.as_str().is_empty())),
+        reads_are_pure: true,
+        has_impure_read: AtomicBool::new(false),
+    };
+    let mut checked = check_custom(&model, parameters, operations, &options)?;
+    // If there are several possible states, a read rules some of them out. The search must not treat it as pure then.
+    let model = ProgramModel { reads_are_pure: !model.has_impure_read.load(Ordering::Relaxed), ..model };
+    if !model.reads_are_pure {
+        checked = check_custom(&model, parameters, operations, &options)?;
+    }
+    let accepts_everything = checked.is_broken() == Some(false) && !model.can_reject(operations);
+    if let Some(error) = model.error.get() {
+        return Err(error.clone().into());
+    }
+    if checked.is_broken().is_some() {
+        model.steps().repeat(start()?, options.time_budget.map(|budget| Instant::now() + budget))?;
+    }
+    if accepts_everything {
+        return Err(ModelError::Program(format!(
+            "the model `{}` accepts these operations in any order, so it shows nothing: it must return no state for a wrong \
+             result, and some results must depend on other operations",
+            argv.join(" ")
+        )));
+    }
+    Ok(checked)
+}
+
+impl From<ProgramError> for ModelError {
+    fn from(error: ProgramError) -> Self {
+        Self::Program(error.to_string())
+    }
+}
+
+struct ProgramModel {
+    steps: Mutex<Steps>,
+    /// After an error no step is legal, so the search ends soon. Its result is not used.
+    error: OnceLock<ProgramError>,
+    has_keys: bool,
+    reads_are_pure: bool,
+    has_impure_read: AtomicBool,
+}
+
+impl ProgramModel {
+    fn steps(&self) -> MutexGuard<'_, Steps> {
+        self.steps.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn step_of(&self, state: TextId, call: &Call, returned: Option<&Returned>) -> Option<Step> {
+        if self.error.get().is_some() {
+            return None;
+        }
+        self.steps().step(state, call, returned).map_err(|error| self.error.set(error)).ok()
+    }
+
+    /// Whether the model rejects any result: in the search, or if the operations are applied in the reverse order.
+    fn can_reject(&self, operations: &[Operation]) -> bool {
+        let mut succeeded = operations.iter().filter(|operation| matches!(operation.outcome, Outcome::Ok(_))).rev();
+        let step = |state, operation: &Operation| {
+            let Outcome::Ok(returned) = &operation.outcome else { return Some(state) };
+            self.step(&state, &operation.call, Some(returned))
+        };
+        let has_rejection = self.steps().has_rejection();
+        // Twice, for a model of unique results.
+        has_rejection || succeeded.clone().chain(&mut succeeded).try_fold(self.init(), step).is_none()
+    }
+}
+
+impl Model for ProgramModel {
+    type Call = Call;
+    type Return = Returned;
+    /// All states that the object may be in, sorted.
+    type State = Vec<TextId>;
+
+    fn init(&self) -> Self::State {
+        self.steps().initial.clone()
+    }
+
+    fn step(&self, states: &Self::State, call: &Call, returned: Option<&Returned>) -> Option<Self::State> {
+        let steps = states.iter().filter_map(|state| self.step_of(*state, call, returned));
+        let mut next: Self::State = steps.flat_map(|step| step.states).collect();
+        next.sort_unstable();
+        next.dedup();
+        if call.only_reads() && !next.is_empty() && next != *states {
+            self.has_impure_read.store(true, Ordering::Relaxed);
+        }
+        (!next.is_empty()).then_some(next)
+    }
+
+    fn object<'c>(&self, call: &'c Call) -> ObjectKey<'c> {
+        call.key().filter(|_| self.has_keys).map_or(ObjectKey::Whole, |key| ObjectKey::Name(key.as_str().into()))
+    }
+
+    fn is_pure(&self, call: &Call, _: Option<&Returned>) -> bool {
+        self.reads_are_pure && call.only_reads()
+    }
+
+    fn state_heap_bytes(&self, states: &Self::State) -> usize {
+        size_of_val(&**states)
+    }
+
+    fn describe(&self, call: &Call, returned: Option<&Returned>) -> String {
+        match returned {
+            Some(returned) => format!("called {call}, which returned {}", returned.json_fields()["result"]),
+            None => format!("called {call}"),
+        }
+    }
+}
+
+impl HistoryModel for ProgramModel {
+    fn name(&self) -> &'static str {
+        "custom"
+    }
+
+    fn known_calls(&self) -> &'static str {
+        "all calls"
+    }
+
+    fn knows(&self, _: &Call, _: Option<&Returned>) -> bool {
+        true
+    }
+
+    fn rejection(&self, states: &Self::State, call: &Call, returned: Option<&Returned>) -> Option<String> {
+        states
+            .iter()
+            .find_map(|state| self.step_of(*state, call, returned).filter(|step| step.states.is_empty())?.rejection)
+    }
+
+    fn describe_state(&self, states: &Self::State) -> String {
+        self.steps().describe(states, " or ")
+    }
+}

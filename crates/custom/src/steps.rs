@@ -1,0 +1,136 @@
+//! The steps of a model program: each one is requested once, and later again to see that the model is deterministic.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use rashomon_history::{Call, Returned, shortened};
+use serde::Deserialize;
+use serde_json::Value as Json;
+
+use crate::program::{Program, ProgramError};
+
+const INIT: &str = r#"{"type":"init"}"#;
+/// The memory of one entry of the cache, without its texts.
+const STEP_BYTES: usize = 150;
+const MAX_TEXT_CHARS: usize = 400;
+
+/// The number of a state or an operation in [`Steps`].
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub(crate) struct TextId(usize);
+
+#[derive(Deserialize)]
+struct Response {
+    states: Vec<Json>,
+    error: Option<String>,
+}
+
+/// What the model has responded.
+#[derive(Clone)]
+pub(crate) struct Step {
+    /// The possible next states, sorted; none if the operation is not legal.
+    pub(crate) states: Vec<TextId>,
+    /// Why it is not legal.
+    pub(crate) rejection: Option<String>,
+}
+
+pub(crate) struct Steps {
+    program: Program,
+    pub(crate) initial: Vec<TextId>,
+    /// States and operations as JSON.
+    texts: Vec<Arc<str>>,
+    ids: HashMap<Arc<str>, TextId>,
+    /// By state and operation.
+    cache: HashMap<(TextId, TextId), Step>,
+    bytes: usize,
+    max_bytes: usize,
+}
+
+impl Steps {
+    pub(crate) fn new(program: Program, max_bytes: usize) -> Result<Self, ProgramError> {
+        let (texts, ids, cache) = Default::default();
+        let mut steps = Self { program, initial: Vec::new(), texts, ids, cache, bytes: 0, max_bytes };
+        steps.initial = steps.request(INIT)?.states;
+        if steps.initial.is_empty() {
+            return Err(steps.program.error("has no initial state".into()));
+        }
+        Ok(steps)
+    }
+
+    /// `returned` is `None` if the outcome is unknown.
+    pub(crate) fn step(
+        &mut self,
+        state: TextId,
+        call: &Call,
+        returned: Option<&Returned>,
+    ) -> Result<Step, ProgramError> {
+        let mut fields = call.json_fields();
+        match returned {
+            Some(returned) => fields.extend(returned.json_fields()),
+            None => fields.extend([("outcome".into(), "info".into()), ("result".into(), Json::Null)]),
+        }
+        let key = (state, self.intern(Json::Object(fields)));
+        if let Some(step) = self.cache.get(&key) {
+            return Ok(step.clone());
+        }
+        let step = self.request(&self.line(key))?;
+        self.bytes += STEP_BYTES + size_of_val(&*step.states) + step.rejection.as_ref().map_or(0, String::len);
+        if self.bytes > self.max_bytes {
+            let mib = self.max_bytes >> 20;
+            return Err(self.program.error(format!("has more states than fit the memory budget of {mib} MiB")));
+        }
+        self.cache.insert(key, step.clone());
+        Ok(step)
+    }
+
+    /// Repeats the steps with a new process until the deadline, in another order. A model that uses a random number, the time or a
+    /// global variable then responds differently.
+    pub(crate) fn repeat(&mut self, program: Program, deadline: Option<Instant>) -> Result<(), ProgramError> {
+        self.program = program;
+        let mut steps: Vec<_> = std::mem::take(&mut self.cache).into_iter().collect();
+        steps.sort_unstable_by_key(|((state, operation), _)| std::cmp::Reverse((*operation, *state)));
+        self.expect(INIT, &self.initial.clone())?;
+        let mut in_time = steps.iter().take_while(|_| deadline.is_none_or(|deadline| Instant::now() < deadline));
+        in_time.try_for_each(|(key, step)| self.expect(&self.line(*key), &step.states))
+    }
+
+    fn expect(&mut self, line: &str, first: &[TextId]) -> Result<(), ProgramError> {
+        let second = self.request(line)?.states;
+        if second == first {
+            return Ok(());
+        }
+        let (first, second) = (self.describe(first, ", "), self.describe(&second, ", "));
+        Err(self.program.error(format!("is not deterministic: it returned the states [{first}], and later [{second}]")))
+    }
+
+    pub(crate) fn has_rejection(&self) -> bool {
+        self.cache.values().any(|step| step.states.is_empty())
+    }
+
+    pub(crate) fn describe(&self, states: &[TextId], separator: &str) -> String {
+        shortened(Vec::from_iter(states.iter().map(|state| &*self.texts[state.0])).join(separator), MAX_TEXT_CHARS)
+    }
+
+    fn line(&self, (state, operation): (TextId, TextId)) -> String {
+        let fields = &self.texts[operation.0].trim_start_matches('{');
+        let fields = fields.strip_suffix('}').unwrap_or(fields);
+        format!(r#"{{"type":"step",{fields},"state":{}}}"#, self.texts[state.0])
+    }
+
+    fn request(&mut self, line: &str) -> Result<Step, ProgramError> {
+        let Response { states, error } = self.program.request(line)?;
+        let mut states: Vec<TextId> = states.into_iter().map(|state| self.intern(state)).collect();
+        states.sort_unstable();
+        states.dedup();
+        Ok(Step { states, rejection: error.map(|error| shortened(error, MAX_TEXT_CHARS)) })
+    }
+
+    fn intern(&mut self, mut json: Json) -> TextId {
+        json.sort_all_objects();
+        *self.ids.entry(json.to_string().into()).or_insert_with_key(|text| {
+            self.bytes += text.len();
+            self.texts.push(Arc::clone(text));
+            TextId(self.texts.len() - 1)
+        })
+    }
+}

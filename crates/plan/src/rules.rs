@@ -1,0 +1,42 @@
+//! The invariants and guards that a user defines.
+
+use std::path::Path;
+use std::time::Duration;
+
+use rashomon_history::Operation;
+use rashomon_report::Guard;
+
+use crate::{CheckResult, ClientConfig, Future, Plan, SystemError};
+
+/// The ability of a system to have rules of its own.
+pub trait Rules {
+    /// The invariants that inspect the running system. `config` is that of a client of the first node.
+    ///
+    /// # Errors
+    /// Why one of them can't be created.
+    fn invariants(&self, plan: &Plan, config: &ClientConfig) -> Result<Vec<Invariant>, SystemError>;
+
+    /// The results of the invariants that only need the history.
+    fn check_operations(&self, plan: &Plan, operations: &[Operation]) -> Vec<CheckResult>;
+
+    /// What must have occurred, in addition to the guards of every run.
+    fn guards(&self, plan: &Plan, operations: &[Operation]) -> Vec<Guard>;
+}
+
+/// An invariant that is checked after the final reads.
+pub struct Invariant {
+    /// The rule in a few words: `no seat is sold twice`.
+    pub name: String,
+    /// How it is checked: `a query`.
+    pub method: &'static str,
+    /// The pause between two checks, if it is also checked while clients run.
+    pub every: Option<Duration>,
+    /// Checks it.
+    pub probe: Box<dyn InvariantProbe>,
+}
+
+/// Checks one invariant, within a time limit of its own.
+pub trait InvariantProbe: Send {
+    /// One sentence for each violation, or why it could not be checked. `history` is the file with the history so far.
+    fn violations<'a>(&'a mut self, is_final: bool, history: &'a Path) -> Future<'a, Result<Vec<String>, String>>;
+}

@@ -1,0 +1,143 @@
+//! Workloads, models, invariants and guards that users write without Rust.
+
+mod models;
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::rashomon::{Run, has, run_rashomon};
+
+/// kv.toml and rules.py in a folder, with some texts replaced.
+struct Project(TempDir);
+
+impl Project {
+    fn new(replacements: &[(&str, &str)]) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let server = Path::new("examples/python/server.py").canonicalize().unwrap();
+        for (name, text) in [("kv.toml", include_str!("kv.toml")), ("rules.py", include_str!("rules.py"))] {
+            let text = text.replace("\"SERVER\"", &format!("{server:?}"));
+            let text = replacements.iter().fold(text, |text, (old, new)| text.replace(old, new));
+            fs::write(folder.path().join(name), text).unwrap();
+        }
+        Self(folder)
+    }
+
+    fn run(&self, options: &str) -> Run {
+        Run::of(&format!("{}/kv.toml --time-limit 3s --nemesis none {options}", self.0.path().display()))
+    }
+}
+
+fn texts(list: &Value, field: &str) -> Vec<String> {
+    list.as_array().unwrap().iter().map(|item| item[field].as_str().unwrap().into()).collect()
+}
+
+#[test]
+fn a_table_of_operations_is_checked_against_a_model_and_can_be_replayed() {
+    if !has(&["python3"]) {
+        return;
+    }
+    let project = Project::new(&[]);
+    let run = project.run("--set bug=stale-reads");
+    run.expect_verdict("invalid", 1);
+    let verdict = run.verdict();
+    assert!(verdict["summary"].as_str().unwrap().contains(": a get missed the document d"), "{}", run.output);
+    assert!(verdict["witness"].as_array().unwrap().len() <= 8, "{}", run.output);
+    assert!(run.history().contains(r#""tags":[1.5]"#) && run.read("report.html").contains("a get missed the document"));
+    run.replay(&["--allow-commands"]).expect_verdict("invalid", 1);
+
+    let folder = run.folder();
+    let check = ["check", folder.to_str().unwrap(), "--allow-commands"];
+    run_rashomon(&check[..2]).expect_error(254, &["run as a model: python3", "--allow-commands"]);
+    run_rashomon(&check).expect_printed(1, &["a get missed the document"]);
+}
+
+#[test]
+fn a_generator_sees_outcomes() {
+    if !has(&["python3"]) {
+        return;
+    }
+    let run = Project::new(&[]).run("--workload chains");
+    run.expect_verdict("valid", 0);
+    let verdict = run.verdict();
+    assert_eq!(texts(&verdict["checkers"], "name"), ["custom", "sizes are positive", "ids are unique"]);
+    assert!(texts(&verdict["guards"], "name").contains(&"a replacement succeeded".into()));
+    let is_chained = |line: &str| line.contains(r#"{"from":{"id":"d"#) && line.contains(r#""status":200"#);
+    assert!(run.history().lines().any(is_chained));
+}
+
+#[test]
+fn violated_invariants_are_listed() {
+    if !has(&["python3"]) {
+        return;
+    }
+    let during = "if not checkpoint.is_final: yield 'seat 7 is sold twice'";
+    let run = Project::new(&[("result.size > 0", "result.size > 1"), ("pass  # in the invariant", during)]).run("");
+    run.expect_verdict("invalid", 1);
+    let summaries = texts(&run.verdict()["anomalies"], "summary");
+    assert!(summaries[0].starts_with(r#"the invariant "sizes are positive" is violated: get k"#), "{summaries:?}");
+    assert_eq!(summaries[1], r#"the invariant "ids are unique" is violated: seat 7 is sold twice"#);
+    assert!(run.read("report.html").contains("seat 7 is sold twice"));
+}
+
+#[test]
+fn a_run_is_unknown_if_a_rule_was_not_checked() {
+    if !has(&["python3"]) {
+        return;
+    }
+    let project = Project::new(&[
+        ("pass  # in the model", "stored['oops']"),
+        ("pass  # in the invariant", "yield from checkpoint.oops"),
+        ("result.size > 0", "result.oops > 0"),
+        ("result.status == 200", "result.status == 418"),
+    ]);
+    let run = project.run("");
+    run.expect_verdict("unknown", 2);
+    for (check, reason) in [
+        ("custom", "stored['oops']"),
+        ("ids are unique", "checkpoint.oops"),
+        ("sizes are positive", "can't be evaluated"),
+    ] {
+        let check = run.checker(check);
+        assert!(check["verdict"] == "unknown" && check["reason"].as_str().unwrap().contains(reason), "{check}");
+    }
+    assert!(run.verdict()["reason"].as_str().unwrap().contains("a replacement succeeded (0 of "), "{}", run.output);
+}
+
+#[test]
+fn a_generator_that_fails_makes_the_run_unknown() {
+    if !has(&["python3"]) {
+        return;
+    }
+    for (mistake, texts) in [
+        ("1 / 0", ["exited without a response", "ZeroDivisionError"]),
+        ("if self.count == 60: return rashomon.Call('fly')", ["\"fly\", which is not listed", "\"type\":\"next\""]),
+        ("if self.count == 60: self.rng = random.Random()", ["is not deterministic", "\"size\""]),
+    ] {
+        let run = Project::new(&[("pass  # in the generator", mistake)]).run("--workload chains");
+        run.expect_verdict("unknown", 2);
+        let reason = run.verdict()["reason"].to_string().replace("\\\"", "\"");
+        assert!(texts.iter().all(|text| reason.contains(text)), "{reason}");
+    }
+}
+
+#[test]
+fn mistakes_in_the_tables_are_reported_before_the_run() {
+    for (old, new, error) in [
+        ("range = [1, 9]", "rnage = [1, 9]", "range = [MIN, MAX]"),
+        ("range = [1, 9]", "range = [9, 1]", "the operation \"put\" has the empty range [9, 1]"),
+        ("result_of = \"get\"", "result_of = \"gte/id\"", "refers to \"gte\""),
+        ("reads = true, weight", "weight", "it needs an operation with reads = true"),
+        ("put = \"PUT /kv/{{ key }}\"", "put = \"PUT /kv/one\"", "http.put does not contain {{ key }}"),
+        ("put = \"PUT /kv/{{ key }}\"", "put = \"PUT /kv/{{ key }}/{{ value.name }}\"", "in http.put"),
+        ("put = \"PUT", "pot = \"PUT", "[http] has no request for the operation put"),
+        ("result.size > 0", "reslt.size > 0", "uses reslt"),
+        ("every = \"500ms\"", "query = \"select 1\"", "exactly one of program, query and always"),
+        ("program = [\"python3\", \"./rules.py\"]", "query = \"select 1\"", "a query needs a SQL database"),
+        ("\"documents\", \"chains\"", "\"document\"", "there is no workload \"document\""),
+    ] {
+        Project::new(&[(old, new)]).run("").output.expect_error(254, &[error]);
+    }
+}

@@ -1,0 +1,88 @@
+//! `rashomon check --model-command`.
+
+use std::fs;
+use std::path::Path;
+
+use rashomon_testing::external_data;
+use serde_json::Value;
+
+use crate::rashomon::{CommandOutput, Finish, rashomon};
+
+const REGISTER: &str = "python3 examples/models/register.py";
+
+fn results(output: &CommandOutput) -> Vec<Value> {
+    output.stdout.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+/// Checks consecutive operations, each as `f value result`, against a model with this body.
+fn check(body: &str, operations: &[&str]) -> Value {
+    let folder = tempfile::tempdir().unwrap();
+    let head = "import os, random, sys, time, rashomon\ncalls = 0\n@rashomon.model(initial=0)\ndef step(state, op):";
+    let program = format!("{head}\n    global calls\n    {}\nrashomon.main()", body.replace('\n', "\n    "));
+    fs::write(folder.path().join("model.py"), program).unwrap();
+    let events = operations.iter().enumerate().map(|(index, operation)| {
+        let [f, value, result] = Vec::from_iter(operation.split(' '))[..] else { panic!("{operation}") };
+        let custom = if f == "get" { "read" } else { "write" };
+        let call = format!(r#""time":{index},"process":0,"f":"{f}","key":"k","value":{value},"custom":"{custom}""#);
+        format!("{{{call},\"type\":\"invoke\"}}\n{{{call},\"type\":\"ok\",\"result\":{result}}}\n")
+    });
+    fs::write(folder.path().join("history.jsonl"), events.collect::<String>()).unwrap();
+    let mut command = rashomon(&["check", "--json", "--model-command", "python3 model.py", "history.jsonl"]);
+    results(&command.current_dir(folder.path()).finish()).remove(0)
+}
+
+const SET_AND_GET: &str = "if op.f == 'set': return op.value\nop.expect(state)\nreturn state";
+const VALID: [&str; 4] = ["set 1 null", "get null 1", "set 2 null", "get null 2"];
+
+#[test]
+fn a_register_in_python_agrees_with_porcupine() {
+    let Some(expected) = external_data("porcupine/expected.tsv") else { return };
+    let folder = expected.parent().unwrap_or(Path::new("."));
+    let text = fs::read_to_string(&expected).unwrap();
+    let rows = text.lines().skip(1).map(|line| Vec::from_iter(line.split('\t')));
+    // `make bench` checks all of them.
+    let rows = Vec::from_iter(rows.filter(|row| row[0].starts_with("jepsen/etcd_00") || row[0].contains("c10")));
+    assert!(rows.iter().any(|row| row[2] == "valid") && rows.iter().any(|row| row[2] == "invalid"));
+    let mut command = rashomon(&["check", "--json", "--model-command", REGISTER]);
+    let results = results(&command.args(rows.iter().map(|row| folder.join(row[0]))).finish());
+    assert_eq!(Vec::from_iter(results.iter().map(|it| &it["verdict"])), Vec::from_iter(rows.iter().map(|row| row[2])));
+}
+
+#[test]
+fn the_witness_has_only_the_operations_that_lead_to_the_state() {
+    assert_eq!(check(SET_AND_GET, &VALID)["verdict"], "valid");
+    let result = check(SET_AND_GET, &[&VALID[..], &["set 3 null", "get null 3", "get null 2", "set 4 null"]].concat());
+    assert_eq!(result["summary"], "k: get returned 2 instead of 3");
+    let witness = result["witness"].as_array().unwrap().iter().map(|operation| operation["index"].as_u64().unwrap());
+    assert_eq!(Vec::from_iter(witness), [8, 12], "{result}");
+}
+
+#[test]
+fn a_read_rules_out_possible_states() {
+    let may_ignore = "if op.f == 'set': yield op.value\nelse: op.expect(state)\nyield state";
+    assert_eq!(check(may_ignore, &["set 1 null", "get null 0", "set 2 null", "get null 2"])["verdict"], "valid");
+    assert_eq!(check(may_ignore, &["set 1 null", "get null 0", "get null 1"])["verdict"], "invalid");
+}
+
+#[test]
+fn a_model_that_fails_gives_unknown_with_the_request_and_its_errors() {
+    let in_step = r#"the request was {"type":"step","#;
+    let cases: [(&str, &[&str]); 7] = [
+        ("if state == 2: {}['seat']", &["exited without a response", in_step, "line 6, in step", "KeyError: 'seat'"]),
+        ("if state == 2: print('waiting'); time.sleep(99)", &["did not respond within 10 s", in_step, "| waiting"]),
+        ("if state == 2: os.write(3, b'garbage\\n')", &["printed `garbage", in_step]),
+        ("if op.f == 'get': op.expect(state); return random.random()", &["not deterministic"]),
+        ("calls += 1\nif calls == 1 and op.f == 'get': return 9", &["is not deterministic", in_step]),
+        ("if state == 2: return {3: 'a'}", &["only strings as keys"]),
+        ("return state", &["accepts these operations in any order"]),
+    ];
+    std::thread::scope(|scope| {
+        for (mistake, texts) in cases {
+            scope.spawn(move || {
+                let result = check(&format!("{mistake}\n{SET_AND_GET}"), &VALID);
+                let reason = result["reason"].as_str().unwrap();
+                assert!(result["verdict"] == "unknown" && texts.iter().all(|text| reason.contains(text)), "{result}");
+            });
+        }
+    });
+}
