@@ -35,6 +35,7 @@ impl Description {
         }
         self.check_roles()?;
         self.check_faults()?;
+        self.check_containers()?;
         self.defaults.apply(Sizes::default())?;
         let is_user = |user: &str| {
             user.starts_with(|c: char| c.is_ascii_lowercase()) && user.chars().all(|c| is_name(c) || c == '_')
@@ -151,6 +152,10 @@ impl Description {
     /// Finds a command that names a file in `folder`, that of the TOML file, without `./`. Nodes run in folders of their
     /// own, so they would not find it.
     pub(crate) fn check_commands(&self, folder: &Path) -> Result<(), String> {
+        if self.has_images() {
+            // The names may be those of files in an image.
+            return Ok(());
+        }
         let processes = self.processes.iter().map(|process| &process.command);
         let fault_steps = self.fault_steps();
         let steps = self

@@ -4,6 +4,7 @@
 //! can be repeated without the file.
 
 mod check;
+mod container;
 mod defaults;
 mod effects;
 mod faults;
@@ -16,6 +17,7 @@ mod setting;
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
+use std::mem::take;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -26,6 +28,7 @@ use rashomon_workloads::WorkloadRef;
 use serde::{Deserialize, Serialize};
 
 use crate::{Protocol, logs};
+pub(crate) use container::{Volume, VolumeSource, is_host_path};
 pub use defaults::Defaults;
 pub use faults::{CustomFault, Membership};
 pub use install::{Install, Version};
@@ -101,7 +104,7 @@ pub struct Description {
     /// that the commands name as `$NAME`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pass_environment: Vec<String>,
-    /// The user that servers and their steps see themselves as [default: root].
+    /// The user that servers and their steps see themselves as [default: root, or the user of the image].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
     /// A template of the level that the system promises with the settings of a run; the strongest one if it is empty.
@@ -143,6 +146,17 @@ pub struct Description {
     /// Short for a single process in a file; always empty afterwards.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "parts::command_line")]
     command: Vec<String>,
+    /// Like `command`, these are short for the fields of a single process.
+    #[serde(default, skip_serializing)]
+    image: Option<String>,
+    #[serde(default, skip_serializing)]
+    entrypoint: Option<Vec<String>>,
+    #[serde(default, skip_serializing)]
+    workdir: Option<String>,
+    #[serde(default, skip_serializing)]
+    volumes: Vec<String>,
+    #[serde(default, skip_serializing)]
+    environment: BTreeMap<String, String>,
     /// The processes of a node.
     #[serde(default, rename = "process")]
     pub processes: Vec<Process>,
@@ -170,12 +184,23 @@ impl Description {
         if description.folder.is_some() {
             return Err(malformed("folder can't be set: it is the folder of the file".into()));
         }
-        let command = std::mem::take(&mut description.command);
-        if !command.is_empty() {
+        let single = Process {
+            command: take(&mut description.command),
+            environment: take(&mut description.environment),
+            user: description.user.take_if(|_| description.image.is_some()),
+            image: description.image.take(),
+            entrypoint: description.entrypoint.take(),
+            workdir: description.workdir.take(),
+            volumes: take(&mut description.volumes),
+            ..Process::default()
+        };
+        if single != Process::default() {
             if !description.processes.is_empty() {
-                return Err(malformed("there is both a command and a [[process]]: use one of them".into()));
+                let field =
+                    if single.command.is_empty() { "a field of a process, such as image," } else { "a command" };
+                return Err(malformed(format!("there is both {field} and a [[process]]: use one of them")));
             }
-            description.processes.push(Process { command, ..Process::default() });
+            description.processes.push(single);
         }
         description.fit_nodes_to_roles();
         if description.about.is_empty() {

@@ -58,9 +58,24 @@ pub struct File {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Process {
-    /// Program and arguments, each a template. Empty arguments are left out.
-    #[serde(deserialize_with = "command_line")]
+    /// Program and arguments, each a template. Empty arguments are left out. With an image, it replaces the image's `Cmd`.
+    #[serde(default, deserialize_with = "command_line")]
     pub command: Vec<String>,
+    /// A template of the container image: a name such as `postgres:16`, or the path of an archive or an OCI folder.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image: Option<String>,
+    /// Templates that replace the image's `Entrypoint`. Then its `Cmd` is not used either.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entrypoint: Option<Vec<String>>,
+    /// A template that replaces the image's `User`: `name`, `uid` or `uid:gid`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
+    /// A template that replaces the image's `WorkingDir`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workdir: Option<String>,
+    /// Templates of what is mounted in the container: `SOURCE:/path[:ro]` or `/path`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub volumes: Vec<String>,
     /// Environment variables; the values are templates.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,
