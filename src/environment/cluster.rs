@@ -228,7 +228,7 @@ impl RunningCluster {
     /// Where servers listen, if that is not where clients connect.
     pub(crate) fn wrong_ports(&self) -> Vec<WrongPort> {
         let Servers::Started { sandbox, .. } = &self.servers else { return Vec::new() };
-        let nodes = sandbox.nodes().zip(self.nodes.addresses.iter());
+        let nodes = sandbox.nodes().zip(self.nodes.addresses.iter()).filter(|(_, address)| address.port() != 0);
         nodes.filter_map(|(node, address)| wrong_port(node, *address, &sandbox.listening(node).ok()?)).collect()
     }
 

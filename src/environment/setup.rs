@@ -1,5 +1,6 @@
 //! The steps from empty data folders to a working cluster.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -11,9 +12,10 @@ use futures_util::future::try_join_all;
 use rashomon_clients::system_error;
 use rashomon_core::NodeId;
 use rashomon_nemesis::{Event, FaultKind, ScheduledFault};
-use rashomon_plan::{Access, Cluster, Host, Plan, SetupCommand, http_client, version_in};
+use rashomon_plan::{Access, Cluster, Host, Plan, SetupCommand, StartAction, StartTask, http_client, version_in};
 use rashomon_sandbox::{NodeCommand, Sandbox, WallClock, last_lines};
 use tokio::net::TcpStream;
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 /// How often a condition is checked.
@@ -46,12 +48,35 @@ pub(super) fn prepare_faults(plan: &Plan, sandbox: &Sandbox) -> Result<()> {
 pub(super) async fn start_nodes(cluster: &Cluster<'_>, sandbox: &Sandbox) -> Result<()> {
     let setup = cluster.plan.system.abilities().setup;
     let url = setup.map_or(Ok(None), |setup| setup.first_node_url(cluster)).map_err(|error| system_error(&error))?;
-    let mut hosts = cluster.hosts.iter();
+    let tasks =
+        setup.map_or(Ok(Vec::new()), |setup| setup.start_tasks(cluster)).map_err(|error| system_error(&error))?;
+    let names = setup.map(|setup| setup.host_names(cluster.plan)).unwrap_or_default();
+    Sandbox::add_host_names(&names, cluster.folder)?;
+    let mut hosts =
+        cluster.hosts.iter().filter(|host| tasks.iter().all(|task| task.action != StartAction::Node(host.node)));
     if let Some((url, first)) = url.and_then(|url| Some((url, hosts.next()?))) {
         start_node(cluster, first, sandbox).await?;
         await_response(&url).await?;
     }
-    try_join_all(hosts.map(|host| start_node(cluster, host, sandbox))).await.map(drop)
+    let others = try_join_all(hosts.map(|host| start_node(cluster, host, sandbox)));
+    tokio::try_join!(others, run_tasks(&tasks, cluster, sandbox)).map(drop)
+}
+
+/// Runs each task as soon as those that it waits for are done.
+async fn run_tasks(tasks: &[StartTask], cluster: &Cluster<'_>, sandbox: &Sandbox) -> Result<()> {
+    let done = &watch::Sender::new(BTreeSet::new());
+    let run = async |(index, task): (usize, &StartTask)| {
+        done.subscribe().wait_for(|done| task.after.iter().all(|earlier| done.contains(earlier))).await?;
+        match &task.action {
+            StartAction::Node(node) => start_node(cluster, &cluster.hosts[node.index()], sandbox).await?,
+            StartAction::Run { purpose, log, step } => {
+                drop(run_step(step, sandbox, log).await.context(purpose.clone())?)
+            }
+        }
+        done.send_if_modified(|done| done.insert(index));
+        Ok(())
+    };
+    try_join_all(tasks.iter().enumerate().map(run)).await.map(drop)
 }
 
 async fn start_node(cluster: &Cluster<'_>, host: &Host, sandbox: &Sandbox) -> Result<()> {

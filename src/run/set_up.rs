@@ -31,6 +31,9 @@ impl<'a> Run<'a> {
         stop: &'a Stop,
         progress: &'a Progress,
     ) -> Result<(Self, Duration)> {
+        if let Some(definition) = plan.system.abilities().definition.filter(|_| plan.hosts.is_none()) {
+            definition.notices().iter().for_each(|notice| progress.notice(notice));
+        }
         let cluster =
             RunningCluster::start(plan, &folder.nodes(), inside, stop).await.context("setting up the cluster")?;
         let started_at = Instant::now();

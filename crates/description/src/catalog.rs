@@ -164,10 +164,11 @@ impl Catalog {
             let path = if path.is_dir() { file_in(&path).map_err(|problem| unreadable(&path, problem))? } else { path };
             let text = read_limited(&path).map_err(|error| unreadable(&path, error.to_string()))?;
             let folder = path.parent().unwrap_or(Path::new("/"));
-            let mut description = self.parse(&text, name)?;
+            let mut description = Description::parse_unchecked(&text, name)?;
+            description.add_compose_file(folder, name)?;
             description.folder = Some(folder.into());
             let malformed = |problem| DescriptionError::Malformed { path: name.into(), problem };
-            description.check_commands(folder).map_err(malformed)?;
+            description.check(self.protocols).and_then(|()| description.check_commands(folder)).map_err(malformed)?;
             return Ok(description);
         }
         let names: Vec<&str> = self.built_in.iter().map(|description| description.name.as_str()).collect();
@@ -200,7 +201,7 @@ fn parse_built_in(text: &str) -> Description {
     Description::parse_unchecked(text, "a built-in file").unwrap_or_else(|error| panic!("{error}"))
 }
 
-fn read_limited(path: &Path) -> io::Result<String> {
+pub(crate) fn read_limited(path: &Path) -> io::Result<String> {
     let mut text = String::new();
     File::open(path)?.take(MAX_FILE_BYTES + 1).read_to_string(&mut text)?;
     if text.len() as u64 > MAX_FILE_BYTES { Err(io::Error::other("it is larger than 1 MiB")) } else { Ok(text) }

@@ -176,10 +176,11 @@ impl NodeProbe {
     }
 
     async fn poll(&mut self) -> Option<NodeStatus> {
-        if self.connected_at.is_none_or(|at| at.elapsed() >= CONNECT_EVERY) {
+        let has_port = self.nodes[self.assigned_node].port() != 0;
+        if has_port && self.connected_at.is_none_or(|at| at.elapsed() >= CONNECT_EVERY) {
             self.connected_at = TcpStream::connect(self.nodes[self.assigned_node]).await.ok().map(|_| Instant::now());
         }
-        if self.connected_at.is_none() {
+        if has_port && self.connected_at.is_none() {
             self.ready.iter_mut().chain(&mut self.leader).for_each(Poller::stop);
             self.leads_since = None;
             return None;

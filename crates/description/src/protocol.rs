@@ -68,8 +68,13 @@ impl Description {
         tools: &ClientTools,
         config: &ClientConfig,
     ) -> Result<Box<dyn HealthProbe>, SystemError> {
+        // A service without clients, such as a dashboard, may not speak the protocol.
+        let role = self.role_of(config.assigned_node, config.nodes.len());
+        let is_other = role.is_some_and(|role| !role.clients && (self.composed.is_some() || role.port == Some(0)));
         match (&self.protocol, self.probes_of(config.assigned_node, config.nodes.len())) {
-            (Protocol::Native(name), [None, None]) => (NativeProtocol::find(protocols, name)?.health_probe)(config),
+            (Protocol::Native(name), [None, None]) if !is_other => {
+                (NativeProtocol::find(protocols, name)?.health_probe)(config)
+            }
             _ => Ok(Box::new(NodeProbe::new(self, tools, config)?)),
         }
     }

@@ -15,7 +15,8 @@ use serde_json::Value;
 
 use crate::{
     CheckResult, ClientConfig, Cluster, Environment, FinishedRun, Future, HealthProbe, Host, Layout, Membership,
-    NodeRole, NodeStatus, Plan, Setting, Settings, SetupCommand, Simulator, Sizes, SystemError, SystemRef, Violation,
+    NodeRole, NodeStatus, Plan, Setting, Settings, SetupCommand, Simulator, Sizes, StartTask, SystemError, SystemRef,
+    Violation,
 };
 
 /// The abilities of a system. A system names those that it implements:
@@ -228,6 +229,19 @@ pub trait Setup {
     /// Why the commands can't be determined.
     fn commands(&self, cluster: &Cluster<'_>) -> Result<Vec<SetupCommand>, SystemError>;
 
+    /// More names of the nodes, besides `n1`, `n2`, ... Several nodes can have the same name.
+    fn host_names(&self, _plan: &Plan) -> Vec<(NodeId, String)> {
+        Vec::new()
+    }
+
+    /// What the first start of nodes has to wait for. Nodes without a task start at once.
+    ///
+    /// # Errors
+    /// Why the commands can't be determined.
+    fn start_tasks(&self, _cluster: &Cluster<'_>) -> Result<Vec<StartTask>, SystemError> {
+        Ok(Vec::new())
+    }
+
     /// A URL at which the first node must respond before the other nodes are started; `None` to start all at once.
     ///
     /// # Errors
@@ -324,6 +338,9 @@ pub trait Definition {
 
     /// The system as it is named on the command line, such as the path of its file.
     fn argument(&self) -> &str;
+
+    /// What the user should know before a run, such as ignored keys, as one line each.
+    fn notices(&self) -> Vec<String>;
 
     /// What a definition that is not built in runs and writes, as one line each. The user sees it before a replay.
     fn foreign_effects(&self) -> Vec<String>;

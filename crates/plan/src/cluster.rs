@@ -100,6 +100,31 @@ pub struct Cluster<'a> {
     pub folder: &'a std::path::Path,
 }
 
+/// A part of the first start of a cluster.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct StartTask {
+    /// The indexes of earlier tasks that must be done first.
+    pub after: Vec<usize>,
+    /// What is done then.
+    pub action: StartAction,
+}
+
+/// What a [`StartTask`] does.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum StartAction {
+    /// Runs the steps of a node, and starts it.
+    Node(NodeId),
+    /// Runs a command, such as a health check.
+    Run {
+        /// For errors: `waiting until the service db is healthy`.
+        purpose: String,
+        /// The name of the file for its output, beside the log of the node.
+        log: &'static str,
+        /// The command and its node.
+        step: Box<SetupCommand>,
+    },
+}
+
 /// A command that prepares a node, or joins it to its cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SetupCommand {

@@ -42,7 +42,7 @@ pub use check_result::CheckResult;
 pub use client::{
     Client, ClientConfig, Future, HealthProbe, Membership, NeverPaused, NodeRole, NodeStatus, PauseGate, SharedState,
 };
-pub use cluster::{Cluster, Host, Layout, SetupCommand, Sizes};
+pub use cluster::{Cluster, Host, Layout, SetupCommand, Sizes, StartAction, StartTask};
 pub use fault_settings::{FaultSettings, FaultTarget, FaultTrigger};
 pub use finished_run::{Check, DamagedNode, FinishedRun, Violation};
 pub use hosts::{HostCommands, Hosts};

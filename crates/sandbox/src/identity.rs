@@ -22,8 +22,15 @@ use crate::Sandbox;
 const FIRST_ID: u32 = 20_000;
 
 /// Lets all processes in the sandbox resolve the names of these nodes. `folder` is for a temporary mount.
-pub(crate) fn add_host_names(nodes: impl Iterator<Item = NodeId>, folder: &Path) -> io::Result<()> {
-    let lines: Vec<String> = nodes.map(|node| format!("{} {node}\n", Sandbox::address(node))).collect();
+pub(crate) fn add_host_names(names: &[(NodeId, String)], folder: &Path) -> io::Result<()> {
+    let is_name = |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+    if let Some((_, name)) = names.iter().find(|(_, name)| !is_name(name)) {
+        return Err(io::Error::other(format!("{name:?} is not a host name")));
+    }
+    if names.is_empty() {
+        return Ok(());
+    }
+    let lines: Vec<String> = names.iter().map(|(node, name)| format!("{} {name}\n", Sandbox::address(*node))).collect();
     match prepend("/etc/hosts", &lines.concat(), folder) {
         // On a machine without this file, only addresses work.
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

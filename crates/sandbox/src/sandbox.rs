@@ -72,7 +72,7 @@ impl Sandbox {
             inside.tools.iptables.hook(&namespace).map_err(|error| SandboxError::Iptables { error })?;
             built.insert(node, Node::new(node, folder.join(node.to_string()), namespace, exits.clone())?);
         }
-        add_host_names(NodeId::all(nodes), folder).map_err(SandboxError::io("give the nodes their host names"))?;
+        Self::add_host_names(&Vec::from_iter(NodeId::all(nodes).map(|node| (node, node.to_string()))), folder)?;
         let iptables = inside.tools.iptables.clone();
         Ok((
             Self {
@@ -84,6 +84,11 @@ impl Sandbox {
             },
             exits_out,
         ))
+    }
+
+    /// Lets processes that start from now on resolve these names. `folder` is for a temporary mount.
+    pub fn add_host_names(names: &[(NodeId, String)], folder: &Path) -> Result<(), SandboxError> {
+        add_host_names(names, folder).map_err(SandboxError::io("give the nodes their host names"))
     }
 
     /// Moves the address [`client_address_for`] a node to a host of its own, for client programs that can't choose their address.

@@ -1,9 +1,11 @@
 //! `rashomon init`: creates a folder with a small server, a client and their description, as a start for testing your
 //! own server.
 
+mod compose;
+
 use std::fs::{self, File};
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context, anyhow};
@@ -15,7 +17,11 @@ use rashomon_plan::quote;
 #[derive(Args)]
 pub(crate) struct InitArgs {
     /// Folder to create; its name becomes the name of the system
-    folder: PathBuf,
+    #[arg(required_unless_present = "from")]
+    folder: Option<PathBuf>,
+    /// Describe the services of this compose file instead of an example [default folder: that of the file]
+    #[arg(long, value_name = "FILE", conflicts_with = "language")]
+    from: Option<PathBuf>,
     /// Language of the client program; `http` needs no program, only a TOML file
     #[arg(long, value_enum, default_value_t = Language::Python)]
     language: Language,
@@ -63,7 +69,10 @@ impl Language {
 
 /// Writes the files, and prints the command for the first test. Existing files are never changed.
 pub(crate) fn run(args: &InitArgs) -> Result<ExitCode, Failure> {
-    let folder = &args.folder;
+    if let Some(file) = &args.from {
+        return compose::run(file, args.folder.as_deref());
+    }
+    let folder = &args.folder.clone().unwrap_or_default();
     let name = folder.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let is_name = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
     if !name.starts_with(|c: char| c.is_ascii_lowercase()) || !name.chars().all(is_name) {
@@ -74,6 +83,15 @@ pub(crate) fn run(args: &InitArgs) -> Result<ExitCode, Failure> {
     let toml = format!("{name}.toml");
     let mut files = vec![(toml.as_str(), description.as_str())];
     files.extend(others);
+    create(folder, &files)?;
+    let path = folder.join(&toml);
+    outln!("\n`command` in {toml} starts the server. `--set bug=lost-writes --nemesis kill` shows a failure.");
+    outln!("\nRun the first test:\n\n  rashomon test {} --time-limit 10s", quote(&path.to_string_lossy()));
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Writes files, each with its name and content, unless one of them exists.
+fn create(folder: &Path, files: &[(&str, &str)]) -> Result<(), Failure> {
     if let Some((existing, _)) = files.iter().find(|(file, _)| folder.join(file).symlink_metadata().is_ok()) {
         let path = folder.join(existing);
         return Err(Failure::Input(anyhow!("{} exists already: choose another folder", path.display())));
@@ -87,8 +105,5 @@ pub(crate) fn run(args: &InitArgs) -> Result<ExitCode, Failure> {
         write().with_context(|| format!("writing {}", path.display())).map_err(Failure::Internal)?;
         outln!("created {}", path.display());
     }
-    let path = folder.join(&toml);
-    outln!("\n`command` in {toml} starts the server. `--set bug=lost-writes --nemesis kill` shows a failure.");
-    outln!("\nRun the first test:\n\n  rashomon test {} --time-limit 10s", quote(&path.to_string_lossy()));
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }

@@ -16,7 +16,7 @@ use crate::template::{NodeValues, Template, fill, within_limits};
 use crate::{NativeProtocol, Protocol};
 
 /// The largest number of nodes in a sandbox.
-const MAX_NODES: u16 = 9;
+pub(super) const MAX_NODES: u16 = 9;
 /// The longest time limit: a day.
 const MAX_SECONDS: u64 = 86_400;
 

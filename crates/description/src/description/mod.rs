@@ -4,6 +4,7 @@
 //! can be repeated without the file.
 
 mod check;
+pub mod compose;
 mod container;
 mod defaults;
 mod effects;
@@ -116,6 +117,15 @@ pub struct Description {
     /// The size of a run, if the command line does not choose it.
     #[serde(default, skip_serializing_if = "Defaults::is_empty")]
     pub defaults: Defaults,
+    /// The path of a compose file, relative to the TOML file. Its services are the nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compose: Option<String>,
+    /// Changes to the services of the compose file, by name; always empty once that is read.
+    #[serde(default, skip_serializing)]
+    services: BTreeMap<String, compose::ServiceOptions>,
+    /// The result of reading the compose file, besides roles and processes. Never part of a file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) composed: Option<compose::Composed>,
     /// The groups of nodes; none if all nodes are alike.
     #[serde(default, rename = "role", skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<Role>,
@@ -183,6 +193,9 @@ impl Description {
         let mut description: Self = toml::from_str(text).map_err(|error| malformed(error.to_string().trim().into()))?;
         if description.folder.is_some() {
             return Err(malformed("folder can't be set: it is the folder of the file".into()));
+        }
+        if description.composed.is_some() {
+            return Err(malformed("composed can't be set: use compose".into()));
         }
         let single = Process {
             command: take(&mut description.command),

@@ -76,6 +76,9 @@ pub struct Process {
     /// Templates of what is mounted in the container: `SOURCE:/path[:ro]` or `/path`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<String>,
+    /// Templates of folders in the container that are in memory, and empty at each start.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tmpfs: Vec<String>,
     /// Environment variables; the values are templates.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,

@@ -13,7 +13,7 @@ pub struct Role {
     /// The number of its nodes; if left out, all that the other roles don't need.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub nodes: Option<u16>,
-    /// Replaces the `port` of the description.
+    /// Replaces the `port` of the description; 0 if its nodes have no clients and open no port.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port: Option<u16>,
     /// Replaces the `ready` of the description.
@@ -89,7 +89,7 @@ impl Description {
         if self.roles.is_empty() {
             return Ok(());
         }
-        for (index, Role { name, nodes, port, .. }) in self.roles.iter().enumerate() {
+        for (index, Role { name, nodes, port, clients, .. }) in self.roles.iter().enumerate() {
             let is_name = name.starts_with(|c: char| c.is_ascii_lowercase())
                 && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_');
             let is_taken = rashomon_plan::FaultTarget::NAMES.contains(&name.as_str())
@@ -99,7 +99,7 @@ impl Description {
                     "a role is named {name:?}: use a new name of lower-case letters, digits and underscores, that --fault-target does not have already"
                 ));
             }
-            if [*nodes, *port].contains(&Some(0)) {
+            if *nodes == Some(0) || *clients && *port == Some(0) {
                 return Err(format!("the role {name} has 0 as its nodes or port: use at least 1"));
             }
         }

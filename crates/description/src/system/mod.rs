@@ -1,6 +1,7 @@
 //! A described system as a system under test.
 
 mod administration;
+mod compose;
 mod remarks;
 mod start;
 
@@ -15,7 +16,8 @@ use rashomon_nemesis::FaultKind;
 use rashomon_plan::{
     Abilities, Client, ClientConfig, ClientSource, Cluster, Configuration, Definition, Environment, FinalReads,
     FinishedRun, Guarantees, Health, HealthProbe, Host, Installation, Layout, LockSettings, Plan, Setting, SettingKind,
-    Settings, Setup, SetupCommand, Sizes, System, SystemError, SystemInfo, parse_duration, quote, version_in,
+    Settings, Setup, SetupCommand, Sizes, StartTask, System, SystemError, SystemInfo, parse_duration, quote,
+    version_in,
 };
 use rashomon_report::{Remark, VerdictFile};
 use rashomon_sandbox::NodeCommand;
@@ -394,6 +396,14 @@ impl Setup for DescribedSystem {
         Ok(commands)
     }
 
+    fn host_names(&self, plan: &Plan) -> Vec<(NodeId, String)> {
+        self.service_names(plan)
+    }
+
+    fn start_tasks(&self, cluster: &Cluster<'_>) -> Result<Vec<StartTask>, SystemError> {
+        self.service_tasks(cluster)
+    }
+
     fn first_node_url(&self, cluster: &Cluster<'_>) -> Result<Option<String>, SystemError> {
         Ok(self.template(cluster, &cluster.hosts[0])?.first_answers_at()?)
     }
@@ -411,6 +421,10 @@ impl Definition for DescribedSystem {
 
     fn argument(&self) -> &str {
         &self.argument
+    }
+
+    fn notices(&self) -> Vec<String> {
+        self.description.compose_summary()
     }
 
     fn foreign_effects(&self) -> Vec<String> {

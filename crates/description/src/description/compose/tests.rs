@@ -1,0 +1,129 @@
+use std::fs;
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::template::fill;
+
+/// Loads a description with this compose file. `files` has more files, or more lines for `x.toml`.
+fn load(compose: &str, files: &[(&str, &str)]) -> Result<Description, String> {
+    let folder = tempfile::tempdir().unwrap();
+    let head = "name = 'x'\ncompose = 'compose.yaml'\nport = 80\nprotocol = 'native'\nworkloads = ['register']\n";
+    for (name, content) in [("compose.yaml", compose), ("x.toml", "")].iter().chain(files) {
+        fs::write(folder.path().join(name), format!("{}{content}", if *name == "x.toml" { head } else { "" })).unwrap();
+    }
+    let system = crate::test_config::catalog().find(folder.path().join("x.toml").to_str().unwrap());
+    system.map(|system| system.description().clone()).map_err(|error| error.to_string())
+}
+
+/// The command and the environment of the first process, in a run with these settings.
+fn filled(description: &Description, chosen: &[(&str, &str)]) -> Value {
+    let defaults = description.default_settings().unwrap();
+    let settings = chosen.iter().fold(defaults, |settings, (name, value)| settings.with(name, value));
+    let fill = |template: &String| fill(template, &minijinja::context! { settings }).unwrap();
+    let Process { command, environment, .. } = &description.processes[0];
+    let environment: BTreeMap<_, _> = environment.iter().map(|(name, value)| (name, fill(value))).collect();
+    json!({ "command": command.iter().map(fill).collect::<Vec<_>>(), "environment": environment })
+}
+
+#[test]
+fn variables_have_the_values_of_docker_compose_and_are_settings() {
+    let compose = r#"
+        x-base: &base { image: "a:${TAG:-1}" }
+        x-more: &more { <<: *base, env_file: [app.env, { path: missing.env, required: false }] }
+        services:
+          app:
+            <<: *more
+            command: serve --mode=${MODE:-fast} $FLAGS --bind '{{ GetInterfaceIP "eth0" }}' "" $$HOME
+            environment: [A=$ONE, "B=${EMPTY-x}${EMPTY:-y}", "C=${NO:-${ONE}}${ONE:+z}${NO:+z}", TWO, NO, "D=${BUG:-none}"]
+    "#;
+    let env = ("app.env", "# A comment\nA=replaced\nexport E='$ONE'\nF=\"a\\n${ONE}\n\" # Two lines\nG=$E$ONE # c\n");
+    let description = load(compose, &[(".env", "ONE=1\nTWO=${ONE}2\nEMPTY=\nFLAGS=-a -b"), env]).unwrap();
+    let expected = json!({
+        "command": ["serve", "--mode=fast", "-a", "-b", "--bind", "{{ GetInterfaceIP \"eth0\" }}", "", "$HOME"],
+        "environment": { "A": "1", "B": "y", "C": "1z", "D": "none", "E": "$ONE", "F": "a\n1\n", "G": "$ONE1", "TWO": "12" },
+    });
+    assert_eq!(filled(&description, &[]), expected);
+    let changed = filled(&description, &[("MODE", "safe"), ("BUG", "{{ x }} y")]);
+    assert_eq!((&changed["command"][1], &changed["environment"]["D"]), (&json!("--mode=safe"), &json!("{{ x }} y")));
+    // `--set` must reject what it can't change.
+    assert_eq!(description.settings["TAG"].values, ["1"]);
+    let tagged = load(compose, &[env, ("x.toml", "[settings]\nTAG = { default = '2' }")]).unwrap();
+    assert_eq!(tagged.processes[0].image.as_deref(), Some("a:2"));
+}
+
+#[test]
+fn services_become_nodes_and_every_ignored_key_is_reported() {
+    let compose = "
+        name: shop
+        services:
+          web-1: { build: ., ports: ['127.0.0.1:8080:80/tcp'], image: w, depends_on: [migrate], cap_add: [NET_ADMIN] }
+          web-2: { image: w, deploy: { replicas: 2, resources: { limits: { cpus: 1 } } }, volumes: ['data:/d'] }
+          worker: { image: w, ports: [{ target: 80, protocol: udp, mode: host }] }
+          migrate: { build: { context: . }, depends_on: { worker: { condition: service_healthy, restart: true } } }
+          debug: { image: d, profiles: [tools], privileged: true }
+        volumes: { data: { driver: local } }
+        networks: { back: }
+    ";
+    let summary = load(compose, &[]).unwrap().compose_summary();
+    let expected = [
+        "services of compose.yaml: web-2 (n1, n2; clients use port 80), worker (n3), migrate (once, on n1), web-1 (n4; clients use port 80)",
+        "  services.web-1.build: ignored: the image w is used; build it first with `docker compose build`",
+        "  services.migrate.build: ignored: the image shop-migrate is used; build it first with `docker compose build`",
+        "  services.debug: ignored: its profile is not active",
+        "  volumes.data: not shared; each node has its own",
+        "  ignored keys: services.web-1.cap_add, services.web-2.deploy.resources, services.worker.ports[0].mode, \
+         services.migrate.depends_on.worker.restart, volumes.data.driver, networks",
+    ];
+    assert_eq!(summary, expected);
+    let changes =
+        "[services]\ndebug = { replicas = 1, clients = true, port = 9 }\nweb-2.replicas = 0\nweb-1.clients = false";
+    let summary = load(compose, &[("x.toml", changes)]).unwrap().compose_summary();
+    assert!(
+        summary[0].ends_with("worker (n1), migrate (once, on n1), web-1 (n2), debug (n3; clients use port 9)"),
+        "{summary:?}"
+    );
+}
+
+#[test]
+fn a_wrong_compose_file_is_explained() {
+    let nested = format!("a: {{ image: '{}' }}", "${A:-".repeat(5000) + &"}".repeat(5000));
+    for (services, expected) in [
+        ("a: { image: a, depends_on: [b] }", "services.a.depends_on: there is no service b"),
+        ("a: { image: a, depends_on: [b] }, b: { image: b, depends_on: [a] }", "depends_on leads to a cycle"),
+        ("a: { image: '${TAG:?the version}' }", "services.a.image: the variable TAG is required (the version)"),
+        ("a: { image: a, command: '${' }", "services.a.command: `${` has no `}`"),
+        ("a: { image: a, command: \"'\" }", "a quote is not closed"),
+        ("a: { image: a, env_file: no.env }", "services.a.env_file: can't read"),
+        ("a: { image: a, scale: 10 }", "need 10 nodes"),
+        ("a: { image: a, ports: [81] }", "no service lists the port 80"),
+        ("a: { extends: b }", "services.a.extends: this is not supported"),
+        ("a: {}", "services.a: there is no image"),
+        ("a: [", "line 1"),
+        (&nested, "has no `}`"),
+    ] {
+        let error = load(&format!("services: {{ {services} }}"), &[]).unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test] // ORACLE
+fn dump() {
+    let Ok(list) = fs::read_to_string("/tmp/compose/list") else { return };
+    let mut out = String::new();
+    for path in list.lines() {
+        let value = match ComposeFile::read(Path::new(path)) {
+            Err(e) => json!({"path": path, "errors": [e.to_string()]}),
+            Ok(f) => {
+                let settings: BTreeMap<_, _> = f.settings.iter().map(|(n, s)| (n, &s.default)).collect();
+                let fill =
+                    |t: &String| fill(t, &minijinja::context! { settings }).unwrap_or_else(|e| format!("ERR {e}"));
+                let all = |l: &Vec<String>| l.iter().map(fill).collect::<Vec<_>>();
+                let services: BTreeMap<_, _> = f.definitions.iter().map(|d| { let p = &d.process; (&d.service.name, json!({"image": p.image, "command": all(&p.command), "entrypoint": p.entrypoint.as_ref().map(all), "user": p.user.as_ref().map(fill), "environment": p.environment.iter().map(|(n, v)| (n, fill(v))).collect::<BTreeMap<_, _>>(), "ports": d.ports, "volumes": all(&p.volumes), "health": d.service.health_check.as_ref().map(all), "depends_on": d.service.depends_on, "replicas": d.replicas}))}).collect();
+                json!({"path": path, "errors": f.errors, "services": services, "port": f.likely_port()})
+            }
+        };
+        out += &format!("{value}\n");
+    }
+    fs::write("/tmp/compose/dump", out).unwrap();
+}

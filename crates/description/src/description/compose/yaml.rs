@@ -1,0 +1,155 @@
+//! A YAML document that remembers which keys were read, so that no key is ignored without a report.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::fmt::Display;
+
+use yaml_serde::Value;
+
+use super::variables::{Text, Variables};
+
+pub(super) struct Document {
+    root: Value,
+    pub(super) variables: RefCell<Variables>,
+    read: RefCell<BTreeSet<String>>,
+    pub(super) notices: RefCell<Vec<String>>,
+    pub(super) errors: RefCell<Vec<String>>,
+}
+
+/// A value in the document; null if its key is missing.
+#[derive(Clone)]
+pub(super) struct Entry<'a> {
+    pub(super) document: &'a Document,
+    /// For example `services.db.ports[0]`.
+    path: String,
+    pub(super) value: &'a Value,
+}
+
+impl Document {
+    pub(super) fn parse(text: &str, variables: Variables) -> Result<Self, yaml_serde::Error> {
+        let (mut root, mut before) = (yaml_serde::from_str::<Value>(text)?, Value::Null);
+        // A merged mapping may have a merge key itself.
+        while root != before {
+            before = root.clone();
+            root.apply_merge()?;
+        }
+        let (read, notices, errors) = Default::default();
+        Ok(Self { root, variables: variables.into(), read, notices, errors })
+    }
+
+    pub(super) fn root(&self) -> Entry<'_> {
+        Entry { document: self, path: String::new(), value: &self.root }
+    }
+}
+
+fn scalar(value: &Value) -> Option<String> {
+    match value {
+        Value::String(text) => Some(text.clone()),
+        Value::Number(number) => Some(number.to_string()),
+        Value::Bool(flag) => Some(flag.to_string()),
+        _ => None,
+    }
+}
+
+impl<'a> Entry<'a> {
+    fn child(&self, key: &str, value: &'a Value) -> Self {
+        let dot = if self.path.is_empty() || key.starts_with('[') { "" } else { "." };
+        Self { document: self.document, path: format!("{}{dot}{key}", self.path), value }
+    }
+
+    fn children(&self) -> Vec<(String, Self)> {
+        let with_key = |key: String, value| (key.clone(), self.child(&key, value));
+        match self.value {
+            Value::Mapping(map) => map.iter().map(|(key, v)| with_key(scalar(key).unwrap_or_default(), v)).collect(),
+            Value::Sequence(list) => list.iter().enumerate().map(|(i, v)| with_key(format!("[{i}]"), v)).collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    fn mark_read(self) -> Self {
+        self.document.read.borrow_mut().insert(self.path.clone());
+        self
+    }
+
+    pub(super) fn get(&self, key: &str) -> Self {
+        self.child(key, self.value.get(key).unwrap_or(&Value::Null)).mark_read()
+    }
+
+    /// The items of a list, or the value as the only item.
+    pub(super) fn items(&self) -> Vec<Self> {
+        match self.value {
+            Value::Null => Vec::new(),
+            Value::Sequence(_) => self.children().into_iter().map(|(_, item)| item.mark_read()).collect(),
+            _ => vec![self.clone()],
+        }
+    }
+
+    /// The keys and values of a mapping. A list of names is a mapping without values.
+    pub(super) fn entries(&self) -> Vec<(String, Self)> {
+        if self.value.is_mapping() {
+            return self.children().into_iter().map(|(key, entry)| (key, entry.mark_read())).collect();
+        }
+        self.items()
+            .into_iter()
+            .filter_map(|item| Some((item.string()?, Self { value: &Value::Null, ..item })))
+            .collect()
+    }
+
+    /// The value of `key` in the long syntax, or the whole value in the short one.
+    pub(super) fn short_or(&self, key: &str) -> Self {
+        if self.value.is_mapping() { self.get(key) } else { self.clone() }
+    }
+
+    /// A text whose variables `--set` can change.
+    pub(super) fn text(&self) -> Option<Text> {
+        let Some(raw) = scalar(self.value) else {
+            if !self.value.is_null() {
+                self.error("expected a text");
+            }
+            return None;
+        };
+        self.document.variables.borrow_mut().interpolate(&raw).map_err(|problem| self.error(problem)).ok()
+    }
+
+    /// A text that is needed now, before the settings of a run are known.
+    pub(super) fn string(&self) -> Option<String> {
+        self.text().map(|text| self.document.variables.borrow_mut().fix(&text))
+    }
+
+    pub(super) fn template(&self) -> Option<String> {
+        self.text().map(|text| self.document.variables.borrow().template(&text))
+    }
+
+    /// The templates of a command: a list, or a text that is split like in a shell.
+    pub(super) fn command(&self) -> Option<Vec<String>> {
+        if self.value.is_sequence() {
+            return Some(self.items().iter().filter_map(Self::template).collect());
+        }
+        let text = self.text()?;
+        self.document.variables.borrow_mut().split(&text).map_err(|problem| self.error(problem)).ok()
+    }
+
+    pub(super) fn error(&self, problem: impl Display) {
+        self.document.errors.borrow_mut().push(format!("{}: {problem}", self.path));
+    }
+
+    pub(super) fn notice(&self, text: impl Display) {
+        self.document.notices.borrow_mut().push(format!("{}: {text}", self.path));
+    }
+
+    /// Reports this entry as a whole, instead of its keys.
+    pub(super) fn ignore(&self, reason: impl Display) {
+        self.notice(format!("ignored: {reason}"));
+        let mut rest = self.children();
+        while let Some((_, entry)) = rest.pop() {
+            rest.extend(entry.mark_read().children());
+        }
+    }
+
+    /// The paths of the keys below this entry that were never read. Keys with `x-` only hold anchors.
+    pub(super) fn unread(&self) -> Vec<String> {
+        let children = self.children().into_iter().filter(|(key, _)| !key.starts_with("x-"));
+        let is_read = |entry: &Self| self.document.read.borrow().contains(&entry.path);
+        children.flat_map(|(_, entry)| if is_read(&entry) { entry.unread() } else { vec![entry.path] }).collect()
+    }
+}

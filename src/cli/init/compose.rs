@@ -1,0 +1,75 @@
+//! `rashomon init --from compose.yaml`: writes a description that refers to a compose file.
+
+use std::path::{self, Path};
+use std::process::ExitCode;
+
+use anyhow::anyhow;
+use rashomon_description::description::compose::ComposeFile;
+use rashomon_plan::quote;
+
+use super::{Failure, create};
+use crate::systems::CATALOG;
+
+/// The protocols that need no requests, with their default port and a workload.
+const PROTOCOLS: [(u16, &str, &str); 5] = [
+    (2181, "zookeeper", "register"),
+    (2379, "etcd", "register"),
+    (3306, "mysql", "append-txn"),
+    (5432, "postgres", "append-txn"),
+    (6379, "redis", "register"),
+];
+const HTTP: &str = r#"
+# Replace these by the requests of your API.
+[http]
+read = "GET /kv/{{ key }}"
+write = "PUT /kv/{{ key }}"
+"#;
+
+/// Writes the description into `folder`, by default that of the compose file.
+pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<ExitCode, Failure> {
+    let file = ComposeFile::read(compose).map_err(|error| Failure::Input(error.into()))?;
+    let folder = folder.or(compose.parent()).unwrap_or(Path::new(""));
+    let absolute =
+        |path: &Path| path::absolute(Path::new(".").join(path)).map_err(|error| Failure::Input(error.into()));
+    let (from, to) = (absolute(folder)?, absolute(compose)?);
+    let name = from.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+    let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+    let name = if name.starts_with(|c: char| c.is_ascii_lowercase()) { name } else { format!("system-{name}") };
+
+    let port = file.likely_port();
+    let known = PROTOCOLS.iter().find(|(default, ..)| Some(*default) == port);
+    let (protocol, workload, requests) =
+        known.map_or(("http", "register", HTTP), |(_, name, workload)| (name, workload, ""));
+    let hint = match port {
+        Some(_) => "Clients use the services that have this port in `ports` or `expose`.",
+        None => "No service lists a port: write the one that clients use.",
+    };
+    let (reference, port) = (serde_json::Value::from(relative(&from, &to)), port.unwrap_or(8080));
+    let text = format!(
+        "name = \"{name}\"\ncompose = {reference}\n# {hint}\nport = {port}\nprotocol = \"{protocol}\"\nworkloads = [\"{workload}\"]\n{requests}"
+    );
+    let toml = format!("{name}.toml");
+    create(folder, &[(&toml, &text)])?;
+
+    let path = folder.join(&toml).to_string_lossy().into_owned();
+    let system =
+        CATALOG.find(&path).map_err(|error| Failure::Input(anyhow!("{error}\nFix that before the first test.")))?;
+    outln!("\n{}", system.description().compose_summary().join("\n"));
+    let next = if requests.is_empty() {
+        "Run the first test"
+    } else {
+        "Write your requests into [http]. Then run the first test"
+    };
+    outln!("\n{next}:\n\n  rashomon test {} --time-limit 10s", quote(&path));
+    Ok(ExitCode::SUCCESS)
+}
+
+/// The path of a file as seen from a folder. Both are absolute.
+fn relative(folder: &Path, file: &Path) -> String {
+    let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.into());
+    let (folder, file) = (real(folder), real(file.parent().unwrap_or(file)).join(file.file_name().unwrap_or_default()));
+    let from_ancestor = |(up, ancestor): (usize, &Path)| {
+        Some(format!("{}{}", "../".repeat(up), file.strip_prefix(ancestor).ok()?.display()))
+    };
+    folder.ancestors().enumerate().find_map(from_ancestor).unwrap_or_else(|| file.display().to_string())
+}
