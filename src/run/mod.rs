@@ -23,7 +23,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use jiff::Timestamp;
 use rashomon_clients::{Nodes, Stop, WorkloadRun};
-use rashomon_history::read_history;
+use rashomon_history::{History, HistoryError, read_history};
 use rashomon_plan::{CheckResult, DamagedNode, FinishedRun, Plan};
 use rashomon_report::VerdictFile;
 use rashomon_sandbox::Inside;
@@ -135,7 +135,11 @@ async fn run_through(
     progress.phase("check");
     // The verdict and the report quote the history and the logs.
     folder.mask_secrets(1);
-    let history = read_history(&folder.history()).context("reading back what was recorded")?;
+    let history = match read_history(&folder.history()) {
+        // The verdict reports why no operation was sent.
+        Err(HistoryError::Empty { .. }) if harness_error.is_some() => History::default(),
+        history => history.context("reading back what was recorded")?,
+    };
     let is_disk_full = server_checks::is_disk_full(folder, &exits, harness_error.as_ref());
     let server_checks = [
         server_checks::check_crashes_and_recovery(plan, &exits, not_recovered.as_ref(), is_interrupted)

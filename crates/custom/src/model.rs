@@ -4,13 +4,23 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
 
-use rashomon_checker::catalog::{Checked, ModelError, Parameters, check_custom};
+use rashomon_checker::catalog::{Checked, ModelError, ModelReport, Parameters, check_custom};
 use rashomon_checker::models::HistoryModel;
-use rashomon_checker::{Model, ObjectKey, Options};
+use rashomon_checker::{Model, ObjectKey, Options, Report, Verdict};
 use rashomon_history::{Call, Operation, Outcome, Returned};
 
 use crate::program::{Launcher, Program, ProgramError};
 use crate::steps::{Step, Steps, TextId};
+
+/// Repeating the steps may take this fraction of the time budget in addition: 1/3.
+const REPEAT_FRACTION: u32 = 3;
+/// What would help if a budget runs out.
+const HELP: [&str; 4] = [
+    "fewer operations on each key (operations_per_key)",
+    "fewer clients, or fewer unknown outcomes",
+    "reads = true for each operation that changes nothing",
+    "`rashomon check` with a larger --time-budget",
+];
 
 /// Checks a history against the model program `argv`, key by key. If a call has no key, the whole history is one object.
 ///
@@ -42,8 +52,10 @@ pub fn check_with_program(
     if let Some(error) = model.error.get() {
         return Err(error.clone().into());
     }
-    if checked.is_broken().is_some() {
-        model.steps().repeat(start()?, options.time_budget.map(|budget| Instant::now() + budget))?;
+    if let ModelReport::Linearizability(Report { verdict: Verdict::Unknown { help, .. }, .. }) = &mut checked.result {
+        *help = HELP.map(Into::into).into();
+    } else {
+        model.steps().repeat(start()?, options.time_budget.map(|budget| Instant::now() + budget / REPEAT_FRACTION))?;
     }
     if accepts_everything {
         return Err(ModelError::Program(format!(

@@ -41,7 +41,8 @@ fn a_register_in_python_agrees_with_porcupine() {
     let text = fs::read_to_string(&expected).unwrap();
     let rows = text.lines().skip(1).map(|line| Vec::from_iter(line.split('\t')));
     // `make bench` checks all of them.
-    let rows = Vec::from_iter(rows.filter(|row| row[0].starts_with("jepsen/etcd_00") || row[0].contains("c10")));
+    let rows =
+        Vec::from_iter(rows.filter(|row| row[0].starts_with("jepsen/etcd_00") || row[0].ends_with("c10-bad.txt")));
     assert!(rows.iter().any(|row| row[2] == "valid") && rows.iter().any(|row| row[2] == "invalid"));
     let mut command = rashomon(&["check", "--json", "--model-command", REGISTER]);
     let results = results(&command.args(rows.iter().map(|row| folder.join(row[0]))).finish());

@@ -163,7 +163,7 @@ def main() -> None:
     responses = os.fdopen(os.dup(1), "w", encoding="utf-8")
     os.dup2(2, 1)
     sys.stdout = sys.stderr
-    for line in sys.stdin.buffer:
+    for line in open(0, encoding="utf-8"):
         request = json.loads(line)
         responses.write(json.dumps(_HANDLERS[request["type"]](request)) + "\n")
         responses.flush()
@@ -224,7 +224,7 @@ def _outcome(field: str, run: Callable[[], Any]) -> dict[str, Any]:
 
 
 def _init(_: dict[str, Any]) -> dict[str, Any]:
-    return _states([_find(_registered, "model", "model(initial=...)")[0]])
+    return {"states": [_copy(_find(_registered, "model", "model(initial=...)")[0])]}
 
 
 def _step(request: dict[str, Any]) -> dict[str, Any]:
@@ -232,18 +232,20 @@ def _step(request: dict[str, Any]) -> dict[str, Any]:
     try:
         after = _registered["model"][1](request["state"], Operation(request))
         for state in after if isinstance(after, GeneratorType) else [after]:
-            states += _states([state])["states"]
+            states.append(_copy(state))
     except Illegal as error:
         return {"states": states, "error": str(error) or None}
     return {"states": states}
 
 
-def _states(states: list[Any]) -> dict[str, Any]:
+def _copy(state: Any) -> Any:
+    if state is None or type(state) in (int, str):
+        return state
     # JSON would silently turn the key 3 into "3", and a tuple into a list. The next step would not find them.
-    copy = json.loads(json.dumps(states))
-    if copy != states:
-        raise TypeError(f"the state {states[0]!r} is not JSON: use lists instead of tuples, and only strings as keys")
-    return {"states": copy}
+    copy = json.loads(json.dumps(state))
+    if copy != state:
+        raise TypeError(f"the state {state!r} is not JSON: use lists instead of tuples, and only strings as keys")
+    return copy
 
 
 def _start(request: dict[str, Any]) -> dict[str, Any]:

@@ -16,7 +16,7 @@ use crate::template::{NodeValues, Template, fill, within_limits};
 use crate::{NativeProtocol, Protocol};
 
 /// The largest number of nodes in a sandbox.
-const MAX_NODES: u16 = 9;
+pub(super) const MAX_NODES: u16 = 9;
 /// The longest time limit: a day.
 const MAX_SECONDS: u64 = 86_400;
 
@@ -33,6 +33,7 @@ impl Description {
         self.check_workloads()?;
         self.check_roles()?;
         self.check_faults()?;
+        self.check_containers()?;
         self.defaults.apply(Sizes::default())?;
         let is_user = |user: &str| {
             user.starts_with(|c: char| c.is_ascii_lowercase()) && user.chars().all(|c| is_name(c) || c == '_')
@@ -150,6 +151,10 @@ impl Description {
     /// Finds a command that names a file in `folder`, that of the TOML file, without `./`. Nodes run in folders of their
     /// own, so they would not find it.
     pub(crate) fn check_commands(&self, folder: &Path) -> Result<(), String> {
+        if self.has_images() {
+            // The names may be those of files in an image.
+            return Ok(());
+        }
         let processes = self.processes.iter().map(|process| &process.command);
         let fault_steps = self.fault_steps();
         let steps = self

@@ -4,6 +4,8 @@
 //! can be repeated without the file.
 
 mod check;
+pub mod compose;
+mod container;
 mod defaults;
 mod effects;
 mod faults;
@@ -17,6 +19,7 @@ mod workloads;
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
+use std::mem::take;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -28,6 +31,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::rules::{GuardRule, InvariantRule};
 use crate::{Protocol, logs};
+pub(crate) use container::{Volume, VolumeSource, is_host_path};
 pub use defaults::Defaults;
 pub use faults::{CustomFault, Membership};
 pub use install::{Install, Version};
@@ -113,7 +117,7 @@ pub struct Description {
     /// that the commands name as `$NAME`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pass_environment: Vec<String>,
-    /// The user that servers and their steps see themselves as [default: root].
+    /// The user that servers and their steps see themselves as [default: root, or the user of the image].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
     /// A template of the level that the system promises with the settings of a run; the strongest one if it is empty.
@@ -125,6 +129,15 @@ pub struct Description {
     /// The size of a run, if the command line does not choose it.
     #[serde(default, skip_serializing_if = "Defaults::is_empty")]
     pub defaults: Defaults,
+    /// The path of a compose file, relative to the TOML file. Its services are the nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compose: Option<String>,
+    /// Changes to the services of the compose file, by name; always empty once that is read.
+    #[serde(default, skip_serializing)]
+    services: BTreeMap<String, compose::ServiceOptions>,
+    /// The result of reading the compose file, besides roles and processes. Never part of a file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) composed: Option<compose::Composed>,
     /// The groups of nodes; none if all nodes are alike.
     #[serde(default, rename = "role", skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<Role>,
@@ -155,6 +168,17 @@ pub struct Description {
     /// Short for a single process in a file; always empty afterwards.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "parts::command_line")]
     command: Vec<String>,
+    /// Like `command`, these are short for the fields of a single process.
+    #[serde(default, skip_serializing)]
+    image: Option<String>,
+    #[serde(default, skip_serializing)]
+    entrypoint: Option<Vec<String>>,
+    #[serde(default, skip_serializing)]
+    workdir: Option<String>,
+    #[serde(default, skip_serializing)]
+    volumes: Vec<String>,
+    #[serde(default, skip_serializing)]
+    environment: BTreeMap<String, String>,
     /// The processes of a node.
     #[serde(default, rename = "process")]
     pub processes: Vec<Process>,
@@ -182,12 +206,26 @@ impl Description {
         if description.folder.is_some() {
             return Err(malformed("folder can't be set: it is the folder of the file".into()));
         }
-        let command = std::mem::take(&mut description.command);
-        if !command.is_empty() {
+        if description.composed.is_some() {
+            return Err(malformed("composed can't be set: use compose".into()));
+        }
+        let single = Process {
+            command: take(&mut description.command),
+            environment: take(&mut description.environment),
+            user: description.user.take_if(|_| description.image.is_some()),
+            image: description.image.take(),
+            entrypoint: description.entrypoint.take(),
+            workdir: description.workdir.take(),
+            volumes: take(&mut description.volumes),
+            ..Process::default()
+        };
+        if single != Process::default() {
             if !description.processes.is_empty() {
-                return Err(malformed("there is both a command and a [[process]]: use one of them".into()));
+                let field =
+                    if single.command.is_empty() { "a field of a process, such as image," } else { "a command" };
+                return Err(malformed(format!("there is both {field} and a [[process]]: use one of them")));
             }
-            description.processes.push(Process { command, ..Process::default() });
+            description.processes.push(single);
         }
         description.list_custom_workloads();
         description.fit_nodes_to_roles();
