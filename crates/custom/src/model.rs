@@ -1,12 +1,13 @@
 //! Checks a history against a model that is a program.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
 
 use rashomon_checker::catalog::{Checked, ModelError, ModelReport, Parameters, check_custom};
 use rashomon_checker::models::HistoryModel;
-use rashomon_checker::{Model, ObjectKey, Options, Report, Verdict};
+use rashomon_checker::{Model, ObjectKey, Options, Verdict, Witness};
 use rashomon_history::{Call, Operation, Outcome, Returned};
 
 use crate::program::{Launcher, Program, ProgramError};
@@ -52,9 +53,14 @@ pub fn check_with_program(
     if let Some(error) = model.error.get() {
         return Err(error.clone().into());
     }
-    if let ModelReport::Linearizability(Report { verdict: Verdict::Unknown { help, .. }, .. }) = &mut checked.result {
-        *help = HELP.map(Into::into).into();
-    } else {
+    if let ModelReport::Linearizability(report) | ModelReport::Sequential(report) = &mut checked.result {
+        match &mut report.verdict {
+            Verdict::Valid { .. } => {}
+            Verdict::Invalid(witness) => model.check_unknown_outcomes(witness, operations)?,
+            Verdict::Unknown { help, .. } => *help = HELP.map(Into::into).into(),
+        }
+    }
+    if checked.is_broken().is_some() {
         model.steps().repeat(start()?, options.time_budget.map(|budget| Instant::now() + budget / REPEAT_FRACTION))?;
     }
     if accepts_everything {
@@ -92,6 +98,23 @@ impl ProgramModel {
             return None;
         }
         self.steps().step(state, call, returned).map_err(|error| self.error.set(error)).ok()
+    }
+
+    /// The most common mistake in a model is that an operation with an unknown outcome can't take effect.
+    fn check_unknown_outcomes(&self, witness: &mut Witness, operations: &[Operation]) -> Result<(), ProgramError> {
+        let objects =
+            BTreeSet::from_iter(witness.operations.iter().map(|it| self.object(&operations[it.position].call)));
+        let unknown = operations.iter().filter(|it| matches!(it.outcome, Outcome::Info(_))).map(|it| &it.call);
+        let unknown = unknown.filter(|call| !call.only_reads() && objects.contains(&self.object(call)));
+        for f in BTreeSet::from_iter(unknown.map(Call::f)) {
+            if self.steps().ignores_unknown(f)? {
+                witness.explanation += &format!(
+                    " If the system is correct, check the model: in it, a {f} with an unknown outcome never changes the state. It \
+                     must return the state that follows if the operation takes effect."
+                );
+            }
+        }
+        Ok(())
     }
 
     /// Whether the model rejects any result: in the search, or if the operations are applied in the reverse order.

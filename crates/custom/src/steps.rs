@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use rashomon_history::{Call, Returned, shortened};
 use serde::Deserialize;
-use serde_json::Value as Json;
+use serde_json::{Map, Value as Json};
 
 use crate::program::{Program, ProgramError};
 
@@ -14,6 +14,8 @@ const INIT: &str = r#"{"type":"init"}"#;
 /// The memory of one entry of the cache, without its texts.
 const STEP_BYTES: usize = 150;
 const MAX_TEXT_CHARS: usize = 400;
+/// How many steps of an operation are tried with an unknown outcome.
+const UNKNOWN_SAMPLES: usize = 50;
 
 /// The number of a state or an operation in [`Steps`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -46,6 +48,10 @@ pub(crate) struct Steps {
     max_bytes: usize,
 }
 
+fn unknown_outcome() -> [(String, Json); 2] {
+    [("outcome".into(), "info".into()), ("result".into(), Json::Null)]
+}
+
 impl Steps {
     pub(crate) fn new(program: Program, max_bytes: usize) -> Result<Self, ProgramError> {
         let (texts, ids, cache) = Default::default();
@@ -67,7 +73,7 @@ impl Steps {
         let mut fields = call.json_fields();
         match returned {
             Some(returned) => fields.extend(returned.json_fields()),
-            None => fields.extend([("outcome".into(), "info".into()), ("result".into(), Json::Null)]),
+            None => fields.extend(unknown_outcome()),
         }
         let key = (state, self.intern(Json::Object(fields)));
         if let Some(step) = self.cache.get(&key) {
@@ -101,6 +107,33 @@ impl Steps {
         }
         let (first, second) = (self.describe(first, ", "), self.describe(&second, ", "));
         Err(self.program.error(format!("is not deterministic: it returned the states [{first}], and later [{second}]")))
+    }
+
+    /// Sends steps of the operation `f` that changed the state again, with an unknown outcome. Returns whether none of them changes
+    /// the state then. It is an error if the model rejects one: that would turn timeouts into violations.
+    pub(crate) fn ignores_unknown(&mut self, f: &str) -> Result<bool, ProgramError> {
+        let changes = self.cache.iter().filter(|((state, _), step)| step.states.iter().any(|next| next != state));
+        let mut changes = Vec::from_iter(changes.map(|(key, _)| *key));
+        changes.sort_unstable();
+        let as_unknown = |(state, operation): (TextId, TextId)| {
+            let mut fields: Map<String, Json> = serde_json::from_str(&self.texts[operation.0]).ok()?;
+            let is_known = fields["f"] == f && fields["outcome"] == "ok";
+            fields.extend(unknown_outcome());
+            is_known.then_some((state, fields))
+        };
+        let samples = Vec::from_iter(changes.into_iter().filter_map(as_unknown).take(UNKNOWN_SAMPLES));
+        let mut ignores = !samples.is_empty();
+        for (state, fields) in samples {
+            let key = (state, self.intern(fields.into()));
+            let next = self.request(&self.line(key))?.states;
+            if next.is_empty() {
+                let problem = "rejects an operation with an unknown outcome that it accepts with a result: if `outcome` is \"info\", \
+                               it must return the state that follows if the operation takes effect";
+                return Err(self.program.error(problem.into()));
+            }
+            ignores &= next == [state];
+        }
+        Ok(ignores)
     }
 
     pub(crate) fn has_rejection(&self) -> bool {

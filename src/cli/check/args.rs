@@ -34,7 +34,8 @@ pub(crate) struct CheckArgs {
     /// Treat the values of Jepsen's operations as [key value] pairs
     #[arg(long, default_value = "auto")]
     independent_keys: Keys,
-    /// Read calls named NAME as CALL, such as insert-item=add; NAME=ignore leaves them out. Can be repeated
+    /// Read calls named NAME as CALL, such as insert-item=add; NAME=ignore leaves them out; NAME=custom and NAME=custom-read
+    /// keep them for --model-command. Can be repeated
     #[arg(long = "call", value_name = "NAME=CALL", value_delimiter = ',')]
     calls: Vec<CallName>,
     /// Treat a read, dequeue, pop or cas whose error contains TEXT as having found nil. Can be repeated

@@ -14,7 +14,7 @@ fn results(output: &CommandOutput) -> Vec<Value> {
     output.stdout.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
-/// Checks consecutive operations, each as `f value result`, against a model with this body.
+/// Checks consecutive operations, each as `f value result`, against a model with this body. The result `?` is unknown.
 fn check(body: &str, operations: &[&str]) -> Value {
     let folder = tempfile::tempdir().unwrap();
     let head = "import os, random, sys, time, rashomon\ncalls = 0\n@rashomon.model(initial=0)\ndef step(state, op):";
@@ -23,8 +23,10 @@ fn check(body: &str, operations: &[&str]) -> Value {
     let events = operations.iter().enumerate().map(|(index, operation)| {
         let [f, value, result] = Vec::from_iter(operation.split(' '))[..] else { panic!("{operation}") };
         let custom = if f == "get" { "read" } else { "write" };
-        let call = format!(r#""time":{index},"process":0,"f":"{f}","key":"k","value":{value},"custom":"{custom}""#);
-        format!("{{{call},\"type\":\"invoke\"}}\n{{{call},\"type\":\"ok\",\"result\":{result}}}\n")
+        let call =
+            format!(r#""time":{index},"process":{index},"f":"{f}","key":"k","value":{value},"custom":"{custom}""#);
+        let outcome = if result == "?" { r#""info""#.into() } else { format!(r#""ok","result":{result}"#) };
+        format!("{{{call},\"type\":\"invoke\"}}\n{{{call},\"type\":{outcome}}}\n")
     });
     fs::write(folder.path().join("history.jsonl"), events.collect::<String>()).unwrap();
     let mut command = rashomon(&["check", "--json", "--model-command", "python3 model.py", "history.jsonl"]);
@@ -56,6 +58,39 @@ fn the_witness_has_only_the_operations_that_lead_to_the_state() {
     assert_eq!(result["summary"], "k: get returned 2 instead of 3");
     let witness = result["witness"].as_array().unwrap().iter().map(|operation| operation["index"].as_u64().unwrap());
     assert_eq!(Vec::from_iter(witness), [8, 12], "{result}");
+}
+
+#[test]
+fn operations_of_jepsen_with_any_name_reach_the_model() {
+    let folder = tempfile::tempdir().unwrap();
+    let history = folder.path().join("history.edn");
+    let mut command = rashomon(&["check", "--call", "reserve=custom,list=custom-read", "--independent-keys", "yes"]);
+    command.args(["--model-command", "python3 examples/booking/booking.py"]).arg(&history);
+    for (second, code, summary) in [("false", 0, "valid"), ("true", 1, "7: seat 3 was sold to bob while ann held it")] {
+        let events = [
+            ("reserve", "{:seat 3, :customer :ann}", "true"),
+            ("reserve", "{:seat 3, :customer :bob}", second),
+            ("list", "nil", "{3 :ann}"),
+        ]
+        .map(|(f, value, result)| {
+            format!("{{:process 0, :type :invoke, :f :{f}, :value [7 {value}]}}\n{{:process 0, :type :ok, :f :{f}, :value [7 {result}]}}\n")
+        });
+        fs::write(&history, events.concat()).unwrap();
+        command.finish().expect_printed(code, &[summary]);
+    }
+}
+
+#[test]
+fn a_model_that_mishandles_unknown_outcomes_is_noticed() {
+    let history = ["set 1 true", "set 2 ?", "get null 2"];
+    assert_eq!(check(SET_AND_GET, &history)["verdict"], "valid");
+    for (mistake, verdict, reason) in [
+        ("raise rashomon.Illegal()", "unknown", "rejects an operation with an unknown outcome"),
+        ("return state", "invalid", "check the model: in it, a set with an unknown outcome never changes the state"),
+    ] {
+        let result = check(&format!("if op.f == 'set' and not op.result: {mistake}\n{SET_AND_GET}"), &history);
+        assert!(result["verdict"] == verdict && result["reason"].as_str().unwrap().contains(reason), "{result}");
+    }
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
+use serde_json::Value as Json;
 
 use crate::Value;
 use crate::value::whole;
@@ -112,6 +113,25 @@ impl<'a> Form<'a> {
     /// The form as a value. A collection becomes its text, which is the same for all orders of a set or a map.
     pub(crate) fn compound(&self) -> Value {
         self.value().unwrap_or_else(|| self.canonical().into())
+    }
+
+    /// The form as JSON. A keyword becomes a text, a set a sorted list, and each key of a map a text.
+    pub(crate) fn json(&self) -> Json {
+        let key = |form: &Self| form.name().map_or_else(|| form.canonical(), Into::into);
+        match self.untagged() {
+            Self::Bool(flag) => (*flag).into(),
+            Self::Number(text) if self.int().is_none() && self.float().is_some() && text.contains('.') => {
+                self.float().into()
+            }
+            Self::List(forms) => forms.iter().map(Self::json).collect(),
+            Self::Set(forms) => {
+                let mut forms = Vec::from_iter(forms);
+                forms.sort_by_cached_key(|form| form.compound());
+                forms.into_iter().map(Self::json).collect()
+            }
+            Self::Map(entries) => entries.iter().map(|(name, form)| (key(name), form.json())).collect(),
+            scalar => serde_json::json!(scalar.value()),
+        }
     }
 
     fn canonical(&self) -> String {

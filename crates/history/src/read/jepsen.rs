@@ -15,7 +15,7 @@ use crate::read::locks::LockValues;
 use crate::read::op::Op;
 use crate::read::pairing::{EventPosition, Pairing, is_result_of};
 use crate::read::{IndependentKeys, kafka, several_keys, transaction_sets};
-use crate::{Call, Key, MicroOp, Outcome, ProcessId, Returned, Value};
+use crate::{Call, Key, MicroOp, Operation, Outcome, ProcessId, Returned, Value};
 
 /// Adds operations to a history, one after another.
 pub(crate) struct Importer {
@@ -149,10 +149,19 @@ impl Importer {
     }
 
     fn invoke(&mut self, position: &EventPosition, process: ProcessId, op: &Op<'_>) -> Result<(), String> {
-        let steps = kafka::steps(&op.value).unwrap_or_default();
-        let call = match steps.first() {
-            Some(step) => kafka::call(step, self.pairing.names())?,
-            None => {
+        let steps = kafka::steps(&op.value).filter(|_| op.is_custom_read().is_none()).unwrap_or_default();
+        let call = match (steps.first(), op.is_custom_read()) {
+            (_, Some(only_reads)) => {
+                let (key, value) = self.split_custom(op);
+                Call::custom(
+                    op.f.name().unwrap_or_default(),
+                    key.unwrap_or_else(|| "".into()),
+                    value.json(),
+                    only_reads,
+                )
+            }
+            (Some(step), None) => kafka::call(step, self.pairing.names())?,
+            (None, None) => {
                 let content = self.split(op, None)?;
                 let call = self.call_of(op, content.clone())?;
                 self.record_value(process, &call, op, &content)?;
@@ -269,6 +278,16 @@ impl Importer {
         match (self.pairing.open(process), kafka::steps(&op.value)) {
             // `complete` returns the error for this.
             ([], _) => self.pairing.complete(position, process, None, Outcome::Ok(Returned::Done)),
+            ([Operation { call: call @ Call::Custom(_), .. }], _) => {
+                let call = call.clone();
+                let (key, value) = self.split_custom(op);
+                if op.f.name() != Some(call.f()) || key.is_some_and(|key| Some(&key) != call.key()) {
+                    return Err(format!("process {process} completes another operation than `{}`", brief(call)));
+                }
+                // Our own lines repeat the arguments in `value`. Jepsen has the result there.
+                let result = op.others.iter().find(|(name, _)| *name == "result").map_or(value, |(_, result)| result);
+                self.pairing.complete(position, process, None, Outcome::Ok(Returned::from_json(result.json())))
+            }
             ([operation], None) => {
                 let invocation = operation.call.clone();
                 let content = self.split(op, Some(&invocation))?;
@@ -410,6 +429,16 @@ impl Importer {
             _ => None,
         };
         Ok(ValueParts { key, version, value })
+    }
+
+    /// The key and the value of a custom call. Its value may be anything, so a key is never guessed.
+    fn split_custom<'o, 'a>(&mut self, op: &'o Op<'a>) -> (Option<Key>, &'o Form<'a>) {
+        let has_key = is_tuple(&op.value) || self.interpretation.keys == IndependentKeys::Always;
+        let (key, value) = match (&op.key, op.value.list()) {
+            (None, Some([key, value])) if has_key => (Some(key), value),
+            (key, _) => (key.as_ref(), &op.value),
+        };
+        (key.map(|key| named(key, self.pairing.names())), value)
     }
 
     fn split_key<'o, 'a>(

@@ -106,7 +106,8 @@ pub(crate) fn call(
         other => {
             return Err(format!(
                 "the call is {0}, which no model knows; map it to a known call such as read, write or add with --call \
-                 {0}=CALL, or leave it out with --call {0}=ignore; docs/reference/history.md lists the calls",
+                 {0}=CALL, keep it for --model-command with --call {0}=custom, or leave it out with --call {0}=ignore; \
+                 docs/reference/history.md lists the calls",
                 brief(other)
             ));
         }
@@ -233,6 +234,8 @@ fn observed(value: &Form<'_>) -> Result<ReadValue, String> {
 
 /// The target of calls that are left out.
 const IGNORE: &str = "ignore";
+/// The targets of calls that keep their name and their value for a model of the user, and their field `custom`.
+const CUSTOM: [(&str, &str); 2] = [("custom", "write"), ("custom-read", "read")];
 
 /// One mapping, parsed from `insert-item=add` or `compact=ignore`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -247,8 +250,12 @@ impl FromStr for CallName {
     fn from_str(text: &str) -> Result<Self, String> {
         let (name, call) = text.split_once('=').ok_or("write NAME=CALL, such as insert-item=add")?;
         let [name, call] = [name, call].map(|part| part.trim().trim_start_matches(':'));
-        if call != IGNORE && !word(&Form::Word(call)).is_some_and(|call| CALLS.contains(&call)) {
-            return Err(format!("{call:?} is not a call; write one of {}, or {IGNORE}", CALLS.join(", ")));
+        let is_special = call == IGNORE || CUSTOM.iter().any(|(target, _)| *target == call);
+        if !is_special && !word(&Form::Word(call)).is_some_and(|call| CALLS.contains(&call)) {
+            return Err(format!(
+                "{call:?} is not a call; write one of {}, custom, custom-read or {IGNORE}",
+                CALLS.join(", ")
+            ));
         }
         Ok(Self { name: name.into(), call: call.into() })
     }
@@ -262,6 +269,12 @@ impl CallNames {
     fn call(&self, f: &Form<'_>) -> Option<&str> {
         let name = f.name()?;
         self.0.iter().find(|mapping| mapping.name.eq_ignore_ascii_case(name)).map(|mapping| mapping.call.as_str())
+    }
+
+    /// `read` or `write`, if the call is one of a model of the user.
+    pub(crate) fn custom_kind(&self, f: &Form<'_>) -> Option<&'static str> {
+        let call = self.call(f)?;
+        CUSTOM.iter().find(|(target, _)| *target == call).map(|(_, kind)| *kind)
     }
 
     /// Renames a call, and the steps in the value of a transaction. Returns `false` if the call is to be left out.

@@ -27,9 +27,10 @@ pub(crate) struct Op<'a> {
 }
 
 /// The fields that are stored in [`Op::others`].
-const OTHERS: [&str; 15] = [
+const OTHERS: [&str; 17] = [
     "changed",
     "current",
+    "custom",
     "detail",
     "fault",
     "found",
@@ -39,6 +40,7 @@ const OTHERS: [&str; 15] = [
     "permits",
     "phase",
     "rebalance-log",
+    "result",
     "seek-to-beginning?",
     "swapped",
     "token",
@@ -56,9 +58,15 @@ impl<'a> Op<'a> {
         self.others.iter().find(|(other, form)| *other == name && !form.is_nil()).map(|(_, form)| form)
     }
 
+    /// For a call of the user's own model: whether it only reads.
+    pub(crate) fn is_custom_read(&self) -> Option<bool> {
+        self.other("custom")?.name().filter(|kind| ["read", "write"].contains(kind)).map(|kind| kind == "read")
+    }
+
     /// Converts `[key from to]` of a compare-and-set to the more common `[key [from to]]`.
     pub(crate) fn group_key_of_cas(&mut self) {
         if self.f.name() == Some("cas")
+            && self.is_custom_read().is_none()
             && let Form::List(forms) = &mut self.value
             && forms.len() == 3
         {

@@ -1,6 +1,7 @@
 //! Reads Jepsen's events in any syntax: EDN, JSON or text. Porcupine's files have such events, too.
 
 use crate::read::evidence::Evidence;
+use crate::read::form::Form;
 use crate::read::input::{Ending, Input};
 use crate::read::jepsen::Importer;
 use crate::read::op::{Op, Syntax};
@@ -62,7 +63,9 @@ fn each(
     take: &mut Take<'_>,
 ) -> Result<Ending, ReadError> {
     let mut take = |line, op: &mut Op<'_>| {
-        if !op.is_nemesis() && !options.calls.apply(&mut op.f, &mut op.value) {
+        if let Some(kind) = options.calls.custom_kind(&op.f) {
+            op.others.insert(0, ("custom", Form::Word(kind)));
+        } else if !op.is_nemesis() && !options.calls.apply(&mut op.f, &mut op.value) {
             return Ok(());
         }
         op.group_key_of_cas();

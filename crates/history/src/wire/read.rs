@@ -251,8 +251,7 @@ pub(super) fn read_call(call: &InCall<'_>) -> Result<Call, String> {
             return Err(format!(
                 "\"f\" is {other:?}; known are read, write, cas, append, add, remove, contains, delete, increment, \
                  enqueue, dequeue, push, pop, drain, open-session, keep-alive, acquire, release, generate, transfer, \
-                 send, poll, assign, log-txn and txn; map other names with --call NAME=CALL, or mark \
-                 calls of your own model with \"custom\": \"read\" or \"write\""
+                 send, poll, assign, log-txn and txn; map other names with --call NAME=CALL"
             ));
         }
     })
