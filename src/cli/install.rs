@@ -30,9 +30,9 @@ Examples:
   rashomon install etcd redis           the default versions
   rashomon install etcd@3.6             another version
 
-Packages come from conda-forge (micromamba), Maven Central (mvn), Go modules (go), PyPI (pip) or Debian (apt-get). They are installed
-in $XDG_CACHE_HOME/rashomon or ~/.cache/rashomon: no service is started or changed, and no root is needed. To remove them, remove that
-folder.";
+Packages come from conda-forge (micromamba), Maven Central (mvn), Go modules (go), PyPI (pip) or Debian (apt-get), and images from
+a registry (skopeo). They are installed in $XDG_CACHE_HOME/rashomon or ~/.cache/rashomon: no service is started or changed, and no root
+is needed. To remove them, remove that folder.";
 
 #[derive(Args)]
 #[command(after_help = ABOUT)]
@@ -152,8 +152,16 @@ fn install(args: &InstallArgs) -> Result<ExitCode, Failure> {
     for system in &systems {
         let (name, bar) = (system.argument(), progress_bar(system.argument()));
         let installed = installer.install(&system.description().install, &mut |progress| show(&bar, name, progress));
+        let images = system.install_images(&installer, &mut |progress| show(&bar, name, progress));
         bar.finish_and_clear();
+        for (image, digest) in images.map_err(|error| Failure::Input(anyhow!("{error}")))? {
+            match digest {
+                Ok(digest) => outln!("{name}: {} {digest}", printable(&image)),
+                Err(error) => failed.push(format!("{name}: {}", printable_lines(&error.to_string()))),
+            }
+        }
         match installed {
+            Ok(_) if system.description().has_images() && system.description().install.binaries.is_empty() => {}
             Ok(programs) => outln!("{name}: {}", printable_lines(&programs.to_string())),
             Err(error) => failed.push(format!("{name}: {}", printable_lines(&error.to_string()))),
         }

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use anyhow::{Result, anyhow};
 use clap::{Args, Subcommand};
-use rashomon_description::Supervisor;
+use rashomon_description::{Supervisor, exec_in_container};
 use rashomon_driver::node::NodeError;
 use tracing::Level;
 use tracing_subscriber::filter::Targets;
@@ -31,6 +31,15 @@ enum NodeSystem {
         /// A JSON file: a list of processes
         file: PathBuf,
     },
+    /// Run a program in the container of a node (used by the sandbox)
+    #[command(hide = true)]
+    Container {
+        /// A JSON file that describes the container
+        file: PathBuf,
+        /// The program and its arguments
+        #[arg(last = true)]
+        command: Vec<String>,
+    },
 }
 
 /// Runs one server until it is stopped.
@@ -45,6 +54,7 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode, Failure> {
             Err(error @ NodeError::Settings(_)) => Err(Failure::Input(error.into())),
             Err(error) => Err(Failure::Internal(error.into())),
         },
+        NodeSystem::Container { file, command } => Err(Failure::Internal(anyhow!(exec_in_container(&file, &command)))),
         NodeSystem::Processes { file } => {
             let mut supervisor = Supervisor::default();
             // The controller may read the log as soon as one of the others is killed, so the reason comes first.

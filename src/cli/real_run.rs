@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use anyhow::{Context, Result};
 use rashomon_clients::system_error;
 use rashomon_plan::Plan;
-use rashomon_sandbox::{Entered, Inside, enter};
+use rashomon_sandbox::{Entered, Inside, enter, enter_with_subordinate_ids};
 
 use crate::cli::Failure;
 use crate::cli::output::Output;
@@ -19,7 +19,8 @@ pub(crate) fn run(plan: &Plan, output: &Output) -> Result<ExitCode, Failure> {
         return run_on(plan, output, None);
     }
     plan.prepare().map_err(|error| Failure::Internal(system_error(&error)))?;
-    match enter().context("creating a sandbox").map_err(Failure::Internal)? {
+    let entered = if plan.images().is_empty() { enter() } else { enter_with_subordinate_ids() };
+    match entered.context("creating a sandbox").map_err(Failure::Internal)? {
         Entered::Finished(code) => Ok(ExitCode::from(code)),
         Entered::Inside(inside) => run_on(plan, output, Some(&inside)),
     }

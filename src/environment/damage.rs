@@ -1,7 +1,8 @@
 //! Damages one file of a node, and repairs it if the server refuses to run.
 
-use std::fs::{self, Permissions};
+use std::fs::{self, Metadata};
 use std::io;
+use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -26,7 +27,7 @@ pub(super) struct DamagedFile {
     path: PathBuf,
     name: String,
     original: Vec<u8>,
-    permissions: Permissions,
+    metadata: Metadata,
     /// The checksum after the damage; `None` if the file was deleted.
     damaged: Option<u32>,
 }
@@ -100,7 +101,7 @@ impl ChosenFile {
         };
         damaged.as_ref().map_or_else(|| fs::remove_file(&path), |damaged| fs::write(&path, damaged))?;
         let damaged = damaged.map(|damaged| crc32fast::hash(&damaged));
-        Ok(Some((description, DamagedFile { path, name, original, permissions: file.permissions(), damaged })))
+        Ok(Some((description, DamagedFile { path, name, original, metadata: file, damaged })))
     }
 }
 
@@ -116,7 +117,8 @@ impl DamagedFile {
             return Ok(format!("the damaged file {} is not repaired, because the server has changed it", self.name));
         }
         fs::write(&self.path, self.original)?;
-        fs::set_permissions(&self.path, self.permissions)?;
+        lchown(&self.path, Some(self.metadata.uid()), Some(self.metadata.gid()))?;
+        fs::set_permissions(&self.path, self.metadata.permissions())?;
         Ok(format!("the damaged file {} is repaired", self.name))
     }
 }

@@ -91,6 +91,7 @@ fn write_verdict_and_report(
     let plan = &run.plan;
     let mut rows = plan.rows();
     rows.extend(verdict.system_version.clone().map(|version| ("version", version)));
+    rows.extend(verdict.images.iter().map(|(name, digest)| ("image", format!("{name} {digest}"))));
     rows.extend(verdict.client_library.clone().map(|library| ("client library", library)));
     rows.extend_from_slice(environment_rows);
     let mut links = Vec::new();

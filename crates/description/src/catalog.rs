@@ -129,14 +129,16 @@ impl Catalog {
             path: "the system in the plan".into(),
             problem: error.to_string(),
         };
-        let SavedSystem { named, description } = SavedSystem::deserialize(saved).map_err(malformed)?;
+        let SavedSystem { named, description, images } = SavedSystem::deserialize(saved).map_err(malformed)?;
         self.verify(&description)?;
         // Results are named after the version that runs, also if the plan was edited.
         let named = match (split_version(&named), description.selected_version()) {
             ((name, Some(_)), Some(version)) => format!("{name}@{version}"),
             ((name, _), _) => name.to_owned(),
         };
-        Ok(self.system(description, named))
+        let mut system = self.system(description, named);
+        system.planned_digests = images;
+        Ok(system)
     }
 
     fn system(&self, description: Description, argument: String) -> DescribedSystem {

@@ -1,10 +1,12 @@
 //! The health of a node without a protocol of its own: a port, a URL or a command.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use minijinja::Value;
+use rashomon_core::NodeId;
 use rashomon_plan::{Access, ClientConfig, Future, HealthProbe, NodeRole, NodeStatus, SystemError, http_client};
 use serde_json::Value as Json;
 use tokio::net::TcpStream;
@@ -16,7 +18,8 @@ use crate::Description;
 use crate::description::Probe;
 use crate::http::{body, of_node};
 use crate::process::{ClientTools, Program};
-use crate::template::fill;
+use crate::system::on_machine;
+use crate::template::{Command, Target, fill};
 
 /// The time between two runs of a command.
 const COMMAND_EVERY: Duration = Duration::from_millis(250);
@@ -54,18 +57,25 @@ impl PreparedProbe {
         tools: &ClientTools,
         config: &ClientConfig,
         values: &Value,
+        target: Target,
     ) -> Result<Self, SystemError> {
         let argv: Result<Vec<String>, String> = probe.templates().iter().map(|word| fill(word, values)).collect();
         let argv = argv?;
+        let program = |argv: Vec<String>| {
+            let target = if description.is_host_command(&argv) { Target::Machine } else { target };
+            let command = Command { argv, environment: BTreeMap::new(), target };
+            let node = NodeId(u16::try_from(config.assigned_node + 1)?);
+            Ok::<_, SystemError>(Program::new(description, tools, &on_machine(command, node)?.argv, config))
+        };
         Ok(match probe {
             Probe::Url(_) => {
                 let url = argv.concat();
                 let (url, pointer) = url.split_once('#').unwrap_or((&url, ""));
                 Self::Url { url: url.into(), pointer: pointer.into() }
             }
-            Probe::Command(_) => Self::Command(Program::new(description, tools, &argv, config)),
+            Probe::Command(_) => Self::Command(program(argv)?),
             Probe::Watch { .. } => Self::Watch {
-                program: Program::new(description, tools, &argv, config),
+                program: program(argv)?,
                 start_deadline: WATCH_DEADLINE.max(Duration::from_secs(description.ready_s)),
             },
         })
@@ -156,12 +166,13 @@ impl NodeProbe {
         description: &Description,
         tools: &ClientTools,
         config: &ClientConfig,
+        target: Target,
     ) -> Result<Self, SystemError> {
         let values = tools.with_values(of_node(&config.nodes, config.assigned_node, &config.settings));
         let [ready, leader] = description.probes_of(config.assigned_node, config.nodes.len());
         let http = http_client(&Access::default()).build()?;
         let poller = |probe: &Probe| {
-            let prepared = Arc::new(PreparedProbe::new(probe, description, tools, config, &values)?);
+            let prepared = Arc::new(PreparedProbe::new(probe, description, tools, config, &values, target)?);
             Ok::<_, SystemError>(Poller { prepared, http: http.clone(), running: None })
         };
         Ok(Self {

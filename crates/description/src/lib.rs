@@ -49,7 +49,7 @@ pub use outcome::Certainty;
 pub use outcome::{INVALID, short_reason};
 pub use protocol::{NativeProtocol, Protocol};
 pub use supervisor::Supervisor;
-pub use system::DescribedSystem;
+pub use system::{DescribedSystem, exec_in_container};
 
 #[cfg(test)]
 mod test_config;

@@ -8,6 +8,7 @@ use crate::health::NodeProbe;
 use crate::http::HttpClient;
 use crate::lock::{DescribedLocks, LockClient};
 use crate::process::{ClientTools, ProcessClient};
+use crate::template::Target;
 
 /// The field `protocol` of a description.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -67,10 +68,11 @@ impl Description {
         protocols: &[NativeProtocol],
         tools: &ClientTools,
         config: &ClientConfig,
+        target: Target,
     ) -> Result<Box<dyn HealthProbe>, SystemError> {
         match (&self.protocol, self.probes_of(config.assigned_node, config.nodes.len())) {
             (Protocol::Native(name), [None, None]) => (NativeProtocol::find(protocols, name)?.health_probe)(config),
-            _ => Ok(Box::new(NodeProbe::new(self, tools, config)?)),
+            _ => Ok(Box::new(NodeProbe::new(self, tools, config, target)?)),
         }
     }
 }

@@ -115,8 +115,8 @@ impl Filesystem for Requests {
         request: &Request,
         inode: INodeNo,
         mode: Option<u32>,
-        _user: Option<u32>,
-        _group: Option<u32>,
+        user: Option<u32>,
+        group: Option<u32>,
         len: Option<u64>,
         _accessed: Option<TimeOrNow>,
         modified: Option<TimeOrNow>,
@@ -136,6 +136,7 @@ impl Filesystem for Requests {
         let changed = self.serve(Need::Access, |files| {
             len.map_or(Ok(()), |len| files.set_len(inode, len))?;
             files.set_attributes(inode, mode, modified)?;
+            files.set_owner(inode, user, group)?;
             attributes(request, files, inode)
         });
         reply_with_attributes(reply, changed);
@@ -146,7 +147,13 @@ impl Filesystem for Requests {
     }
 
     fn mknod(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: u32, reply: ReplyEntry) {
-        self.entry(request, reply, Need::Space, |files| files.create(Inode(parent.0), name, mode, "".as_ref()));
+        self.entry(request, reply, Need::Space, |files| {
+            let inode = files.create(Inode(parent.0), name, mode, "".as_ref())?;
+            if request.uid() != 0 {
+                files.set_owner(inode, Some(request.uid()), Some(request.gid()))?;
+            }
+            Ok(inode)
+        });
     }
 
     fn mkdir(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, mask: u32, reply: ReplyEntry) {
@@ -279,9 +286,9 @@ fn reply_with_attributes(reply: ReplyAttr, attributes: io::Result<FileAttr>) {
     }
 }
 
-/// Every file belongs to whoever asks: servers check that they own their data.
+/// A file that root has created and not given away belongs to whoever asks: servers check that they own their data.
 fn attributes(request: &Request, files: &Files, inode: Inode) -> io::Result<FileAttr> {
-    let Attributes { mode, len, links, modified } = files.attributes(inode)?;
+    let Attributes { mode, len, links, modified, owner: [user, group] } = files.attributes(inode)?;
     let time = UNIX_EPOCH + Duration::from_nanos(modified.0);
     Ok(FileAttr {
         ino: INodeNo(inode.0),
@@ -294,8 +301,8 @@ fn attributes(request: &Request, files: &Files, inode: Inode) -> io::Result<File
         kind: file_type(mode),
         perm: (mode & !S_IFMT) as u16,
         nlink: links,
-        uid: request.uid(),
-        gid: request.gid(),
+        uid: user.unwrap_or(request.uid()),
+        gid: group.unwrap_or(request.gid()),
         rdev: 0,
         blksize: 4096,
         flags: 0,

@@ -198,6 +198,11 @@ pub trait Installation {
         None
     }
 
+    /// The digest of each container image by its name, after [`prepare`](Self::prepare).
+    fn images(&self) -> BTreeMap<String, String> {
+        BTreeMap::new()
+    }
+
     /// The library that clients use, with its version: `kafka-clients 4.4.0`.
     fn client_library(&self, _plan: &Plan) -> Option<String> {
         None

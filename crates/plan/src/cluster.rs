@@ -87,6 +87,8 @@ pub struct Host {
     pub data: PathBuf,
     /// How often faults have deleted its data.
     pub replacements: u32,
+    /// The path of its network namespace, for `setns`.
+    pub network: PathBuf,
 }
 
 /// The nodes of a run that is being started.

@@ -278,6 +278,12 @@ impl Plan {
         installed.or_else(|| self.system.info().version.map(Into::into))
     }
 
+    /// The digest of each container image by its name, after [`prepare`](Self::prepare).
+    #[must_use]
+    pub fn images(&self) -> BTreeMap<String, String> {
+        self.system.abilities().installation.map(Installation::images).unwrap_or_default()
+    }
+
     /// The plan as rows for people, the most important first.
     #[must_use]
     pub fn rows(&self) -> Vec<(&'static str, String)> {

@@ -111,6 +111,7 @@ pub(crate) fn stale_read() -> (VerdictFile, History) {
         rashomon_version: "0.1.0".into(),
         system_version: Some("3.4.23".into()),
         client_library: Some("etcd3 0.12.0".into()),
+        images: Default::default(),
         verdict: Verdict::Invalid,
         summary: "1 of 1 reads returned an old value".into(),
         reason: explanation.into(),

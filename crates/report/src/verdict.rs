@@ -1,5 +1,6 @@
 //! `verdict.json`, the result of a run for programs. `docs/reference/verdict.md` describes every field.
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
 use rashomon_core::Time;
@@ -111,6 +112,9 @@ pub struct VerdictFile {
     /// The library that the clients used, if it is known: `kafka-clients 4.4.0`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_library: Option<String>,
+    /// The digest of each container image that nodes ran from, by its name in the description.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub images: BTreeMap<String, String>,
     /// The verdict of the run.
     pub verdict: Verdict,
     /// The result in one sentence that needs no background: `6,507 of 10,096 acknowledged elements were lost`.

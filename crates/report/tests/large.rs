@@ -44,6 +44,7 @@ fn long_runs_have_small_reports() {
         rashomon_version: "0.1.0".into(),
         system_version: None,
         client_library: None,
+        images: Default::default(),
         verdict: Verdict::Invalid,
         summary: String::new(),
         reason: String::new(),

@@ -11,6 +11,7 @@ use nix::sys::prctl;
 use nix::sys::signal::{SigHandler, SigSet, SigmaskHow, Signal, signal, sigprocmask};
 use nix::unistd::{ForkResult, Gid, Uid, fork, getegid, geteuid};
 
+use super::subordinate::IdMapper;
 use super::tools::Tools;
 use super::{SandboxError, init, outer};
 
@@ -46,9 +47,18 @@ pub fn already_inside(in_user_namespace: bool) -> Result<Inside, SandboxError> {
 /// It returns in two processes. Both must end soon, as the result says; neither may continue as if it were the only
 /// one.
 pub fn enter() -> Result<Entered, SandboxError> {
+    enter_with(|| None)
+}
+
+/// Like [`enter`], but if an ordinary user has subordinate ids, they become the other users of the sandbox.
+pub fn enter_with_subordinate_ids() -> Result<Entered, SandboxError> {
+    enter_with(IdMapper::start)
+}
+
+fn enter_with(mapper: fn() -> Option<IdMapper>) -> Result<Entered, SandboxError> {
     let tools = Tools::find()?;
     check_single_threaded()?;
-    let in_user_namespace = unshare_everything()?;
+    let in_user_namespace = unshare_everything(mapper)?;
     let before = hold_signals().map_err(SandboxError::io("hold signals"))?;
     let (mut lifeline, mut child_lifeline) = UnixStream::pair().map_err(SandboxError::io("make a pair of sockets"))?;
     match fork_process("the init of the sandbox")? {
@@ -102,7 +112,7 @@ fn fork_process(name: &str) -> Result<ForkResult, SandboxError> {
 
 /// Creates new namespaces for everything that a run touches, in a user namespace if this process lacks the right. The
 /// PID namespace only applies to children: this process stays outside. Returns whether a user namespace was needed.
-fn unshare_everything() -> Result<bool, SandboxError> {
+fn unshare_everything(mapper: fn() -> Option<IdMapper>) -> Result<bool, SandboxError> {
     let all = CloneFlags::CLONE_NEWNET
         | CloneFlags::CLONE_NEWNS
         | CloneFlags::CLONE_NEWPID
@@ -113,9 +123,11 @@ fn unshare_everything() -> Result<bool, SandboxError> {
         Err(Errno::EPERM) => {}
         Err(errno) => return Err(SandboxError::NoNamespaces { errno }),
     }
-    let (user, group) = (geteuid(), getegid());
+    let (user, group, mapper) = (geteuid(), getegid(), mapper());
     unshare(CloneFlags::CLONE_NEWUSER | all).map_err(|errno| SandboxError::NoNamespaces { errno })?;
-    map_to_root(user, group)?;
+    if !mapper.is_some_and(IdMapper::map) {
+        map_to_root(user, group)?;
+    }
     Ok(true)
 }
 

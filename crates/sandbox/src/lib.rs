@@ -34,6 +34,7 @@
 //! A second one, at least half a second later, kills everything. Nodes do not get the terminal's Ctrl-C.
 
 mod clock;
+mod container;
 mod enter;
 mod error;
 mod identity;
@@ -47,10 +48,12 @@ mod packets;
 mod partitions;
 mod processes;
 mod sandbox;
+mod subordinate;
 mod tools;
 
 pub use clock::{ClockError, WallClock};
-pub use enter::{Entered, Inside, already_inside, enter};
+pub use container::{Container, Layer, Mount, Owner, User, copy_tree, mount_memory, resolve_in};
+pub use enter::{Entered, Inside, already_inside, enter, enter_with_subordinate_ids};
 pub use error::SandboxError;
 pub use iptables::{IptablesError, client_address_for};
 pub use namespace::NetNamespace;
@@ -59,6 +62,7 @@ pub use packets::{Disturbance, HostLink};
 pub use partitions::Links;
 pub use processes::{Processes, SignalError};
 pub use sandbox::Sandbox;
+pub use subordinate::{SUBORDINATE_IDS_ADVICE, has_several_users};
 
 #[cfg(test)]
 mod tests;

@@ -151,9 +151,9 @@ impl Sandbox {
         self.nodes.values().map(|node| node.processes().cpu_wait()).collect()
     }
 
-    /// Kills all processes of all nodes, and unmounts their disks. They are not reported as unexpected exits.
+    /// Kills all processes of all nodes, unmounts their disks, and gives their files to the user. They are not reported as unexpected exits.
     pub fn shut_down(&self) -> Result<(), SandboxError> {
-        self.at_once(self.nodes(), |node| node.kill().and(node.unmount_disk())).map(drop)
+        self.at_once(self.nodes(), |node| node.kill().and(node.unmount_disk()).and(node.reclaim_files())).map(drop)
     }
 
     /// The processes, the network and the clock of a node.
@@ -180,7 +180,7 @@ impl Sandbox {
 impl Drop for Sandbox {
     /// The data of a cluster that did not start may explain why.
     fn drop(&mut self) {
-        self.nodes.values().for_each(|node| drop(node.unmount_disk()));
+        self.nodes.values().for_each(|node| drop((node.kill(), node.unmount_disk(), node.reclaim_files())));
     }
 }
 

@@ -18,6 +18,7 @@ pub(super) fn page(file: &str, history: &History, operations: &[Operation], chec
         rashomon_version: env!("CARGO_PKG_VERSION").into(),
         system_version: None,
         client_library: None,
+        images: Default::default(),
         verdict: checker.verdict,
         summary,
         reason: match checker.reason.as_str() {

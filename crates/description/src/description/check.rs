@@ -77,7 +77,7 @@ impl Description {
         if self.processes.is_empty() {
             return Err("there is no command: add one that starts a node, such as command = [\"./server\"]".into());
         }
-        self.install.check()?;
+        self.install.check(self.has_images())?;
         if matches!(self.version, Some(SystemVersion::Text(_))) && self.selected_version().is_some() {
             return Err("results would name `version` for each of install.versions: remove `version`".into());
         }
@@ -131,6 +131,7 @@ impl Description {
             let filled = template
                 .files()
                 .and(template.commands())
+                .and(template.containers())
                 .and(template.init())
                 .and(template.setup())
                 .and(template.version());

@@ -75,6 +75,9 @@ impl Description {
             let Process { image, entrypoint, user, workdir, volumes, .. } = process;
             image.is_none() && (entrypoint.is_some() || user.is_some() || workdir.is_some() || !volumes.is_empty())
         };
+        if self.user.is_some() && self.has_images() {
+            return Err("user is at the top level, but each image has its own users: move it to a [[process]]".into());
+        }
         if self.processes.iter().any(lacks_image) {
             return Err("a process has entrypoint, user, workdir or volumes, but no image: add one".into());
         }

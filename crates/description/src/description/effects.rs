@@ -18,6 +18,8 @@ impl Description {
         let lines = install.sources().into_iter().flat_map(|(source, packages)| {
             packages.iter().map(move |package| format!("{} {package}", source.action()))
         });
+        let images = self.processes.iter().flat_map(|process| &process.image);
+        let lines = lines.chain(images.map(|image| format!("pull or unpack the image {}", quote(image))));
         lines.chain(self.version_effect()).collect()
     }
 
@@ -40,7 +42,19 @@ impl Description {
         }
         for process in &self.processes {
             let variables = assignments(&process.environment);
-            lines.push(format!("run as a server{}: {variables}{}", on(&process.on), self.line(&process.command)));
+            let Some(image) = &process.image else {
+                lines.push(format!("run as a server{}: {variables}{}", on(&process.on), self.line(&process.command)));
+                continue;
+            };
+            let words =
+                Vec::from_iter(process.entrypoint.iter().flatten().chain(&process.command).map(|word| quote(word)));
+            lines.push(format!(
+                "run the image {} as a server{}: {variables}{}",
+                quote(image),
+                on(&process.on),
+                words.join(" ")
+            ));
+            lines.extend(process.volumes.iter().map(|volume| format!("  with the volume {}", quote(volume))));
         }
         let steps =
             self.init.iter().map(|step| ("initialize", step)).chain(self.setup.iter().map(|step| ("set up", step)));

@@ -197,7 +197,7 @@ impl Install {
     }
 
     /// Returns what is wrong, as a sentence.
-    pub(crate) fn check(&self) -> Result<(), String> {
+    pub(crate) fn check(&self, has_images: bool) -> Result<(), String> {
         if self.is_empty() {
             return Ok(());
         }
@@ -208,7 +208,9 @@ impl Install {
             return Err(format!("install names {odd:?}, which is not the name of a package or a program"));
         }
         let filled = self.filled()?;
-        if filled.sources().is_empty() {
+        let only_versions =
+            Self { versions: self.versions.clone(), selected: self.selected.clone(), ..Self::default() };
+        if filled.sources().is_empty() && !(has_images && *self == only_versions) {
             return Err("install names no package: add conda, debian, go, maven, pypi or python".into());
         }
         let first = filled.version.as_ref().map(|version| version.command.first());

@@ -42,6 +42,14 @@ pub enum InstallError {
         /// The failed command.
         command: String,
     },
+    /// An image can't be pulled or unpacked.
+    #[error("can't use the image {name}: {problem}")]
+    Image {
+        /// Its name or path.
+        name: String,
+        /// What failed.
+        problem: String,
+    },
     /// The table `[install]` is wrong.
     #[error("{0}")]
     Malformed(String),
@@ -134,6 +142,7 @@ impl InstallError {
                 "get a JDK, 17 or newer, with `apt install default-jdk-headless`, or from https://adoptium.net"
             }
             "python3" => "get Python and pip with `apt install python3-pip`",
+            "skopeo" => "it pulls images: get it with `apt install skopeo`, or pull them with Docker or Podman",
             "apt-get" | "dpkg" => {
                 "Debian packages need Debian or Ubuntu; install the server yourself, and use --binary"
             }

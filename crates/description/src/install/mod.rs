@@ -5,6 +5,7 @@
 
 mod error;
 mod fetch;
+mod image;
 mod links;
 mod programs;
 mod sources;
@@ -14,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 pub use error::InstallError;
+pub(crate) use image::Image;
 pub use programs::Programs;
 pub(crate) use programs::on_machine;
 
@@ -80,6 +82,10 @@ impl Installer {
         let install = &install.filled().map_err(InstallError::Malformed)?;
         let root = self.root(install);
         let in_root = |root: &Path| Programs::seek(install, own, root)?.checked(install, own);
+        if install.sources().is_empty() {
+            // Its versions are those of images.
+            return Programs::seek(&Install::default(), own, Path::new("/"));
+        }
         if needs_cache(install) {
             let has_libraries = !install.maven.is_empty() || !install.python.is_empty();
             return match root.join(MANIFEST).is_file() {
@@ -174,7 +180,10 @@ impl Installer {
 /// get one.
 #[must_use]
 pub fn missing_tools() -> Vec<InstallError> {
-    ["micromamba", "mvn", "go", "javac", "python3"].into_iter().filter_map(|name| fetch::tool(name).err()).collect()
+    ["micromamba", "mvn", "go", "javac", "python3", "skopeo"]
+        .into_iter()
+        .filter_map(|name| fetch::tool(name).err())
+        .collect()
 }
 
 /// Whether the programs of the machine can't stand in for the packages.

@@ -49,7 +49,7 @@ impl Administration for DescribedSystem {
         let commands = |steps: Vec<Step>| -> Result<Vec<_>, SystemError> {
             let filled =
                 steps.iter().filter_map(|step| template.fault_step(name.unwrap_or("membership"), step).transpose());
-            filled.map(|step| Ok(self.setup_command(programs, step?, host))).collect()
+            filled.map(|step| self.setup_command(programs, step?, host)).collect()
         };
         Ok(FaultSteps { begin: commands(begin)?, end: commands(end)?, may_exit, erases })
     }

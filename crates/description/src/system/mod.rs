@@ -1,10 +1,13 @@
 //! A described system as a system under test.
 
 mod administration;
+mod containers;
+mod images;
 mod remarks;
 mod start;
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -23,10 +26,13 @@ use rashomon_workloads::{DISCOVERY, Parameters, WorkloadRef};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub use containers::exec_in_container;
+pub(crate) use containers::on_machine;
+
 use crate::description::{Role, SystemVersion};
 use crate::process::ClientTools;
-use crate::template::FilledStep;
-use crate::{BuiltInFolder, Description, Installer, NativeProtocol, Programs, Protocol};
+use crate::template::{FilledStep, NodeValues, Template};
+use crate::{BuiltInFolder, Description, InstallError, Installer, NativeProtocol, Programs, Protocol};
 
 /// The time limit for the command that prints the version.
 const VERSION_DEADLINE: Duration = Duration::from_secs(30);
@@ -44,6 +50,10 @@ pub struct DescribedSystem {
     built_in_folder: Option<&'static BuiltInFolder>,
     programs: OnceLock<Programs>,
     client_tools: OnceLock<ClientTools>,
+    /// The digests of the images by their names, once they are found.
+    digests: OnceLock<BTreeMap<String, String>>,
+    /// The same in the plan that this system is restored from.
+    pub(crate) planned_digests: BTreeMap<String, String>,
 }
 
 /// The part of a plan that describes the system.
@@ -51,6 +61,9 @@ pub struct DescribedSystem {
 pub(crate) struct SavedSystem {
     pub(crate) named: String,
     pub(crate) description: Description,
+    /// The digest of each image by its name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) images: BTreeMap<String, String>,
 }
 
 impl DescribedSystem {
@@ -61,7 +74,18 @@ impl DescribedSystem {
         is_built_in: bool,
     ) -> Self {
         let (programs, client_tools) = (OnceLock::new(), OnceLock::new());
-        Self { description, protocols, argument, is_built_in, built_in_folder: None, programs, client_tools }
+        let (digests, planned_digests) = Default::default();
+        Self {
+            description,
+            protocols,
+            argument,
+            is_built_in,
+            built_in_folder: None,
+            programs,
+            client_tools,
+            digests,
+            planned_digests,
+        }
     }
 
     /// Lets `./` refer to these files. They are written to the cache when a run needs them.
@@ -103,17 +127,18 @@ impl DescribedSystem {
         if let Some(programs) = self.programs.get() {
             return Ok(programs);
         }
-        let name = &self.description.name;
         let found = Installer::new().and_then(|installer| installer.find(&self.description.install, &plan.programs));
-        let programs = found.map_err(|error| {
-            let install = if error.is_fixed_by_install() {
-                format!("; install it with: rashomon install {}", quote(&self.argument))
-            } else {
-                String::new()
-            };
-            format!("{name} can't be started: {error}{install}")
-        })?;
+        let programs = found.map_err(|error| self.not_installed(&error))?;
         Ok(self.programs.get_or_init(|| programs))
+    }
+
+    fn not_installed(&self, error: &InstallError) -> String {
+        let install = if error.is_fixed_by_install() {
+            format!("; install it with: rashomon install {}", quote(&self.argument))
+        } else {
+            String::new()
+        };
+        format!("{} can't be started: {error}{install}", self.description.name)
     }
 
     fn client_tools(&self, plan: &Plan) -> Result<&ClientTools, SystemError> {
@@ -301,7 +326,14 @@ impl Health for DescribedSystem {
             Some(resource) if config.assigned_node >= usize::from(self.servers(plan)) => {
                 rashomon_driver::health_probe(resource)
             }
-            Some(_) | None => self.description.health_probe(self.protocols, self.client_tools(plan)?, config),
+            Some(_) | None => {
+                let nodes = NodeValues::examples(self.servers(plan));
+                let own = nodes.get(config.assigned_node).filter(|_| plan.hosts.is_none());
+                let template = own
+                    .map(|own| Template::new(&self.description, plan.settings.as_map(), &nodes, own, Path::new("/")));
+                let target = template.map(|template| template.target_of(&[])).transpose()?.unwrap_or_default();
+                self.description.health_probe(self.protocols, self.client_tools(plan)?, config, target)
+            }
         }
     }
 
@@ -329,11 +361,17 @@ impl Installation for DescribedSystem {
     fn prepare(&self, plan: &Plan) -> Result<(), SystemError> {
         self.description.check_promises(plan.settings.as_map(), plan.workload)?;
         self.description.build()?;
+        self.find_images(plan)?;
         self.client_tools(plan).map(drop)
     }
 
     fn find_programs(&self, plan: &Plan) -> Result<(), SystemError> {
+        self.find_images(plan)?;
         self.installed(plan).map(drop)
+    }
+
+    fn images(&self) -> BTreeMap<String, String> {
+        self.digests.get().cloned().unwrap_or_default()
     }
 
     fn replaceable_programs(&self) -> &[String] {
@@ -341,13 +379,18 @@ impl Installation for DescribedSystem {
     }
 
     fn programs(&self, plan: &Plan) -> Option<String> {
-        self.installed(plan).ok().map(ToString::to_string)
+        let programs = self.installed(plan).ok()?.to_string();
+        let all = Some(programs).filter(|text| !text.is_empty() || !self.description.has_images()).into_iter();
+        Some(Vec::from_iter(all.chain(self.images().into_values())).join(", "))
     }
 
     fn version(&self, plan: &Plan) -> Option<String> {
         match &self.description.version {
             Some(SystemVersion::Text(version)) => Some(version.clone()),
             Some(SystemVersion::Command(_)) => None,
+            None if self.description.install.sources().is_empty() => {
+                self.description.selected_version().map(Into::into)
+            }
             None => version_in(self.installed(plan).ok()?.version()),
         }
     }
@@ -369,7 +412,7 @@ impl Installation for DescribedSystem {
         let Some(command) = self.template(cluster, host)?.version()? else { return Ok(None) };
         let step =
             FilledStep { command: Some(command), wait_for: Vec::new(), retries: false, within: VERSION_DEADLINE };
-        Ok(Some(self.setup_command(self.installed(cluster.plan)?, step, host)))
+        self.setup_command(self.installed(cluster.plan)?, step, host).map(Some)
     }
 }
 
@@ -379,7 +422,7 @@ impl Setup for DescribedSystem {
             return Ok(Vec::new());
         }
         let (programs, steps) = (self.installed(cluster.plan)?, self.template(cluster, host)?.init()?);
-        Ok(steps.into_iter().map(|step| self.setup_command(programs, step, host)).collect())
+        steps.into_iter().map(|step| self.setup_command(programs, step, host)).collect()
     }
 
     fn commands(&self, cluster: &Cluster<'_>) -> Result<Vec<SetupCommand>, SystemError> {
@@ -387,7 +430,7 @@ impl Setup for DescribedSystem {
         for number in 0..self.description.setup.len() {
             for host in cluster.hosts.iter().take(self.servers(cluster.plan).into()) {
                 if let Some(step) = self.template(cluster, host)?.setup()?.swap_remove(number) {
-                    commands.push(self.setup_command(self.installed(cluster.plan)?, step, host));
+                    commands.push(self.setup_command(self.installed(cluster.plan)?, step, host)?);
                 }
             }
         }
@@ -401,7 +444,8 @@ impl Setup for DescribedSystem {
 
 impl Definition for DescribedSystem {
     fn saved(&self) -> Value {
-        let mut saved = SavedSystem { named: self.argument.clone(), description: self.description.clone() };
+        let images = self.digests.get().unwrap_or(&self.planned_digests).clone();
+        let mut saved = SavedSystem { named: self.argument.clone(), description: self.description.clone(), images };
         if self.built_in_folder.is_some() {
             // The cache of another machine is elsewhere.
             saved.description.folder = None;

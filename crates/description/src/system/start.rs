@@ -5,13 +5,13 @@ use std::fs;
 use std::path::Path;
 
 use rashomon_plan::{Cluster, Host, SetupCommand, SystemError};
-use rashomon_sandbox::NodeCommand;
+use rashomon_sandbox::{NodeCommand, resolve_in};
 
-use super::DescribedSystem;
+use super::{DescribedSystem, on_machine};
 use crate::Programs;
 use crate::description::Restart;
 use crate::supervisor::Supervised;
-use crate::template::{Command, FilledStep, NodeValues, Template};
+use crate::template::{Command, FilledStep, NodeValues, Target, Template};
 
 impl DescribedSystem {
     /// Writes the files that a node lacks, and returns its command.
@@ -19,7 +19,8 @@ impl DescribedSystem {
         let programs = self.installed(cluster.plan)?;
         let template = self.template(cluster, host)?;
         for (path, content) in template.files()? {
-            let path = host.data.join(path);
+            // A container may have left links.
+            let path = resolve_in(&host.data, path.as_ref())?;
             // Before an upgrade, the server may have changed them.
             if path.exists() {
                 continue;
@@ -28,28 +29,33 @@ impl DescribedSystem {
             fs::create_dir_all(folder).map_err(|error| format!("creating {}: {error}", folder.display()))?;
             fs::write(&path, content).map_err(|error| format!("writing {}: {error}", path.display()))?;
         }
-        let with_path = |mut command: Command| {
+        let containers = template.containers()?;
+        for (index, container) in containers.iter().enumerate() {
+            let created = self.create_container(container, index, host);
+            created.map_err(|error| format!("creating a container from {}: {error}", container.image))?;
+        }
+        let with_path = |command: Command| {
+            let mut command = on_machine(self.with_entrypoint(command, &containers)?, host.node)?;
             command.argv[0] = programs.path(&command.argv[0]).to_string_lossy().into_owned();
-            command
+            Ok::<_, SystemError>(command)
         };
         let later = template.for_restarts().commands()?;
-        let supervised = |((first, restart), later): ((Command, Option<&Restart>), Command)| Supervised {
-            first: with_path(first),
-            later: with_path(later),
-            restart: restart.cloned(),
+        let supervised = |((first, restart), later): ((Command, Option<&Restart>), Command)| {
+            Ok(Supervised { first: with_path(first)?, later: with_path(later)?, restart: restart.cloned() })
         };
         let processes = template.processes()?;
         if processes.len() != later.len() {
             return Err("`on` of a process depends on first_start: use [[init]] for commands that run once".into());
         }
-        let processes: Vec<Supervised> = processes.into_iter().zip(later).map(supervised).collect();
+        let processes: Vec<Supervised> =
+            processes.into_iter().zip(later).map(supervised).collect::<Result<_, SystemError>>()?;
         let command = match processes.as_slice() {
             [Supervised { first, later, restart: None }] if first == later => {
                 self.node_command(programs, first, &host.data)
             }
             _ => self.supervisor_command(programs, &processes, &host.data)?,
         };
-        Ok(NodeCommand { is_untraced: !self.description.trace, ..command })
+        Ok(NodeCommand { is_untraced: !self.description.trace, has_containers: !containers.is_empty(), ..command })
     }
 
     /// The values for the templates of this node.
@@ -81,10 +87,16 @@ impl DescribedSystem {
         }
     }
 
-    pub(super) fn setup_command(&self, programs: &Programs, step: FilledStep, host: &Host) -> SetupCommand {
+    pub(super) fn setup_command(
+        &self,
+        programs: &Programs,
+        step: FilledStep,
+        host: &Host,
+    ) -> Result<SetupCommand, SystemError> {
         let FilledStep { command, wait_for, retries, within } = step;
+        let command = command.map(|command| on_machine(command, host.node)).transpose()?;
         let command = command.map(|command| self.node_command(programs, &command, &host.data));
-        SetupCommand { node: host.node, command, wait_for, retries, within }
+        Ok(SetupCommand { node: host.node, command, wait_for, retries, within })
     }
 
     /// The command that runs the processes below a [`Supervisor`](crate::Supervisor).
@@ -98,7 +110,8 @@ impl DescribedSystem {
         fs::write(&file, serde_json::to_vec_pretty(processes)?)
             .map_err(|error| format!("writing {}: {error}", file.display()))?;
         let argv = ["/proc/self/exe", "node", "processes", &file.to_string_lossy()].map(Into::into).into();
-        let command = self.node_command(programs, &Command { argv, environment: BTreeMap::new() }, data);
+        let command =
+            self.node_command(programs, &Command { argv, environment: BTreeMap::new(), target: Target::Machine }, data);
         let restart_codes =
             processes.iter().flat_map(|process| &process.restart).flat_map(|restart| restart.status.clone());
         Ok(NodeCommand { restart_codes: restart_codes.collect(), ..command })

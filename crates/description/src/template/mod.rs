@@ -1,5 +1,6 @@
 //! The files and commands of a description, filled in for each node.
 
+mod containers;
 mod limited;
 mod simple;
 
@@ -13,9 +14,10 @@ use rashomon_history::shortened;
 use rashomon_plan::LockSettings;
 use serde::Serialize;
 
+pub(crate) use containers::{DATA_IN_CONTAINER, FilledContainer, Target};
 pub(crate) use limited::{fill, within_limits};
 
-use crate::description::{CustomFault, Description, Restart, Step};
+use crate::description::{CustomFault, Description, Process, Restart, Step};
 
 /// A node, as templates see it.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -37,6 +39,8 @@ pub struct Command {
     pub argv: Vec<String>,
     /// Environment variables.
     pub environment: BTreeMap<String, String>,
+    #[serde(skip)]
+    pub(crate) target: Target,
 }
 
 /// A step that is ready to run.
@@ -169,11 +173,11 @@ impl<'a> Template<'a> {
     /// # Errors
     /// What is wrong, and in which template.
     pub fn files(&self) -> Result<Vec<(&'a str, String)>, TemplateError> {
-        let mut files = Vec::new();
+        let (reader, mut files) = (self.for_target(self.target_of(&[])?), Vec::new());
         for file in &self.description.files {
             let field = format!("file {:?}", file.path);
             if self.has_role(file.role.as_deref()) && self.is_on(&field, file.on.as_deref(), true)? {
-                files.push((file.path.as_str(), self.fill(&field, &file.content)?));
+                files.push((file.path.as_str(), reader.fill(&field, &file.content)?));
             }
         }
         Ok(files)
@@ -189,12 +193,28 @@ impl<'a> Template<'a> {
 
     /// The processes of the node, each with its exits by design.
     pub(crate) fn processes(&self) -> Result<Vec<(Command, Option<&'a Restart>)>, TemplateError> {
+        let (mut processes, mut containers) = (Vec::new(), (0..).map(Target::Container));
+        for (field, process) in self.own_processes()? {
+            let command = match process.image.as_ref().and_then(|_| containers.next()) {
+                None => self.command_for(Target::Machine, &field, &process.command, &process.environment)?,
+                // The container has the variables, and may have the command.
+                Some(target) => {
+                    let argv = self.for_target(target).words(&field, &process.command)?;
+                    Command { argv, environment: BTreeMap::new(), target }
+                }
+            };
+            processes.push((command, process.restart.as_ref()));
+        }
+        Ok(processes)
+    }
+
+    /// The processes of the node, each with its name for errors.
+    fn own_processes(&self) -> Result<Vec<(String, &'a Process)>, TemplateError> {
         let mut processes = Vec::new();
         for (number, process) in self.description.processes.iter().enumerate() {
             let field = format!("process {}", number + 1);
             if self.has_role(process.role.as_deref()) && self.is_on(&field, process.on.as_deref(), true)? {
-                processes
-                    .push((self.command(&field, &process.command, &process.environment)?, process.restart.as_ref()));
+                processes.push((field, process));
             }
         }
         if processes.is_empty() {
@@ -275,16 +295,39 @@ impl<'a> Template<'a> {
         words: &[String],
         environment: &BTreeMap<String, String>,
     ) -> Result<Command, TemplateError> {
-        let mut argv = Vec::new();
-        for template in words {
-            argv.push(self.description.resolve(self.fill(field, template)?));
-        }
-        argv.retain(|word| !word.is_empty());
+        self.command_for(self.target_of(words)?, field, words, environment)
+    }
+
+    fn command_for(
+        &self,
+        target: Target,
+        field: &str,
+        words: &[String],
+        environment: &BTreeMap<String, String>,
+    ) -> Result<Command, TemplateError> {
+        let template = self.for_target(target);
+        let mut argv = template.words(field, words)?;
         if argv.is_empty() {
             return Err(TemplateError { field: field.into(), problem: "the command is empty".into() });
         }
-        let fill = |(name, value): (&String, &String)| Ok((name.clone(), self.fill(field, value)?));
-        Ok(Command { argv, environment: environment.iter().map(fill).collect::<Result<_, TemplateError>>()? })
+        if target == Target::Machine {
+            argv = argv.into_iter().map(|word| self.description.resolve(word)).collect();
+        }
+        Ok(Command { argv, environment: template.variables(field, environment)?, target })
+    }
+
+    /// Leaves out empty words.
+    fn words(&self, field: &str, templates: &[String]) -> Result<Vec<String>, TemplateError> {
+        let words = templates.iter().map(|template| self.fill(field, template));
+        words.filter(|word| !word.as_ref().is_ok_and(String::is_empty)).collect()
+    }
+
+    fn variables(
+        &self,
+        field: &str,
+        templates: &BTreeMap<String, String>,
+    ) -> Result<BTreeMap<String, String>, TemplateError> {
+        templates.iter().map(|(name, value)| Ok((name.clone(), self.fill(field, value)?))).collect()
     }
 
     fn has_role(&self, role: Option<&str>) -> bool {

@@ -60,6 +60,8 @@ pub struct Attributes {
     pub links: u32,
     /// The time of [`FileSystem::advance`] at the last change.
     pub modified: Time,
+    /// The user and the group, if they were set.
+    pub owner: [Option<u32>; 2],
 }
 
 /// A name in a directory.
@@ -107,6 +109,7 @@ pub struct FileSystem<S> {
 struct Node {
     mode: u32,
     modified: Time,
+    owner: [Option<u32>; 2],
     links: u32,
     /// Transactions that would bring it back.
     in_journal: u32,
@@ -220,13 +223,20 @@ impl<S: Storage> FileSystem<S> {
 
     /// Like `stat`.
     pub fn attributes(&self, inode: Inode) -> io::Result<Attributes> {
-        let Node { mode, modified, links, content, .. } = self.nodes.get(&inode).ok_or(Errno::ENOENT)?;
+        let Node { mode, modified, owner, links, content, .. } = self.nodes.get(&inode).ok_or(Errno::ENOENT)?;
         let len = match content {
             Content::File(file) => file.len,
             Content::Directory(_) => 4096,
             Content::Other(target) => target.len() as u64,
         };
-        Ok(Attributes { mode: *mode, len, links: *links, modified: *modified })
+        Ok(Attributes { mode: *mode, len, links: *links, modified: *modified, owner: *owner })
+    }
+
+    /// Like `chown`: `None` changes nothing. It is durable at once.
+    pub fn set_owner(&mut self, inode: Inode, user: Option<u32>, group: Option<u32>) -> io::Result<()> {
+        let owner = &mut self.nodes.get_mut(&inode).ok_or(Errno::ENOENT)?.owner;
+        *owner = [user.or(owner[0]), group.or(owner[1])];
+        Ok(())
     }
 
     /// Like `chmod` and `utimes`. These changes are durable at once.
@@ -411,7 +421,7 @@ impl Node {
             S_IFDIR => Content::Directory(BTreeMap::new()),
             _ => Content::Other(target.into()),
         };
-        Self { mode, modified, links: 0, in_journal: 0, users: 0, journal_end: 0, content }
+        Self { mode, modified, owner: [None; 2], links: 0, in_journal: 0, users: 0, journal_end: 0, content }
     }
 }
 

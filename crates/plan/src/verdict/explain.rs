@@ -30,6 +30,7 @@ impl RunVerdict {
             // Hosts of the user may run another version than this machine.
             system_version: plan.hosts.is_none().then(|| plan.system_version()).flatten(),
             client_library: plan.system.abilities().installation.and_then(|system| system.client_library(plan)),
+            images: plan.images(),
             verdict,
             summary,
             reason: reason(plan, verdict, &checkers, &guards, &statistics),

@@ -153,6 +153,7 @@ fn verdict(statistics: &Statistics, witness: Vec<OperationRecord>) -> VerdictFil
         rashomon_version: env!("CARGO_PKG_VERSION").into(),
         system_version: None,
         client_library: None,
+        images: Default::default(),
         verdict,
         summary: summary.into(),
         reason,

@@ -34,6 +34,9 @@ pub fn terminal_summary(file: &VerdictFile, options: &TerminalOptions<'_>) -> St
     for (label, text) in [("version", &file.system_version), ("client", &file.client_library)] {
         text.iter().for_each(|text| summary.labelled(label, &clip(&printable(text), 100)));
     }
+    for (name, digest) in &file.images {
+        summary.labelled("image", &printable(&format!("{name} {digest}")));
+    }
     summary.figures(&file.statistics);
     for checker in &file.checkers {
         summary.labelled("checker", &checker_text(checker));

@@ -18,6 +18,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use std::{fmt, iter};
 
+use crate::container::reclaim;
 use crate::{NetNamespace, Processes, SignalError, WallClock, identity};
 use nix::unistd::{Pid, gettid};
 use rashomon_core::NodeId;
@@ -47,6 +48,8 @@ pub struct NodeCommand {
     pub user: Option<String>,
     /// Exit codes after which the first process starts another one again. They are counted, and are not unexpected.
     pub restart_codes: Vec<i32>,
+    /// Whether it starts processes in a [`Container`](crate::Container).
+    pub has_containers: bool,
 }
 
 impl fmt::Display for NodeCommand {
@@ -174,6 +177,15 @@ impl Node {
 
     pub(super) fn data_folder(&self) -> PathBuf {
         self.shared.folder.join("data")
+    }
+
+    /// The users of a container leave files that belong to them.
+    pub(super) fn reclaim_files(&self) -> Result<(), SandboxError> {
+        if self.shared.lock().command.as_ref().is_some_and(|command| !command.has_containers) {
+            return Ok(());
+        }
+        let folder = &self.shared.folder;
+        reclaim(folder).map_err(SandboxError::io(format!("change the owner of {}", folder.display())))
     }
 
     pub(super) fn log_path(&self) -> PathBuf {

@@ -1,0 +1,141 @@
+//! Reads a folder with one image: an OCI layout, the content of `docker save`, or the output of `skopeo copy` to `dir:`.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use rashomon_sandbox::resolve_in;
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+
+use super::digest::Digest;
+
+const MAX_JSON_BYTES: u64 = 16 << 20;
+/// The name of this machine's architecture in images.
+const ARCHITECTURE: &str = if cfg!(target_arch = "x86_64") { "amd64" } else { "arm64" };
+
+/// The configuration of an image. It has the digests of all layers, so its own digest identifies the image.
+#[derive(Debug, Deserialize)]
+pub(super) struct Configuration {
+    architecture: String,
+    pub(super) config: Option<RunOptions>,
+    pub(super) rootfs: RootFs,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct RootFs {
+    /// The digests of the uncompressed layers.
+    pub(super) diff_ids: Vec<Digest>,
+}
+
+/// How an image wants to be run.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct RunOptions {
+    pub(crate) entrypoint: Option<Vec<String>>,
+    pub(crate) cmd: Option<Vec<String>>,
+    /// Each is `NAME=VALUE`.
+    pub(crate) env: Option<Vec<String>>,
+    pub(crate) user: Option<String>,
+    pub(crate) working_dir: Option<String>,
+    pub(crate) volumes: Option<BTreeMap<String, IgnoredAny>>,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "expected a manifest or an index of an image")]
+enum Manifest {
+    Image { config: Descriptor, layers: Vec<Descriptor> },
+    Index { manifests: Vec<Descriptor> },
+    Saved(Vec<SavedImage>),
+}
+
+#[derive(Deserialize)]
+struct Descriptor {
+    digest: Digest,
+    platform: Option<Platform>,
+}
+
+#[derive(Deserialize)]
+struct Platform {
+    architecture: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct SavedImage {
+    config: PathBuf,
+    layers: Vec<PathBuf>,
+}
+
+/// The parts of an image.
+pub(super) struct Layout {
+    /// The bytes of the [`Configuration`].
+    pub(super) configuration: Vec<u8>,
+    /// The tar files, the lowest first.
+    pub(super) layers: Vec<PathBuf>,
+}
+
+impl Layout {
+    pub(super) fn read(folder: &Path) -> io::Result<Self> {
+        let file = |name: &Path| resolve_in(folder, name);
+        let blob = |digest: &Digest| {
+            let blobs = if folder.join("blobs").is_dir() { "blobs/sha256" } else { "" };
+            file(&Path::new(blobs).join(digest.hex()))
+        };
+        let verified = |digest: &Digest| match read(&blob(digest)?)? {
+            bytes if Digest::of(&bytes) == *digest => Ok(bytes),
+            _ => Err(io::Error::other(format!("the content of {digest} has another digest: the image is damaged"))),
+        };
+        let first = ["manifest.json", "index.json"].into_iter().find(|name| folder.join(name).exists());
+        let first =
+            first.ok_or_else(|| io::Error::other("it is not an image: it has no index.json or manifest.json"))?;
+        let mut manifest = parse(&read(&file(first.as_ref())?)?)?;
+        loop {
+            match manifest {
+                Manifest::Index { mut manifests } => {
+                    manifests.retain(|entry| entry.platform.as_ref().is_none_or(|it| it.architecture == ARCHITECTURE));
+                    // An image is listed once for each of its tags.
+                    manifests.dedup_by(|one, other| one.digest == other.digest);
+                    manifest = parse(&verified(&only(manifests)?.digest)?)?;
+                }
+                Manifest::Image { config, layers } => {
+                    let layers = layers.iter().map(|layer| blob(&layer.digest)).collect::<io::Result<_>>()?;
+                    return Ok(Self { configuration: verified(&config.digest)?, layers });
+                }
+                Manifest::Saved(images) => {
+                    let SavedImage { config, layers } = only(images)?;
+                    let layers = layers.iter().map(|layer| file(layer)).collect::<io::Result<_>>()?;
+                    return Ok(Self { configuration: read(&file(&config)?)?, layers });
+                }
+            }
+        }
+    }
+}
+
+impl Configuration {
+    pub(super) fn parse(bytes: &[u8]) -> io::Result<Self> {
+        match parse::<Self>(bytes)? {
+            Self { architecture, .. } if architecture != ARCHITECTURE => {
+                Err(io::Error::other(format!("it is for {architecture:?}: use an image for {ARCHITECTURE}")))
+            }
+            configuration => Ok(configuration),
+        }
+    }
+}
+
+fn only<T>(images: Vec<T>) -> io::Result<T> {
+    let count = images.len();
+    let problem = || io::Error::other(format!("it contains {count} images for {ARCHITECTURE}: save exactly one"));
+    images.into_iter().next().filter(|_| count == 1).ok_or_else(problem)
+}
+
+fn read(file: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    let read = File::open(file).and_then(|file| file.take(MAX_JSON_BYTES).read_to_end(&mut bytes));
+    read.map(|_| bytes).map_err(|error| io::Error::other(format!("reading {}: {error}", file.display())))
+}
+
+fn parse<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
+    serde_json::from_slice(bytes).map_err(|error| io::Error::other(format!("its metadata is malformed: {error}")))
+}

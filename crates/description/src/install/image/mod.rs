@@ -1,0 +1,205 @@
+//! Container images in the cache. Each is unpacked once, into a folder that is named after its digest.
+
+mod digest;
+mod layout;
+#[cfg(test)]
+mod tests;
+mod unpack;
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::fs::{self, DirBuilder};
+use std::io;
+use std::net::SocketAddr;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use rashomon_sandbox::Owner;
+
+use super::fetch::{lock, output_of, tool};
+use super::{InstallError, Installer, Progress};
+use digest::Digest;
+use layout::{Configuration, Layout, RunOptions};
+use unpack::Unpacker;
+
+/// The programs that have a local store of images, in the order of the search.
+const STORES: [&str; 2] = ["docker", "podman"];
+const INSPECT_DEADLINE: Duration = Duration::from_secs(20);
+const COPY_DEADLINE: Duration = Duration::from_secs(3600);
+
+type Report<'a> = &'a mut dyn FnMut(Progress<'_>);
+type Attempt<T> = Result<T, Box<dyn Error>>;
+
+/// An unpacked image.
+#[derive(Debug)]
+pub(crate) struct Image {
+    /// The digest of its configuration, which Docker calls the image ID. It does not depend on the source.
+    pub(crate) digest: Digest,
+    pub(crate) root: PathBuf,
+    /// The files that don't belong to root. In the cache, all belong to the user.
+    pub(crate) owners: BTreeMap<String, Owner>,
+    pub(crate) options: RunOptions,
+}
+
+impl Installer {
+    /// Finds an image by its absolute path or its name, and unpacks it if that is necessary. Only with `pulls` it asks a
+    /// registry, and then also for a name that was pulled before.
+    pub(crate) fn image(&self, name: &str, pulls: bool, report: Report<'_>) -> Result<Image, InstallError> {
+        let found = self.find_image(name, pulls, report).and_then(|digest| digest.map(|it| self.load(it)).transpose());
+        found
+            .map_err(|error| InstallError::Image { name: name.into(), problem: error.to_string() })?
+            .ok_or_else(|| InstallError::NotInCache { package: format!("the image {name}") })
+    }
+
+    /// An empty folder, on which each sandbox mounts the layers of its own containers.
+    pub(crate) fn containers(&self) -> PathBuf {
+        self.images().join("containers")
+    }
+
+    fn images(&self) -> PathBuf {
+        self.cache.join("images")
+    }
+
+    fn find_image(&self, name: &str, pulls: bool, report: Report<'_>) -> Attempt<Option<Digest>> {
+        // Images contain folders that everyone may write to.
+        fs::create_dir_all(&self.cache)?;
+        DirBuilder::new().recursive(true).mode(0o700).create(self.containers())?;
+        if name.starts_with('/') {
+            return self.read_path(name.as_ref(), report).map(Some);
+        }
+        if !name.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '[') || name.contains(char::is_whitespace) {
+            return Err("write a name such as \"postgres:16\", or a path that begins with ./".into());
+        }
+        for store in STORES {
+            let Ok(mut inspect) = tool(store) else { continue };
+            inspect.args(["image", "inspect", "--format", "{{.Id}}", name]);
+            // The store lacks the image, or its daemon does not run.
+            let Some(id) = rashomon_command::run(&mut inspect, INSPECT_DEADLINE).ok().filter(|it| it.status.success())
+            else {
+                continue;
+            };
+            let saved = self.import_once(&format!("{store} {}", id.stdout), report, |folder, _| {
+                let archive = folder.with_extension("tar");
+                output_of(tool(store)?.args(["save", "-o"]).arg(&archive).arg(name), COPY_DEADLINE, &mut |_| {})?;
+                Ok(Unpacker::new(folder)?.apply(&archive).map(drop)?)
+            });
+            return saved.map(Some);
+        }
+        if pulls {
+            self.import(name, report, |folder, report| pull(name, folder, report)).map(Some)
+        } else {
+            Ok(self.imported(name))
+        }
+    }
+
+    fn read_path(&self, path: &Path, report: Report<'_>) -> Attempt<Digest> {
+        let file = fs::metadata(path)?;
+        if file.is_dir() {
+            let _lock = lock(&self.cache, "images", report)?;
+            return self.unpack_image(&Layout::read(path)?);
+        }
+        let source = format!("{} {} {}.{}", path.display(), file.len(), file.ctime(), file.ctime_nsec());
+        self.import_once(&source, report, |folder, _| Ok(Unpacker::new(folder)?.apply(path).map(drop)?))
+    }
+
+    /// The file with the digest of the image that came from this source.
+    fn source_file(&self, source: &str) -> PathBuf {
+        self.images().join(format!("source-{}", Digest::of(source.as_bytes()).hex()))
+    }
+
+    fn imported(&self, source: &str) -> Option<Digest> {
+        let digest = Digest::try_from(fs::read_to_string(self.source_file(source)).ok()?).ok()?;
+        self.images().join(digest.hex()).is_dir().then_some(digest)
+    }
+
+    fn import_once(
+        &self,
+        source: &str,
+        report: Report<'_>,
+        get: impl FnOnce(&Path, Report<'_>) -> Attempt<()>,
+    ) -> Attempt<Digest> {
+        self.imported(source).map_or_else(|| self.import(source, report, get), Ok)
+    }
+
+    /// Lets `get` create a folder with a [`Layout`], and unpacks that.
+    fn import(
+        &self,
+        source: &str,
+        report: Report<'_>,
+        get: impl FnOnce(&Path, Report<'_>) -> Attempt<()>,
+    ) -> Attempt<Digest> {
+        let _lock = lock(&self.cache, "images", report)?;
+        self.with_scratch("download", |scratch| {
+            let (layout, record) = (scratch.join("layout"), scratch.join("source"));
+            get(&layout, report)?;
+            let digest = self.unpack_image(&Layout::read(&layout)?)?;
+            fs::write(&record, digest.to_string())?;
+            fs::rename(record, self.source_file(source))?;
+            Ok(digest)
+        })
+    }
+
+    fn unpack_image(&self, layout: &Layout) -> Attempt<Digest> {
+        let (digest, expected) =
+            (Digest::of(&layout.configuration), Configuration::parse(&layout.configuration)?.rootfs.diff_ids);
+        let folder = self.images().join(digest.hex());
+        if folder.is_dir() {
+            return Ok(digest);
+        }
+        if layout.layers.len() != expected.len() {
+            return Err("its manifest and its configuration list different layers: the image is damaged".into());
+        }
+        self.with_scratch("unfinished", |scratch| {
+            let root = scratch.join("root");
+            let mut unpacker = Unpacker::new(&root)?;
+            for (layer, expected) in layout.layers.iter().zip(expected) {
+                if unpacker.apply(layer).map_err(|error| format!("in the layer {expected}: {error}"))? != expected {
+                    return Err(format!("the layer {expected} has another digest: the image is damaged").into());
+                }
+            }
+            fs::write(scratch.join("owners.json"), serde_json::to_vec(&unpacker.into_owners())?)?;
+            fs::write(scratch.join("configuration.json"), &layout.configuration)?;
+            fs::rename(scratch, folder)?;
+            Ok(digest)
+        })
+    }
+
+    /// Lets `work` use an empty folder. The caller has the lock, so an existing one is left from a process that was killed.
+    fn with_scratch<T>(&self, name: &str, work: impl FnOnce(&Path) -> Attempt<T>) -> Attempt<T> {
+        let scratch = self.images().join(name);
+        let _ = fs::remove_dir_all(&scratch);
+        fs::create_dir(&scratch)?;
+        let result = work(&scratch);
+        let _ = fs::remove_dir_all(&scratch);
+        result
+    }
+
+    fn load(&self, digest: Digest) -> Attempt<Image> {
+        let folder = self.images().join(digest.hex());
+        let read = |name: &str| -> io::Result<Vec<u8>> { fs::read(folder.join(name)) };
+        let options = Configuration::parse(&read("configuration.json")?)?.config.unwrap_or_default();
+        Ok(Image { digest, root: folder.join("root"), owners: serde_json::from_slice(&read("owners.json")?)?, options })
+    }
+}
+
+/// skopeo completes short names as Docker does, and uses the logins of Docker and Podman.
+fn pull(name: &str, folder: &Path, report: Report<'_>) -> Attempt<()> {
+    let registry = name.split_once('/').map_or("", |(registry, _)| registry);
+    let is_loopback = registry.split(':').next() == Some("localhost")
+        || registry.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback());
+    let mut skopeo = tool("skopeo")?;
+    // As in Docker, a registry on this machine needs no certificate.
+    skopeo.arg("copy").args(is_loopback.then_some("--src-tls-verify=false"));
+    skopeo.arg(format!("docker://{}", without_tag_if_pinned(name))).arg(format!("dir:{}", folder.display()));
+    report(Progress::Step { done: 0, total: 1, packages: &[name.into()] });
+    let pulled = output_of(&mut skopeo, COPY_DEADLINE, &mut |line| report(Progress::Output(line)));
+    pulled.map(drop).map_err(|error| format!("{error}; check the name, the network, and `skopeo login`").into())
+}
+
+/// Docker ignores the tag in `NAME:TAG@DIGEST`, and skopeo rejects it.
+fn without_tag_if_pinned(name: &str) -> String {
+    let Some((tagged, digest)) = name.split_once('@') else { return name.into() };
+    let repository = tagged.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(tagged, |(start, _)| start);
+    format!("{repository}@{digest}")
+}

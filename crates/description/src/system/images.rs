@@ -1,0 +1,86 @@
+//! Which images a described system uses.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Write};
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use rashomon_plan::{Plan, SystemError};
+
+use super::DescribedSystem;
+use crate::description::is_host_path;
+use crate::install::Image;
+use crate::template::{NodeValues, Template};
+use crate::{InstallError, Installer, Progress};
+
+/// The images that were last found, by their path or name. They are found before a run: the sandbox can't reach their sources.
+static FOUND: Mutex<BTreeMap<String, Arc<Image>>> = Mutex::new(BTreeMap::new());
+
+impl DescribedSystem {
+    /// Pulls and unpacks the images that the default settings use. Returns the digest or the error for each name.
+    ///
+    /// # Errors
+    /// The templates are wrong.
+    pub fn install_images(
+        &self,
+        installer: &Installer,
+        report: &mut dyn FnMut(Progress<'_>),
+    ) -> Result<BTreeMap<String, Result<String, InstallError>>, SystemError> {
+        let names = self.image_names(self.description.nodes, self.description.default_settings()?.as_map())?;
+        let install = |name: String| {
+            let image = installer.image(&self.locate(&name), true, report);
+            (name, image.map(|image| image.digest.to_string()))
+        };
+        Ok(names.into_iter().map(install).collect())
+    }
+
+    /// Finds and unpacks the images of a run, and warns if the plan was made with others.
+    pub(super) fn find_images(&self, plan: &Plan) -> Result<(), SystemError> {
+        if plan.hosts.is_some() || !self.description.has_images() || self.digests.get().is_some() {
+            return Ok(());
+        }
+        let mut digests = BTreeMap::new();
+        for name in self.image_names(self.servers(plan), plan.settings.as_map())? {
+            let source = self.locate(&name);
+            let image =
+                Installer::new()?.image(&source, false, &mut |_| {}).map_err(|error| self.not_installed(&error))?;
+            let digest = image.digest.to_string();
+            if let Some(before) = self.planned_digests.get(&name).filter(|before| **before != digest) {
+                let _ = writeln!(
+                    io::stderr(),
+                    "the image {name} was {before:?} in this plan, and is {digest:?} now: the run may differ"
+                );
+            }
+            FOUND.lock().unwrap_or_else(PoisonError::into_inner).insert(source, Arc::new(image));
+            digests.insert(name, digest);
+        }
+        self.digests.get_or_init(|| digests);
+        Ok(())
+    }
+
+    /// An image of [`Self::find_images`].
+    pub(super) fn image(&self, name: &str) -> Result<Arc<Image>, SystemError> {
+        let image = FOUND.lock().unwrap_or_else(PoisonError::into_inner).get(&self.locate(name)).cloned();
+        Ok(image.ok_or_else(|| {
+            format!("the image {name} changes during a run: let it only depend on the node, settings and version")
+        })?)
+    }
+
+    fn image_names(&self, servers: u16, settings: &BTreeMap<String, String>) -> Result<BTreeSet<String>, SystemError> {
+        let (nodes, mut names) = (NodeValues::examples(servers), BTreeSet::new());
+        for node in &nodes {
+            let template = Template::new(&self.description, settings, &nodes, node, Path::new("/"));
+            names.extend(template.containers()?.into_iter().map(|container| container.image));
+        }
+        Ok(names)
+    }
+
+    /// Makes a path absolute, and leaves a name as it is.
+    pub(super) fn locate(&self, text: &str) -> String {
+        let folder = self.description.folder().filter(|_| is_host_path(text));
+        folder.map_or_else(
+            || text.into(),
+            |folder| folder.join(text).components().collect::<std::path::PathBuf>().display().to_string(),
+        )
+    }
+}

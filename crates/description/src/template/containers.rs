@@ -1,0 +1,68 @@
+//! The templates of processes that run from an image.
+
+use std::collections::BTreeMap;
+
+use minijinja::context;
+
+use super::{Template, TemplateError};
+use crate::description::Volume;
+
+/// Where a container sees the data folder of its node.
+pub(crate) const DATA_IN_CONTAINER: &str = "/rashomon";
+
+/// Where a command runs.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum Target {
+    #[default]
+    Machine,
+    /// An index of [`Template::containers`].
+    Container(usize),
+}
+
+/// The options of a container. Those that are `None` come from the image.
+#[derive(Debug)]
+pub(crate) struct FilledContainer {
+    pub(crate) image: String,
+    pub(crate) entrypoint: Option<Vec<String>>,
+    pub(crate) user: Option<String>,
+    pub(crate) workdir: Option<String>,
+    pub(crate) volumes: Vec<Volume>,
+    pub(crate) environment: BTreeMap<String, String>,
+}
+
+impl Template<'_> {
+    /// One for each process of the node that has an image.
+    pub(crate) fn containers(&self) -> Result<Vec<FilledContainer>, TemplateError> {
+        let (inside, mut containers) = (self.for_target(Target::Container(0)), Vec::new());
+        for (field, process) in self.own_processes()? {
+            let Some(image) = &process.image else { continue };
+            let fill = |template: &String| inside.fill(&field, template);
+            let volume =
+                |template| fill(template)?.parse().map_err(|problem| TemplateError { field: field.clone(), problem });
+            containers.push(FilledContainer {
+                image: fill(image)?,
+                entrypoint: process.entrypoint.as_ref().map(|words| inside.words(&field, words)).transpose()?,
+                user: process.user.as_ref().map(fill).transpose()?,
+                workdir: process.workdir.as_ref().map(fill).transpose()?,
+                volumes: process.volumes.iter().map(volume).collect::<Result<_, _>>()?,
+                environment: inside.variables(&field, &process.environment)?,
+            });
+        }
+        Ok(containers)
+    }
+
+    /// Where a step or a probe with this command runs.
+    pub(crate) fn target_of(&self, command: &[String]) -> Result<Target, TemplateError> {
+        let has_image = self.own_processes()?.iter().any(|(_, process)| process.image.is_some());
+        Ok(if has_image && !self.description.is_host_command(command) { Target::Container(0) } else { Target::Machine })
+    }
+
+    /// The templates with the paths that a command sees there.
+    pub(super) fn for_target(&self, target: Target) -> Self {
+        let values = match target {
+            Target::Machine => self.values.clone(),
+            Target::Container(_) => context! { data => DATA_IN_CONTAINER, ..self.values.clone() },
+        };
+        Self { values, ..*self }
+    }
+}

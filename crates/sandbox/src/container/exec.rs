@@ -1,0 +1,139 @@
+//! Moves this process into a container, and replaces it by a program of the image.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::fs::fchown;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use nix::sched::{CloneFlags, setns, unshare};
+use nix::sys::stat::{Mode, fstat, umask};
+use nix::unistd::{chdir, pivot_root, sethostname};
+use rustix::fs::CWD;
+use rustix::mount::{MoveMountFlags, OpenTreeFlags, move_mount, open_tree};
+
+use super::layer::DEVICES;
+use super::{Container, resolve_in};
+use crate::SandboxError;
+
+const NOTHING: Option<&str> = None;
+/// With these, root could change the kernel of the machine.
+const READ_ONLY_IN_PROC: [&str; 5] = ["/proc/sys", "/proc/sysrq-trigger", "/proc/irq", "/proc/bus", "/proc/fs"];
+
+impl Container {
+    /// Executes a program in the container, with these additional variables. This process must have one thread.
+    ///
+    /// # Errors
+    /// It only returns if a step fails.
+    pub fn exec(&self, argv: &[String], environment: &BTreeMap<String, String>) -> Result<Infallible, SandboxError> {
+        self.enter_namespaces().map_err(SandboxError::io(format!("enter the host of {}", self.name)))?;
+        // The sources are opened before the root changes, and the targets are created afterwards. So no link of the image
+        // can lead to this machine. Links can lead there through /proc, so that comes last.
+        let (proc, mut mounts) = self.system_mounts().map_err(SandboxError::io("prepare /dev, /proc and /sys"))?;
+        for volume in &self.mounts {
+            let tree = resolve_in(&volume.base, &volume.source).and_then(|path| Tree::of(&path, volume.is_read_only));
+            let doing = format!("open {}", volume.base.join(&volume.source).display());
+            mounts.push((&volume.target, tree.map_err(SandboxError::io(doing))?));
+        }
+        change_root(&self.layer.root()).map_err(SandboxError::io("change the root to the image"))?;
+        umask(Mode::from_bits_truncate(0o022));
+        let attach = |target: &Path, tree: Tree| {
+            tree.attach(target).map_err(SandboxError::io(format!("mount {} in the container", target.display())))
+        };
+        mounts.into_iter().try_for_each(|(target, tree)| attach(target, tree))?;
+        let entered = fs::create_dir_all(&self.workdir).and_then(|()| std::env::set_current_dir(&self.workdir));
+        entered.map_err(SandboxError::io(format!("enter the working directory {}", self.workdir.display())))?;
+        attach("/proc".as_ref(), proc)?;
+        // Servers open /dev/stdout. If the sandbox lacks the user, the log is its own anyway.
+        let _ = fchown(io::stdout(), Some(self.user.owner.user), None);
+        self.user.switch_to().map_err(SandboxError::io(format!("become the user {}", self.user.owner.user)))?;
+        let (program, args) = argv.split_first().map_or(("", argv), |(program, args)| (program, args));
+        let error = Command::new(program).args(args).env_clear().envs(&self.environment).envs(environment).exec();
+        Err(SandboxError::io(format!("run {program:?} in the container"))(error))
+    }
+
+    fn enter_namespaces(&self) -> io::Result<()> {
+        setns(File::open(&self.network)?, CloneFlags::CLONE_NEWNET)?;
+        unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWUTS)?;
+        // As in Docker, all users may listen on low ports. In a container of Docker, the file may be read-only.
+        let _ = fs::write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
+        Ok(sethostname(&self.name)?)
+    }
+
+    /// Returns `/proc`, and all others with their targets.
+    fn system_mounts(&self) -> io::Result<(Tree, Vec<(&Path, Tree)>)> {
+        let (dev, sys, host_name) = (self.layer.path("dev"), self.layer.path("sys"), self.layer.path("hostname"));
+        for (device, name) in DEVICES.iter().map(|name| (Path::new("/dev").join(name), name)) {
+            if device.exists() {
+                mount(Some(&device), &dev.join(name), NOTHING, MsFlags::MS_BIND, NOTHING)?;
+            }
+        }
+        for path in READ_ONLY_IN_PROC.iter().map(Path::new).filter(|path| path.exists()) {
+            Tree::of(path, true)?.attach(path)?;
+        }
+        // The kernel refuses if parts of the machine's /sys are hidden. Few servers need it.
+        let _ = mount(Some("sysfs"), &sys, Some("sysfs"), MsFlags::MS_RDONLY, NOTHING);
+        if !host_name.exists() {
+            fs::write(&host_name, format!("{}\n", self.name))?;
+        }
+        let mut mounts = vec![
+            (Path::new("/dev"), Tree::of(&dev, false)?),
+            (Path::new("/sys"), Tree::of(&sys, true)?),
+            (Path::new("/etc/hostname"), Tree::of(&host_name, true)?),
+        ];
+        let hosts = Path::new("/etc/hosts");
+        if hosts.exists() {
+            mounts.push((hosts, Tree::of(hosts, true)?));
+        }
+        Ok((Tree::of("/proc".as_ref(), false)?, mounts))
+    }
+}
+
+fn change_root(root: &Path) -> nix::Result<()> {
+    chdir(root)?;
+    // The old root ends up on top of the new one.
+    pivot_root(".", ".")?;
+    umount2(".", MntFlags::MNT_DETACH)?;
+    chdir("/")
+}
+
+/// A copy of a file or folder with the mounts below it, which is not mounted anywhere yet.
+struct Tree(OwnedFd);
+
+impl Tree {
+    fn of(path: &Path, is_read_only: bool) -> io::Result<Self> {
+        let flags = OpenTreeFlags::OPEN_TREE_CLONE | OpenTreeFlags::OPEN_TREE_CLOEXEC | OpenTreeFlags::AT_RECURSIVE;
+        let tree = open_tree(CWD, path, flags)?;
+        if is_read_only {
+            // `struct mount_attr`, of which the first field has the attributes to set.
+            let attributes: [u64; 4] = [libc::MOUNT_ATTR_RDONLY, 0, 0, 0];
+            let (fd, flags, size) =
+                (tree.as_raw_fd(), libc::AT_EMPTY_PATH | libc::AT_RECURSIVE, size_of_val(&attributes));
+            // SAFETY: the pointers are valid during the call.
+            #[expect(unsafe_code, reason = "neither nix nor rustix has a wrapper for mount_setattr")]
+            Errno::result(unsafe {
+                libc::syscall(libc::SYS_mount_setattr, fd, c"".as_ptr(), flags, attributes.as_ptr(), size)
+            })?;
+        }
+        Ok(Self(tree))
+    }
+
+    fn attach(self, target: &Path) -> io::Result<()> {
+        // The target may be a link to a file that does not exist.
+        let target = resolve_in("/".as_ref(), target)?;
+        if fstat(&self.0)?.st_mode & libc::S_IFMT == libc::S_IFDIR {
+            fs::create_dir_all(&target)?;
+        } else if !target.exists() {
+            fs::create_dir_all(target.parent().unwrap_or(&target))?;
+            File::create(&target)?;
+        }
+        Ok(move_mount(&self.0, "", CWD, &target, MoveMountFlags::MOVE_MOUNT_F_EMPTY_PATH)?)
+    }
+}
