@@ -72,11 +72,17 @@ impl Description {
 
     pub(super) fn check_containers(&self) -> Result<(), String> {
         let lacks_image = |process: &Process| {
-            let Process { image, entrypoint, user, workdir, volumes, .. } = process;
-            image.is_none() && (entrypoint.is_some() || user.is_some() || workdir.is_some() || !volumes.is_empty())
+            let Process { image, entrypoint, user, workdir, hostname, volumes, tmpfs, .. } = process;
+            let has_text = user.is_some() || workdir.is_some() || hostname.is_some();
+            image.is_none() && (entrypoint.is_some() || has_text || !volumes.is_empty() || !tmpfs.is_empty())
         };
+        if self.user.is_some() && self.has_images() {
+            return Err("user is at the top level, but each image has its own users: move it to a [[process]]".into());
+        }
         if self.processes.iter().any(lacks_image) {
-            return Err("a process has entrypoint, user, workdir or volumes, but no image: add one".into());
+            return Err(
+                "a process has entrypoint, user, workdir, hostname, tmpfs or volumes, but no image: add one".into()
+            );
         }
         Ok(())
     }

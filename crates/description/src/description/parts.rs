@@ -73,6 +73,9 @@ pub struct Process {
     /// A template that replaces the image's `WorkingDir`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workdir: Option<String>,
+    /// A template of the container's host name [default: the name of the node].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hostname: Option<String>,
     /// Templates of what is mounted in the container: `SOURCE:/path[:ro]` or `/path`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<String>,

@@ -64,12 +64,13 @@ pub(crate) struct Service {
     pub(crate) role: String,
     /// The names that resolve to its nodes.
     pub(crate) names: Vec<String>,
-    pub(crate) host_name: Option<String>,
     pub(crate) depends_on: BTreeMap<String, Condition>,
     /// The templates of a command in its container. `None` for the check of the image; empty for no check.
     pub(crate) health_check: Option<Vec<String>>,
-    /// The process of a service that runs once.
-    pub(crate) job: Option<Process>,
+    /// The index of its process in the description.
+    pub(crate) process: usize,
+    /// Whether it runs once and exits.
+    pub(crate) is_job: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -267,14 +268,16 @@ impl Description {
                 "the services need {nodes} nodes, but the limit is {MAX_NODES}: lower `replicas` in [services.NAME]; 0 leaves a service out"
             ));
         }
-        let mut services = Vec::new();
-        for own in &definitions {
-            let host = if is_job(own) { host_of_job(own, &servers) } else { own };
-            let role = role_name(&host.service.name);
-            self.files.extend(own.files.iter().map(|file| File { role: Some(role.clone()), ..file.clone() }));
-            let process = Process { role: Some(role.clone()), ..own.process.clone() };
-            self.processes.extend((!is_job(own)).then(|| process.clone()));
-            services.push(Service { role, job: is_job(own).then_some(process), ..own.service.clone() });
+        let mut services: Vec<Service> =
+            definitions.iter().map(|own| Service { is_job: is_job(own), ..own.service.clone() }).collect();
+        // Steps and probes run in the first container of a node, so jobs come last.
+        let mut in_order: Vec<_> = definitions.iter().zip(&mut services).collect();
+        in_order.sort_by_key(|(_, service)| service.is_job);
+        for (own, service) in in_order {
+            let host = if service.is_job { host_of_job(own, &servers) } else { own };
+            (service.role, service.process) = (role_name(&host.service.name), self.processes.len());
+            self.files.extend(own.files.iter().map(|file| File { role: Some(service.role.clone()), ..file.clone() }));
+            self.processes.push(Process { role: Some(service.role.clone()), ..own.process.clone() });
         }
         for volume in definitions.iter().flat_map(|own| &own.named_volumes).collect::<BTreeSet<_>>() {
             let users = definitions.iter().zip(&services).filter(|(own, _)| own.named_volumes.contains(volume));
@@ -302,16 +305,22 @@ impl Description {
         Role { name, nodes, port: options.port.or(port).or(Some(0)), ready, leader, clients }
     }
 
+    /// Whether this process is that of a service that runs once.
+    pub(crate) fn is_job(&self, process: &Process) -> bool {
+        let mut jobs = self.composed.iter().flat_map(|composed| &composed.services).filter(|service| service.is_job);
+        jobs.any(|job| self.processes.get(job.process).is_some_and(|own| std::ptr::eq(own, process)))
+    }
+
     /// What became of the compose file, as one line each: the nodes of each service, and every key that is ignored.
     #[must_use]
     pub fn compose_summary(&self) -> Vec<String> {
         let Some(Composed { services, notices, .. }) = &self.composed else { return Vec::new() };
         let count = usize::from(self.nodes);
-        let line = |Service { name, role, job, .. }: &Service| {
+        let line = |Service { name, role, is_job, .. }: &Service| {
             let indexes = (0..count).filter(|index| self.role_of(*index, count).is_some_and(|own| own.name == *role));
             let nodes: Vec<String> = indexes.map(|index| format!("n{}", index + 1)).collect();
             match self.roles.iter().find(|own| own.name == *role).filter(|own| own.clients).and_then(|own| own.port) {
-                _ if job.is_some() => format!("{name} (once, on {})", nodes.first().map_or("", String::as_str)),
+                _ if *is_job => format!("{name} (once, on {})", nodes.first().map_or("", String::as_str)),
                 Some(port) => format!("{name} ({}; clients use port {port})", nodes.join(", ")),
                 None => format!("{name} ({})", nodes.join(", ")),
             }

@@ -106,24 +106,3 @@ fn a_wrong_compose_file_is_explained() {
         assert!(error.contains(expected), "{error}");
     }
 }
-
-#[test] // ORACLE
-fn dump() {
-    let Ok(list) = fs::read_to_string("/tmp/compose/list") else { return };
-    let mut out = String::new();
-    for path in list.lines() {
-        let value = match ComposeFile::read(Path::new(path)) {
-            Err(e) => json!({"path": path, "errors": [e.to_string()]}),
-            Ok(f) => {
-                let settings: BTreeMap<_, _> = f.settings.iter().map(|(n, s)| (n, &s.default)).collect();
-                let fill =
-                    |t: &String| fill(t, &minijinja::context! { settings }).unwrap_or_else(|e| format!("ERR {e}"));
-                let all = |l: &Vec<String>| l.iter().map(fill).collect::<Vec<_>>();
-                let services: BTreeMap<_, _> = f.definitions.iter().map(|d| { let p = &d.process; (&d.service.name, json!({"image": p.image, "command": all(&p.command), "entrypoint": p.entrypoint.as_ref().map(all), "user": p.user.as_ref().map(fill), "environment": p.environment.iter().map(|(n, v)| (n, fill(v))).collect::<BTreeMap<_, _>>(), "ports": d.ports, "volumes": all(&p.volumes), "health": d.service.health_check.as_ref().map(all), "depends_on": d.service.depends_on, "replicas": d.replicas}))}).collect();
-                json!({"path": path, "errors": f.errors, "services": services, "port": f.likely_port()})
-            }
-        };
-        out += &format!("{value}\n");
-    }
-    fs::write("/tmp/compose/dump", out).unwrap();
-}
