@@ -10,6 +10,7 @@ mod campaigns;
 mod cases;
 mod clean;
 mod comparison;
+mod compose;
 mod consul;
 mod descriptions;
 mod documentation;

@@ -56,6 +56,8 @@ impl Description {
             ));
             lines.extend(process.volumes.iter().map(|volume| format!("  with the volume {}", quote(volume))));
         }
+        let checks = self.composed.iter().flat_map(|composed| &composed.services).flat_map(|it| &it.health_check);
+        lines.extend(checks.map(|command| format!("run as a health check: {}", self.line(command))));
         let steps =
             self.init.iter().map(|step| ("initialize", step)).chain(self.setup.iter().map(|step| ("set up", step)));
         for (purpose, step) in steps {

@@ -239,11 +239,12 @@ fn weaker_level(run: &FinishedRun, anomalies: &[Anomaly]) -> Option<Remark> {
     Some(remark("--consistency", text))
 }
 
-/// The settings of the run. Those of built-in systems only count if they were changed.
+/// The settings of the run. Those of built-in systems and compose files only count if they were changed.
 fn settings(system: &DescribedSystem, run: &FinishedRun) -> Option<Remark> {
     let describe = |setting: rashomon_plan::Setting| {
         let value = run.plan.settings.get(&setting.name)?;
-        (value != setting.default || !system.is_built_in()).then(|| format!("{}={value}", setting.name))
+        (value != setting.default || !system.is_built_in() && system.description.composed.is_none())
+            .then(|| format!("{}={value}", setting.name))
     };
     let settings: Vec<String> = system.settings().into_iter().filter_map(describe).collect();
     let text = format!("The system may promise less with {} than was checked.", settings.join(", "));

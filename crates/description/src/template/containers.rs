@@ -62,9 +62,12 @@ impl Template<'_> {
         process: &Process,
         words: &[String],
     ) -> Result<Command, TemplateError> {
-        let earlier = self.own_processes()?.into_iter().take_while(|(_, other)| !std::ptr::eq(*other, process));
-        let target = Target::Container(earlier.count());
-        let argv = self.for_target(target).words(&format!("the service {service}"), words)?;
+        let field = format!("the service {service}");
+        let mut with_image = self.own_processes()?.into_iter().filter(|(_, own)| own.image.is_some());
+        let Some(target) = with_image.position(|(_, own)| std::ptr::eq(own, process)).map(Target::Container) else {
+            return Err(TemplateError { field, problem: "its nodes lack its container".into() });
+        };
+        let argv = self.for_target(target).words(&field, words)?;
         Ok(Command { argv, environment: BTreeMap::new(), target })
     }
 

@@ -77,21 +77,24 @@ impl Project<'_> {
     }
 
     fn image(&self, name: &str, entry: &Entry<'_>, options: &ServiceOptions) -> String {
-        let (image, build) = (entry.get("image").string(), entry.get("build"));
-        if let Some(image) = &options.image {
-            if !build.value.is_null() {
-                build.ignore("the description has an image for this service");
+        let (image, build) = (entry.get("image"), entry.get("build"));
+        let template = match (&options.image, image.template()) {
+            (Some(other), _) => other.clone(),
+            (None, Some(template)) if is_host_path(&template) => {
+                literal(&self.path(&image.string().unwrap_or_default()).display().to_string())
             }
-            return image.clone();
-        }
-        if image.is_none() && build.value.is_null() && entry.get("extends").value.is_null() {
-            entry.error("there is no image");
-        }
-        let image = image.unwrap_or_else(|| format!("{}-{name}", self.name));
+            (None, Some(template)) => template,
+            (None, None) => {
+                if image.value.is_null() && build.value.is_null() && entry.get("extends").value.is_null() {
+                    entry.error("there is no image");
+                }
+                format!("{}-{name}", self.name)
+            }
+        };
         if !build.value.is_null() {
-            build.ignore(format!("the image {image} is used; build it first with `docker compose build`"));
+            build.ignore(format!("the image {template} must exist; `docker compose build` creates it"));
         }
-        literal(&if is_host_path(&image) { self.path(&image).display().to_string() } else { image })
+        template
     }
 
     fn path(&self, path: &str) -> PathBuf {

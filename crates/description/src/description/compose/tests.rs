@@ -29,7 +29,7 @@ fn filled(description: &Description, chosen: &[(&str, &str)]) -> Value {
 #[test]
 fn variables_have_the_values_of_docker_compose_and_are_settings() {
     let compose = r#"
-        x-base: &base { image: "a:${TAG:-1}" }
+        x-base: &base { image: a, scale: "${COUNT:-1}" }
         x-more: &more { <<: *base, env_file: [app.env, { path: missing.env, required: false }] }
         services:
           app:
@@ -47,9 +47,9 @@ fn variables_have_the_values_of_docker_compose_and_are_settings() {
     let changed = filled(&description, &[("MODE", "safe"), ("BUG", "{{ x }} y")]);
     assert_eq!((&changed["command"][1], &changed["environment"]["D"]), (&json!("--mode=safe"), &json!("{{ x }} y")));
     // `--set` must reject what it can't change.
-    assert_eq!(description.settings["TAG"].values, ["1"]);
-    let tagged = load(compose, &[env, ("x.toml", "[settings]\nTAG = { default = '2' }")]).unwrap();
-    assert_eq!(tagged.processes[0].image.as_deref(), Some("a:2"));
+    assert_eq!(description.settings["COUNT"].values, ["1"]);
+    let scaled = load(compose, &[env, ("x.toml", "[settings]\nCOUNT = { default = '2' }")]).unwrap();
+    assert_eq!(scaled.nodes, 2);
 }
 
 #[test]
@@ -68,8 +68,8 @@ fn services_become_nodes_and_every_ignored_key_is_reported() {
     let summary = load(compose, &[]).unwrap().compose_summary();
     let expected = [
         "services of compose.yaml: web-2 (n1, n2; clients use port 80), worker (n3), migrate (once, on n1), web-1 (n4; clients use port 80)",
-        "  services.web-1.build: ignored: the image w is used; build it first with `docker compose build`",
-        "  services.migrate.build: ignored: the image shop-migrate is used; build it first with `docker compose build`",
+        "  services.web-1.build: ignored: the image w must exist; `docker compose build` creates it",
+        "  services.migrate.build: ignored: the image shop-migrate must exist; `docker compose build` creates it",
         "  services.debug: ignored: its profile is not active",
         "  volumes.data: not shared; each node has its own",
         "  ignored keys: services.web-1.cap_add, services.web-2.deploy.resources, services.worker.ports[0].mode, \

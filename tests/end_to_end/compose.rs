@@ -1,0 +1,54 @@
+//! Systems that a compose file defines.
+
+use std::fs;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::rashomon::{Finish, Run, can_install, has, rashomon, split};
+use crate::real_systems::unpacked;
+
+/// A folder with `store/compose.yaml` and its image.
+fn project() -> Option<TempDir> {
+    if !has(&["busybox"]) || !can_install("etcd") {
+        return None;
+    }
+    let project = tempfile::tempdir_in("/var/tmp").unwrap();
+    let store = project.path().join("store");
+    fs::create_dir(&store).unwrap();
+    fs::copy("tests/compose/compose.yaml", store.join("compose.yaml")).unwrap();
+    let mut build = Command::new(fs::canonicalize("tests/compose/build").unwrap());
+    build.arg(format!("{}/bin/etcd", unpacked("etcd"))).current_dir(store).finish().expect_code(0);
+    Some(project)
+}
+
+fn in_project(project: &TempDir, line: &str) -> Command {
+    let mut command = rashomon(&split(line));
+    command.current_dir(project).env("XDG_CACHE_HOME", project.path().join("cache"));
+    command
+}
+
+#[test]
+fn the_services_of_a_compose_file_start_in_order_and_find_each_other() {
+    let Some(project) = project() else { return };
+    let (services, ignored) = (
+        "etcd3 (n3; clients use port 2379), prepare (once, on n4), worker (n4, n5)",
+        "ignored keys: services.etcd1.mem_limit",
+    );
+    in_project(&project, "init tests --from store/compose.yaml").finish().expect_printed(0, &[services, ignored]);
+
+    let test = |options| {
+        Run::by(in_project(&project, "test tests/tests.toml --nemesis none --time-limit 1s --rate 50"), &split(options))
+    };
+    let run = test("--set GREETING=hi");
+    assert_eq!(run.checker("register")["verdict"], "valid", "{}", run.output);
+    assert!(run.output.stderr.contains(ignored), "{}", run.output);
+    assert!(run.read("nodes/n4/jobs.log").contains(r#""health":"true""#));
+    let log = run.read("nodes/n4/node.log");
+    assert_eq!(log.matches("builder, prepared, hi {{ world }}, 1 argument, scratch: []\n").count(), 2, "{log}");
+    assert!(log.contains("10.77.0.14 worker\n") && log.contains("10.77.0.15 worker\n"), "{log}");
+
+    let compose = project.path().join("store/compose.yaml");
+    fs::write(&compose, fs::read_to_string(&compose).unwrap().replace("sleep 0.3", "echo no table; exit 3")).unwrap();
+    test("--seed 1").output.expect_error(255, &["running the service prepare once", "exit status: 3", "no table"]);
+}
