@@ -3,7 +3,7 @@ FROM debian:bookworm-slim
 # hadolint ignore=DL3008
 RUN --mount=type=bind,source=dist,target=/dist \
     apt-get update \
-    && apt-get install -y --no-install-recommends ca-certificates /dist/*.deb \
+    && apt-get install -y --no-install-recommends ca-certificates skopeo /dist/*.deb \
     && rm -rf /var/lib/apt/lists/*
 WORKDIR /rashomon
 ENTRYPOINT ["rashomon"]

@@ -17,7 +17,10 @@ use rashomon_core::NodeId;
 use rashomon_description::install::missing_tools;
 use rashomon_description::{Description, Installer};
 use rashomon_nemesis::{FaultCommand, FaultInjector, InjectError};
-use rashomon_sandbox::{Entered, Inside, Node, NodeCommand, Sandbox, SandboxError, enter};
+use rashomon_sandbox::{
+    Entered, Inside, Node, NodeCommand, SUBORDINATE_IDS_ADVICE, Sandbox, SandboxError, enter_with_subordinate_ids,
+    has_several_users,
+};
 
 use super::Failure;
 use crate::environment::SandboxInjector;
@@ -27,16 +30,17 @@ const MISSING: u8 = 255;
 
 /// Checks the prerequisites and prints the findings. Exit code 0 if tests can run, 255 if something is missing.
 ///
-/// Must be called while this process has one thread. Returns in two processes, see [`enter`].
+/// Must be called while this process has one thread. Returns in two processes, see [`rashomon_sandbox::enter`].
 pub(crate) fn command() -> Result<ExitCode, Failure> {
     let here = [user(), machine(), disk(&results_folder())];
     for finding in here.into_iter().chain(real_systems()) {
         outln!("{finding}");
     }
     let folder = std::env::temp_dir().join(format!("rashomon-doctor-{}", std::process::id()));
-    match enter() {
+    match enter_with_subordinate_ids() {
         Ok(Entered::Inside(inside)) => {
-            let findings = try_sandbox(&inside, &folder);
+            let mut findings = try_sandbox(&inside, &folder);
+            findings.push(images());
             let is_ok = findings.iter().all(|finding| finding.state != State::Missing);
             findings.iter().for_each(|finding| outln!("{finding}"));
             Ok(ExitCode::from(if is_ok { 0 } else { MISSING }))
@@ -118,6 +122,15 @@ fn user() -> Finding {
         Finding::ok("user", "root")
     } else {
         Finding::ok("user", format!("an ordinary user ({user}); the sandbox is in a user namespace"))
+    }
+}
+
+/// Must be called in a sandbox.
+fn images() -> Finding {
+    if has_several_users() {
+        Finding::ok("images", "containers can switch users")
+    } else {
+        Finding::note("images", format!("containers can't switch users or change owners: {SUBORDINATE_IDS_ADVICE}"))
     }
 }
 

@@ -22,6 +22,7 @@ mod files;
 mod hdfs;
 mod histories;
 mod hosts;
+mod images;
 mod install;
 mod kafka;
 mod known_servers;

@@ -9,8 +9,8 @@ use nix::unistd::{getegid, geteuid};
 use crate::quote;
 
 /// What a user can do to get subordinate ids.
-pub const SUBORDINATE_IDS_ADVICE: &str = "install newuidmap (Debian: uidmap), and run `sudo usermod --add-subuids \
-    100000-165535 --add-subgids 100000-165535 $USER`";
+pub const SUBORDINATE_IDS_ADVICE: &str = "that needs newuidmap (Debian: uidmap) and subordinate ids (`sudo usermod \
+    --add-subuids 100000-165535 --add-subgids 100000-165535 $USER`); without them, set `user` in the description";
 
 /// Whether the sandbox of this process has other users than root.
 #[must_use]

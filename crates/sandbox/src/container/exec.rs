@@ -48,7 +48,8 @@ impl Container {
             tree.attach(target).map_err(SandboxError::io(format!("mount {} in the container", target.display())))
         };
         mounts.into_iter().try_for_each(|(target, tree)| attach(target, tree))?;
-        let entered = fs::create_dir_all(&self.workdir).and_then(|()| std::env::set_current_dir(&self.workdir));
+        let entered = resolve_in("/".as_ref(), &self.workdir)
+            .and_then(|path| fs::create_dir_all(&path).and_then(|()| std::env::set_current_dir(path)));
         entered.map_err(SandboxError::io(format!("enter the working directory {}", self.workdir.display())))?;
         attach("/proc".as_ref(), proc)?;
         // Servers open /dev/stdout. If the sandbox lacks the user, the log is its own anyway.

@@ -19,7 +19,7 @@ use std::time::Duration;
 use std::{fmt, iter};
 
 use crate::container::reclaim;
-use crate::{NetNamespace, Processes, SignalError, WallClock, identity};
+use crate::{NetNamespace, Processes, SUBORDINATE_IDS_ADVICE, SignalError, WallClock, has_several_users, identity};
 use nix::unistd::{Pid, gettid};
 use rashomon_core::NodeId;
 use rashomon_disk::Disk;
@@ -248,6 +248,9 @@ impl Node {
         let command = incarnation.command.clone().ok_or(SandboxError::NotLaunched { node })?;
         let log = self.shared.open_log(&format!("start {} of {node}", incarnation.number + 1))?;
         drop(incarnation);
+        if command.has_containers && !has_several_users() {
+            self.mark_log(&format!("the container can't switch users or change owners: {SUBORDINATE_IDS_ADVICE}"))?;
+        }
         let failed = SandboxError::io(format!("start {node} with `{}`", command.command_line()));
         let (shared, (started, result)) = (Arc::clone(&self.shared), channel());
         let thread = std::thread::Builder::new().name(format!("trace {node}"));

@@ -13,7 +13,7 @@ use super::digest::Digest;
 
 const MAX_JSON_BYTES: u64 = 16 << 20;
 /// The name of this machine's architecture in images.
-const ARCHITECTURE: &str = if cfg!(target_arch = "x86_64") { "amd64" } else { "arm64" };
+pub(super) const ARCHITECTURE: &str = if cfg!(target_arch = "x86_64") { "amd64" } else { "arm64" };
 
 /// The configuration of an image. It has the digests of all layers, so its own digest identifies the image.
 #[derive(Debug, Deserialize)]

@@ -1,0 +1,188 @@
+//! Nodes that run from container images.
+
+use std::env;
+use std::fs::{self, Permissions};
+use std::net::{TcpListener, TcpStream};
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use rashomon_command::Guard;
+use tempfile::TempDir;
+
+use crate::rashomon::{Finish, Run, can_install, has, rashomon, split};
+use crate::unprivileged::OrdinaryUser;
+
+const DESCRIPTION: &str = r#"
+name = "kv"
+protocol = "http"
+workloads = ["register"]
+nodes = 1
+port = 80
+volumes = ["./greeting:/etc/greeting"]
+ready = ["sh", "-c", "test -e /state/starts && wget -qO- --post-data=1 http://localhost/cgi-bin/kv?probe"]
+ready_s = 30
+defaults = { clients = 2, rate = 20, fault_gap = "1s", fault_duration = "300ms" }
+http = { read = "GET /cgi-bin/kv?{{ key }}", write = "POST /cgi-bin/kv?{{ key }}" }
+setup = [{ command = ["sh", "-c", "echo changed >/etc/greeting && cat /etc/hosts"] }]
+"#;
+
+/// A folder with a description, the image of `tests/images/build`, a cache, and the folder that the image's links lead to.
+struct Project(TempDir);
+
+impl Project {
+    fn new(fields: &str) -> Self {
+        let project = Self(tempfile::tempdir_in("/var/tmp").unwrap());
+        fs::create_dir(project.path("outside")).unwrap();
+        for folder in ["", "outside"] {
+            fs::set_permissions(project.path(folder), Permissions::from_mode(0o777)).unwrap();
+        }
+        fs::write(project.path("kv.toml"), format!("{fields}\n{DESCRIPTION}")).unwrap();
+        fs::write(project.path("greeting"), "hello").unwrap();
+        project.build("1");
+        project
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.0.path().join(name).display().to_string()
+    }
+
+    fn build(&self, version: &str) {
+        let mut build = Command::new(fs::canonicalize("tests/images/build").unwrap());
+        build.args([&self.path("outside"), version]).current_dir(&self.0).finish().expect_code(0);
+    }
+
+    fn digest(&self) -> String {
+        format!("sha256:{}", &Command::new("sha256sum").arg(self.path("config.json")).finish().stdout[..64])
+    }
+
+    fn with_cache(&self, mut command: Command) -> Command {
+        command.env("XDG_CACHE_HOME", self.path("cache"));
+        command
+    }
+
+    fn test(&self, rashomon: Command, options: &str) -> Run {
+        Run::by(self.with_cache(rashomon), &split(&format!("test {} --seed 1 {options}", self.path("kv.toml"))))
+    }
+}
+
+#[test]
+fn a_container_keeps_its_files_over_a_kill_and_writes_nothing_outside() {
+    if !has(&["busybox"]) {
+        return;
+    }
+    let project = Project::new("image = './image.tar'");
+    let run = project.test(rashomon(&[]), "--nemesis kill --time-limit 4s");
+    let log = run.read("nodes/n1/node.log");
+    assert!(log.contains("user 70, owner 70, host n1, version 1, hello, starts: start\n"), "{log}{}", run.output);
+    assert!(log.contains("changed, starts: start start\n"), "{log}");
+    assert_eq!(run.checker("register")["verdict"], "valid", "{}", run.output);
+    assert!(run.read("nodes/n1/setup.log").contains("10.77.0.11 n1"));
+    assert_eq!(run.verdict()["images"]["./image.tar"], project.digest());
+    assert_eq!(fs::read_dir(project.path("outside")).unwrap().count(), 0);
+    assert_eq!(fs::read_to_string(project.path("greeting")).unwrap(), "hello");
+}
+
+#[test]
+fn a_volume_loses_what_was_not_synced() {
+    if has(&["busybox"]) {
+        let run = Project::new("image = './image.tar'").test(rashomon(&[]), "--nemesis power:unsynced --time-limit 6s");
+        run.expect_verdict("invalid", 1);
+        assert_eq!(run.checker("register")["verdict"], "invalid", "{}", run.output);
+    }
+}
+
+#[test]
+fn an_ordinary_user_needs_subordinate_ids_to_switch_users() {
+    let Some(user) = has(&["busybox", "newuidmap"]).then(OrdinaryUser::new).flatten() else { return };
+    let (project, options) = (Project::new("image = './image.tar'"), "--nemesis none --time-limit 1s");
+    project.test(user.rashomon(), options).output.expect_error(255, &["chown: ", "subordinate ids"]);
+
+    let as_user = Project::new("image = './image.tar'\nuser = 'kv'").test(user.rashomon(), options);
+    assert!(as_user.read("nodes/n1/node.log").contains("user 70, owner 70"), "{}", as_user.output);
+    assert_eq!(as_user.checker("register")["verdict"], "valid", "{}", as_user.output);
+
+    // Only this command sees the ids.
+    fs::write(project.path("ids"), "rashomon-test:3000000:65536\n").unwrap();
+    let script = r#"mount --bind "$0" /etc/subuid && mount --bind "$0" /etc/subgid && exec "$@""#;
+    let (inner, mut with_ids) = (user.rashomon(), Command::new("unshare"));
+    with_ids
+        .args(["--mount", "sh", "-c", script, &project.path("ids")])
+        .arg(inner.get_program())
+        .args(inner.get_args());
+    with_ids.current_dir(inner.get_current_dir().unwrap()).env("PATH", "/usr/bin:/bin");
+    let run = project.test(with_ids, options);
+    assert!(run.read("nodes/n1/node.log").contains("user 70, owner 70"), "{}", run.output);
+    assert_eq!(run.checker("register")["verdict"], "valid", "{}", run.output);
+    let owner = |file: &str| fs::metadata(run.folder().join(file)).unwrap().uid();
+    assert_eq!(owner("nodes/n1/node.log"), owner("verdict.json"));
+    let others = Command::new("find").arg(run.folder()).args(["-uid", "+2999999"]).finish();
+    assert_eq!(others.stdout, "", "the user can delete the results");
+}
+
+/// Starts a registry on loopback, and returns its address. Installing its Debian package would start a service.
+fn start_registry(folder: &TempDir) -> Option<(String, Guard, std::process::Child)> {
+    let path = |name: &str| folder.path().join(name).display().to_string();
+    let install =
+        "command = ['docker-registry']\ninstall = { debian = ['docker-registry'], binaries = ['docker-registry'] }";
+    fs::write(path("registry.toml"), format!("{install}\n{}", DESCRIPTION.replace("volumes", "# volumes"))).unwrap();
+    let installed = rashomon(&["install", "--allow-commands", &path("registry.toml")]).finish();
+    if installed.code != Some(0) {
+        rashomon_testing::not_run(format!("the registry can't be installed:\n{installed}"));
+        return None;
+    }
+    let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+    let config = format!("version: 0.1\nstorage: {{inmemory: {{}}}}\nhttp: {{addr: '{address}'}}\n");
+    fs::write(path("registry.yml"), config).unwrap();
+    let cache = env::var("XDG_CACHE_HOME").unwrap_or_else(|_| env::var("HOME").unwrap() + "/.cache");
+    let mut command = Command::new("docker-registry");
+    command.env("PATH", format!("{}:{cache}/rashomon/systems/docker-registry/usr/bin", env::var("PATH").unwrap()));
+    command.args(["serve", &path("registry.yml")]).stdout(Stdio::null()).stderr(Stdio::null());
+    let (guard, started_at) = (Guard::new(&mut command).unwrap(), Instant::now());
+    let child = command.spawn().unwrap();
+    while TcpStream::connect(&address).is_err() {
+        assert!(started_at.elapsed() < Duration::from_secs(60), "the registry starts");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    Some((address, guard, child))
+}
+
+#[test]
+fn install_pulls_from_a_registry_and_a_replay_notices_another_image() {
+    let folder = tempfile::tempdir().unwrap();
+    let Some((address, _guard, _)) = has(&["busybox", "skopeo"]).then(|| start_registry(&folder)).flatten() else {
+        return;
+    };
+    let name = format!("{address}/kv:1");
+    let (project, options) = (Project::new(&format!("image = '{name}'")), "--nemesis none --time-limit 1s");
+    let publish = || {
+        let places = [format!("docker-archive:{}", project.path("image.tar")), format!("docker://{name}")];
+        Command::new("skopeo").args(["copy", "--dest-tls-verify=false"]).args(places).finish().expect_code(0);
+        let install = rashomon(&["install", "--allow-commands", &project.path("kv.toml")]);
+        project.with_cache(install).finish().expect_printed(0, &[&project.digest()]);
+    };
+    project.test(rashomon(&[]), options).output.expect_error(255, &["is not installed", "rashomon install"]);
+    publish();
+    let (run, first) = (project.test(rashomon(&[]), options), project.digest());
+    assert_eq!(run.verdict()["images"][&name], first, "{}", run.output);
+    assert!(run.read("report.html").contains(&first));
+
+    project.build("2");
+    publish();
+    let replay = project.with_cache(rashomon(&["replay", "--allow-commands", run.folder().to_str().unwrap()]));
+    let replay = Run::by(replay, &[]);
+    assert!(replay.output.stderr.contains(&first), "{}", replay.output);
+    assert!(replay.read("plan.json").contains(&project.digest()));
+    assert!(replay.read("nodes/n1/node.log").contains("version 2"));
+}
+
+#[test]
+fn consul_from_an_image_returns_old_values_like_the_installed_one() {
+    if !can_install("consul") {
+        return;
+    }
+    let partition = "--nemesis partition --fault-gap 2s --fault-duration 5s --time-limit 10s --seed 1";
+    let run = Run::of(&format!("examples/image/consul.toml --set reads=stale {partition}"));
+    run.expect_verdict("invalid", 1);
+    assert_eq!(run.checker("register")["verdict"], "invalid", "{}", run.output.stdout);
+}
