@@ -42,20 +42,24 @@ pub(crate) struct Steps {
     /// States and operations as JSON.
     texts: Vec<Arc<str>>,
     ids: HashMap<Arc<str>, TextId>,
+    /// The operations so far, so that each is converted to JSON once.
+    succeeded: HashMap<Call, HashMap<Returned, TextId>>,
+    unknown: HashMap<Call, TextId>,
     /// By state and operation.
     cache: HashMap<(TextId, TextId), Step>,
     bytes: usize,
     max_bytes: usize,
 }
 
-fn unknown_outcome() -> [(String, Json); 2] {
-    [("outcome".into(), "info".into()), ("result".into(), Json::Null)]
+fn unknown_outcome() -> Map<String, Json> {
+    Map::from_iter([("outcome".into(), "info".into()), ("result".into(), Json::Null)])
 }
 
 impl Steps {
     pub(crate) fn new(program: Program, max_bytes: usize) -> Result<Self, ProgramError> {
-        let (texts, ids, cache) = Default::default();
-        let mut steps = Self { program, initial: Vec::new(), texts, ids, cache, bytes: 0, max_bytes };
+        let (texts, ids, succeeded, unknown, cache) = Default::default();
+        let mut steps =
+            Self { program, initial: Vec::new(), texts, ids, succeeded, unknown, cache, bytes: 0, max_bytes };
         steps.initial = steps.request(INIT)?.states;
         if steps.initial.is_empty() {
             return Err(steps.program.error("has no initial state".into()));
@@ -70,12 +74,7 @@ impl Steps {
         call: &Call,
         returned: Option<&Returned>,
     ) -> Result<Step, ProgramError> {
-        let mut fields = call.json_fields();
-        match returned {
-            Some(returned) => fields.extend(returned.json_fields()),
-            None => fields.extend(unknown_outcome()),
-        }
-        let key = (state, self.intern(Json::Object(fields)));
+        let key = (state, self.operation(call, returned));
         if let Some(step) = self.cache.get(&key) {
             return Ok(step.clone());
         }
@@ -87,6 +86,21 @@ impl Steps {
         }
         self.cache.insert(key, step.clone());
         Ok(step)
+    }
+
+    fn operation(&mut self, call: &Call, returned: Option<&Returned>) -> TextId {
+        let known = returned.map_or_else(|| self.unknown.get(call), |returned| self.succeeded.get(call)?.get(returned));
+        if let Some(id) = known {
+            return *id;
+        }
+        let mut fields = call.json_fields();
+        fields.extend(returned.map_or_else(unknown_outcome, Returned::json_fields));
+        let id = self.intern(fields.into());
+        match returned {
+            Some(returned) => self.succeeded.entry(call.clone()).or_default().insert(returned.clone(), id),
+            None => self.unknown.insert(call.clone(), id),
+        };
+        id
     }
 
     /// Repeats the steps with a new process until the deadline, in another order. A model that uses a random number, the time or a

@@ -51,7 +51,7 @@ pub use outcome::{INVALID, short_reason};
 pub use process::provide_python_package;
 pub use protocol::{NativeProtocol, Protocol};
 pub use supervisor::Supervisor;
-pub use system::DescribedSystem;
+pub use system::{DescribedSystem, exec_in_container};
 
 #[cfg(test)]
 mod test_config;

@@ -8,6 +8,7 @@ use crate::health::NodeProbe;
 use crate::http::HttpClient;
 use crate::lock::{DescribedLocks, LockClient};
 use crate::process::{ClientTools, ProcessClient};
+use crate::template::Target;
 
 /// The field `protocol` of a description.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -67,6 +68,7 @@ impl Description {
         protocols: &[NativeProtocol],
         tools: &ClientTools,
         config: &ClientConfig,
+        target: Target,
     ) -> Result<Box<dyn HealthProbe>, SystemError> {
         // A service without clients, such as a dashboard, may not speak the protocol.
         let role = self.role_of(config.assigned_node, config.nodes.len());
@@ -75,7 +77,7 @@ impl Description {
             (Protocol::Native(name), [None, None]) if !is_other => {
                 (NativeProtocol::find(protocols, name)?.health_probe)(config)
             }
-            _ => Ok(Box::new(NodeProbe::new(self, tools, config)?)),
+            _ => Ok(Box::new(NodeProbe::new(self, tools, config, target)?)),
         }
     }
 }

@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use rashomon_core::NodeId;
 use rashomon_plan::{Cluster, Host, Plan, SetupCommand, StartAction, StartTask, SystemError};
+use rashomon_sandbox::NodeCommand;
 
-use super::DescribedSystem;
-use crate::description::compose::{Condition, Service};
+use super::{DescribedSystem, on_machine};
+use crate::description::Process;
+use crate::description::compose::{Condition, Service, health_command};
 
 impl DescribedSystem {
     fn services(&self) -> impl Iterator<Item = &Service> {
@@ -15,9 +17,9 @@ impl DescribedSystem {
     }
 
     /// The service of a node, not a job that runs there.
-    pub(super) fn service_of(&self, plan: &Plan, node: NodeId) -> Option<&Service> {
+    fn service_of(&self, plan: &Plan, node: NodeId) -> Option<&Service> {
         let role = self.role_of(plan, node)?;
-        self.services().find(|service| service.role == role.name && service.job.is_none())
+        self.services().find(|service| service.role == role.name && !service.is_job)
     }
 
     /// As in Docker Compose, a replica also has a name of its own, such as `shop-app-2`.
@@ -37,23 +39,47 @@ impl DescribedSystem {
         names
     }
 
-    fn job_command(
-        &self,
-        _: &Cluster<'_>,
-        _: &Host,
-        _: &Service,
-        _: &crate::description::Process,
-    ) -> Result<rashomon_sandbox::NodeCommand, SystemError> {
-        todo!()
+    fn job_command(&self, cluster: &Cluster<'_>, host: &Host, service: &Service) -> Result<NodeCommand, SystemError> {
+        // That creates the containers of the node, which may start later than the job.
+        self.start_server(cluster, host)?;
+        let (template, process) = (self.template(cluster, host)?, self.process_of(service)?);
+        let command = template.service_command(&service.name, process, &process.command)?;
+        let command = self.start_process(command, &template.containers()?, host.node)?;
+        Ok(self.node_command(self.installed(cluster.plan)?, &command, &host.data))
     }
+
     fn health_check(
         &self,
-        _: &Cluster<'_>,
-        _: &Host,
-        _: &Service,
-    ) -> Result<Option<rashomon_sandbox::NodeCommand>, SystemError> {
-        todo!()
+        cluster: &Cluster<'_>,
+        host: &Host,
+        service: &Service,
+    ) -> Result<Option<NodeCommand>, SystemError> {
+        let template = self.template(cluster, host)?;
+        let words = service.health_check.as_deref();
+        let mut command =
+            template.service_command(&service.name, self.process_of(service)?, words.unwrap_or_default())?;
+        if let (None, Some(container)) = (words, template.containers()?.first()) {
+            let image = self.image(&container.image)?;
+            command.argv = health_command(
+                image.options.healthcheck.as_ref().and_then(|check| check.test.as_deref()).unwrap_or_default(),
+            );
+        }
+        if command.argv.is_empty() {
+            let is_awaited =
+                self.services().any(|other| other.depends_on.get(&service.name) == Some(&Condition::Healthy));
+            let problem = format!(
+                "a service waits until {} is healthy, but neither that service nor its image has a health check",
+                service.name
+            );
+            return if is_awaited && words.is_none() { Err(problem.into()) } else { Ok(None) };
+        }
+        Ok(Some(self.node_command(self.installed(cluster.plan)?, &on_machine(command, host.node)?, &host.data)))
     }
+
+    fn process_of(&self, service: &Service) -> Result<&Process, SystemError> {
+        Ok(self.description.processes.get(service.process).ok_or("a service in the plan has no process")?)
+    }
+
     pub(super) fn service_tasks(&self, cluster: &Cluster<'_>) -> Result<Vec<StartTask>, SystemError> {
         let mut tasks = Vec::new();
         // By service: the tasks that start it, and all of its tasks.
@@ -73,13 +99,16 @@ impl DescribedSystem {
                         SetupCommand { node: host.node, command: Some(command), wait_for: Vec::new(), retries, within };
                     StartAction::Run { purpose, log, step: step.into() }
                 };
-                if let Some(job) = &service.job {
+                if service.is_job {
                     let (purpose, command) = (
                         format!("running the service {} once", service.name),
-                        self.job_command(cluster, host, service, job)?,
+                        self.job_command(cluster, host, service)?,
                     );
                     started.extend(&after);
-                    tasks.push(StartTask { after, action: step(purpose, "jobs.log", command, job.restart.is_some()) });
+                    tasks.push(StartTask {
+                        after,
+                        action: step(purpose, "jobs.log", command, self.process_of(service)?.restart.is_some()),
+                    });
                     break;
                 }
                 started.push(tasks.len());

@@ -18,7 +18,8 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use std::{fmt, iter};
 
-use crate::{NetNamespace, Processes, SignalError, WallClock, identity};
+use crate::container::reclaim;
+use crate::{NetNamespace, Processes, SUBORDINATE_IDS_ADVICE, SignalError, WallClock, has_several_users, identity};
 use nix::unistd::{Pid, gettid};
 use rashomon_core::NodeId;
 use rashomon_disk::Disk;
@@ -47,6 +48,8 @@ pub struct NodeCommand {
     pub user: Option<String>,
     /// Exit codes after which the first process starts another one again. They are counted, and are not unexpected.
     pub restart_codes: Vec<i32>,
+    /// Whether it starts processes in a [`Container`](crate::Container).
+    pub has_containers: bool,
 }
 
 impl fmt::Display for NodeCommand {
@@ -176,6 +179,15 @@ impl Node {
         self.shared.folder.join("data")
     }
 
+    /// The users of a container leave files that belong to them.
+    pub(super) fn reclaim_files(&self) -> Result<(), SandboxError> {
+        if self.shared.lock().command.as_ref().is_some_and(|command| !command.has_containers) {
+            return Ok(());
+        }
+        let folder = &self.shared.folder;
+        reclaim(folder).map_err(SandboxError::io(format!("change the owner of {}", folder.display())))
+    }
+
     pub(super) fn log_path(&self) -> PathBuf {
         self.shared.log_path()
     }
@@ -236,6 +248,9 @@ impl Node {
         let command = incarnation.command.clone().ok_or(SandboxError::NotLaunched { node })?;
         let log = self.shared.open_log(&format!("start {} of {node}", incarnation.number + 1))?;
         drop(incarnation);
+        if command.has_containers && !has_several_users() {
+            self.mark_log(&format!("the container can't switch users or change owners: {SUBORDINATE_IDS_ADVICE}"))?;
+        }
         let failed = SandboxError::io(format!("start {node} with `{}`", command.command_line()));
         let (shared, (started, result)) = (Arc::clone(&self.shared), channel());
         let thread = std::thread::Builder::new().name(format!("trace {node}"));

@@ -47,7 +47,7 @@ pub(crate) fn explain_rejection(
     let mut entries: Vec<_> = entries.filter(|entry| model.object(entry.call) == object).collect();
     entries.sort_by_key(|entry| entry.invoked);
     let whole = Partition { entries, formatter: &Recorded { operations }, recorded: None, rest: Rest::Nothing };
-    let found = Rejected::find(model, &whole, budget)?;
+    let found = Rejected::find(model, &whole, witness.prefix.as_ref().map(|prefix| prefix.stuck), budget)?;
     let budget = Budget { deadline: Some(Instant::now() + SHRINK_TIME.min(limit)), ..budget };
     let rejected = Rejected { budget, ..found };
     let mut kept = rejected.needed_operations();
@@ -65,12 +65,19 @@ pub(crate) fn explain_rejection(
 }
 
 impl<'a> Rejected<'a> {
-    fn find(model: &'a AnyModel<'a>, whole: &'a Partition<'a, Call, Returned>, budget: Budget) -> Option<Self> {
+    /// `stuck` is the position of the rejected operation in the history, if it is known already.
+    fn find(
+        model: &'a AnyModel<'a>,
+        whole: &'a Partition<'a, Call, Returned>,
+        stuck: Option<usize>,
+        budget: Budget,
+    ) -> Option<Self> {
         let mut completed: Vec<u32> = (0..).zip(whole.iter()).filter(|it| !it.1.is_optional()).map(|it| it.0).collect();
         completed.sort_by_key(|index| (whole.entries[*index as usize].completed, *index));
         let found = |cutoff: Cutoff| search(&model, &cutoff.prefix(whole), &budget).found;
         let is_valid = |index: &u32| matches!(found(Cutoff::after_completion(whole, *index)), Found::Valid(_));
-        let index = *completed.get(completed.partition_point(is_valid))?;
+        let known = completed.iter().find(|index| Some(whole.entries[**index as usize].position) == stuck);
+        let index = *known.or_else(|| completed.get(completed.partition_point(is_valid)))?;
         let (before, after) = (Cutoff::before_completion(whole, index), Cutoff::after_completion(whole, index));
         let (Found::Valid(mut order), Found::Invalid { .. }) = (found(before), found(after)) else { return None };
         if !order.contains(&index) {

@@ -32,12 +32,17 @@ pub(super) struct Definition {
 
 impl Project<'_> {
     pub(super) fn read_service(&self, name: &str, entry: &Entry<'_>, options: &ServiceOptions) -> Definition {
+        let host_name = entry.get("hostname").string();
         let process = Process {
             image: Some(self.image(name, entry, options)),
             command: entry.get("command").command().unwrap_or_default(),
-            entrypoint: entry.get("entrypoint").command(),
+            entrypoint: entry
+                .get("entrypoint")
+                .command()
+                .map(|words| words.into_iter().skip_while(String::is_empty).collect()),
             user: entry.get("user").template(),
             workdir: entry.get("working_dir").template(),
+            hostname: host_name.as_deref().map(literal),
             environment: self.environment(entry),
             restart: restart(entry),
             ..Process::default()
@@ -46,18 +51,12 @@ impl Project<'_> {
         let count = |entry: &Entry<'_>| entry.string()?.parse().map_err(|_| entry.error("expected a number")).ok();
         let replicas = options.replicas.or(counts.iter().find_map(count)).unwrap_or(1);
         let ports = [entry.get("ports").items(), entry.get("expose").items()].concat();
-        let host_name = entry.get("hostname").string();
         let networks = entry.get("networks").entries();
         let aliases = networks.iter().flat_map(|(_, network)| network.get("aliases").items());
         let names = [Some(name.into()), entry.get("container_name").string()].into_iter();
         let service = Service {
             name: name.into(),
-            names: host_name
-                .clone()
-                .into_iter()
-                .chain(names.chain(aliases.map(|alias| alias.string())).flatten())
-                .collect(),
-            host_name,
+            names: host_name.into_iter().chain(names.chain(aliases.map(|alias| alias.string())).flatten()).collect(),
             depends_on: entry
                 .get("depends_on")
                 .entries()
@@ -66,7 +65,8 @@ impl Project<'_> {
                 .collect(),
             health_check: health_check(&entry.get("healthcheck"), options),
             role: String::new(),
-            job: None,
+            process: 0,
+            is_job: false,
         };
         let ports = ports.iter().filter_map(port).collect();
         let mut definition =
@@ -77,21 +77,24 @@ impl Project<'_> {
     }
 
     fn image(&self, name: &str, entry: &Entry<'_>, options: &ServiceOptions) -> String {
-        let (image, build) = (entry.get("image").string(), entry.get("build"));
-        if let Some(image) = &options.image {
-            if !build.value.is_null() {
-                build.ignore("the description has an image for this service");
+        let (image, build) = (entry.get("image"), entry.get("build"));
+        let template = match (&options.image, image.template()) {
+            (Some(other), _) => other.clone(),
+            (None, Some(template)) if is_host_path(&template) => {
+                literal(&self.path(&image.string().unwrap_or_default()).display().to_string())
             }
-            return image.clone();
-        }
-        if image.is_none() && build.value.is_null() && entry.get("extends").value.is_null() {
-            entry.error("there is no image");
-        }
-        let image = image.unwrap_or_else(|| format!("{}-{name}", self.name));
+            (None, Some(template)) => template,
+            (None, None) => {
+                if image.value.is_null() && build.value.is_null() && entry.get("extends").value.is_null() {
+                    entry.error("there is no image");
+                }
+                format!("{}-{name}", self.name)
+            }
+        };
         if !build.value.is_null() {
-            build.ignore(format!("the image {image} is used; build it first with `docker compose build`"));
+            build.ignore(format!("the image {template} must exist; `docker compose build` creates it"));
         }
-        literal(&if is_host_path(&image) { self.path(&image).display().to_string() } else { image })
+        template
     }
 
     fn path(&self, path: &str) -> PathBuf {
@@ -147,6 +150,7 @@ impl Project<'_> {
                     ref target => (String::new(), target.concat(), false),
                 }
             };
+            let target = Path::new("/").join(target).components().collect::<PathBuf>().display().to_string();
             let (path, mode) = (self.path(&source), if is_read_only { ":ro" } else { "" });
             let is_bind = kind == "bind" || source.starts_with(['.', '/', '~']);
             let mount = if kind == "tmpfs" {

@@ -29,7 +29,7 @@ fn filled(description: &Description, chosen: &[(&str, &str)]) -> Value {
 #[test]
 fn variables_have_the_values_of_docker_compose_and_are_settings() {
     let compose = r#"
-        x-base: &base { image: "a:${TAG:-1}" }
+        x-base: &base { image: a, scale: "${COUNT:-1}" }
         x-more: &more { <<: *base, env_file: [app.env, { path: missing.env, required: false }] }
         services:
           app:
@@ -47,9 +47,9 @@ fn variables_have_the_values_of_docker_compose_and_are_settings() {
     let changed = filled(&description, &[("MODE", "safe"), ("BUG", "{{ x }} y")]);
     assert_eq!((&changed["command"][1], &changed["environment"]["D"]), (&json!("--mode=safe"), &json!("{{ x }} y")));
     // `--set` must reject what it can't change.
-    assert_eq!(description.settings["TAG"].values, ["1"]);
-    let tagged = load(compose, &[env, ("x.toml", "[settings]\nTAG = { default = '2' }")]).unwrap();
-    assert_eq!(tagged.processes[0].image.as_deref(), Some("a:2"));
+    assert_eq!(description.settings["COUNT"].values, ["1"]);
+    let scaled = load(compose, &[env, ("x.toml", "[settings]\nCOUNT = { default = '2' }")]).unwrap();
+    assert_eq!(scaled.nodes, 2);
 }
 
 #[test]
@@ -68,8 +68,8 @@ fn services_become_nodes_and_every_ignored_key_is_reported() {
     let summary = load(compose, &[]).unwrap().compose_summary();
     let expected = [
         "services of compose.yaml: web-2 (n1, n2; clients use port 80), worker (n3), migrate (once, on n1), web-1 (n4; clients use port 80)",
-        "  services.web-1.build: ignored: the image w is used; build it first with `docker compose build`",
-        "  services.migrate.build: ignored: the image shop-migrate is used; build it first with `docker compose build`",
+        "  services.web-1.build: ignored: the image w must exist; `docker compose build` creates it",
+        "  services.migrate.build: ignored: the image shop-migrate must exist; `docker compose build` creates it",
         "  services.debug: ignored: its profile is not active",
         "  volumes.data: not shared; each node has its own",
         "  ignored keys: services.web-1.cap_add, services.web-2.deploy.resources, services.worker.ports[0].mode, \
@@ -105,25 +105,4 @@ fn a_wrong_compose_file_is_explained() {
         let error = load(&format!("services: {{ {services} }}"), &[]).unwrap_err();
         assert!(error.contains(expected), "{error}");
     }
-}
-
-#[test] // ORACLE
-fn dump() {
-    let Ok(list) = fs::read_to_string("/tmp/compose/list") else { return };
-    let mut out = String::new();
-    for path in list.lines() {
-        let value = match ComposeFile::read(Path::new(path)) {
-            Err(e) => json!({"path": path, "errors": [e.to_string()]}),
-            Ok(f) => {
-                let settings: BTreeMap<_, _> = f.settings.iter().map(|(n, s)| (n, &s.default)).collect();
-                let fill =
-                    |t: &String| fill(t, &minijinja::context! { settings }).unwrap_or_else(|e| format!("ERR {e}"));
-                let all = |l: &Vec<String>| l.iter().map(fill).collect::<Vec<_>>();
-                let services: BTreeMap<_, _> = f.definitions.iter().map(|d| { let p = &d.process; (&d.service.name, json!({"image": p.image, "command": all(&p.command), "entrypoint": p.entrypoint.as_ref().map(all), "user": p.user.as_ref().map(fill), "environment": p.environment.iter().map(|(n, v)| (n, fill(v))).collect::<BTreeMap<_, _>>(), "ports": d.ports, "volumes": all(&p.volumes), "health": d.service.health_check.as_ref().map(all), "depends_on": d.service.depends_on, "replicas": d.replicas}))}).collect();
-                json!({"path": path, "errors": f.errors, "services": services, "port": f.likely_port()})
-            }
-        };
-        out += &format!("{value}\n");
-    }
-    fs::write("/tmp/compose/dump", out).unwrap();
 }
