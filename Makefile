@@ -125,8 +125,10 @@ docs: $(MDBOOK) target/tools/bin/lychee
 	target/tools/bin/lychee --offline --include-fragments --no-progress book/index.html 'book/*/*.html' results/README.md \
 		$$(find . \( -name target -o -path ./results \) -prune -o -name '*.md' -print)
 
-# The files for CI servers, against the published schemas.
+# The files for CI servers against the published schemas, and all descriptions against ours.
 lint-pipelines: $(TOOLS)
+	$(CARGO) run --quiet -- schema > target/description.schema.json
+	target/tools/bin/check-jsonschema --schemafile target/description.schema.json $$(git grep -l '^protocol = ' -- '*.toml')
 	target/tools/bin/hadolint Containerfile
 	target/tools/bin/check-jsonschema --builtin-schema vendor.github-actions action.yml
 	target/tools/bin/check-jsonschema --builtin-schema vendor.github-workflows .github/workflows/ci.yml docs/ci/github.yml docs/ci/github-shards.yml

@@ -28,6 +28,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
+use crate::systems;
 pub(crate) use exit::Failure;
 pub(crate) use output::Output;
 pub(crate) use test::plan_of;
@@ -83,6 +84,8 @@ enum Command {
     RunPlan,
     /// Print a completion script for a shell
     Completions(completions::CompletionsArgs),
+    /// Print the JSON Schema of descriptions, for editors
+    Schema,
     /// Print the manual page
     Man,
 }
@@ -115,6 +118,10 @@ pub fn main() -> ExitCode {
         Command::Node(args) => node::run(args),
         Command::RunPlan => test::run_received_plan(),
         Command::Completions(args) => Ok(completions::completions(&args)),
+        Command::Schema => {
+            outln!("{:#}", systems::CATALOG.schema());
+            Ok(ExitCode::SUCCESS)
+        }
         Command::Man => completions::man(),
     };
     result.unwrap_or_else(|failure| failure.report())

@@ -1,10 +1,11 @@
-//! Every command in the README, the tutorial and the guide to CI works.
+//! Every command in the README, the tutorials and the guide to CI works.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
-use crate::rashomon::{BINARY, can_build_sandboxes};
+use crate::rashomon::{BINARY, can_build_sandboxes, can_install, has};
 
 /// A command, and the exit codes that its comment promises.
 struct Documented {
@@ -65,6 +66,41 @@ fn every_command_of_the_tutorial_works() {
     if can_build_sandboxes() {
         run_all(tempfile::tempdir().unwrap().path(), "docs/guides/tutorial.md", 6);
     }
+}
+
+#[test]
+fn every_command_of_the_second_tutorial_works() {
+    if !has(&["go", "python3"]) || !can_install("postgres") {
+        return;
+    }
+    let root = tempfile::tempdir().unwrap();
+    symlink(Path::new("examples").canonicalize().unwrap(), root.path().join("examples")).unwrap();
+    let (mut folder, mut printed) = (root.path().to_owned(), String::new());
+    let text = fs::read_to_string("docs/guides/booking.md").unwrap();
+    for (language, block) in text.split("```").skip(1).step_by(2).filter_map(|block| block.split_once('\n')) {
+        if let Some(file) = [("toml", "booking.toml"), ("python", "booking.py")].iter().find(|file| file.0 == language)
+        {
+            assert!(
+                fs::read_to_string(Path::new("examples/booking").join(file.1)).unwrap().ends_with(block),
+                "{block}"
+            );
+            assert!(block.lines().count() <= 40);
+            fs::write(folder.join(file.1), block).unwrap();
+        }
+        for line in block.lines().filter(|_| language == "sh") {
+            let (code, output) = run(&folder, line);
+            assert_eq!(code, Some(line.ends_with("# invalid").into()), "{line}\n{output}");
+            folder.extend(line.strip_prefix("cd "));
+            printed += &output;
+        }
+    }
+    assert!(printed.lines().any(|line| line.starts_with("INVALID  k") && line.contains(": seat ")), "{printed}");
+
+    // The query of the tutorial never finds anything. This one must.
+    let description = fs::read_to_string(folder.join("booking.toml")).unwrap();
+    fs::write(folder.join("booking.toml"), description.replace("count(*) > 1", "count(*) > 0")).unwrap();
+    let (code, output) = run(&folder, "rashomon test booking.toml --nemesis none --time-limit 2s --quiet --json");
+    assert!(code == Some(1) && output.contains(r#"two seats\" is violated: \"c"#), "{output}");
 }
 
 /// A register that is written and read in the format of Jepsen.

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 /// A workload of the user: its operations, how they are chosen, and their model.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WorkloadDefinition {
     /// One line for reports.
@@ -29,7 +30,7 @@ pub struct WorkloadDefinition {
 }
 
 /// The keys of a workload.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected a number of keys, or a list of their names")]
 pub enum Keys {
     /// This many at a time, of `k0`, `k1`, ...
@@ -39,7 +40,7 @@ pub enum Keys {
 }
 
 /// One kind of operation.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct OperationDefinition {
     /// Whether it never changes anything. Such operations are also the final reads.
@@ -56,7 +57,7 @@ pub struct OperationDefinition {
 }
 
 /// How a value is chosen.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(
     untagged,
     expecting = "expected a number, a text, a boolean, a list, or a table with one of range = [MIN, MAX], one_of = [...], \
@@ -76,7 +77,7 @@ pub enum ValueDefinition {
 }
 
 /// A value that differs between operations.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum RandomValue {
     /// A whole number from the first to the second, both included.

@@ -93,6 +93,12 @@ impl Catalog {
         self.built_in.iter().map(|description| self.system(description.clone(), description.name.clone())).collect()
     }
 
+    /// The JSON Schema of the TOML files that this catalog reads.
+    #[must_use]
+    pub fn schema(&self) -> Value {
+        Description::schema(self.protocols)
+    }
+
     /// Finds a built-in system by name, or reads the TOML file with this path. In a folder, the file has the folder's name.
     /// `@VERSION` may follow.
     ///

@@ -1,6 +1,7 @@
 //! How clients talk to a described system, and the client and the health probe of each protocol.
 
 use rashomon_plan::{Client, ClientConfig, HealthProbe, SystemError};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::Description;
@@ -11,7 +12,7 @@ use crate::process::{ClientTools, ProcessClient};
 use crate::template::Target;
 
 /// The field `protocol` of a description.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", expecting = "expected the name of a protocol, such as \"http\"")]
 pub enum Protocol {
     /// By a program of the user, which reads calls and writes outcomes as JSON lines.

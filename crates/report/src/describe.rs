@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use rashomon_core::Time;
 pub use rashomon_core::{count, counted, duration};
-use rashomon_history::{Operation, Outcome, ProcessId, Returned};
+use rashomon_history::{Call, Operation, Outcome, ProcessId, Returned};
 use unit_prefix::NumberPrefix;
 
 use crate::verdict::OperationRecord;
@@ -16,6 +16,9 @@ pub fn operation(operation: &Operation) -> String {
     match &operation.outcome {
         // The result of a transaction repeats the call.
         Outcome::Ok(Returned::Txn(_)) => format!("txn {outcome}"),
+        Outcome::Ok(Returned::Flag(flag)) if matches!(operation.call, Call::Custom(_)) => {
+            format!("{}: {flag}", operation.call)
+        }
         Outcome::Ok(_) | Outcome::Fail(_) | Outcome::Info(_) => format!("{}: {outcome}", operation.call),
     }
 }

@@ -19,7 +19,7 @@ const PROTOCOLS: [(u16, &str, &str); 5] = [
     (6379, "redis", "register"),
 ];
 const HTTP: &str = r#"
-# Replace these by the requests of your API.
+# Replace these by the requests of your API. If it is not a register, see docs/guides/your-workload.md.
 [http]
 read = "GET /kv/{{ key }}"
 write = "PUT /kv/{{ key }}"

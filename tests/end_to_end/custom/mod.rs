@@ -124,6 +124,18 @@ fn a_generator_that_fails_makes_the_run_unknown() {
 }
 
 #[test]
+fn the_schema_describes_the_tables() {
+    let schema: Value = serde_json::from_str(&run_rashomon(&["schema"]).stdout).unwrap();
+    let (fields, types) = (&schema["properties"], &schema["definitions"]);
+    assert_eq!(fields["workload"]["additionalProperties"]["$ref"], "#/definitions/WorkloadDefinition");
+    assert!(
+        types["OperationDefinition"]["properties"]["reads"]["description"].as_str().unwrap().contains("final reads")
+    );
+    assert!(fields["protocol"]["enum"].as_array().unwrap().contains(&"postgres".into()), "{}", fields["protocol"]);
+    assert!(fields["folder"].is_null() && schema["additionalProperties"] == false);
+}
+
+#[test]
 fn mistakes_in_the_tables_are_reported_before_the_run() {
     for (old, new, error) in [
         ("range = [1, 9]", "rnage = [1, 9]", "range = [MIN, MAX]"),

@@ -1,10 +1,11 @@
 //! The table `[defaults]`: the size of a run, if the command line does not choose it.
 
 use rashomon_plan::{Sizes, parse_duration};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Defaults of the options of `rashomon test` with the same names. Durations are written as there: `12s`.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Defaults {
     clients: Option<u16>,

@@ -1,13 +1,14 @@
 //! Faults that a description defines by commands: changes of members, and faults of the user.
 
 use rashomon_nemesis::FaultKind;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::parts::{command_line, half_a_minute};
 use super::{Description, Step};
 
 /// The commands of the fault `membership`. They run on the host of the member, and are repeated until they succeed.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Membership {
     /// Removes the node from the cluster. It must succeed if the node is no member. The server may exit afterwards.
@@ -25,7 +26,7 @@ pub struct Membership {
 }
 
 /// A fault of the user. Its commands run on the host of one node.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CustomFault {
     /// The name in `--nemesis`.

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use rashomon_history::Call;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The requests of an HTTP API.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct HttpApi {
     /// Headers of all requests; the values are templates.
@@ -69,7 +70,7 @@ pub struct HttpApi {
 }
 
 /// One request. `"GET /kv/{{ key }}"` is short for `{ request = "GET /kv/{{ key }}" }`.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(from = "RequestForm")]
 pub struct Request {
     /// Method and path: a template.
@@ -89,7 +90,7 @@ pub struct Request {
 }
 
 /// The meaning of status codes, if it is not the default.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Statuses {
     /// The operation happened. By default 200 to 299, without 202.
@@ -106,7 +107,7 @@ pub struct Statuses {
     pub nil: Vec<u16>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(
     untagged,
     expecting = "expected a request such as \"GET /kv/{{ key }}\", or a table with request, headers, body, value and status"
@@ -116,7 +117,7 @@ enum RequestForm {
     Long(RequestTable),
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct RequestTable {
     request: String,

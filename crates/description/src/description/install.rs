@@ -2,6 +2,7 @@
 
 use minijinja::context;
 use rashomon_plan::is_version;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::parts::command_line;
@@ -9,7 +10,7 @@ use crate::template::fill;
 
 /// Where the programs of a system come from. Packages and `version` are templates with `version`; empty packages are
 /// left out.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Install {
     /// The tested versions; the first is the default.
@@ -50,7 +51,7 @@ pub struct Install {
 }
 
 /// The required version of a program.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Version {
     /// The command that prints it.

@@ -14,6 +14,7 @@ mod install;
 mod parts;
 mod promises;
 mod roles;
+mod schema;
 mod setting;
 mod workloads;
 
@@ -27,6 +28,7 @@ use std::time::Duration;
 use rashomon_command::{RunError, masked, remove_own_secrets, run_watched};
 use rashomon_custom::WorkloadDefinition;
 use rashomon_nemesis::FaultKind;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::rules::{GuardRule, InvariantRule};
@@ -44,7 +46,7 @@ pub use setting::{Setting, SettingType};
 const DEFAULT_BUILD_SECONDS: u64 = 600;
 
 /// A system under test.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Description {
     /// The name in the results folder: lower-case letters, digits, dashes and dots.
@@ -80,6 +82,7 @@ pub struct Description {
     pub max_nodes: Option<u16>,
     /// The faults that make sense for it; all if left out. Those that it defines by commands need not be listed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Vec<String>>")]
     pub faults: Option<Vec<FaultKind>>,
     /// The port on which a node serves clients.
     pub port: u16,
@@ -137,6 +140,7 @@ pub struct Description {
     services: BTreeMap<String, compose::ServiceOptions>,
     /// The result of reading the compose file, besides roles and processes. Never part of a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
     pub(crate) composed: Option<compose::Composed>,
     /// The groups of nodes; none if all nodes are alike.
     #[serde(default, rename = "role", skip_serializing_if = "Vec::is_empty")]
@@ -165,7 +169,7 @@ pub struct Description {
     /// Files that are written to the data folder of every node before its first start.
     #[serde(default, rename = "file", skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<File>,
-    /// Short for a single process in a file; always empty afterwards.
+    /// The program and the arguments of a node. It is short for a single `[[process]]`, and empty after the file was read.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "parts::command_line")]
     command: Vec<String>,
     /// Like `command`, these are short for the fields of a single process.
@@ -196,6 +200,7 @@ pub struct Description {
     pub custom_faults: Vec<CustomFault>,
     /// The folder of the TOML file, which paths that begin with `./` are relative to. Never part of a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
     pub(crate) folder: Option<PathBuf>,
 }
 

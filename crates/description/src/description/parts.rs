@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
 /// Reads a command. The error for a text shows the list that it should be.
 pub(super) fn command_line<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
-    #[derive(Deserialize)]
+    #[derive(Deserialize, JsonSchema)]
     #[serde(
         untagged,
         expecting = "expected a command as a list of texts, such as [\"./server\", \"--port\", \"8000\"]"
@@ -26,7 +27,7 @@ pub(super) fn command_line<'de, D: Deserializer<'de>>(deserializer: D) -> Result
 }
 
 /// The version of the system under test.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(
     untagged,
     expecting = "expected a version in quotes, such as \"15.4\", or a command, such as [\"./server\", \"--version\"]"
@@ -39,7 +40,7 @@ pub enum SystemVersion {
 }
 
 /// A file of a node.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct File {
     /// The path in the data folder of the node.
@@ -55,7 +56,7 @@ pub struct File {
 }
 
 /// A process of a node.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Process {
     /// Program and arguments, each a template. Empty arguments are left out. With an image, it replaces the image's `Cmd`.
@@ -97,7 +98,7 @@ pub struct Process {
 }
 
 /// Which exits of a process are by design.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Restart {
     /// The exit codes. As in a shell, a signal counts as 128 plus its number.
@@ -108,7 +109,7 @@ pub struct Restart {
 }
 
 /// A command that runs once: `[[init]]` before the first start of a node, `[[setup]]` when all nodes are up.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Step {
     /// Program and arguments, each a template. Empty arguments are left out. Optional with `wait_for`.
@@ -140,7 +141,7 @@ pub(super) fn half_a_minute() -> u64 {
 }
 
 /// A URL or a command.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected a URL, a command as a list of words, or { watch = [...] }")]
 pub enum Probe {
     /// A template of a URL. A JSON pointer may follow after `#`, such as `http://{{ ip }}:{{ port }}/status#/leader`.

@@ -1,11 +1,12 @@
 //! Roles: groups of nodes with their own processes, port and probes, such as name nodes and data nodes.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Description, Probe};
 
 /// A group of nodes. Nodes are numbered in the order of the roles.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Role {
     /// The name in templates and for `--fault-target`: lower-case letters, digits and underscores.

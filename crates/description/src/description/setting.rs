@@ -1,12 +1,13 @@
 //! The settings of a description. Their values end up in files and commands, so each has a type.
 
 use rashomon_plan::{SettingError, SettingKind, Settings};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Description;
 
 /// A setting that can be changed with `--set`.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Setting {
     /// The default value.
@@ -23,7 +24,7 @@ pub struct Setting {
 }
 
 /// Which values a setting without a list of values can have.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum SettingType {
     /// A text that needs no quotes in a shell or in a config file.

@@ -4,12 +4,13 @@ mod conditions;
 mod invariants;
 
 use rashomon_plan::parse_duration;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{Description, NativeProtocol};
 
 /// Something that must always hold. It has one of `program`, `query` and `always`.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct InvariantRule {
     /// The rule in a few words: `no seat is sold twice`.
@@ -41,7 +42,7 @@ pub struct InvariantRule {
 }
 
 /// Something that must occur at least once. Otherwise the run has not tested enough, and is `unknown`.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GuardRule {
     /// The event in a few words: `a reservation was rejected`.

@@ -10,6 +10,7 @@ use std::mem::take;
 use std::path::Path;
 
 use rashomon_plan::FaultTarget;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::check::MAX_NODES;
@@ -24,7 +25,7 @@ use yaml::Document;
 const JOB_WORDS: [&str; 5] = ["init", "migrat", "setup", "seed", "bootstrap"];
 
 /// What `[services.NAME]` changes about a service of the compose file.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ServiceOptions {
     /// Replaces its image; a path is relative to the TOML file.
