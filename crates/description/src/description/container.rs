@@ -29,14 +29,24 @@ pub(crate) fn is_host_path(text: &str) -> bool {
     text == "." || text == ".." || ["./", "../", "/"].iter().any(|start| text.starts_with(start))
 }
 
+fn is_below(path: &str) -> bool {
+    !path.is_empty() && Path::new(path).components().all(|part| matches!(part, Component::Normal(_)))
+}
+
+impl Volume {
+    /// One of the `Volumes` of an image.
+    pub(crate) fn anonymous(path: &str) -> Result<Self, String> {
+        let relative = Some(path.trim_start_matches('/')).filter(|relative| is_below(relative));
+        let target = Path::new("/").join(relative.ok_or_else(|| format!("the image has the invalid volume {path:?}"))?);
+        Ok(Self { source: VolumeSource::Anonymous, target, is_read_only: false })
+    }
+}
+
 impl FromStr for Volume {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         let wrong = || format!("a volume is {text:?}: write \"/path\", \"NAME:/path\" or \"./file:/path:ro\"");
-        let is_below = |path: &str| {
-            !path.is_empty() && Path::new(path).components().all(|part| matches!(part, Component::Normal(_)))
-        };
         let (source, target, is_read_only) = match text.split(':').collect::<Vec<_>>()[..] {
             [target] => (None, target, false),
             [source, target] | [source, target, "rw"] => (Some(source), target, false),

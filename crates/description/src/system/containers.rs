@@ -87,7 +87,7 @@ impl DescribedSystem {
         let user = filled.user.as_ref().or(image.options.user.as_ref());
         let user = User::find(&image.root, user.map_or("", String::as_str))?;
         if index == 0 {
-            user.owner.give(&host.data)?;
+            self.give_data_folder(&host.data, user.owner)?;
         }
         let data = Mount {
             base: host.data.clone(),
@@ -114,6 +114,15 @@ impl DescribedSystem {
         let fresh = file.with_extension("new");
         fs::write(&fresh, serde_json::to_vec(&container)?)?;
         Ok(fs::rename(fresh, file)?)
+    }
+
+    /// Lets the user of a container write to the data folder and its `[[file]]`s.
+    fn give_data_folder(&self, data: &Path, user: Owner) -> io::Result<()> {
+        let files = self.description.files.iter().flat_map(|file| Path::new(&file.path).ancestors());
+        for path in files.chain([Path::new("")]).map(|name| resolve_in(data, name)) {
+            Some(path?).filter(|path| path.exists()).map_or(Ok(()), |path| user.give(&path))?;
+        }
+        Ok(())
     }
 
     fn container_environment(
@@ -153,7 +162,7 @@ impl DescribedSystem {
                 Path::new(&format!("volumes-{}", index + 1)).join(target.display().to_string()[1..].replace('/', "%"))
             }
         };
-        let copy = resolve_in(&host.data, &name)?;
+        let copy = resolve_in(&host.data.canonicalize()?, &name)?;
         if !copy.exists() {
             let (original, owner) = match source {
                 VolumeSource::Host(path) => (fs::canonicalize(self.locate(path)).ok(), Some(user)),
@@ -171,8 +180,8 @@ impl DescribedSystem {
 
 /// The volumes of the image and of the description, outer ones first.
 fn volumes(filled: &FilledContainer, image: &Image) -> Result<Vec<Volume>, String> {
-    let of_image =
-        image.options.volumes.iter().flatten().map(|(path, _)| format!("/{}", path.trim_start_matches('/')).parse());
+    // The image must not choose a source.
+    let of_image = image.options.volumes.iter().flatten().map(|(path, _)| Volume::anonymous(path));
     let all = of_image.chain(filled.volumes.iter().cloned().map(Ok));
     let by_target: Result<BTreeMap<PathBuf, Volume>, String> =
         all.map(|volume| volume.map(|it: Volume| (it.target.clone(), it))).collect();

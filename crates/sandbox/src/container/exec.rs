@@ -73,7 +73,8 @@ impl Container {
         let (dev, sys, host_name) = (self.layer.path("dev"), self.layer.path("sys"), self.layer.path("hostname"));
         for (device, name) in DEVICES.iter().map(|name| (Path::new("/dev").join(name), name)) {
             if device.exists() {
-                mount(Some(&device), &dev.join(name), NOTHING, MsFlags::MS_BIND, NOTHING)?;
+                // A device can still be written to, but its permissions can't be changed.
+                Tree::of(&device, true)?.attach(&dev.join(name))?;
             }
         }
         for path in READ_ONLY_IN_PROC.iter().map(Path::new).filter(|path| path.exists()) {

@@ -23,8 +23,8 @@ use digest::Digest;
 use layout::{Configuration, Layout, RunOptions};
 use unpack::Unpacker;
 
-/// The programs that have a local store of images, in the order of the search.
-const STORES: [&str; 2] = ["docker", "podman"];
+/// The programs that have a local store of images, in the order of the search, and what `image inspect` should print.
+const STORES: [(&str, &str); 2] = [("docker", "{{.Id}}"), ("podman", "{{.Id}} {{.ManifestType}}")];
 const INSPECT_DEADLINE: Duration = Duration::from_secs(20);
 const COPY_DEADLINE: Duration = Duration::from_secs(3600);
 
@@ -34,7 +34,7 @@ type Attempt<T> = Result<T, Box<dyn Error>>;
 /// An unpacked image.
 #[derive(Debug)]
 pub(crate) struct Image {
-    /// The digest of its configuration, which Docker calls the image ID. It does not depend on the source.
+    /// The digest of its configuration, which Docker calls the image ID.
     pub(crate) digest: Digest,
     pub(crate) root: PathBuf,
     /// The files that don't belong to root. In the cache, all belong to the user.
@@ -71,18 +71,13 @@ impl Installer {
         if !name.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '[') || name.contains(char::is_whitespace) {
             return Err("write a name such as \"postgres:16\", or a path that begins with ./".into());
         }
-        for store in STORES {
-            let Ok(mut inspect) = tool(store) else { continue };
-            inspect.args(["image", "inspect", "--format", "{{.Id}}", name]);
-            // The store lacks the image, or its daemon does not run.
-            let Some(id) = rashomon_command::run(&mut inspect, INSPECT_DEADLINE).ok().filter(|it| it.status.success())
-            else {
-                continue;
-            };
-            let saved = self.import_once(&format!("{store} {}", id.stdout), report, |folder, _| {
-                let archive = folder.with_extension("tar");
-                output_of(tool(store)?.args(["save", "-o"]).arg(&archive).arg(name), COPY_DEADLINE, &mut |_| {})?;
-                Ok(Unpacker::new(folder)?.apply(&archive).map(drop)?)
+        if let Some((store, id, is_oci)) = STORES.into_iter().find_map(|(store, format)| inspect(store, format, name)) {
+            let saved = self.import_once(&format!("{store} {id}"), report, |folder, _| {
+                let (archive, mut save) = (folder.with_extension("tar"), tool(store)?);
+                // A conversion would change the digest, and fails for zstd.
+                save.arg("save").args(is_oci.then_some("--format=oci-archive")).arg("-o").arg(&archive).arg(&id);
+                output_of(&mut save, COPY_DEADLINE, &mut |_| {})?;
+                extract(&archive, folder)
             });
             return saved.map(Some);
         }
@@ -100,7 +95,7 @@ impl Installer {
             return self.unpack_image(&Layout::read(path)?);
         }
         let source = format!("{} {} {}.{}", path.display(), file.len(), file.ctime(), file.ctime_nsec());
-        self.import_once(&source, report, |folder, _| Ok(Unpacker::new(folder)?.apply(path).map(drop)?))
+        self.import_once(&source, report, |folder, _| extract(path, folder))
     }
 
     /// The file with the digest of the image that came from this source.
@@ -181,6 +176,20 @@ impl Installer {
         let options = Configuration::parse(&read("configuration.json")?)?.config.unwrap_or_default();
         Ok(Image { digest, root: folder.join("root"), owners: serde_json::from_slice(&read("owners.json")?)?, options })
     }
+}
+
+/// Returns the store, the ID of the image, and whether it has to be saved as OCI; `None` if the store lacks the image, is
+/// not installed, or does not run.
+fn inspect<'a>(store: &'a str, format: &str, name: &str) -> Option<(&'a str, String, bool)> {
+    let mut command = tool(store).ok()?;
+    let output = rashomon_command::run(command.args(["image", "inspect", "--format", format, name]), INSPECT_DEADLINE);
+    let output = output.ok().filter(|output| output.status.success())?.stdout;
+    Some((store, output.split_whitespace().next()?.into(), output.contains("vnd.oci")))
+}
+
+fn extract(archive: &Path, folder: &Path) -> Attempt<()> {
+    Unpacker::new(folder)?.apply(archive).map_err(|error| format!("reading it as a tar file failed: {error}"))?;
+    Ok(())
 }
 
 /// skopeo completes short names as Docker does, and uses the logins of Docker and Podman.
