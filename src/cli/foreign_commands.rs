@@ -7,7 +7,7 @@ use std::io::{self, BufRead, IsTerminal};
 
 use anyhow::anyhow;
 use rashomon_description::{DescribedSystem, Description};
-use rashomon_plan::{Hosts, Plan, quote};
+use rashomon_plan::{DriverKind, Hosts, Plan, quote};
 use rashomon_report::printable;
 
 use super::Failure;
@@ -32,6 +32,15 @@ fn host_effects(hosts: &Hosts) -> Vec<String> {
         let tls =
             hosts.tls_ca.as_ref().map_or("without TLS".into(), |ca| format!("with TLS and the CA {}", ca.display()));
         effects.push(format!("send your password in RASHOMON_PASSWORD to {addresses}, as the user {user}, {tls}"));
+    }
+    if let Some(driver) = &hosts.driver {
+        let helpers = match driver.kind {
+            DriverKind::Docker { .. } | DriverKind::Kubernetes { .. } => {
+                ", and run the helper image with all privileges"
+            }
+            DriverKind::Podman | DriverKind::Ssh(_) => "",
+        };
+        effects.push(format!("kill, pause and partition servers, as root if possible{helpers}: {}", driver.options()));
     }
     effects.extend(hosts.commands.all().map(|(name, command)| format!("run as --{name}-command: {command}")));
     effects

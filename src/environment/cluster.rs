@@ -12,12 +12,12 @@ use rashomon_clients::{ClientPauses, Nodes, Stop, system_error};
 use rashomon_core::NodeId;
 use rashomon_disk::Disk;
 use rashomon_nemesis::{FaultInjector, FaultKind};
-use rashomon_plan::{ClientSource, Cluster, Host, Hosts, Plan, SharedState};
+use rashomon_plan::{ClientSource, Cluster, Host, Plan, SharedState};
 use rashomon_sandbox::{Inside, NetNamespace, Node, Sandbox, UnexpectedExit, last_lines};
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::administrator::Administrator;
-use super::hosts::{HostsInjector, access, connect};
+use super::hosts::{HostDrivers, HostsInjector, access, connect};
 use super::injector::SandboxInjector;
 use super::setup::{CHECK_EVERY, prepare_faults, read_version, run_setup, start_nodes};
 
@@ -28,7 +28,7 @@ pub(crate) struct RunningCluster {
 
 enum Servers {
     Started { sandbox: Arc<Sandbox>, hosts: Vec<Host>, exits: Mutex<Exits>, injector: OnceLock<Arc<SandboxInjector>> },
-    Foreign(Hosts),
+    Foreign(HostDrivers),
 }
 
 /// A server that does not listen where clients connect.
@@ -52,10 +52,11 @@ impl RunningCluster {
         if let Some(hosts) = &plan.hosts {
             let addresses = connect(hosts)?;
             let access = Arc::new(access(hosts, &addresses)?);
+            let drivers = HostDrivers::start(hosts, &addresses, plan.schedule.kinds())?;
             let shared = SharedState::default();
             let nodes =
                 Nodes { addresses: addresses.into(), folder: folder.into(), access, namespaces: Vec::new(), shared };
-            return Ok(Self { nodes, servers: Servers::Foreign(hosts.clone()) });
+            return Ok(Self { nodes, servers: Servers::Foreign(drivers) });
         }
         let inside = inside.context("this process has not entered a sandbox")?;
         let (sandbox, new) = Sandbox::build(inside, plan.nodes, folder)?;
@@ -130,7 +131,7 @@ impl RunningCluster {
                 let new = SandboxInjector::new(Arc::clone(sandbox), plan.seed, clients, membership, administrator);
                 injector.get_or_init(|| Arc::new(new)).clone()
             }
-            Servers::Foreign(hosts) => Arc::new(HostsInjector::new(hosts, clients)),
+            Servers::Foreign(drivers) => Arc::new(HostsInjector { drivers: drivers.clone(), clients }),
         })
     }
 

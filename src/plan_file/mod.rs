@@ -125,6 +125,7 @@ fn check_system(plan: &Plan) -> Result<()> {
         let addresses = hosts.addresses.len() + usize::from(hosts.resource.is_some());
         ensure!(addresses == usize::from(plan.nodes), "it has {} nodes and {addresses} addresses", plan.nodes);
         ensure!(hosts.resource.is_some() == (extra > 0), "locks and the store that they guard belong together");
+        hosts.check_driver().map_err(anyhow::Error::msg)?;
     }
     Ok(())
 }

@@ -2,8 +2,10 @@
 
 use std::process::Command;
 
+use rashomon_testing::not_run;
+
 use crate::process::{free_port, wait_for_port};
-use crate::rashomon::{BINARY, Run, can_install, run_rashomon};
+use crate::rashomon::{BINARY, Run, can_install, has, run_rashomon};
 use crate::real_systems::{redis_server, unpacked};
 
 /// A Redis server of the user, which ends with the test.
@@ -98,4 +100,52 @@ fn a_command_of_the_user_partitions_hosts_and_clients_notice() {
     let history = run.read("history.jsonl");
     let dropped = history.split("had dropped ").skip(1).filter_map(|rest| rest.split(' ').next()?.parse::<u64>().ok());
     assert!(dropped.sum::<u64>() > 0, "no packet was dropped");
+}
+
+/// `drivers.sh` first checks that all faults heal after Rashomon got the signal, and that rules of others stay.
+fn run_driver(driver: &str, signal: &str, programs: &[&str], options: &[&str]) -> Option<Run> {
+    if !nix::unistd::geteuid().is_root() {
+        not_run(format!("{driver} only runs in a private network as root"));
+        return None;
+    }
+    if !has(programs) || !can_install("etcd") {
+        return None;
+    }
+    let mut script = Command::new("tests/end_to_end/drivers.sh");
+    script.args([driver, signal]).env("RASHOMON", BINARY);
+    script.env("PATH", format!("{}/bin:{}", unpacked("etcd"), std::env::var("PATH").unwrap()));
+    Some(Run::by(script, options))
+}
+
+/// A stopped harness is like a lost connection: the hosts only notice that it is silent.
+#[test]
+fn ssh_hosts_get_faults_and_heal_when_the_harness_is_silent() {
+    let Some(run) = run_driver("ssh", "STOP", &["ssh", "/usr/sbin/sshd"], &[]) else { return };
+    run.expect_verdict("valid", 0);
+    run.output.expect_printed(0, &["n1 has started 3 times"]);
+    run.replay(&[]).output.expect_error(254, &["--ssh 10.78.0.1,10.78.0.2,10.78.0.3 --ssh-start", "--allow-commands"]);
+}
+
+#[test]
+fn podman_containers_get_faults_and_heal_when_the_harness_is_killed() {
+    let options = ["--set", "reads=serializable", "--consistency", "linearizable"];
+    let Some(run) = run_driver("podman", "KILL", &["podman", "crun"], &options) else { return };
+    run.expect_verdict("invalid", 1);
+    run.output.expect_printed(1, &["n1 has started 3 times"]);
+    for kind in ["kill", "pause", "partition"] {
+        assert_eq!(run.verdict()["statistics"]["faults"][kind]["confirmed"], 1, "{kind}: {}", run.output);
+    }
+}
+
+#[test]
+fn options_of_drivers_are_checked() {
+    for (options, error) in [
+        ("--ssh=-oProxyCommand=id", "is not a name"),
+        ("--podman a;id", "is not a name"),
+        ("--docker a,b", "--hosts lists 1 addresses, but the driver has 2 names"),
+        ("--docker a --service b", "cannot be used with"),
+        ("--ssh a --nemesis kill", "kill needs --service or --ssh-start"),
+    ] {
+        Run::of(&format!("etcd --hosts a:1 {options}")).output.expect_error(254, &[error]);
+    }
 }

@@ -1,10 +1,12 @@
-//! Hosts that the user runs, as part of a plan: their addresses, and the commands that inject faults.
+//! Hosts that the user runs, as part of a plan: their addresses, and what injects faults.
 
 use std::fmt;
 use std::path::PathBuf;
 
 use rashomon_nemesis::FaultKind;
 use serde::{Deserialize, Serialize};
+
+use crate::Driver;
 
 /// Hosts that the user runs.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -20,7 +22,10 @@ pub struct Hosts {
     /// The file with the certificate of the CA that signed those of the servers, if they use TLS.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls_ca: Option<PathBuf>,
-    /// The commands that inject faults.
+    /// The built-in driver that injects faults.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub driver: Option<Driver>,
+    /// The commands that inject faults. They take precedence over the driver.
     #[serde(default)]
     pub commands: HostCommands,
     /// The suffix of every key of the run. It is not a prefix, because for some clients the first letter of a key
@@ -55,13 +60,10 @@ impl HostCommands {
         self.named().into_iter().filter_map(|(name, command)| Some((name, command.as_deref()?)))
     }
 
-    /// Whether the commands for this kind of fault are given. The error lists the missing options.
-    pub fn can(&self, kind: FaultKind) -> Result<(), String> {
-        let needed = kind.info().host_commands.ok_or("another world than your hosts")?;
-        if needed.iter().all(|needed| self.all().any(|(name, _)| name == *needed)) {
-            return Ok(());
-        }
-        Err(needed.iter().map(|name| format!("--{name}-command")).collect::<Vec<_>>().join(" and "))
+    /// Whether the command with this name is given.
+    #[must_use]
+    pub fn has(&self, name: &str) -> bool {
+        self.all().any(|(given, _)| given == name)
     }
 
     fn named(&self) -> [(&'static str, &Option<String>); 5] {
@@ -76,6 +78,33 @@ impl HostCommands {
 }
 
 impl Hosts {
+    /// Whether the driver or the commands can inject this kind of fault. The error lists the missing options.
+    pub fn can(&self, kind: FaultKind) -> Result<(), String> {
+        let needed = kind.info().host_commands.ok_or("another world than your hosts")?;
+        match &self.driver {
+            _ if needed.iter().all(|name| self.commands.has(name)) => Ok(()),
+            Some(driver) if kind == FaultKind::Kill && !driver.can_restart() => Err("--service or --ssh-start".into()),
+            Some(_) => Ok(()),
+            None => {
+                let commands = Vec::from_iter(needed.iter().map(|name| format!("--{name}-command"))).join(" and ");
+                Err(format!("{commands}, or one of --docker, --podman, --kubernetes and --ssh"))
+            }
+        }
+    }
+
+    /// Checks that the driver has one name for each address.
+    pub fn check_driver(&self) -> Result<(), String> {
+        let Some(Driver { names, .. }) = &self.driver else { return Ok(()) };
+        if names.len() != self.addresses.len() {
+            let (hosts, names) = (self.addresses.len(), names.len());
+            return Err(format!(
+                "--hosts lists {hosts} addresses, but the driver has {names} names: give one for each"
+            ));
+        }
+        let repeated = names.iter().enumerate().find(|(index, name)| names[..*index].contains(name));
+        repeated.map_or(Ok(()), |(_, name)| Err(format!("{name} is named twice: each node needs its own")))
+    }
+
     /// The options on the command line, each with a space before it.
     pub fn options(&self) -> String {
         let mut options = format!(" --hosts {}", self.addresses.join(","));
@@ -87,6 +116,9 @@ impl Hosts {
         }
         if let Some(path) = &self.tls_ca {
             options.push_str(&format!(" --tls-ca {}", crate::quote(&path.to_string_lossy())));
+        }
+        if let Some(driver) = &self.driver {
+            options.push_str(&format!(" {}", driver.options()));
         }
         for (name, command) in self.commands.named() {
             if let Some(command) = command {

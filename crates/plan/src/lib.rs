@@ -21,6 +21,7 @@ mod client;
 mod cluster;
 mod fault_settings;
 mod finished_run;
+mod host_driver;
 mod hosts;
 mod locks;
 mod options;
@@ -45,6 +46,7 @@ pub use client::{
 pub use cluster::{Cluster, Host, Layout, SetupCommand, Sizes};
 pub use fault_settings::{FaultSettings, FaultTarget, FaultTrigger};
 pub use finished_run::{Check, DamagedNode, FinishedRun, Violation};
+pub use host_driver::{Driver, DriverKind, InvalidName, SshServer, TargetName};
 pub use hosts::{HostCommands, Hosts};
 pub use locks::LockSettings;
 pub use options::{PlanError, TestOptions};

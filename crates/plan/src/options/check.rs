@@ -111,7 +111,7 @@ impl TestOptions {
     }
 
     fn unsupported_fault_reason(&self, kind: FaultKind, workload: WorkloadRef, possible: &[FaultKind]) -> String {
-        if let Some(Err(missing)) = self.hosts.as_ref().map(|hosts| hosts.commands.can(kind)) {
+        if let Some(Err(missing)) = self.hosts.as_ref().map(|hosts| hosts.can(kind)) {
             return format!("on your hosts the fault {kind} needs {missing}");
         }
         let system = self.system.name();
@@ -193,6 +193,7 @@ impl TestOptions {
         if self.bug.is_some() {
             return impossible("--bug does not work with --hosts: start your servers with the bug instead");
         }
+        hosts.check_driver().or_else(impossible)?;
         let commands = &hosts.commands;
         if commands.kill.is_some() != commands.start.is_some() {
             return impossible("kills need both --kill-command and --start-command");

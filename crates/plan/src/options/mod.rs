@@ -106,7 +106,7 @@ impl TestOptions {
         let mut faults = self.system.abilities().configuration.faults(workload, self.environment);
         faults.retain(|kind| !kind.info().needs_description || self.system.abilities().administration.is_some());
         if let Some(hosts) = &self.hosts {
-            faults.retain(|kind| hosts.commands.can(*kind).is_ok());
+            faults.retain(|kind| hosts.can(*kind).is_ok());
         }
         faults
     }

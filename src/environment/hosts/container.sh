@@ -1,0 +1,18 @@
+# shellcheck shell=sh disable=SC2154,SC2034,SC2046 # a part of agent.sh
+# The server is the container $name of $engine. Signals come from outside, so its PID 1 can't ignore them.
+server="the container $name"
+
+inspect() { timeout 20 "$engine" container inspect --format "{{$1}}" "$name"; }
+network_process() { inspect .State.Pid | grep -vx 0; }
+processes() { with_descendants $(network_process); }
+
+check_kill() {
+    [ "$(inspect .HostConfig.AutoRemove)" = false ] || fail "a kill would remove $server: create it without --rm"
+}
+
+# No restart policy applies after a kill by the engine.
+kill_server() {
+    timeout 20 "$engine" kill "$name" >/dev/null && paused='' && wait_until 5 is_dead
+}
+
+start_server() { timeout 60 "$engine" start "$name" >/dev/null; }

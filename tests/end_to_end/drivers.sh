@@ -1,0 +1,101 @@
+#!/usr/bin/env bash
+# DRIVER SIGNAL [OPTION...]: starts three members of etcd for the driver `ssh` or `podman`, in a private network. Needs root.
+# First a run gets the signal while it has killed, paused and cut off a member, and all must heal. Then
+# `$RASHOMON test` runs with the options.
+set -euo pipefail
+source tools/benches/cluster.sh
+enter_sandbox "$@"
+driver=$1 signal=$2
+shift 2
+folder=$PWD/$work
+
+# NAME OPTION...: from now on the program gets these options first.
+wrap() {
+    mkdir -p "$folder/bin"
+    printf '#!/bin/sh\nexec %s %s "$@"\n' "$(command -v "$1")" "${*:2}" >"$folder/bin/$1"
+    chmod +x "$folder/bin/$1"
+    PATH=$folder/bin:$PATH
+    hash -r
+}
+
+etcd_options() {
+    echo "--name n$1 --initial-cluster n1=http://10.78.0.1:2380,n2=http://10.78.0.2:2380,n3=http://10.78.0.3:2380" \
+        "--initial-advertise-peer-urls http://10.78.0.$1:2380 --listen-peer-urls http://0.0.0.0:2380" \
+        "--advertise-client-urls http://10.78.0.$1:2379 --listen-client-urls http://0.0.0.0:2379" \
+        "--heartbeat-interval 50 --election-timeout 500"
+}
+
+start_ssh() {
+    mkdir /run/sshd
+    ssh-keygen -q -t ed25519 -N '' -f "$folder/key"
+    wrap ssh -F none -i "$folder/key" -oStrictHostKeyChecking=no -oUserKnownHostsFile=/dev/null -oLogLevel=error
+    for n in 1 2 3; do
+        ip netns exec "n$n" "$(command -v sshd)" -f /dev/null -h "$folder/key" -oAuthorizedKeysFile="$folder/key.pub" \
+            -oStrictModes=no -oPidFile=none -oSetEnv="HOME=$folder NODE=$n"
+        echo "exec $(command -v etcd) $(etcd_options "$n") --data-dir $folder/data$n 2>>$folder/log$n" >"$folder/start$n"
+        ip netns exec "n$n" setsid -f sh "$folder/start$n" >/dev/null
+    done
+    options=(--ssh "10.78.0.1,10.78.0.2,10.78.0.3" --ssh-start "sh ~/start\$NODE")
+}
+
+# The image only contains etcd, which is PID 1, has no capabilities, and is restarted if it dies.
+start_podman() {
+    for private in /sys/fs/cgroup /var/lib /dev/shm; do mount -t tmpfs tmpfs "$private"; done
+    wrap podman --storage-driver vfs --runtime crun --cgroup-manager cgroupfs --events-backend none
+    tar -C "$(dirname "$(command -v etcd)")" -ch etcd | podman import -q - localhost/etcd >/dev/null
+    for n in 1 2 3; do
+        # shellcheck disable=SC2046 # one word per option
+        podman run -d --name "etcd$n" --restart always --cap-drop all --cgroups disabled --network "ns:/run/netns/n$n" \
+            --ulimit host --log-driver k8s-file --log-opt "path=$folder/log$n" --volume /data \
+            localhost/etcd /etcd $(etcd_options "$n") --data-dir /data/etcd >/dev/null
+    done
+    options=(--podman "etcd1,etcd2,etcd3")
+}
+
+rules() { for n in 1 2 3; do ip netns exec "n$n" iptables -S INPUT; done; }
+listens() { ip netns exec "n$1" ss -Hltn 'sport = :2379' | grep -q .; }
+is_one_paused() { pgrep -x -r T etcd >/dev/null; }
+is_broken() { ! listens 1 && is_one_paused && [ "$(rules)" != "$rules_before" ]; }
+is_healthy() { listens 1 && listens 2 && listens 3 && ! is_one_paused && [ "$(rules)" = "$rules_before" ]; }
+
+await() {
+    local end=$((SECONDS + 60))
+    until "$1"; do
+        [ $SECONDS -lt $end ] || {
+            echo "not $1 after 60 s: $(rules && ps -eo stat,comm && tail -n 3 "$folder"/log*)" >&2
+            exit 255
+        }
+        sleep 0.1
+    done
+}
+
+# AT_S,DURATION_S,FAULT,TARGET...: prints a schedule.
+schedule() {
+    for fault; do
+        IFS=, read -r at duration name target <<<"$fault"
+        printf '[[fault]]\nat = "%ss"\nduration = "%ss"\nname = "%s"\ntarget = "%s"\n' "$at" "$duration" "$name" "$target"
+    done
+}
+
+make_hosts 3
+"start_$driver"
+# Rules of others, one of them like ours.
+ip netns exec n3 iptables -A INPUT -s 10.78.0.99 -j DROP
+ip netns exec n3 iptables -A INPUT -s 10.78.0.1 -m comment --comment rashomon-other -j ACCEPT
+rules_before=$(rules)
+await is_healthy
+run=("$RASHOMON" test etcd --hosts "10.78.0.1:2379,10.78.0.2:2379,10.78.0.3:2379" "${options[@]}" --rate 50)
+
+schedule 0,600,partition,n3 0,600,kill,n1 0,600,pause,n2 >"$folder/long.toml"
+"${run[@]}" --schedule "$folder/long.toml" --time-limit 700s --out "$folder/out" >"$folder/log" 2>&1 &
+await is_broken
+kill "-$signal" $!
+await is_healthy
+kill -KILL $! 2>/dev/null || true
+
+schedule 1,2,partition,n3 4,1,kill,n1 7,1,pause,n2 >"$folder/short.toml"
+status=0
+"${run[@]}" --schedule "$folder/short.toml" --time-limit 9s "$@" || status=$?
+await is_healthy
+echo "n1 has started $(grep -c '"msg":"starting an etcd server"' "$folder/log1") times"
+exit $status
