@@ -112,7 +112,7 @@ impl Traffic {
             let problem = format!("an operation succeeded on {node} while it should have been {state}");
             if is_on_hosts {
                 return Effect::Contradicted(format!(
-                    "{problem}: check that --{kind}-command reaches all of its processes, that nothing restarts them, and that a client \
+                    "{problem}: check that the driver or --{kind}-command reaches all of its processes, that nothing restarts them, and that a client \
                      which uses another node names that node"
                 ));
             }

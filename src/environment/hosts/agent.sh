@@ -47,6 +47,7 @@ with_descendants() {
 }
 
 in_cgroup() { grep -ls "$1" /proc/[0-9]*/cgroup | cut -d / -f 3; }
+is_root() { [ "$(id -u)" = 0 ]; }
 is_running() { [ -n "$(processes)" ]; }
 is_dead() { ! is_running; }
 is_stopped() { ! grep -qs '^State:.[RS]' $(printf '/proc/%s/task/*/status ' $paused); }
@@ -54,6 +55,7 @@ is_stopped() { ! grep -qs '^State:.[RS]' $(printf '/proc/%s/task/*/status ' $pau
 # Sets $found.
 find_server() {
     found=$(processes)
+    [ -n "$found" ] || is_root || echo "this user is not root, and can't use sudo without a password" >&2
     [ -n "$found" ] || fail "found no process of $server" || return
     ! echo "$found" | grep -qx $$ || fail "$server includes the connection of Rashomon"
 }
@@ -62,9 +64,10 @@ find_server() {
 stop_processes() {
     for _ in 1 2 3; do
         find_server || return
-        [ "$found" != "$paused" ] || break
-        paused=$found
-        kill -s STOP $paused 2>/dev/null
+        all=$(printf '%s\n' $paused $found | awk '!listed[$0]++')
+        [ "$all" != "$paused" ] || break
+        paused=$all
+        kill -s STOP $found 2>/dev/null
     done
     wait_until 5 is_stopped || fail "the processes of $server did not stop"
 }
@@ -80,7 +83,7 @@ rule() {
 # New rules come before old ones go, so that no packet passes in between. A restarted container has lost the old ones.
 update_rules() {
     [ -n "$rules$wanted" ] || return 0
-    network=$(network_process)
+    network=$(network_process) || return
     [ -n "$network" ] || return 0
     old=$rules
     for address in $wanted; do
@@ -109,7 +112,7 @@ on_check() {
 }
 
 on_addresses() {
-    network=$(network_process)
+    network=$(network_process) || return
     [ -n "$network" ] || return 0
     result=$(
         awk '/32 host LOCAL/ && last !~ /^127\./ { print last } { last = $2 }' "/proc/$network/net/fib_trie"

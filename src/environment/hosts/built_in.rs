@@ -65,8 +65,10 @@ impl BuiltInDriver {
         let clients: BTreeSet<IpAddr> = self.targets.values().map(source).collect::<Result<_>>()?;
         for (node, Target { name, .. }) in &self.targets {
             let own = exclusive_addresses(&addresses, |other| other == *node);
+            // Rootless containers without a network have the same IPv4 address, and useless ones of IPv6.
+            let needs_ipv4 = self.kind == DriverKind::Podman && addresses[node].iter().any(IpAddr::is_ipv4);
             ensure!(
-                !own.is_empty(),
+                own.iter().any(|address| address.is_ipv4() || !needs_ipv4),
                 "{node} ({name}) has no IP address of its own, so it can't be cut off: give each node an address on a \
                  common network, or leave out partitions"
             );
@@ -114,16 +116,17 @@ impl BuiltInDriver {
     /// Starts a new agent if the connection was lost or the pod was replaced.
     fn request(&self, target: &Target, request: &str, deadline: Duration) -> Result<String> {
         let mut slot = target.agent.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut remark = "";
         loop {
             let is_new = slot.is_none();
             let agent =
                 slot.take().map_or_else(|| launch(&self.kind, &target.name, target.client_address.port()), Ok)?;
             match agent.request(request, deadline) {
-                Err(AgentError::Disconnected(_)) if !is_new => remark = " (reconnected; earlier faults ended early)",
+                Err(error @ AgentError::Disconnected(_)) if !is_new => {
+                    tracing::warn!("{}: {error}; its faults have ended early, connecting again", target.name);
+                }
                 response @ (Ok(_) | Err(AgentError::Failed(_))) => {
                     *slot = Some(agent);
-                    return Ok(response? + remark);
+                    return Ok(response?);
                 }
                 Err(error) => return Err(error.into()),
             }

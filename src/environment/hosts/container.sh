@@ -3,7 +3,7 @@
 server="the container $name"
 
 inspect() { timeout 20 "$engine" container inspect --format "{{$1}}" "$name"; }
-network_process() { inspect .State.Pid | grep -vx 0; }
+network_process() { pid=$(inspect .State.Pid) && echo "${pid#0}"; }
 processes() { with_descendants $(network_process); }
 
 check_kill() {

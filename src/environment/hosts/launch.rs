@@ -46,7 +46,10 @@ fn docker(image: &TargetName, id: &str) -> Command {
     let host = env::var("DOCKER_HOST").unwrap_or_default();
     let socket = host.strip_prefix("unix://").unwrap_or(DOCKER_SOCKET);
     let mut docker = Command::new("docker");
-    docker.args(["run", "--rm", "--interactive", "--name", id, "--privileged", "--pid=host", "--userns=host"]);
+    docker.args(["run", "--rm", "--interactive", "--name", id, "--pid=host", "--userns=host"]);
+    // To enter the network of another container, and to signal its processes.
+    docker.args(["--cap-add=SYS_ADMIN", "--cap-add=SYS_PTRACE", "--cap-add=NET_ADMIN", "--user=0"]);
+    docker.args(["--security-opt=apparmor=unconfined", "--security-opt=label=disable"]);
     docker.args(["--network=none", "--env", &format!("DOCKER_HOST=unix://{DOCKER_SOCKET}")]);
     docker.args(["--mount", &format!("type=bind,source={socket},target={DOCKER_SOCKET}"), "--entrypoint=sh", image]);
     docker

@@ -2,7 +2,7 @@
 # The server is the processes that listen on $port, with their descendants. The command $start starts it.
 server="the server on port $port"
 
-processes() { with_descendants $(ss -ltnp "sport = :$port" | grep -o 'pid=[0-9]*' | cut -d = -f 2); }
+processes() { require ss && with_descendants $(ss -ltnp "sport = :$port" | grep -o 'pid=[0-9]*' | cut -d = -f 2); }
 
 check_kill() { require setsid; }
 

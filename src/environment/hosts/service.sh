@@ -7,7 +7,7 @@ processes() {
     [ -z "$cgroup" ] || with_descendants $(in_cgroup ":$cgroup\(/\|$\)")
 }
 
-check_kill() { [ "$(id -u)" = 0 ] || fail "a kill of $server needs root, or sudo without a password"; }
+check_kill() { is_root || fail "a kill of $server needs root, or sudo without a password"; }
 
 # `stop` cancels the restart that `Restart=` asks for.
 kill_server() {

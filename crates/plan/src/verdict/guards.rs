@@ -7,7 +7,7 @@ use rashomon_report::Guard;
 use rashomon_report::statistics::{FaultInterval, fault_intervals};
 
 use super::client_guards::{every_type_succeeded, valid_responses, writes_succeeded_everywhere};
-use crate::{Environment, FinishedRun, Plan};
+use crate::{Environment, FinishedRun, Hosts, Plan};
 
 /// The share of all requests that must succeed, in percent: a cluster that is down for most of the run shows nothing.
 const MIN_ACKNOWLEDGED_PERCENT: u64 = 5;
@@ -93,6 +93,11 @@ fn took_effect(plan: &Plan, kind: FaultKind, faults: &[FaultInterval]) -> Option
     let name = format!("a {kind} took effect");
     Some(match plan.hosts {
         _ if confirmed > 0 => guard(&name, true, counts),
+        Some(Hosts { driver: Some(_), .. }) => guard(
+            &name,
+            false,
+            format!("{counts}: no client noticed one; check that the driver names the nodes in the order of --hosts"),
+        ),
         Some(_) => guard(&name, false, format!("{counts}: no client noticed one; check --{kind}-command")),
         None if kind != FaultKind::Partition => {
             guard(&name, false, format!("{counts}; {}: {}", of_kind[0].name(), of_kind[0].end_detail))
