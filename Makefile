@@ -4,7 +4,8 @@ CARGO ?= cargo
 TOOLS = target/tools/installed
 MDBOOK = target/tools/mdbook-0.5.2/bin/mdbook
 CARGO_DENY = target/tools/cargo-deny-0.19.0/bin/cargo-deny
-TEST_PROGRAMS = curl:curl go:golang-go javac:default-jdk-headless mvn:maven node:nodejs npm:npm openssl:openssl pkill:procps python3
+TEST_PROGRAMS = curl:curl go:golang-go javac:default-jdk-headless mvn:maven node:nodejs npm:npm openssl:openssl pkill:procps python3 \
+	crun:crun dropbear:dropbear-bin podman:podman ssh:openssh-client
 TEST_SYSTEMS = consul etcd etcd@3.4 hdfs kafka postgres redis redis@7.0 zookeeper
 # These clusters need all processors while they start, so their tests run after the others.
 JVM_TESTS = hdfs:: kafka::

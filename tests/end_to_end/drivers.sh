@@ -2,6 +2,7 @@
 # DRIVER SIGNAL [OPTION...]: starts three members of etcd for the driver `ssh` or `podman`, in a private network. Needs root.
 # First a run gets the signal while it has killed, paused and cut off a member, and all must heal. Then
 # `$RASHOMON test` runs with the options.
+# shellcheck disable=SC2317 # functions are called by name
 set -euo pipefail
 source tools/benches/cluster.sh
 enter_sandbox "$@"
@@ -25,17 +26,21 @@ etcd_options() {
         "--heartbeat-interval 50 --election-timeout 500"
 }
 
+# Dropbear, because the package of OpenSSH would start a server on the machine.
 start_ssh() {
-    mkdir /run/sshd
-    ssh-keygen -q -t ed25519 -N '' -f "$folder/key"
-    wrap ssh -F none -i "$folder/key" -oStrictHostKeyChecking=no -oUserKnownHostsFile=/dev/null -oLogLevel=error
+    echo "root:x:0:0::$folder:/bin/sh" >"$folder/passwd"
+    mount --bind "$folder/passwd" /etc/passwd
+    mkdir -m 700 "$folder/.ssh"
+    ssh-keygen -q -t ed25519 -N '' -f "$folder/.ssh/id_ed25519"
+    cp "$folder/.ssh/id_ed25519.pub" "$folder/.ssh/authorized_keys"
+    dropbearkey -t ed25519 -f "$folder/host-key" >/dev/null 2>&1
+    wrap ssh -F none -oStrictHostKeyChecking=no
     for n in 1 2 3; do
-        ip netns exec "n$n" "$(command -v sshd)" -f /dev/null -h "$folder/key" -oAuthorizedKeysFile="$folder/key.pub" \
-            -oStrictModes=no -oPidFile=none -oSetEnv="HOME=$folder NODE=$n"
-        echo "exec $(command -v etcd) $(etcd_options "$n") --data-dir $folder/data$n 2>>$folder/log$n" >"$folder/start$n"
-        ip netns exec "n$n" setsid -f sh "$folder/start$n" >/dev/null
+        ip netns exec "n$n" dropbear -s -r "$folder/host-key"
+        echo "exec $(command -v etcd) $(etcd_options "$n") --data-dir $folder/data$n 2>>$folder/log$n" >"$folder/n$n"
+        ip netns exec "n$n" setsid -f sh "$folder/n$n" >/dev/null
     done
-    options=(--ssh "10.78.0.1,10.78.0.2,10.78.0.3" --ssh-start "sh ~/start\$NODE")
+    options=(--ssh "10.78.0.1,10.78.0.2,10.78.0.3" --ssh-start "sh ~/\$(ip netns identify)")
 }
 
 # The image only contains etcd, which is PID 1, has no capabilities, and is restarted if it dies.

@@ -1,4 +1,4 @@
-//! Hosts that the user runs: the harness starts the clients, and commands of the user inject faults.
+//! Hosts that the user runs: the harness starts the clients, and a driver or commands of the user inject faults.
 
 use std::process::Command;
 
@@ -120,10 +120,13 @@ fn run_driver(driver: &str, signal: &str, programs: &[&str], options: &[&str]) -
 /// A stopped harness is like a lost connection: the hosts only notice that it is silent.
 #[test]
 fn ssh_hosts_get_faults_and_heal_when_the_harness_is_silent() {
-    let Some(run) = run_driver("ssh", "STOP", &["ssh", "/usr/sbin/sshd"], &[]) else { return };
+    let Some(run) = run_driver("ssh", "STOP", &["ssh", "dropbear"], &[]) else { return };
     run.expect_verdict("valid", 0);
     run.output.expect_printed(0, &["n1 has started 3 times"]);
     run.replay(&[]).output.expect_error(254, &["--ssh 10.78.0.1,10.78.0.2,10.78.0.3 --ssh-start", "--allow-commands"]);
+    let plan = run.read("plan.json").replace(r#""10.78.0.1""#, r#""-oProxyCommand=id""#);
+    std::fs::write(run.folder().join("plan.json"), plan).unwrap();
+    run.replay(&["--allow-commands"]).output.expect_error(254, &["is not a name"]);
 }
 
 #[test]

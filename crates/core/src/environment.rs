@@ -12,7 +12,7 @@ pub enum Environment {
     /// Real processes, sockets and disks, each node in a network namespace of a private sandbox.
     #[default]
     Sandbox,
-    /// Hosts that the user runs: the harness only starts clients, and the user's commands inject faults.
+    /// Hosts that the user runs: the harness only starts clients, and a driver or the user's commands inject faults.
     Hosts,
     /// The same servers in one thread, with a simulated network, disks, clocks and time. The seed repeats a run exactly.
     Simulation,

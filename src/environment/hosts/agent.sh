@@ -149,25 +149,23 @@ on_start() {
 }
 
 heal() {
-    # Nobody may read the output any more.
-    exec >/dev/null 2>&1
     trap : INT TERM
     on_drop
     [ -z "$killed" ] || on_start
     on_resume
 }
 
+# No `exec` may redirect an output: containerd ends the connection when one is closed.
 serve() {
-    exec 2>&1
     trap : HUP PIPE
     trap exit INT TERM
-    trap heal EXIT
+    trap 'heal </dev/null >/dev/null 2>&1' EXIT
     echo rashomon-ok
     # shellcheck disable=SC2016 # for the inner shell: not every `read` has a timeout
     while request=$(timeout "$lease_s" sh -c 'read -r line && echo "$line"'); do
         [ -n "$request" ] || continue
         ! is_replaced || exit
         result=''
-        if on_$request </dev/null; then echo rashomon-ok $result; else echo rashomon-failed; fi
+        if on_$request </dev/null 2>&1; then echo rashomon-ok $result; else echo rashomon-failed; fi
     done
 }

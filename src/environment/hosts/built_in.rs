@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::panic::resume_unwind;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -33,6 +34,8 @@ struct Target {
     client_address: SocketAddr,
     /// `None` before the first request, and after a lost connection.
     agent: Mutex<Option<Agent>>,
+    /// Until the next description says so.
+    has_reconnected: AtomicBool,
 }
 
 type Addresses = BTreeMap<NodeId, BTreeSet<IpAddr>>;
@@ -45,6 +48,7 @@ impl BuiltInDriver {
             name: name.clone(),
             client_address: *address,
             agent: Mutex::default(),
+            has_reconnected: AtomicBool::new(false),
         });
         let targets = (1..).map(NodeId).zip(targets).collect();
         let driver = Self { kind: driver.kind.clone(), targets, grudge: Mutex::default() };
@@ -94,6 +98,15 @@ impl BuiltInDriver {
         Ok(responses.into_iter().zip(self.targets.values()).map(parse).collect())
     }
 
+    fn describe(&self, responses: &[(NodeId, String)]) -> String {
+        let describe = |(node, response): &(NodeId, String)| {
+            let has_reconnected = self.targets[node].has_reconnected.swap(false, Ordering::Relaxed);
+            let remark = if has_reconnected { " (reconnected: earlier faults may have ended early)" } else { "" };
+            format!("{node}: {response}{remark}")
+        };
+        Vec::from_iter(responses.iter().map(describe)).join("; ")
+    }
+
     /// Sends requests to several nodes at the same time.
     fn request_all<'a>(
         &self,
@@ -121,9 +134,7 @@ impl BuiltInDriver {
             let agent =
                 slot.take().map_or_else(|| launch(&self.kind, &target.name, target.client_address.port()), Ok)?;
             match agent.request(request, deadline) {
-                Err(error @ AgentError::Disconnected(_)) if !is_new => {
-                    tracing::warn!("{}: {error}; its faults have ended early, connecting again", target.name);
-                }
+                Err(AgentError::Disconnected(_)) if !is_new => target.has_reconnected.store(true, Ordering::Relaxed),
                 response @ (Ok(_) | Err(AgentError::Failed(_))) => {
                     *slot = Some(agent);
                     return Ok(response?);
@@ -141,9 +152,9 @@ impl HostDriver for BuiltInDriver {
         // A container that was started has no rules, and may have a new address.
         let grudge = self.grudge.lock().unwrap_or_else(PoisonError::into_inner).clone();
         if action == Action::Start && grudge.edges().next().is_some() {
-            return Ok(format!("{}; {}", describe(&responses), self.cut(&grudge)?));
+            return Ok(format!("{}; {}", self.describe(&responses), self.cut(&grudge)?));
         }
-        Ok(describe(&responses))
+        Ok(self.describe(&responses))
     }
 
     fn cut(&self, grudge: &Grudge) -> Result<String> {
@@ -153,7 +164,7 @@ impl HostDriver for BuiltInDriver {
             let dropped = exclusive_addresses(&addresses, |from| grudge.edges().any(|edge| edge == (from, to)));
             dropped.iter().fold("drop".into(), |request, address| format!("{request} {address}"))
         };
-        Ok(describe(&self.request_all(self.targets.keys(), request, REQUEST_DEADLINE)?))
+        Ok(self.describe(&self.request_all(self.targets.keys(), request, REQUEST_DEADLINE)?))
     }
 }
 
@@ -165,6 +176,15 @@ fn exclusive_addresses(addresses: &Addresses, is_selected: impl Fn(NodeId) -> bo
     &of(true) - &of(false)
 }
 
-fn describe(responses: &[(NodeId, String)]) -> String {
-    Vec::from_iter(responses.iter().map(|(node, response)| format!("{node}: {response}"))).join("; ")
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_that_both_sides_have_is_not_dropped() {
+        let ips = |texts: &[&str]| texts.iter().map(|text| text.parse().unwrap()).collect::<BTreeSet<IpAddr>>();
+        let host = |number: u16| (NodeId(number), ips(&["172.17.0.1", &format!("10.0.0.{number}")]));
+        let addresses = Addresses::from([1, 2, 3].map(host));
+        assert_eq!(exclusive_addresses(&addresses, |node| node != NodeId(1)), ips(&["10.0.0.2", "10.0.0.3"]));
+    }
 }
