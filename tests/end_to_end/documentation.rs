@@ -5,7 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
-use crate::rashomon::{BINARY, can_build_sandboxes, can_install, has};
+use crate::rashomon::{BINARY, can_build_sandboxes, can_install, has, has_fuse};
 
 /// A command, and the exit codes that its comment promises.
 struct Documented {
@@ -70,7 +70,7 @@ fn every_command_of_the_tutorial_works() {
 
 #[test]
 fn every_command_of_the_second_tutorial_works() {
-    if !has(&["go", "python3"]) || !can_install("postgres") {
+    if !has(&["go", "python3"]) || !has_fuse() || !can_install("postgres") {
         return;
     }
     let root = tempfile::tempdir().unwrap();

@@ -112,6 +112,12 @@ pub(crate) fn has(programs: &[&str]) -> bool {
     missing.is_none() && can_build_sandboxes()
 }
 
+/// Whether disks that lose data can be mounted. If not, records the reason.
+pub(crate) fn has_fuse() -> bool {
+    let device = File::options().read(true).write(true).open("/dev/fuse");
+    device.inspect_err(|error| not_run(format!("/dev/fuse can't be opened: {error}"))).is_ok()
+}
+
 /// Whether this real system can be tested here. If not, records the reason.
 pub(crate) fn can_install(system: &str) -> bool {
     if !can_build_sandboxes() {

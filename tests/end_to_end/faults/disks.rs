@@ -6,11 +6,6 @@ use super::{SERVER, expect_all_confirmed, expect_valid, scheduled};
 use crate::rashomon::{BINARY, Run, can_install, has};
 
 /// Whether power losses work here. If not, records the reason.
-fn has_fuse() -> bool {
-    let device = std::fs::OpenOptions::new().read(true).write(true).open("/dev/fuse");
-    device.inspect_err(|error| rashomon_testing::not_run(format!("/dev/fuse can't be opened: {error}"))).is_ok()
-        && has(&["python3"])
-}
 
 fn power_losses(mode: &str, name: &str) -> Run {
     Run::of(&format!(
