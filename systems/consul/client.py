@@ -101,6 +101,18 @@ class Client:
     def write(self, call):
         self.send("PUT", f"kv/{call['key']}", call["value"])
 
+    def delete(self, call):
+        self.send("DELETE", f"kv/{call['key']}")
+
+    # Each range of the workload consists of the keys that start with its first key.
+
+    def read_range(self, call):
+        entries = self.get(f"kv/{call['key']}", "recurse&") or []
+        return {"value": {entry["Key"]: json.loads(base64.b64decode(entry["Value"])) for entry in entries}}
+
+    def delete_range(self, call):
+        self.send("DELETE", f"kv/{call['key']}?recurse")
+
     def cas(self, call):
         expected, new = call["value"]
         value, index = self.get_value(call["key"])

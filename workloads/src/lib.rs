@@ -24,6 +24,7 @@ mod keys;
 mod locks;
 mod log;
 mod queue;
+mod ranges;
 mod register;
 mod response;
 #[cfg(test)]
@@ -45,6 +46,7 @@ pub use keys::KeyRotation;
 pub use locks::{FENCED_LOCK, LOCK, LOCK_SET, SEMAPHORE};
 pub use log::{LOG, LOG_TXN};
 pub use queue::{QUEUE, TOTAL_QUEUE};
+pub use ranges::{RANGE, RANGE_TXN};
 pub use rashomon_checker::catalog::{
     Alternative, AlternativeVerdict, Checked, KeyedModel, Model, ModelError, ModelReport, Parameters,
     RequestedConsistency, UnknownModel,
@@ -78,6 +80,8 @@ pub const ALL: &[WorkloadRef] = &[
     LOG,
     LOG_TXN,
     DISCOVERY,
+    RANGE,
+    RANGE_TXN,
 ];
 
 /// The workloads that the built-in key-value stores support. Simulated runs choose by position in these lists.

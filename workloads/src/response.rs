@@ -72,6 +72,9 @@ mod tests {
             {
                 let complete = |op: &MicroOp| match op {
                     MicroOp::Read { key, .. } => MicroOp::Read { key: key.clone(), observed: Some(observed.clone()) },
+                    MicroOp::ReadRange { range, .. } => {
+                        MicroOp::ReadRange { range: range.clone(), observed: Some(vec![]) }
+                    }
                     write => write.clone(),
                 };
                 results.push(Returned::Txn(ops.iter().map(complete).collect()));

@@ -37,7 +37,7 @@ fn written(call: &Call) -> Vec<(Key, Value)> {
         | Call::Cas { key, to: value, .. } => vec![(key.clone(), value.clone())],
         Call::Txn { ops } => {
             let write = |op: &MicroOp| match op {
-                MicroOp::Read { .. } => None,
+                MicroOp::Read { .. } | MicroOp::ReadRange { .. } => None,
                 MicroOp::Write { key, value } | MicroOp::Append { key, value } => Some((key.clone(), value.clone())),
             };
             ops.iter().filter_map(write).collect()
@@ -99,6 +99,8 @@ fn workloads_generate_all_their_calls_and_only_read_at_the_end() {
         (WRITE_SKEW, &["txn"]),
         (LONG_FORK, &["txn"]),
         (COMMIT, &["txn"]),
+        (RANGE, &["delete", "delete-range", "read", "read-range", "write"]),
+        (RANGE_TXN, &["txn"]),
     ] {
         let calls = calls(workload, 9, 1000);
         let names: BTreeSet<_> = calls.iter().map(Call::f).collect();
@@ -116,7 +118,7 @@ fn workloads_generate_all_their_calls_and_only_read_at_the_end() {
 
 #[test]
 fn readers_only_read() {
-    for workload in [KEY_VALUE, &[COUNTER, WATCH, FILES, LOG, LOG_TXN], TRANSACTIONS].concat() {
+    for workload in [KEY_VALUE, &[COUNTER, WATCH, FILES, LOG, LOG_TXN, RANGE, RANGE_TXN], TRANSACTIONS].concat() {
         let mut generator = workload.generator(2);
         let mut next = |role| generator.next_call(0, role);
         assert!((0..500).all(|_| reads_only(&next(Role::Reader))), "{workload}");
@@ -129,8 +131,13 @@ fn readers_only_read() {
 fn errors_about_unknown_names_list_the_known_ones() {
     for workload in ALL {
         assert_eq!(workload.name().parse(), Ok(*workload));
-        let systems =
-            [KEY_VALUE, &[COUNTER, QUEUE, WATCH, FILES, TOTAL_QUEUE, DISCOVERY, LOG, LOG_TXN], LOCKS, TRANSACTIONS];
+        let systems = [
+            KEY_VALUE,
+            &[COUNTER, QUEUE, WATCH, FILES, TOTAL_QUEUE, DISCOVERY, LOG, LOG_TXN],
+            &[RANGE, RANGE_TXN],
+            LOCKS,
+            TRANSACTIONS,
+        ];
         assert_eq!(systems.iter().filter(|served| served.contains(workload)).count(), 1, "{workload}");
     }
     let error = "regster".parse::<WorkloadRef>().unwrap_err().to_string();

@@ -104,6 +104,8 @@ pub struct Requirements {
     pub accounts: bool,
     /// Whether nodes must report their decisions about transactions.
     pub decisions: bool,
+    /// Whether calls read or delete ranges of keys. Then keys must keep their order if they are renamed.
+    pub ranges: bool,
     /// The weakest isolation at which the checks of the workload hold; `None` for any.
     pub min_isolation: Option<Consistency>,
 }
@@ -112,7 +114,7 @@ impl Requirements {
     /// Requires only a kind of service, and these calls.
     #[must_use]
     pub const fn new(interface: Interface, calls: &'static [&'static str]) -> Self {
-        Self { interface, calls, accounts: false, decisions: false, min_isolation: None }
+        Self { interface, calls, accounts: false, decisions: false, ranges: false, min_isolation: None }
     }
 }
 

@@ -111,7 +111,9 @@ impl RunClient {
         let config = client_config(plan, number, assigned_node, nodes, Arc::clone(&gate));
         let client = plan.system.client(plan, &config).map_err(|error| system_error(&error))?;
         let client = match &plan.hosts {
-            Some(hosts) => Box::new(RenamedKeys::new(client, hosts.key_suffix.clone())),
+            Some(hosts) => {
+                Box::new(RenamedKeys::new(client, hosts.key_suffix.clone(), plan.workload.requirements().ranges))
+            }
             None => client,
         };
         Ok(Self { client, assigned_node: config.assigned_node, gate, workload: plan.workload })

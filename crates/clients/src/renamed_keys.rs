@@ -5,29 +5,43 @@ use rashomon_plan::{Client, Future, Plan};
 use tokio::time::Instant;
 
 /// A client that appends a suffix to every key, and removes it from every response. It is not a prefix, because for
-/// some clients the first letter of a key shows its type.
+/// some clients the first letter of a key shows its type. Workloads with ranges do get a prefix: it keeps the order of the
+/// keys, and keeps every range away from other data.
 pub(crate) struct RenamedKeys {
     client: Box<dyn Client>,
+    prefix: String,
     suffix: String,
 }
 
 impl RenamedKeys {
-    pub(crate) fn new(client: Box<dyn Client>, suffix: String) -> Self {
-        Self { client, suffix }
+    pub(crate) fn new(client: Box<dyn Client>, suffix: String, has_ranges: bool) -> Self {
+        if has_ranges {
+            Self { client, prefix: format!("{}-", suffix.trim_start_matches('@')), suffix: String::new() }
+        } else {
+            Self { client, prefix: String::new(), suffix }
+        }
     }
 }
 
 impl Client for RenamedKeys {
     fn call<'a>(&'a mut self, call: &'a Call, until: Instant) -> Future<'a, Outcome> {
         Box::pin(async move {
+            if self.prefix.is_empty() && call.range().is_some() {
+                return Outcome::Fail(
+                    "not sent: the range may contain other data; set `ranges` in the requirements of the workload"
+                        .into(),
+                );
+            }
             let mut renamed = call.clone();
             for key in renamed.keys_mut() {
-                *key = Key::from(format!("{}{}", key.as_str(), self.suffix));
+                *key = Key::from(format!("{}{}{}", self.prefix, key.as_str(), self.suffix));
             }
             let mut outcome = self.client.call(&renamed, until).await;
             if let Outcome::Ok(returned) = &mut outcome {
                 for key in keys_of_returned(returned) {
-                    if let Some(own) = key.as_str().strip_suffix(&self.suffix) {
+                    if let Some(own) =
+                        key.as_str().strip_prefix(&self.prefix).and_then(|key| key.strip_suffix(&self.suffix))
+                    {
                         *key = Key::from(own);
                     }
                 }
@@ -50,7 +64,7 @@ fn keys_of_returned(returned: &mut Returned) -> Vec<&mut Key> {
         Returned::Map(entries) => entries.iter_mut().map(|(key, _)| key).collect(),
         Returned::Records(records) => records.iter_mut().map(|record| &mut record.key).collect(),
         Returned::Steps(results) => results.iter_mut().flat_map(keys_of_returned).collect(),
-        Returned::Txn(ops) => ops.iter_mut().map(MicroOp::key_mut).collect(),
+        Returned::Txn(ops) => ops.iter_mut().flat_map(MicroOp::keys_mut).collect(),
         Returned::Versioned { returned, .. } => keys_of_returned(returned),
         Returned::Done
         | Returned::Value(_)
@@ -80,6 +94,8 @@ pub fn with_new_keys(mut plan: Plan) -> Plan {
 mod tests {
     use std::sync::{Arc, Mutex};
 
+    use rashomon_history::KeyRange;
+
     use super::*;
 
     /// Returns a transaction unchanged, and records the calls.
@@ -103,7 +119,7 @@ mod tests {
     #[tokio::test]
     async fn servers_see_the_keys_of_the_run_and_histories_see_those_of_the_workload() {
         let sent = Arc::new(Mutex::new(Vec::new()));
-        let mut client = RenamedKeys::new(Box::new(Echo(Arc::clone(&sent))), "@run-7".into());
+        let mut client = RenamedKeys::new(Box::new(Echo(Arc::clone(&sent))), "@run-7".into(), false);
         let ops = vec![
             MicroOp::Read { key: "l1".into(), observed: None },
             MicroOp::Append { key: "l2".into(), value: 3.into() },
@@ -119,5 +135,16 @@ mod tests {
         assert_eq!(keys(&sent[1]), ["r1@run-7"]);
         assert_eq!(keys(&sent[2]), ["@run-7"]);
         assert_eq!(client.responding_node(), Some(2));
+    }
+
+    #[tokio::test]
+    async fn ranges_stay_within_the_keys_of_the_run() {
+        let range = |start: &str, end: &str| KeyRange { start: start.into(), end: end.into() };
+        for (has_ranges, expected) in [(true, vec![Call::DeleteRange(range("run-7-a", "run-7-z"))]), (false, vec![])] {
+            let sent = Arc::new(Mutex::new(Vec::new()));
+            let mut client = RenamedKeys::new(Box::new(Echo(Arc::clone(&sent))), "@run-7".into(), has_ranges);
+            client.call(&Call::DeleteRange(range("a", "z")), Instant::now()).await;
+            assert_eq!(*sent.lock().unwrap(), expected);
+        }
     }
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::LazyLock;
 
-use crate::{Key, Operation, Outcome, Returned, Value};
+use crate::{Key, KeyRange, Operation, Outcome, Returned, Value};
 
 /// The request of one operation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -62,6 +62,10 @@ pub enum Call {
         /// The object.
         key: Key,
     },
+    /// Read all keys of a range that exist, with their values, in one step. The result is a [`Returned::Map`].
+    ReadRange(KeyRange),
+    /// Delete all keys of a range in one step.
+    DeleteRange(KeyRange),
     /// Add to a counter.
     Increment {
         /// The counter.
@@ -271,6 +275,8 @@ impl Call {
             Self::Custom(call) => Some(&call.key),
             Self::OpenSession { .. }
             | Self::KeepAlive { .. }
+            | Self::ReadRange(_)
+            | Self::DeleteRange(_)
             | Self::Transfer { .. }
             | Self::Poll { .. }
             | Self::Assign { .. }
@@ -279,7 +285,13 @@ impl Call {
         }
     }
 
-    /// The keys of all objects that the call uses.
+    /// The range of a range read or a range delete.
+    #[must_use]
+    pub fn range(&self) -> Option<&KeyRange> {
+        if let Self::ReadRange(range) | Self::DeleteRange(range) = self { Some(range) } else { None }
+    }
+
+    /// The keys of all objects that the call uses. A range is represented by its start.
     #[must_use]
     pub fn keys(&self) -> Vec<&Key> {
         match self {
@@ -287,6 +299,7 @@ impl Call {
             Self::Poll { keys } | Self::Assign { keys } => keys.iter().collect(),
             Self::LogTxn { steps } => steps.iter().flat_map(Self::keys).collect(),
             Self::Txn { ops } => ops.iter().map(MicroOp::key).collect(),
+            Self::ReadRange(range) | Self::DeleteRange(range) => vec![&range.start],
             _ => self.key().into_iter().collect(),
         }
     }
@@ -316,7 +329,8 @@ impl Call {
             Self::Transfer { from, to, .. } => vec![from, to],
             Self::Poll { keys } | Self::Assign { keys } => keys.iter_mut().collect(),
             Self::LogTxn { steps } => steps.iter_mut().flat_map(Self::keys_mut).collect(),
-            Self::Txn { ops } => ops.iter_mut().map(MicroOp::key_mut).collect(),
+            Self::Txn { ops } => ops.iter_mut().flat_map(MicroOp::keys_mut).collect(),
+            Self::ReadRange(range) | Self::DeleteRange(range) => vec![&mut range.start, &mut range.end],
             Self::OpenSession { .. } | Self::KeepAlive { .. } | Self::ReadCopy | Self::ReadDecisions => Vec::new(),
         }
     }
@@ -333,6 +347,8 @@ impl Call {
             Self::Remove { .. } => "remove",
             Self::Contains { .. } => "contains",
             Self::Delete { .. } => "delete",
+            Self::ReadRange(_) => "read-range",
+            Self::DeleteRange(_) => "delete-range",
             Self::Increment { .. } => "increment",
             Self::Enqueue { .. } => "enqueue",
             Self::Dequeue { .. } => "dequeue",
@@ -358,9 +374,11 @@ impl Call {
     #[must_use]
     pub fn only_reads(&self) -> bool {
         match self {
-            Self::Read { .. } | Self::Contains { .. } | Self::ReadCopy | Self::ReadDecisions => true,
+            Self::Read { .. } | Self::ReadRange(_) | Self::Contains { .. } | Self::ReadCopy | Self::ReadDecisions => {
+                true
+            }
             Self::Custom(call) => call.only_reads,
-            Self::Txn { ops } => ops.iter().all(|op| matches!(op, MicroOp::Read { .. })),
+            Self::Txn { ops } => ops.iter().all(|op| matches!(op, MicroOp::Read { .. } | MicroOp::ReadRange { .. })),
             _ => false,
         }
     }
@@ -389,6 +407,7 @@ impl Call {
         matches!(
             self,
             Self::Read { .. }
+                | Self::ReadRange(_)
                 | Self::ReadCopy
                 | Self::ReadDecisions
                 | Self::Dequeue { .. }
@@ -414,6 +433,8 @@ impl fmt::Display for Call {
             Self::Remove { key, value } => write!(f, "remove {value} from {key}"),
             Self::Contains { key, value } => write!(f, "is {value} in {key}"),
             Self::Delete { key } => write!(f, "delete {key}"),
+            Self::ReadRange(range) => write!(f, "read {range}"),
+            Self::DeleteRange(range) => write!(f, "delete {range}"),
             Self::Increment { key, by } => write!(f, "increment {key} by {by}"),
             Self::Enqueue { key, value } => write!(f, "enqueue {value} in {key}"),
             Self::Dequeue { key } => write!(f, "dequeue from {key}"),
@@ -469,7 +490,14 @@ pub enum MicroOp {
         /// The result; `None` if it is not known. Nil if the object held nothing, for registers and lists alike.
         observed: Option<ReadValue>,
     },
-    /// Write a value to a register.
+    /// Read all keys of a range that exist: a predicate read.
+    ReadRange {
+        /// The range. The box keeps the other steps small.
+        range: Box<KeyRange>,
+        /// The keys and their values; `None` if the result is not known.
+        observed: Option<Vec<(Key, Value)>>,
+    },
+    /// Write a value to a register. Nil deletes it.
     Write {
         /// The register.
         key: Key,
@@ -495,18 +523,23 @@ pub enum ReadValue {
 }
 
 impl MicroOp {
-    /// The key of the object.
+    /// The key of the object, or the start of the range.
     #[must_use]
     pub fn key(&self) -> &Key {
         match self {
+            Self::ReadRange { range, .. } => &range.start,
             Self::Read { key, .. } | Self::Write { key, .. } | Self::Append { key, .. } => key,
         }
     }
 
-    /// The key of the object, to rename it.
-    pub fn key_mut(&mut self) -> &mut Key {
+    /// All keys in the step and in its result, to rename them.
+    pub fn keys_mut(&mut self) -> Vec<&mut Key> {
         match self {
-            Self::Read { key, .. } | Self::Write { key, .. } | Self::Append { key, .. } => key,
+            Self::Read { key, .. } | Self::Write { key, .. } | Self::Append { key, .. } => vec![key],
+            Self::ReadRange { range, observed } => {
+                let found = observed.iter_mut().flatten().map(|(key, _)| key);
+                found.chain([&mut range.start, &mut range.end]).collect()
+            }
         }
     }
 }
@@ -516,6 +549,10 @@ impl fmt::Display for MicroOp {
         match self {
             Self::Read { key, observed: None } => write!(f, "read {key}"),
             Self::Read { key, observed: Some(observed) } => write!(f, "read {key}: {observed}"),
+            Self::ReadRange { range, observed: None } => write!(f, "read {range}"),
+            Self::ReadRange { range, observed: Some(found) } => {
+                write!(f, "read {range}: {}", Returned::Map(found.clone()))
+            }
             Self::Write { key, value } => write!(f, "write {key} = {value}"),
             Self::Append { key, value } => write!(f, "append {value} to {key}"),
         }

@@ -50,6 +50,42 @@ impl fmt::Display for Key {
     }
 }
 
+/// The keys from `start` up to `end`, in the order of their bytes. In JSON: `["a", "c"]`.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(from = "(Key, Key)", into = "(Key, Key)")]
+pub struct KeyRange {
+    /// The first key of the range.
+    pub start: Key,
+    /// The first key after the range. If it is not greater than `start`, the range is empty.
+    pub end: Key,
+}
+
+impl KeyRange {
+    /// Whether the key is in the range.
+    #[must_use]
+    pub fn contains(&self, key: &Key) -> bool {
+        self.start <= *key && *key < self.end
+    }
+}
+
+impl From<(Key, Key)> for KeyRange {
+    fn from((start, end): (Key, Key)) -> Self {
+        Self { start, end }
+    }
+}
+
+impl From<KeyRange> for (Key, Key) {
+    fn from(range: KeyRange) -> Self {
+        (range.start, range.end)
+    }
+}
+
+impl fmt::Display for KeyRange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "[{}, {})", self.start.as_str(), self.end.as_str())
+    }
+}
+
 /// Interned keys and names of nodes.
 #[derive(Default)]
 pub(crate) struct Names {

@@ -34,7 +34,7 @@ pub use call::{Call, CustomCall, MicroOp, ReadValue};
 pub use error::{HistoryError, shortened};
 pub use event::{ClientEvent, ClientEventKind, Event, FaultPhase, FaultTargets, NemesisEvent, ProcessId};
 pub use history::{EventRef, History, LogDetails, Operation};
-pub use key::Key;
+pub use key::{Key, KeyRange};
 pub use outcome::{ErrorCode, Outcome, Record, Returned};
 pub use rashomon_core::{Time, count, duration};
 pub use read::{

@@ -5,7 +5,7 @@
 //! revision of the last write. If another client was faster, that is a certain rejection.
 
 use rashomon_description::short_reason;
-use rashomon_history::{Key, Outcome, Returned, Value};
+use rashomon_history::{Key, KeyRange, Outcome, Returned, Value};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
@@ -173,6 +173,25 @@ impl Kv<'_> {
         let txn = TxnRequest { compare, success, failure: Vec::new() };
         let response: TxnResponse = self.change("kv/txn", &txn).await?;
         if response.succeeded { Ok(()) } else { Err(Outcome::Fail(LOST_RACE.into())) }
+    }
+
+    pub(crate) async fn read_range(&self, KeyRange { start, end }: &KeyRange) -> CallResult<Returned> {
+        let response: RangeResponse =
+            self.get("kv/range", &self.range(start.as_str().into(), Some(end.as_str().into()))).await?;
+        let entry = |entry: &KeyValue| {
+            let key = Key::from(String::from_utf8_lossy(&entry.key.0).as_ref());
+            match stored(entry)? {
+                Stored::One(value) => Ok((key, value)),
+                Stored::Many(_) => Err(Outcome::Fail(format!("{key} is a list"))),
+            }
+        };
+        response.kvs.iter().map(entry).collect::<CallResult<_>>().map(Returned::Map)
+    }
+
+    pub(crate) async fn delete_range(&self, KeyRange { start, end }: &KeyRange) -> CallResult<Returned> {
+        let request = DeleteRangeRequest { key: start.as_str().into(), range_end: Some(end.as_str().into()) };
+        let _: Done = self.change("kv/deleterange", &request).await?;
+        Ok(Returned::Done)
     }
 
     /// Deletes a key, including all elements of a set.

@@ -82,6 +82,8 @@ impl EtcdClient {
             Call::Append { key, value } => kv.append(key, value).await,
             Call::Add { key, value } => kv.add(key, value, self.settings.sets).await,
             Call::Delete { key } => kv.delete(key).await,
+            Call::ReadRange(range) => kv.read_range(range).await,
+            Call::DeleteRange(range) => kv.delete_range(range).await,
             Call::Txn { ops } => kv.transact(ops).await,
             Call::Send { key, value } => kv.send(key, value).await,
             Call::Assign { keys } => {

@@ -62,6 +62,9 @@ fn carry_out(ops: &[MicroOp], entries: &mut BTreeMap<&Key, Entry>) -> CallResult
                 };
                 MicroOp::Read { key: key.clone(), observed: Some(observed) }
             }
+            MicroOp::ReadRange { .. } => {
+                return Err(Outcome::Fail("the etcd client does not support ranges in a txn".into()));
+            }
             MicroOp::Write { value, .. } => {
                 (entry.now, entry.is_written) = (Some(Stored::One(value.clone())), true);
                 op.clone()

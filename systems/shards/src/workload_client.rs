@@ -84,6 +84,7 @@ impl ClientMachine for WorkloadClient {
                 MicroOp::Read { key, .. } => Call::Read { key },
                 MicroOp::Write { key, value } => Call::Write { key, value },
                 MicroOp::Append { key, value } => Call::Append { key, value },
+                MicroOp::ReadRange { range, .. } => Call::ReadRange(*range),
             }),
             Route::Key | Route::Coordinator => None,
         };

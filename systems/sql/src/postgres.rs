@@ -74,8 +74,8 @@ async fn response(wire: &mut Wire) -> Result<Response> {
                 response.rows.push(values.collect()?);
             }
             Ok(Message::CommandComplete(body)) => {
-                let count = body.tag()?.strip_prefix("UPDATE ").and_then(|count| count.parse().ok());
-                response.matched = count.unwrap_or(0);
+                let count = body.tag()?.split_once(' ').filter(|(command, _)| ["UPDATE", "DELETE"].contains(command));
+                response.matched = count.and_then(|(_, count)| count.parse().ok()).unwrap_or(0);
             }
             Ok(Message::NoticeResponse(body)) => {
                 let notice = server_error(body.fields())?;

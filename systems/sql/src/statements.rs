@@ -1,6 +1,6 @@
 //! The statements of each call. They are the same in both dialects.
 
-use rashomon_history::{Call, Key, MicroOp, ReadValue, Returned, Value};
+use rashomon_history::{Call, Key, KeyRange, MicroOp, ReadValue, Returned, Value};
 
 use crate::connection::Connection;
 use crate::outcome::{Result, SqlError};
@@ -40,6 +40,9 @@ impl Transaction<'_> {
                 ReadValue::List(elements) => Returned::List(elements),
             }),
             Call::Write { key, value } => self.write(key, number(value)?).await,
+            Call::Delete { key } => self.delete(&format!("k = {}", quoted(key))).await.map(|_| Returned::Done),
+            Call::ReadRange(range) => self.read_range(range).await.map(Returned::Map),
+            Call::DeleteRange(range) => self.delete(&is_within(range)).await.map(|_| Returned::Done),
             Call::Append { key, value } | Call::Add { key, value } => self.append(key, number(value)?).await,
             Call::Cas { key, from, to } => self.compare_and_set(key, from, number(to)?).await,
             Call::Increment { key, by } => self.upsert(key, "num", &format!("num + {by}"), &by.to_string()).await,
@@ -54,6 +57,13 @@ impl Transaction<'_> {
         for op in &mut ops {
             match op {
                 MicroOp::Read { key, observed } => *observed = Some(self.read(key).await?),
+                MicroOp::ReadRange { range, observed } => *observed = Some(self.read_range(range).await?),
+                MicroOp::Write { key, value: Value::Nil } => {
+                    // A delete that finds no row writes nothing, but the history would show a write.
+                    if !self.delete(&format!("k = {}", quoted(key))).await? {
+                        return Err(SqlError::Aborted("the row to delete does not exist"));
+                    }
+                }
                 MicroOp::Write { key, value } => _ = self.write(key, number(value)?).await?,
                 MicroOp::Append { key, value } => _ = self.append(key, number(value)?).await?,
             }
@@ -62,8 +72,7 @@ impl Transaction<'_> {
     }
 
     async fn read(&mut self, key: &Key) -> Result<ReadValue> {
-        let lock = if self.locks_reads { " for update" } else { "" };
-        let sql = format!("select num, elements from rashomon where k = {}{lock}", quoted(key));
+        let sql = format!("select num, elements from rashomon where k = {}{}", quoted(key), self.lock());
         let values = self.connection.query(&sql).await?.rows.concat();
         let invalid = || SqlError::Invalid(format!("the key {key} has the columns {values:?}"));
         let parse = |text: &str| text.parse().map(Value::Int).map_err(|_| invalid());
@@ -73,6 +82,26 @@ impl Transaction<'_> {
             [None, Some(elements)] => elements.split(',').map(parse).collect::<Result<_>>().map(ReadValue::List),
             _ => Err(invalid()),
         }
+    }
+
+    async fn read_range(&mut self, range: &KeyRange) -> Result<Vec<(Key, Value)>> {
+        let sql = format!("select k, num from rashomon where {}{}", is_within(range), self.lock());
+        let entry = |row: &Vec<Option<String>>| match row.as_slice() {
+            [Some(key), Some(number)] => Some((key.as_str().into(), Value::Int(number.parse().ok()?))),
+            _ => None,
+        };
+        let invalid = |row| SqlError::Invalid(format!("the range {range} has the row {row:?}"));
+        let rows = self.connection.query(&sql).await?.rows;
+        rows.iter().map(|row| entry(row).ok_or_else(|| invalid(row))).collect()
+    }
+
+    fn lock(&self) -> &'static str {
+        if self.locks_reads { " for update" } else { "" }
+    }
+
+    /// Returns whether a row was deleted.
+    async fn delete(&mut self, condition: &str) -> Result<bool> {
+        Ok(self.connection.query(&format!("delete from rashomon where {condition}")).await?.matched > 0)
     }
 
     async fn write(&mut self, key: &Key, value: i64) -> Result<Returned> {
@@ -138,6 +167,10 @@ impl Transaction<'_> {
 
 fn number(value: &Value) -> Result<i64> {
     if let Value::Int(number) = value { Ok(*number) } else { Err(SqlError::Aborted("the table only holds numbers")) }
+}
+
+fn is_within(range: &KeyRange) -> String {
+    format!("k >= {} and k < {}", quoted(&range.start), quoted(&range.end))
 }
 
 /// A plan may come from somebody else, and its keys must not become statements. Only MySQL treats `\` as an escape.

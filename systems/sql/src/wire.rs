@@ -18,7 +18,7 @@ const MAX_RESPONSE_BYTES: usize = 8 << 20;
 pub(crate) struct Response {
     /// Values are text; `None` is NULL.
     pub(crate) rows: Vec<Vec<Option<String>>>,
-    /// The number of rows that an UPDATE matched.
+    /// The number of rows that an UPDATE or a DELETE matched.
     pub(crate) matched: u64,
     /// PostgreSQL reports a COMMIT that no replica has confirmed as a success with a warning.
     pub(crate) warning: Option<SqlError>,

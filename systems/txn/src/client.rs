@@ -205,9 +205,10 @@ fn request(call: &Call, bank: Bank) -> Option<HttpRequest> {
     let step = |what: &str, key: &Key, value: Value| StepBody(what.into(), key.clone(), value);
     let ops = match call {
         Call::Txn { ops } => ops.iter().map(|op| match op {
-            MicroOp::Read { key, .. } => step("r", key, Value::Nil),
-            MicroOp::Write { key, value } => step("w", key, value.clone()),
-            MicroOp::Append { key, value } => step("append", key, value.clone()),
+            MicroOp::Read { key, .. } => Some(step("r", key, Value::Nil)),
+            MicroOp::Write { key, value } => Some(step("w", key, value.clone())),
+            MicroOp::Append { key, value } => Some(step("append", key, value.clone())),
+            MicroOp::ReadRange { .. } => None,
         }),
         Call::Transfer { from, to, amount } => {
             let ops = vec![step("add", from, Value::Int(amount.checked_neg()?)), step("add", to, (*amount).into())];
@@ -221,7 +222,7 @@ fn request(call: &Call, bank: Bank) -> Option<HttpRequest> {
         Call::Append { key, value } => return Some(transaction(vec![step("append", key, value.clone())])),
         _ => return None,
     };
-    Some(transaction(ops.collect()))
+    ops.collect::<Option<_>>().map(transaction)
 }
 
 fn transaction(ops: Vec<StepBody>) -> HttpRequest {
@@ -244,6 +245,7 @@ fn returned(call: &Call, bank: Bank, body: &[u8]) -> Option<Returned> {
                     reads.next().map(|read| MicroOp::Read { key: key.clone(), observed: Some(read.into()) })
                 }
                 MicroOp::Write { .. } | MicroOp::Append { .. } => Some(op.clone()),
+                MicroOp::ReadRange { .. } => None,
             };
             Returned::Txn(ops.iter().map(fill).collect::<Option<_>>()?)
         }

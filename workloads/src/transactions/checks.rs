@@ -85,7 +85,9 @@ fn final_lists(operations: &[Operation]) -> BTreeMap<&Key, Vec<FinalRead<'_>>> {
             let list = match op {
                 MicroOp::Read { observed: Some(ReadValue::List(list)), .. } => list.as_slice(),
                 MicroOp::Read { observed: Some(ReadValue::Value(Value::Nil)), .. } => &[],
-                MicroOp::Read { .. } | MicroOp::Write { .. } | MicroOp::Append { .. } => continue,
+                MicroOp::Read { .. } | MicroOp::ReadRange { .. } | MicroOp::Write { .. } | MicroOp::Append { .. } => {
+                    continue;
+                }
             };
             lists.entry(op.key()).or_default().push((operation, list));
         }

@@ -182,12 +182,13 @@ impl Model {
             (RequestedConsistency::Transactions(Consistency::StrongReadUncommitted), "dirty reads are allowed");
         match self {
             Self::Files => &[UNCOMMITTED],
-            Self::ListAppend | Self::RwRegister => &[SERIALIZABLE, SNAPSHOT, COMMITTED],
+            Self::ListAppend | Self::RwRegister | Self::RangeTxn => &[SERIALIZABLE, SNAPSHOT, COMMITTED],
             Self::Counters => &[SERIALIZABLE],
             Self::Register
             | Self::VersionedRegister
             | Self::KeyValue
             | Self::KeyValueWhole
+            | Self::Range
             | Self::Set
             | Self::Counter
             | Self::Queue

@@ -10,10 +10,11 @@ use super::alternatives::Alternative;
 use super::drains::Drained;
 use super::error::ModelError;
 use super::parameters::{Parameters, RequestedConsistency};
+use super::predicates::{as_register_transactions, name_phantoms};
 use super::revisions::Revisions;
 use crate::models::hints::name_other_type;
 use crate::models::{
-    self, AppendList, Bag, Counter, FencedMutex, Files, GrowSet, KeyValue, Mutex, OwnedMutex, Queue,
+    self, AppendList, Bag, Counter, FencedMutex, Files, GrowSet, KeyValue, Mutex, OrderedMap, OwnedMutex, Queue,
     ReentrantFencedMutex, ReentrantMutex, Register, Scope, Semaphore, Set, VersionedRegister, check_history,
 };
 use crate::options::Options;
@@ -211,6 +212,8 @@ impl Check<'_> {
             Model::ReentrantFencedMutex => self.linearizable(&ReentrantFencedMutex { limit: parameters.holds_max }),
             Model::Semaphore => self.linearizable(&Semaphore { permits: parameters.permits }),
             Model::Files => self.files(),
+            Model::Range => self.ranges(),
+            Model::RangeTxn => self.range_transactions(),
             Model::ListAppend => self.lists(),
             Model::RwRegister => self.transactions(self.level()?),
             Model::SetFull => {
@@ -304,6 +307,25 @@ impl Check<'_> {
         }
         let verification = verify_history(&model, self.operations, &report.verdict, self.verifier_time());
         Ok((ModelReport::Linearizability(report), verification))
+    }
+
+    fn ranges(&self) -> Result<Verified, ModelError> {
+        let mut verified =
+            self.linearizable(&OrderedMap::of(self.operations.iter().map(|operation| &operation.call)))?;
+        if let ModelReport::Linearizability(Report { verdict: Verdict::Invalid(witness), .. }) = &mut verified.0 {
+            models::ordered_map::summarize(witness, self.operations);
+        }
+        Ok(verified)
+    }
+
+    fn range_transactions(&self) -> Result<Verified, ModelError> {
+        let level = self.level()?;
+        let operations = &as_register_transactions(self.operations, level)?;
+        let mut verified = Check { operations, parameters: &Parameters::default(), ..*self }.transactions(level)?;
+        if let ModelReport::Transactions(report) = &mut verified.0 {
+            name_phantoms(report, self.operations);
+        }
+        Ok(verified)
     }
 
     /// Lists without transactions are checked as objects, unless a consistency level of transactions was requested.

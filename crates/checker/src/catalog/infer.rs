@@ -38,6 +38,7 @@ enum Feature {
     FinalNumber,
     Version,
     File,
+    Range,
     Custom,
 }
 
@@ -75,6 +76,8 @@ impl Model {
         }
         Ok(if has(Feature::File) {
             Self::Files
+        } else if has(Feature::Range) {
+            if has(Feature::Txn) { Self::RangeTxn } else { Self::Range }
         } else if has(Feature::Session) {
             Self::LeaseLock
         } else if has(Feature::Lock) {
@@ -151,6 +154,7 @@ impl Features {
             call @ Call::Custom(_) if FileCall::of(call).is_some() => Feature::File,
             Call::Custom(_) => Feature::Custom,
             Call::Write { .. } | Call::Cas { .. } | Call::Delete { .. } => Feature::Write,
+            Call::ReadRange(_) | Call::DeleteRange(_) => Feature::Range,
             Call::Append { .. } => Feature::Append,
             Call::Add { value: Value::Int(_), .. } => Feature::AddNumber,
             Call::Add { .. } => Feature::AddOther,
@@ -172,7 +176,12 @@ impl Features {
             Call::Generate { .. } => Feature::Generate,
             Call::Transfer { .. } => Feature::Transfer,
             Call::Send { .. } | Call::Poll { .. } | Call::Assign { .. } | Call::LogTxn { .. } => Feature::Log,
-            Call::Txn { .. } => Feature::Txn,
+            Call::Txn { ops } => {
+                if ops.iter().any(|op| matches!(op, MicroOp::ReadRange { .. })) {
+                    self.add(Feature::Range);
+                }
+                Feature::Txn
+            }
         };
         self.add(feature);
     }

@@ -55,7 +55,7 @@ fn written(operation: &Operation) -> Vec<(&Key, Option<&Value>)> {
         Call::Txn { ops } => ops
             .iter()
             .filter_map(|op| match op {
-                MicroOp::Read { .. } => None,
+                MicroOp::Read { .. } | MicroOp::ReadRange { .. } => None,
                 MicroOp::Write { key, value } => Some((key, Some(value))),
                 MicroOp::Append { key, .. } => Some((key, None)),
             })

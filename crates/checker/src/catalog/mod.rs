@@ -10,6 +10,7 @@ mod infer;
 mod initial;
 mod observations;
 mod parameters;
+mod predicates;
 mod revisions;
 mod translate;
 
@@ -64,6 +65,7 @@ models! {
     VersionedRegister = "versioned-register", "registers whose reads and writes return a version, which each write increases by one (or more: --version-gaps)";
     KeyValue = "kv", "linearizable map from keys to strings, checked by key: read, write, append, delete";
     KeyValueWhole = "kv-whole", "like kv, but the whole map is one object";
+    Range = "range", "linearizable map with ordered keys; finds phantoms: read, write, delete, read-range, delete-range";
     Set = "set", "linearizable sets by key: add, remove, contains, read of the whole set";
     Counter = "counter", "linearizable counters by key: increment (or add of a number), read";
     Queue = "queue", "linearizable FIFO queues by key: enqueue, dequeue, drain";
@@ -80,6 +82,7 @@ models! {
     Files = "files", "linearizable directories by key, whose files keep what was synced: mkdir, list, create, open, append, sync, close, rename, delete, read";
     ListAppend = "list-append", "lists by key: append, read of the whole list; supports transactions at any --consistency";
     RwRegister = "rw-register", "transactions on registers: read and write of unique values, at any --consistency";
+    RangeTxn = "range-txn", "transactions that read ranges, insert and delete, at any --consistency; finds phantoms";
     SetFull = "set-full", "no element of a set is lost or duplicated: add, read (--consistency linearizable: reads are never stale)";
     TotalQueue = "total-queue", "every enqueued value is dequeued, and no others: enqueue, dequeue, drain";
     UniqueIds = "unique-ids", "no identifier is generated twice: generate";

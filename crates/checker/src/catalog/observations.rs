@@ -30,7 +30,9 @@ fn is_observation(returned: &Returned, uses_numbers: bool) -> bool {
         Returned::Done => false,
         Returned::Versioned { returned, .. } => uses_numbers || is_observation(returned, false),
         Returned::Offset(_) | Returned::Token(_) => uses_numbers,
-        Returned::Txn(steps) => steps.iter().any(|step| matches!(step, MicroOp::Read { observed: Some(_), .. })),
+        Returned::Txn(steps) => steps.iter().any(|step| {
+            matches!(step, MicroOp::Read { observed: Some(_), .. } | MicroOp::ReadRange { observed: Some(_), .. })
+        }),
         _ => true,
     }
 }

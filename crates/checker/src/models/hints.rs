@@ -150,7 +150,7 @@ fn written(operation: &Operation) -> impl Iterator<Item = (&Key, &Value)> {
     let steps = if let Call::Txn { ops } = &operation.call { ops.as_slice() } else { &[] };
     let steps = steps.iter().filter_map(|step| match step {
         MicroOp::Write { key, value } | MicroOp::Append { key, value } => Some((key, value)),
-        MicroOp::Read { .. } => None,
+        MicroOp::Read { .. } | MicroOp::ReadRange { .. } => None,
     });
     let single = operation.call.key().zip(access::written(&operation.call, returned));
     steps.chain(single).filter(|_| !matches!(operation.outcome, Outcome::Fail(_)))

@@ -26,6 +26,7 @@ mod key_value;
 mod left_out;
 pub mod lock;
 mod missing;
+pub mod ordered_map;
 pub mod queue;
 pub mod register;
 pub mod set;
@@ -41,6 +42,7 @@ pub use lock::{
     FencedMutex, FencedState, Holder, Mutex, OwnedMutex, ReentrantFencedMutex, ReentrantFencedState, ReentrantMutex,
     Semaphore,
 };
+pub use ordered_map::OrderedMap;
 pub use queue::{Bag, BagState, Queue};
 pub use register::Register;
 pub use set::Set;

@@ -109,7 +109,9 @@ fn balances<'a>(
         Some(Returned::Txn(ops)) => {
             let observed = |op: &'a MicroOp| match op {
                 MicroOp::Read { key, observed: Some(ReadValue::Value(value)) } => Some((key, value)),
-                MicroOp::Read { .. } | MicroOp::Write { .. } | MicroOp::Append { .. } => None,
+                MicroOp::Read { .. } | MicroOp::ReadRange { .. } | MicroOp::Write { .. } | MicroOp::Append { .. } => {
+                    None
+                }
             };
             ops.iter().map(observed).collect::<Option<_>>().map(Some).ok_or(Halt::UnsupportedOperation(position))
         }

@@ -206,7 +206,10 @@ impl<'a> Lists<'a> {
                         MicroOp::Read { key, observed: Some(ReadValue::Value(Value::Nil)) } => {
                             self.read_value(run, key, &[], position)?;
                         }
-                        MicroOp::Read { .. } | MicroOp::Write { .. } | MicroOp::Append { .. } => {}
+                        MicroOp::Read { .. }
+                        | MicroOp::ReadRange { .. }
+                        | MicroOp::Write { .. }
+                        | MicroOp::Append { .. } => {}
                     }
                 }
                 Ok(())

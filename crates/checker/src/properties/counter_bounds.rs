@@ -133,7 +133,9 @@ pub(super) fn sums(operation: &Operation) -> Option<Vec<(&Key, i128)>> {
         (Call::Txn { .. }, Returned::Txn(reads)) => {
             let observed = |read| match read {
                 &MicroOp::Read { ref key, observed: Some(ReadValue::Value(ref value)) } => Some((key, number(value)?)),
-                MicroOp::Read { .. } | MicroOp::Write { .. } | MicroOp::Append { .. } => None,
+                MicroOp::Read { .. } | MicroOp::ReadRange { .. } | MicroOp::Write { .. } | MicroOp::Append { .. } => {
+                    None
+                }
             };
             reads.iter().map(observed).collect()
         }

@@ -109,7 +109,9 @@ fn txn(operation: &Operation, position: u32) -> Result<Txn<'_>, Halt> {
         (Call::Txn { .. }, Returned::Txn(ops)) => {
             let observed = |op| match op {
                 &MicroOp::Read { ref key, observed: Some(ReadValue::Value(ref value)) } => Some((key, value)),
-                MicroOp::Read { .. } | MicroOp::Write { .. } | MicroOp::Append { .. } => None,
+                MicroOp::Read { .. } | MicroOp::ReadRange { .. } | MicroOp::Write { .. } | MicroOp::Append { .. } => {
+                    None
+                }
             };
             ops.iter().map(observed).collect::<Option<_>>().map_or(rejected, |reads| Ok(Txn::Reads(reads)))
         }

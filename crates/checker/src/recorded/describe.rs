@@ -46,6 +46,11 @@ pub(crate) fn describe_call(call: &Call, returned: Option<&Returned>) -> String 
         (Call::Add { key, value }, None) => format!("tried to add {value} to {key}"),
         (Call::Delete { key }, Some(_)) => format!("deleted {key}"),
         (Call::Delete { key }, None) => format!("tried to delete {key}"),
+        (Call::ReadRange(range), Some(Returned::Map(entries))) if entries.len() > SHOWN_MAX => {
+            format!("read {} entries from {range}", entries.len())
+        }
+        (Call::ReadRange(range), Some(entries)) => format!("read {entries} from {range}"),
+        (Call::DeleteRange(range), Some(_)) => format!("deleted {range}"),
         (Call::Remove { key, value }, Some(Returned::Flag(false))) => format!("found no {value} to remove in {key}"),
         (Call::Remove { key, value }, Some(_)) => format!("removed {value} from {key}"),
         (Call::Contains { key, value }, Some(Returned::Flag(true))) => format!("found {value} in {key}"),

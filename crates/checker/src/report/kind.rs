@@ -46,6 +46,8 @@ pub enum Kind {
     TokenNotMonotone,
     /// The fencing token changed while the lock was held.
     TokenChanged,
+    /// A range read returned a key that was not in the range, or lacked one that was.
+    Phantom,
     /// No order of the operations is legal. Found by the search.
     NotLinearizable,
     /// No legal order of the operations keeps the order of each process.
@@ -75,6 +77,7 @@ impl Kind {
             Self::TokenReused => "two holds of a lock got the same fencing token",
             Self::TokenNotMonotone => "a later hold of a lock got a smaller fencing token",
             Self::TokenChanged => "the fencing token changed while the lock was held",
+            Self::Phantom => "a key appeared in a range, or was missing from it",
             Self::NotLinearizable => "no order of the operations explains their results",
             Self::NotSequential => {
                 "no order of the operations explains their results and keeps the order of each process"
@@ -104,6 +107,7 @@ impl fmt::Display for Kind {
             Self::TokenReused => "fencing token given twice",
             Self::TokenNotMonotone => "fencing tokens not in order",
             Self::TokenChanged => "fencing token changed while held",
+            Self::Phantom => "phantom",
             Self::NotLinearizable => "not linearizable",
             Self::NotSequential => "not sequentially consistent",
         })

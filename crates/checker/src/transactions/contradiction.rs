@@ -70,6 +70,7 @@ impl Explainer<'_> {
         let transactions = ring.iter().map(|edge| self.describer.operation(ids[&edge.from])).collect();
         let operations = positions.iter().map(|position| self.describer.operation(ids[position])).collect();
         TransactionAnomaly {
+            phantom: None,
             kind: AnomalyKind::NoOrder,
             is_forbidden: true,
             key: None,

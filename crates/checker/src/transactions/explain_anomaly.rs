@@ -45,6 +45,7 @@ impl Explainer<'_> {
         operations.sort_by_key(|operation| operation.position);
         operations.dedup();
         TransactionAnomaly {
+            phantom: None,
             kind: finding.kind(),
             is_forbidden: consistency.forbids(finding.kind()),
             key: details.key.map(|key| self.describer.key(key)),

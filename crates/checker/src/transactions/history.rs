@@ -543,6 +543,15 @@ pub enum TransactionError {
         /// The call of the operation.
         call: String,
     },
+    /// A transaction reads a range. Only the model `range-txn` supports that.
+    #[error("a transaction reads a range: use the model range-txn")]
+    RangeRead,
+    /// The ranges that were read contain too many keys.
+    #[error("the range reads cover more than {max} keys in total: use smaller ranges, or a shorter history")]
+    RangesTooLarge {
+        /// The limit.
+        max: usize,
+    },
     /// A micro-operation was added before the first transaction.
     #[error("a micro-operation came before the first transaction was begun")]
     NoTransaction,

@@ -88,6 +88,7 @@ impl TransactionHistory {
             MicroOp::Read { key, observed: Some(ReadValue::List(observed)) } => self.read_list(key, observed),
             MicroOp::Write { key, value } => self.write(key, value),
             MicroOp::Append { key, value } => self.append(key, value),
+            MicroOp::ReadRange { .. } => Err(TransactionError::RangeRead),
         }
     }
 }

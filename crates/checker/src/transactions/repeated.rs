@@ -195,6 +195,7 @@ impl Cases<'_> {
         }
         let kind = AnomalyKind::NoOrder;
         let anomaly = TransactionAnomaly {
+            phantom: None,
             kind,
             is_forbidden: true,
             key: Some(key),

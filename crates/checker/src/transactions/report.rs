@@ -149,6 +149,9 @@ pub struct TransactionAnomaly {
     /// The key, if the anomaly is about a single one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
+    /// If the anomaly is a phantom: one sentence about the key that appeared in a range, or was missing from it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub phantom: Option<String>,
     /// The transactions that take part in the anomaly.
     pub operations: Vec<WitnessOperation>,
     /// The explanation in plain sentences.

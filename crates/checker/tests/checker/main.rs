@@ -18,6 +18,7 @@ mod lock_explanations;
 mod locks;
 mod properties;
 mod queues;
+mod ranges;
 mod rare_verdicts;
 mod recorded;
 mod registers;

@@ -27,6 +27,15 @@ pub struct HttpApi {
     /// Replaces the value `from` of a register by `to`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cas: Option<Request>,
+    /// Deletes a key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub delete: Option<Request>,
+    /// Reads the keys from `key` up to `end`, with their values.
+    #[serde(rename = "read-range", skip_serializing_if = "Option::is_none")]
+    pub read_range: Option<Request>,
+    /// Deletes the keys from `key` up to `end`.
+    #[serde(rename = "delete-range", skip_serializing_if = "Option::is_none")]
+    pub delete_range: Option<Request>,
     /// Appends to a list.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub append: Option<Request>,
@@ -80,6 +89,9 @@ pub struct Request {
     /// A JSON pointer to the value in the response, such as `/node/value`. By default the whole body.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
+    /// For `read-range`, if the value is a list of entries: JSON pointers to the key and to the value within each entry.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub entry: Option<(String, String)>,
     /// The meaning of status codes for this operation.
     #[serde(skip_serializing_if = "Statuses::is_empty")]
     pub status: Statuses,
@@ -106,7 +118,7 @@ pub struct Statuses {
 #[derive(Deserialize)]
 #[serde(
     untagged,
-    expecting = "expected a request such as \"GET /kv/{{ key }}\", or a table with request, headers, body, value and status"
+    expecting = "expected a request such as \"GET /kv/{{ key }}\", or a table with request, headers, body, value, entry and status"
 )]
 enum RequestForm {
     Short(String),
@@ -121,6 +133,7 @@ struct RequestTable {
     headers: BTreeMap<String, String>,
     body: Option<String>,
     value: Option<String>,
+    entry: Option<(String, String)>,
     #[serde(default)]
     status: Statuses,
 }
@@ -128,11 +141,16 @@ struct RequestTable {
 impl From<RequestForm> for Request {
     fn from(form: RequestForm) -> Self {
         match form {
-            RequestForm::Short(request) => {
-                Self { request, headers: BTreeMap::new(), body: None, value: None, status: Statuses::default() }
-            }
-            RequestForm::Long(RequestTable { request, headers, body, value, status }) => {
-                Self { request, headers, body, value, status }
+            RequestForm::Short(request) => Self {
+                request,
+                headers: BTreeMap::new(),
+                body: None,
+                value: None,
+                entry: None,
+                status: Statuses::default(),
+            },
+            RequestForm::Long(RequestTable { request, headers, body, value, entry, status }) => {
+                Self { request, headers, body, value, entry, status }
             }
         }
     }
@@ -151,11 +169,14 @@ impl HttpApi {
     }
 
     /// All requests that an API can have, by the name of their call.
-    pub(crate) fn all_requests(&self) -> [(&'static str, &Option<Request>); 15] {
+    pub(crate) fn all_requests(&self) -> [(&'static str, &Option<Request>); 18] {
         [
             ("read", &self.read),
             ("write", &self.write),
             ("cas", &self.cas),
+            ("delete", &self.delete),
+            ("read-range", &self.read_range),
+            ("delete-range", &self.delete_range),
             ("append", &self.append),
             ("add", &self.add),
             ("increment", &self.increment),

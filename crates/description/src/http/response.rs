@@ -34,8 +34,10 @@ impl Response {
         shared: &Statuses,
         possible: &PossibleResults,
     ) -> Result<Outcome, String> {
-        let returns_value =
-            matches!(call, Call::Read { .. } | Call::ReadCopy | Call::Dequeue { .. } | Call::Drain { .. });
+        let returns_value = matches!(
+            call,
+            Call::Read { .. } | Call::ReadRange(_) | Call::ReadCopy | Call::Dequeue { .. } | Call::Drain { .. }
+        );
         let rejected =
             || short_reason(format_args!("{}HTTP {}: {}", self.code_of_lock(call), self.status, self.beginning()));
         let invalid = |problem: String| {
@@ -74,7 +76,10 @@ impl Response {
             _ => "value",
         };
         if has_result {
-            let value = self.value(request.value.as_deref().unwrap_or_default())?;
+            let mut value = self.value(request.value.as_deref().unwrap_or_default())?;
+            if let (Some(pointers), Json::Array(entries)) = (&request.entry, &value) {
+                value = entries_by_key(entries, pointers)?.into();
+            }
             if name != "value" && value.is_null() {
                 return Err("it has no result".into());
             }
@@ -115,6 +120,23 @@ impl Response {
         let beginning = &self.body[..self.body.len().min(200)];
         String::from_utf8_lossy(beginning).trim().to_owned()
     }
+}
+
+/// The entries of a range as an object. `pointers` lead to the key and to the value of each entry.
+fn entries_by_key(entries: &[Json], pointers: &(String, String)) -> Result<Map<String, Json>, String> {
+    let mut by_key = Map::new();
+    for entry in entries {
+        let (Some(Json::String(key)), Some(value)) = (entry.pointer(&pointers.0), entry.pointer(&pointers.1)) else {
+            return Err(format!(
+                "an entry lacks the text {} or the value {} (the field `entry`)",
+                pointers.0, pointers.1
+            ));
+        };
+        if by_key.insert(key.clone(), value.clone()).is_some() {
+            return Err(format!("it has the key {key} twice"));
+        }
+    }
+    Ok(by_key)
 }
 
 /// The meaning that the description gives to a status code. The lists of the request come first.
@@ -234,6 +256,19 @@ mod tests {
         assert_eq!(kind(503, json!({"request": "PUT /", "status": {"info": [503]}})), "info");
         let reason = outcome(409, "taken", &write, json!("PUT /"));
         assert_eq!(reason, Ok(Outcome::Fail("HTTP 409: taken".into())));
+    }
+
+    #[test]
+    fn a_range_is_an_object_or_a_list_of_entries() {
+        let call = Call::ReadRange(("a".into(), "b".into()).into());
+        let found = Ok(Outcome::Ok(Returned::Map(vec![("a1".into(), 7.into())])));
+        assert_eq!(outcome(200, r#"{"a1": "7"}"#, &call, json!("GET /")), found);
+        assert_eq!(outcome(404, "", &call, json!("GET /")), Ok(Outcome::Ok(Returned::Map(Vec::new()))));
+        let request = || json!({"request": "GET /", "value": "/rows", "entry": ["/k", "/v"]});
+        assert_eq!(outcome(200, r#"{"rows": [{"k": "a1", "v": 7}]}"#, &call, request()), found);
+        for (rows, problem) in [(r#"{"k": "a1"}"#, "lacks"), (r#"{"k": "a", "v": 1}, {"k": "a", "v": 1}"#, "twice")] {
+            assert!(outcome(200, &format!("{{\"rows\": [{rows}]}}"), &call, request()).unwrap_err().contains(problem));
+        }
     }
 
     #[test]

@@ -28,7 +28,7 @@ pub(crate) fn try_requests(
                 example(name, key, number).and_then(|call| PreparedRequest::new(api, request, &call, nodes[0], &node));
             ready.map_err(|problem| {
                 format!(
-                    "in http.{name}: {problem}; there are key, value (of cas also from and to, of locks owner, permits and \
+                    "in http.{name}: {problem}; there are key, value (of cas also from and to, of ranges end, of locks owner, permits and \
                      ttl_ms), node, name, ip, port, nodes and settings"
                 )
             })
@@ -57,6 +57,6 @@ fn example(f: &str, key: &str, number: i64) -> Result<Call, String> {
         "transfer" => json!({"from": "a1", "to": "a2", "amount": number}),
         _ => json!(number),
     };
-    let call = json!({"f": f, "key": key, "value": value, "owner": "c0-1"});
+    let call = json!({"f": f, "key": key, "end": "r9", "value": value, "owner": "c0-1"});
     serde_json::from_value(call).map_err(|error| error.to_string())
 }

@@ -42,6 +42,7 @@ pub(super) fn of_call(node: &Value, call: &Call) -> (Value, Json) {
         (Call::Transfer { .. }, value) => {
             context! { from => value["from"], to => value["to"], amount => value["amount"] }
         }
+        (Call::ReadRange(range) | Call::DeleteRange(range), _) => context! { end => range.end },
         (Call::OpenSession { owner } | Call::KeepAlive { owner }, _) => context! { owner => owner },
         (Call::Acquire { owner, permits, .. } | Call::Release { owner, permits, .. }, _) => {
             context! { owner => owner, permits => permits }

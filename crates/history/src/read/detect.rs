@@ -129,7 +129,9 @@ fn is_ours(event: &Form<'_>) -> bool {
     if name("process") == Some("nemesis") {
         return name("phase").is_some();
     }
-    if matches!(name("custom"), Some("read" | "write")) || f.name() == Some("log-txn") {
+    if matches!(name("custom"), Some("read" | "write"))
+        || matches!(f.name(), Some("log-txn" | "read-range" | "delete-range"))
+    {
         return true;
     }
     is_number("time")
@@ -155,7 +157,7 @@ fn is_our_value(event: &Form<'_>, f: &Form<'_>, value: &Form<'_>) -> bool {
     };
     let is_short = |step: &Form<'_>| {
         let f = step.list().and_then(<[_]>::first).and_then(Form::name);
-        matches!(f, Some("r" | "w" | "append"))
+        matches!(f, Some("r" | "w" | "append" | "range"))
     };
     let has_foreign_steps =
         is_steps(value) && !(f.name() == Some("txn") && value.list().is_some_and(|steps| steps.iter().all(is_short)));

@@ -542,7 +542,7 @@ fn within(outer: Option<&Key>, key: &Key) -> Key {
 }
 
 fn move_within(outer: Option<&Key>, ops: &mut [MicroOp]) {
-    for MicroOp::Read { key, .. } | MicroOp::Write { key, .. } | MicroOp::Append { key, .. } in ops {
+    for key in ops.iter_mut().flat_map(MicroOp::keys_mut) {
         *key = within(outer, key);
     }
 }

@@ -420,6 +420,9 @@ pub(crate) fn is_result_of(call: &Call, repeated: Option<&Call>, outcome: &Outco
 fn is_same_step(invocation: &MicroOp, observed: &MicroOp) -> bool {
     match (invocation, observed) {
         (MicroOp::Read { key: invocation, .. }, MicroOp::Read { key: observed, .. }) => invocation == observed,
+        (MicroOp::ReadRange { range: invocation, .. }, MicroOp::ReadRange { range: observed, .. }) => {
+            invocation == observed
+        }
         (MicroOp::Read { .. }, _) | (_, MicroOp::Read { .. }) => false,
         (invocation, observed) => invocation == observed,
     }

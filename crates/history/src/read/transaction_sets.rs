@@ -120,7 +120,7 @@ impl Sets {
             MicroOp::Write { value, .. } | MicroOp::Append { value, .. } => std::slice::from_ref(value),
             MicroOp::Read { observed: Some(ReadValue::List(values)), .. } => values,
             MicroOp::Read { observed: None | Some(ReadValue::Value(Value::Nil)), .. } => &[],
-            MicroOp::Read { .. } => return Err(wrong()),
+            MicroOp::Read { .. } | MicroOp::ReadRange { .. } => return Err(wrong()),
         };
         if elements.contains(&Value::Nil) || elements.iter().collect::<BTreeSet<_>>().len() < elements.len() {
             return Err(wrong());
@@ -137,7 +137,7 @@ impl Sets {
             MicroOp::Write { value, .. } | MicroOp::Append { value, .. } => {
                 return vec![MicroOp::Write { key: registers[value].clone(), value: value.clone() }];
             }
-            MicroOp::Read { observed: None, .. } => return Vec::new(),
+            MicroOp::Read { observed: None, .. } | MicroOp::ReadRange { .. } => return Vec::new(),
             MicroOp::Read { observed: Some(ReadValue::List(values)), .. } => values.iter().collect(),
             MicroOp::Read { observed: Some(ReadValue::Value(_)), .. } => BTreeSet::new(),
         };

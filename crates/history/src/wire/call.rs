@@ -11,7 +11,7 @@ use super::read::{InCall, InKey, read_call};
 use super::write::OutCall;
 use crate::{Call, Value};
 
-/// The fields `f`, `key`, `value`, `keys`, `steps`, `owner`, `permits` and `custom` of the call's events.
+/// The fields `f`, `key`, `end`, `value`, `keys`, `steps`, `owner`, `permits` and `custom` of the call's events.
 impl Serialize for Call {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         OutCall::from(self).serialize(serializer)
@@ -24,6 +24,8 @@ struct Fields<'a> {
     f: Cow<'a, str>,
     #[serde(borrow)]
     key: Option<&'a RawValue>,
+    #[serde(borrow)]
+    end: Option<&'a RawValue>,
     #[serde(borrow)]
     value: Option<&'a RawValue>,
     keys: Option<Vec<InKey>>,
@@ -41,10 +43,11 @@ impl<'de> Deserialize<'de> for Call {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         // Parsed from a separate text, because a call may be flattened into another object.
         let text = Json::Object(Map::deserialize(deserializer)?).to_string();
-        let Fields { f, key, value, keys, steps, owner, permits, custom } =
+        let Fields { f, key, end, value, keys, steps, owner, permits, custom } =
             serde_json::from_str(&text).map_err(D::Error::custom)?;
         let keys = &keys.unwrap_or_default();
-        let call = InCall { f: &f, key, value, keys, steps, owner: owner.as_ref(), permits, custom, process: None };
+        let call =
+            InCall { f: &f, key, end, value, keys, steps, owner: owner.as_ref(), permits, custom, process: None };
         read_call(&call).map(Call::with_node_read).map_err(D::Error::custom)
     }
 }
@@ -95,6 +98,11 @@ mod tests {
             Call::LogTxn { steps: vec![Call::Send { key: key(), value: 3.into() }, Call::Poll { keys: vec![] }] },
             r#"{"at":7,"f":"log-txn","steps":[{"f":"send","key":"l1","value":3},{"f":"poll","keys":[]}]}"#,
         );
+        let range = || crate::KeyRange { start: "a".into(), end: "c".into() };
+        round_trip(Call::ReadRange(range()), r#"{"at":7,"f":"read-range","key":"a","end":"c"}"#);
+        round_trip(Call::DeleteRange(range()), r#"{"at":7,"f":"delete-range","key":"a","end":"c"}"#);
+        let ops = vec![MicroOp::ReadRange { range: range().into(), observed: None }];
+        round_trip(Call::Txn { ops }, r#"{"at":7,"f":"txn","value":[["range",["a","c"],null]]}"#);
         round_trip(Call::ReadDecisions, r#"{"at":7,"f":"read","key":"decisions"}"#);
         round_trip(
             Call::custom_write("swap", key(), [3.into()]),

@@ -9,8 +9,8 @@ use serde_json::value::RawValue;
 use crate::error::brief;
 use crate::value::long_number;
 use crate::{
-    Call, ClientEvent, ClientEventKind, Event, FaultPhase, Key, MicroOp, NemesisEvent, Outcome, ProcessId, ReadValue,
-    Record, Returned, Time, Value,
+    Call, ClientEvent, ClientEventKind, Event, FaultPhase, Key, KeyRange, MicroOp, NemesisEvent, Outcome, ProcessId,
+    ReadValue, Record, Returned, Time, Value,
 };
 
 #[derive(Deserialize)]
@@ -25,6 +25,9 @@ pub(super) struct InLine<'a> {
     f: Cow<'a, str>,
     #[serde(borrow)]
     key: Option<&'a RawValue>,
+    /// The end of a range. In other events, the field may mean something else.
+    #[serde(borrow)]
+    end: Option<&'a RawValue>,
     #[serde(borrow)]
     value: Option<&'a RawValue>,
     swapped: Option<bool>,
@@ -146,6 +149,7 @@ impl From<Value> for InKey {
 pub(super) struct InCall<'a> {
     pub(super) f: &'a str,
     pub(super) key: Option<&'a RawValue>,
+    pub(super) end: Option<&'a RawValue>,
     pub(super) value: Option<&'a RawValue>,
     pub(super) keys: &'a [InKey],
     pub(super) steps: Option<&'a RawValue>,
@@ -162,6 +166,7 @@ impl InLine<'_> {
         let uses_value = match call {
             _ if call.returns_value() => self.kind != "invoke",
             Call::Delete { .. }
+            | Call::DeleteRange(_)
             | Call::OpenSession { .. }
             | Call::KeepAlive { .. }
             | Call::Acquire { .. }
@@ -184,6 +189,7 @@ impl InLine<'_> {
         InCall {
             f: &self.f,
             key: self.key,
+            end: self.end,
             value: self.value,
             keys: self.keys.as_deref().unwrap_or_default(),
             steps: self.steps,
@@ -196,6 +202,12 @@ impl InLine<'_> {
 }
 
 impl InCall<'_> {
+    fn range(&self, start: Key) -> Result<KeyRange, String> {
+        let end =
+            self.end.ok_or_else(|| format!("the call {} has no \"end\": the first key after the range", self.f))?;
+        Ok(KeyRange { start, end: parse(end.get(), "end")? })
+    }
+
     /// The owner in the event, or else the process.
     fn owner(&self) -> Result<Value, String> {
         match (self.owner, self.process) {
@@ -234,6 +246,8 @@ pub(super) fn read_call(call: &InCall<'_>) -> Result<Call, String> {
         "remove" => Call::Remove { key, value: value()? },
         "contains" => Call::Contains { key, value: value()? },
         "delete" => Call::Delete { key },
+        "read-range" => Call::ReadRange(call.range(key)?),
+        "delete-range" => Call::DeleteRange(call.range(key)?),
         "increment" => Call::Increment { key, by: parse(raw, "value of an increment, a whole number")? },
         "enqueue" => Call::Enqueue { key, value: value()? },
         "dequeue" => Call::Dequeue { key },
@@ -258,7 +272,7 @@ pub(super) fn read_call(call: &InCall<'_>) -> Result<Call, String> {
             return Err(format!(
                 "\"f\" is {other:?}; known are read, write, cas, append, add, remove, contains, delete, increment, \
                  enqueue, dequeue, push, pop, drain, open-session, keep-alive, acquire, release, generate, transfer, \
-                 send, poll, assign, log-txn and txn; map other names with --call NAME=CALL"
+                 send, poll, assign, log-txn, read-range, delete-range and txn; map other names with --call NAME=CALL"
             ));
         }
     })
@@ -281,6 +295,7 @@ pub(super) fn read_returned(line: &InLine<'_>, call: &Call) -> Result<Returned, 
             Some(flag @ ("true" | "false")) => Returned::Flag(flag == "true"),
             Some(raw) => read_result(raw, "result", "result")?,
         },
+        Call::ReadRange(_) => Returned::Map(range_entries(raw)?),
         Call::Drain { .. } => {
             let values: Option<Vec<Value>> = parse(raw, "value of a drain, a list")?;
             Returned::List(values.unwrap_or_default())
@@ -303,6 +318,7 @@ pub(super) fn read_returned(line: &InLine<'_>, call: &Call) -> Result<Returned, 
         Call::Write { .. }
         | Call::Append { .. }
         | Call::Delete { .. }
+        | Call::DeleteRange(_)
         | Call::Enqueue { .. }
         | Call::Push { .. }
         | Call::OpenSession { .. }
@@ -327,6 +343,12 @@ fn read_result(raw: &str, field: &str, map_field: &str) -> Result<Returned, Stri
     } else {
         Returned::Value(parse(raw, field)?)
     })
+}
+
+/// The result of a range read. `null` means that it found no key.
+fn range_entries(raw: &str) -> Result<Vec<(Key, Value)>, String> {
+    let entries: Option<BTreeMap<Key, Value>> = parse(raw, "result of a range read, {key: value, ...}")?;
+    Ok(entries.into_iter().flatten().collect())
 }
 
 fn records(raw: &str) -> Result<Vec<Record>, String> {
@@ -363,23 +385,34 @@ enum InReadValue {
     List(Vec<Value>),
 }
 
-/// The steps of a transaction: `["r", key, observed]`, `["w", key, value]`, `["append", key, element]`.
+/// The steps of a transaction: `["r", key, observed]`, `["w", key, value]`, `["append", key, element]`,
+/// `["range", [start, end], entries]`.
 fn micro_ops(raw: &str, has_results: bool) -> Result<Vec<MicroOp>, String> {
-    let ops: Option<Vec<(Cow<'_, str>, InKey, InReadValue)>> =
-        parse(raw, "value of a txn, [[\"r\", key, null], [\"append\", key, element], ...]")?;
-    let op = |(f, InKey(key), observed): (Cow<'_, str>, InKey, InReadValue)| match (f.trim_start_matches(':'), observed)
-    {
-        ("r", observed) => {
-            let observed = has_results.then_some(match observed {
-                InReadValue::Value(value) => ReadValue::Value(value),
-                InReadValue::List(values) => ReadValue::List(values),
-            });
-            Ok(MicroOp::Read { key, observed })
+    const FIELD: &str = "value of a txn, [[\"r\", key, null], [\"append\", key, element], ...]";
+    let ops: Option<Vec<(Cow<'_, str>, &RawValue, &RawValue)>> = parse(raw, FIELD)?;
+    let op = |(f, key, value): (Cow<'_, str>, &RawValue, &RawValue)| {
+        if f == "range" {
+            let observed = has_results.then(|| range_entries(value.get())).transpose()?;
+            return Ok(MicroOp::ReadRange { range: parse(key.get(), "range, [start, end]")?, observed });
         }
-        ("w", InReadValue::Value(value)) => Ok(MicroOp::Write { key, value }),
-        ("append", InReadValue::Value(value)) => Ok(MicroOp::Append { key, value }),
-        ("w" | "append", InReadValue::List(_)) => Err(format!("a txn writes a list to {key}; it can write one value")),
-        (other, _) => Err(format!("a txn has the step {other:?}; known are \"r\", \"w\" and \"append\"")),
+        let InKey(key) = parse(key.get(), FIELD)?;
+        match (f.trim_start_matches(':'), parse(value.get(), FIELD)?) {
+            ("r", observed) => {
+                let observed = has_results.then_some(match observed {
+                    InReadValue::Value(value) => ReadValue::Value(value),
+                    InReadValue::List(values) => ReadValue::List(values),
+                });
+                Ok(MicroOp::Read { key, observed })
+            }
+            ("w", InReadValue::Value(value)) => Ok(MicroOp::Write { key, value }),
+            ("append", InReadValue::Value(value)) => Ok(MicroOp::Append { key, value }),
+            ("w" | "append", InReadValue::List(_)) => {
+                Err(format!("a txn writes a list to {key}; it can write one value"))
+            }
+            (other, _) => {
+                Err(format!("a txn has the step {other:?}; known are \"r\", \"w\", \"append\" and \"range\""))
+            }
+        }
     };
     ops.into_iter().flatten().map(op).collect()
 }

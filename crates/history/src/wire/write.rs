@@ -3,8 +3,8 @@
 use serde::{Serialize, Serializer};
 
 use crate::{
-    Call, ClientEvent, ClientEventKind, Event, FaultPhase, FaultTargets, Key, MicroOp, Outcome, ProcessId, ReadValue,
-    Record, Returned, Time, Value,
+    Call, ClientEvent, ClientEventKind, Event, FaultPhase, FaultTargets, Key, KeyRange, MicroOp, Outcome, ProcessId,
+    ReadValue, Record, Returned, Time, Value,
 };
 
 #[derive(Default, Serialize)]
@@ -17,6 +17,8 @@ struct OutLine<'a> {
     f: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    end: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     value: Option<OutValue<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -68,6 +70,8 @@ pub(super) struct OutCall<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    end: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     value: Option<OutValue<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     keys: Option<&'a [Key]>,
@@ -102,6 +106,9 @@ impl<'a> From<&'a Call> for OutCall<'a> {
             | Call::Enqueue { value, .. }
             | Call::Push { value, .. }
             | Call::Send { value, .. } => out.value = Some(OutValue::One(value)),
+            Call::ReadRange(range) | Call::DeleteRange(range) => {
+                (out.key, out.end) = (Some(range.start.as_str()), Some(range.end.as_str()));
+            }
             Call::Cas { from, to, .. } => out.value = Some(OutValue::Pair(from, to)),
             Call::Increment { by, .. } => out.value = Some(OutValue::Number(*by)),
             Call::OpenSession { owner } | Call::KeepAlive { owner } => out.owner = Some(owner),
@@ -160,9 +167,13 @@ impl Serialize for Entries<'_> {
     }
 }
 
-/// `["r", key, observed]`, `["w", key, value]`, `["append", key, element]`.
+/// `["r", key, observed]`, `["w", key, value]`, `["append", key, element]`, `["range", [start, end], entries]`.
 #[derive(Serialize)]
-struct OutMicroOp<'a>(&'static str, &'a Key, OutReadValue<'a>);
+#[serde(untagged)]
+enum OutMicroOp<'a> {
+    Key(&'static str, &'a Key, OutReadValue<'a>),
+    Range(&'static str, &'a KeyRange, Option<Entries<'a>>),
+}
 
 #[derive(Serialize)]
 #[serde(untagged)]
@@ -175,13 +186,16 @@ enum OutReadValue<'a> {
 impl<'a> From<&'a MicroOp> for OutMicroOp<'a> {
     fn from(op: &'a MicroOp) -> Self {
         match op {
-            MicroOp::Read { key, observed: None } => Self("r", key, OutReadValue::Nothing(())),
-            MicroOp::Read { key, observed: Some(ReadValue::Value(value)) } => Self("r", key, OutReadValue::One(value)),
-            MicroOp::Read { key, observed: Some(ReadValue::List(values)) } => {
-                Self("r", key, OutReadValue::List(values))
+            MicroOp::Read { key, observed: None } => Self::Key("r", key, OutReadValue::Nothing(())),
+            MicroOp::Read { key, observed: Some(ReadValue::Value(value)) } => {
+                Self::Key("r", key, OutReadValue::One(value))
             }
-            MicroOp::Write { key, value } => Self("w", key, OutReadValue::One(value)),
-            MicroOp::Append { key, value } => Self("append", key, OutReadValue::One(value)),
+            MicroOp::Read { key, observed: Some(ReadValue::List(values)) } => {
+                Self::Key("r", key, OutReadValue::List(values))
+            }
+            MicroOp::ReadRange { range, observed } => Self::Range("range", range, observed.as_deref().map(Entries)),
+            MicroOp::Write { key, value } => Self::Key("w", key, OutReadValue::One(value)),
+            MicroOp::Append { key, value } => Self::Key("append", key, OutReadValue::One(value)),
         }
     }
 }
@@ -213,9 +227,10 @@ fn client_line(event: &ClientEvent) -> OutLine<'_> {
         ClientEventKind::Complete(Outcome::Fail(_)) => "fail",
         ClientEventKind::Complete(Outcome::Info(_)) => "info",
     };
-    let OutCall { f, key, value, keys, steps, owner, permits, custom } = OutCall::from(&event.call);
+    let OutCall { f, key, end, value, keys, steps, owner, permits, custom } = OutCall::from(&event.call);
     let mut line = OutLine {
         key,
+        end,
         value,
         keys,
         steps,

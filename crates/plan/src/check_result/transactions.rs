@@ -18,9 +18,9 @@ pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &
     let forbidden = || report.anomalies.iter().filter(|anomaly| anomaly.is_forbidden);
     let summary = match &report.verdict {
         TransactionVerdict::Valid => NO_VIOLATION.into(),
-        TransactionVerdict::Invalid => forbidden()
-            .next()
-            .map_or_else(|| format!("the history is not {}", report.consistency), |first| headline(first.kind)),
+        TransactionVerdict::Invalid => {
+            forbidden().next().map_or_else(|| format!("the history is not {}", report.consistency), headline)
+        }
         TransactionVerdict::Unknown { .. } => NO_VERDICT.into(),
     };
     CheckResult {
@@ -40,16 +40,29 @@ pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &
     }
 }
 
-fn headline(kind: AnomalyKind) -> String {
+fn headline(anomaly: &TransactionAnomaly) -> String {
     // These cycles contain a read that missed a write, and only exist because of the order in time.
     let is_stale = matches!(
-        kind,
+        anomaly.kind,
         AnomalyKind::Cycle(
             CycleClass::GSingleItem | CycleClass::GNonadjacentItem | CycleClass::G2Item,
             Order::Process | Order::Realtime
         )
     );
-    format!("{}{}", if is_stale { STALE_READ } else { "" }, kind.sentence())
+    format!("{}{}", if is_stale { STALE_READ } else { "" }, sentence(anomaly))
+}
+
+fn sentence(anomaly: &TransactionAnomaly) -> String {
+    match &anomaly.phantom {
+        Some(phantom) if anomaly.kind == AnomalyKind::Internal => format!("phantom: {phantom}"),
+        Some(phantom) => format!("phantom: {phantom}; {}", anomaly.kind.sentence()),
+        None => anomaly.kind.sentence().into(),
+    }
+}
+
+/// Adya's cycles without `-item` may include dependencies of range reads.
+fn name(kind: AnomalyKind, has_phantom: bool) -> String {
+    if has_phantom { kind.name().replace("-item", "") } else { kind.name().into() }
 }
 
 /// The first anomaly, and the weakest levels that all anomalies together rule out.
@@ -58,7 +71,9 @@ fn broken_levels(report: &TransactionReport) -> String {
     let weaker: Vec<&str> = weaker.map(|level| level.name()).collect();
     let first = report.anomalies.iter().find(|anomaly| anomaly.is_forbidden);
     let mut text = first.map_or(String::new(), |anomaly| anomaly.explanation.clone());
-    let counts: Vec<String> = report.counts.iter().map(|found| counted_kind(found.count, found.kind)).collect();
+    let has_phantom = report.anomalies.iter().any(|anomaly| anomaly.phantom.is_some());
+    let counts: Vec<String> =
+        report.counts.iter().map(|found| counted_kind(found.count, found.kind, has_phantom)).collect();
     text += &format!("\nFound: {}. So the history is not {}", counts.join(", "), report.consistency);
     text += &if weaker.is_empty() { ".".into() } else { format!(", and not even {}.", weaker.join(" or ")) };
     if let Some(unsearched) = &report.unsearched {
@@ -71,15 +86,19 @@ fn broken_levels(report: &TransactionReport) -> String {
 }
 
 /// `3 G2-item (write skew)`.
-fn counted_kind(count: usize, kind: AnomalyKind) -> String {
-    let (name, meaning) = (kind.name(), kind.meaning());
+fn counted_kind(count: usize, kind: AnomalyKind, has_phantom: bool) -> String {
+    let (name, meaning) = (name(kind, has_phantom), kind.meaning());
     if name.replace('-', " ") == meaning { format!("{count} {name}") } else { format!("{count} {name} ({meaning})") }
 }
 
 fn transaction_anomaly(anomaly: &TransactionAnomaly, operations: &[Operation]) -> Anomaly {
     Anomaly {
-        kind: anomaly.kind.to_string(),
-        summary: anomaly.kind.sentence().into(),
+        kind: match (anomaly.kind, &anomaly.phantom) {
+            // Predicate-many-preceders: two reads of one transaction found different sets of rows.
+            (AnomalyKind::Internal, Some(_)) => "PMP".into(),
+            (kind, phantom) => name(kind, phantom.is_some()),
+        },
+        summary: sentence(anomaly),
         key: anomaly.key.clone(),
         explanation: anomaly.explanation.clone(),
         operations: records(&anomaly.operations, operations),

@@ -156,6 +156,8 @@ fn empty_reads(operations: &[Operation]) -> Option<(usize, usize)> {
     for operation in operations {
         match (&operation.call, &operation.outcome) {
             (Call::Read { .. }, Outcome::Ok(Returned::Value(Value::Nil))) => reads += 1,
+            (Call::ReadRange(_), Outcome::Ok(Returned::Map(entries))) if entries.is_empty() => reads += 1,
+            (Call::ReadRange(_), Outcome::Ok(_)) => return None,
             (Call::Read { .. } | Call::ReadCopy | Call::Custom(_), Outcome::Ok(_)) => return None,
             (Call::Write { .. } | Call::Append { .. } | Call::Add { .. } | Call::Increment { .. }, Outcome::Ok(_)) => {
                 writes += 1

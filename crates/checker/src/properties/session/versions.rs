@@ -102,7 +102,7 @@ pub(super) fn accesses(operation: &Operation, position: u32) -> Result<Vec<Acces
                 Op::Read { key, observed: Some(ReadValue::List(list)) } => {
                     Some(Access::Read { key, read_value: Observed::List(list), version: None })
                 }
-                Op::Read { observed: None, .. } => None,
+                Op::Read { observed: None, .. } | Op::ReadRange { .. } => None,
                 Op::Write { key, value } => Some(Access::Write { key, value, version: None }),
                 Op::Append { key, value } => Some(Access::Append { key, value }),
             };

@@ -54,7 +54,7 @@ fn step(micro: &MicroOp) -> Option<(&Key, Access<'_>)> {
     match micro {
         MicroOp::Read { key, observed: Some(ReadValue::Value(value)) } => Some((key, Access::Read(value))),
         MicroOp::Read { key, observed: Some(ReadValue::List(list)) } => Some((key, Access::List(list))),
-        MicroOp::Read { observed: None, .. } => None,
+        MicroOp::Read { observed: None, .. } | MicroOp::ReadRange { .. } => None,
         MicroOp::Write { key, value } => Some((key, Access::Write(value))),
         MicroOp::Append { key, value } => Some((key, Access::Add(value))),
     }

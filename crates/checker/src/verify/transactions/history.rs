@@ -225,6 +225,6 @@ fn step(micro: &MicroOp) -> Step<'_> {
         MicroOp::Append { key, value } => Step::Append(key, value),
         MicroOp::Read { key, observed: Some(ReadValue::Value(value)) } => Step::Read(key, value),
         MicroOp::Read { key, observed: Some(ReadValue::List(list)) } => Step::ReadList(key, list),
-        MicroOp::Read { observed: None, .. } => Step::UnknownRead,
+        MicroOp::Read { observed: None, .. } | MicroOp::ReadRange { .. } => Step::UnknownRead,
     }
 }
