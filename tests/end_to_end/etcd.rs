@@ -46,3 +46,13 @@ fn a_single_etcd_member_is_valid() {
     }
     Run::of("etcd --workload set --nodes 1 --nemesis none --time-limit 2s").expect_verdict("valid", 0);
 }
+
+#[test]
+fn etcd_reads_and_deletes_ranges_atomically() {
+    if !can_install("etcd") {
+        return;
+    }
+    let run = Run::of("etcd --workload range --nodes 1 --nemesis none --time-limit 2s");
+    run.expect_verdict("valid", 0);
+    assert!(run.history().contains(r#""value":{"t0k"#), "no range read found a key");
+}

@@ -59,3 +59,17 @@ fn transactions_at_a_lagging_replica_are_stale_and_not_lost() {
     let summary = run.verdict()["summary"].to_string();
     assert!(summary.contains("stale") && !summary.contains("lost"), "{summary}");
 }
+
+#[test]
+fn repeatable_read_has_phantom_write_skew_that_snapshot_isolation_allows() {
+    if !can_install("postgres") {
+        return;
+    }
+    let ranges = "postgres --workload range-txn --nodes 1 --set isolation=repeatable-read --consistency serializable";
+    let run = Run::of(&format!("{ranges} --nemesis none --rate 0 --time-limit 1s --operation-deadline 15s"));
+    run.expect_verdict("invalid", 1);
+    let verdict = run.verdict();
+    let is_phantom = |anomaly: &Value| anomaly["kind"] == "G2" && anomaly["summary"].to_string().contains("phantom");
+    assert!(verdict["anomalies"].as_array().unwrap().iter().any(is_phantom), "{}", run.output);
+    assert!(verdict["remarks"].to_string().contains("but it is snapshot-isolation"), "{}", run.output);
+}

@@ -81,7 +81,13 @@ pub(super) fn settle(
     let deadline = options.time_budget.and_then(|budget| started.checked_add(budget));
     let mut cases = Cases { options, formatter, writers, deadline, checks: 0, steps: 0 };
     let mut statistics = report.statistics;
-    let settled = cases.decide(history, report.clone()).unwrap_or(report);
+    let settled = match cases.decide(history, report.clone()) {
+        // The anomalies of one possible case are not certain, and rule out no level.
+        Some(TransactionReport { verdict: verdict @ TransactionVerdict::Valid, certificate, .. }) => {
+            TransactionReport { verdict, certificate, ..report }
+        }
+        settled => settled.unwrap_or(report),
+    };
     statistics.check_seconds += started.elapsed().as_secs_f64();
     TransactionReport { statistics, ..settled }
 }

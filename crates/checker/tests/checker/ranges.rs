@@ -159,7 +159,7 @@ fn random_history(model: &OrderedMap, source: &mut Source) -> Vec<rashomon_check
     let shape = Shape { operations_max: 8, times: 24, unknown_percent: 15 };
     source::history(model, source, &shape, random_call, |source, rows, call| {
         let mut rows = rows.clone();
-        if source.percent(15) {
+        if source.percent(40) {
             put(&mut rows, &(*source.pick(&BOUNDS[..3])).into(), source.pick(&[Value::Nil, 0.into(), 1.into()]));
         }
         execute(&mut rows, call)
@@ -304,6 +304,24 @@ fn a_phantom_is_named_with_few_operations() {
         assert_eq!(witness.summary, format!("phantom: a read of the range [a, d) {expected}"));
         assert_eq!((witness.kind, &crate::histories::positions(witness)[..]), (Kind::Phantom, positions));
     }
+}
+
+#[test]
+fn the_read_that_missed_a_key_is_named_even_if_only_a_later_read_proves_it() {
+    let mut history = from_file(&[
+        r#""f":"delete-range","key":"a","end":"c""#,
+        r#""f":"write","key":"b","value":2"#,
+        r#""f":"read-range","key":"a","end":"c","value":{}"#,
+        r#""f":"read-range","key":"b","end":"c","value":{"b":2}"#,
+    ]);
+    history[0].outcome = Outcome::Info("timeout".into());
+    let ModelReport::Linearizability(report) = check(&history, Model::Range, "linearizable").result else {
+        unreachable!()
+    };
+    assert_eq!(
+        report.verdict.witness().unwrap().summary,
+        "phantom: a read of the range [a, c) lacked b, although a client had written 2 to it 1.00 ms earlier, and a later read returned 2"
+    );
 }
 
 fn transactions(steps: &[&str], level: &str) -> TransactionReport {

@@ -82,6 +82,12 @@ impl<'a> Read<'a> {
             let newer = written(&other.call, key).or_else(|| observed(&other.call, returned(other), key))?;
             (newer != value && completed(other) < self.operation.invoke_index).then_some((*position, newer))
         })?;
+        // If that operation is a read that was outdated itself, this one only rules out a change with unknown outcome.
+        let earlier = Read { position, operation: &self.operations[position], ..*self };
+        if let Some((kind, summary)) = earlier.value(key).and_then(|_| earlier.outdated(key, newer, shown)) {
+            let result = if *value == Value::Nil { "lacked it".into() } else { format!("returned {}", short(value)) };
+            return Some((kind, format!("{summary}, and a later read {result}")));
+        }
         let did = match (self.operations[position].call.only_reads(), newer) {
             (false, Value::Nil) => "a client had deleted it".into(),
             (false, newer) => format!("a client had written {} to it", short(newer)),

@@ -142,7 +142,7 @@ impl Model for OrderedMap {
     }
 
     fn object<'c>(&self, call: &'c Call) -> ObjectKey<'c> {
-        let Some(key) = call.key().or(call.range().map(|range| &range.start)) else { return ObjectKey::Whole };
+        let Some(key) = call.keys().first().copied() else { return ObjectKey::Whole };
         let after = self.objects.partition_point(|(range, _)| range.start <= *key);
         let object = self.objects[..after].last().filter(|(range, _)| range.contains(key));
         ObjectKey::Name(object.map_or(key.as_str().into(), |(_, name)| name.clone().into()))

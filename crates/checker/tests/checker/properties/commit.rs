@@ -77,6 +77,7 @@ fn decisions(operation: &Operation) -> &[(Key, Value)] {
 fn put(operation: &Operation) -> Vec<(&Key, &Value)> {
     let Call::Txn { ops } = &operation.call else { return Vec::new() };
     let appends = ops.iter().filter_map(|op| match op {
+        MicroOp::ReadRange { .. } => unreachable!("no ranges are generated"),
         MicroOp::Append { key, value } => Some((key, value)),
         MicroOp::Read { .. } | MicroOp::Write { .. } => None,
     });
@@ -94,6 +95,7 @@ fn read_value(operation: &Operation, (list, element): (&Key, &Value)) -> Option<
         _ => return None,
     };
     ops.iter().find_map(|op| match op {
+        MicroOp::ReadRange { .. } => unreachable!("no ranges are generated"),
         MicroOp::Read { key, observed: Some(ReadValue::List(values)) } if key == list => Some(values.contains(element)),
         MicroOp::Read { key, observed: Some(_) } if key == list => Some(false),
         MicroOp::Read { .. } | MicroOp::Write { .. } | MicroOp::Append { .. } => None,

@@ -40,6 +40,7 @@ fn try_all(left: &[&Small], state: &State, order: Order) -> bool {
 /// Runs one transaction. Returns whether its reads returned the current values.
 fn run(small: &Small, state: &mut State) -> bool {
     small.micro_ops.iter().all(|micro_op| match micro_op {
+        MicroOp::ReadRange { .. } => unreachable!("no ranges are generated"),
         MicroOp::Append { key, value } => {
             state.entry(key.clone()).or_default().push(value.clone());
             true
@@ -173,6 +174,7 @@ fn edges(transactions: &[Small]) -> BTreeSet<Edge> {
 
 fn appends(small: &Small) -> impl Iterator<Item = (&Key, &Value)> {
     small.micro_ops.iter().filter_map(|micro_op| match micro_op {
+        MicroOp::ReadRange { .. } => unreachable!("no ranges are generated"),
         MicroOp::Append { key, value } => Some((key, value)),
         MicroOp::Read { .. } | MicroOp::Write { .. } => None,
     })
@@ -181,6 +183,7 @@ fn appends(small: &Small) -> impl Iterator<Item = (&Key, &Value)> {
 fn lists_read(small: &Small) -> impl Iterator<Item = (&Key, &[Value])> {
     let is_known = small.is(TransactionOutcome::Committed);
     small.micro_ops.iter().filter(move |_| is_known).filter_map(|micro_op| match micro_op {
+        MicroOp::ReadRange { .. } => unreachable!("no ranges are generated"),
         MicroOp::Read { key, observed: Some(ReadValue::List(observed)) } => Some((key, observed.as_slice())),
         MicroOp::Read { key, observed: Some(ReadValue::Value(Value::Nil)) } => Some((key, &[][..])),
         MicroOp::Read { .. } | MicroOp::Append { .. } | MicroOp::Write { .. } => None,

@@ -154,6 +154,7 @@ fn recorded(transactions: &[Small]) -> Vec<Operation> {
     let operation = |small: &Small| {
         let Transaction { process, outcome, invoked, completed, .. } = small.transaction;
         let invocation = small.micro_ops.iter().map(|micro_op| match micro_op {
+            MicroOp::ReadRange { .. } => unreachable!("no ranges are generated"),
             MicroOp::Read { key, .. } => MicroOp::Read { key: key.clone(), observed: None },
             MicroOp::Write { .. } | MicroOp::Append { .. } => micro_op.clone(),
         });

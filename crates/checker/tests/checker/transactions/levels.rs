@@ -71,6 +71,7 @@ fn real_time_verdicts_for_single_registers_agree_with_brute_force() {
         let mut transactions = history(&mut source, Workload::Registers, 4);
         for small in &mut transactions {
             small.micro_ops.retain(|micro_op| match micro_op {
+                MicroOp::ReadRange { .. } => unreachable!("no ranges are generated"),
                 MicroOp::Read { key, .. } | MicroOp::Write { key, .. } | MicroOp::Append { key, .. } => {
                     key.as_str() == "x"
                 }
