@@ -41,6 +41,9 @@ fn read(key: Key, value: Value) -> MicroOp {
 /// By key: the writes that may have taken effect, each with the position of its transaction.
 type Writes<'a> = BTreeMap<&'a Key, Vec<(usize, &'a Value)>>;
 
+/// The position of a transaction, and the index of a step in it.
+type StepIndex = (usize, usize);
+
 /// The history with reads of single keys in place of range reads, for a check of this level. Positions stay the same.
 pub(super) fn as_register_transactions(
     operations: &[Operation],
@@ -100,7 +103,7 @@ fn single_steps(step: &MicroOp, writes: &Writes<'_>, level: Consistency) -> Vec<
 /// Replaces nil by a unique value in a delete and in the reads that follow it, if all these reads are known.
 fn identify_deletes(transactions: &mut [Vec<MicroOp>], writes: &Writes<'_>) {
     // By key: the only transaction that deletes it, and the steps that get the new value.
-    let mut deletes: BTreeMap<&Key, (usize, Vec<(usize, usize)>)> = BTreeMap::new();
+    let mut deletes: BTreeMap<&Key, (usize, Vec<StepIndex>)> = BTreeMap::new();
     for (key, all) in writes {
         let mut deleters = all.iter().filter(|(_, value)| **value == Value::Nil);
         if let (Some((deleter, _)), None) = (deleters.next(), deleters.next())
