@@ -3,9 +3,7 @@
 use std::process::Command;
 
 use super::{SERVER, expect_all_confirmed, expect_valid, scheduled};
-use crate::rashomon::{BINARY, Run, can_install, has};
-
-/// Whether power losses work here. If not, records the reason.
+use crate::rashomon::{BINARY, Run, can_install, has, has_fuse};
 
 fn power_losses(mode: &str, name: &str) -> Run {
     Run::of(&format!(
