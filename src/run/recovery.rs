@@ -9,7 +9,7 @@ use anyhow::Result;
 use rashomon_clients::{RunClient, is_invalid};
 use rashomon_core::list_nodes;
 use rashomon_history::{Call, Key, MicroOp, Outcome, ProcessId, ReadValue, Returned, Value, shortened};
-use rashomon_workloads::Interface;
+use rashomon_workloads::{Interface, Role};
 use tokio::time::{Instant, sleep};
 
 use super::final_reads::is_quiet;
@@ -21,6 +21,8 @@ const BROKEN_DEADLINE: Duration = Duration::from_secs(3);
 const RETURN_DEADLINE: Duration = Duration::from_secs(10);
 /// How long a node with a damaged file may take to recover, in addition to twice its first start.
 const DAMAGED_DEADLINE: Duration = Duration::from_secs(10);
+/// A generator of the user may have no more writes.
+const MAX_READS_BEFORE_WRITE: usize = 20;
 const MAX_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// The number of the first lock that is acquired as a write. The workload never gets that far.
 const FIRST_LOCK: u64 = 1_000_000_000;
@@ -230,6 +232,9 @@ impl<'a> Recovery<'a> {
             return Ok(self.acquire(probe, key_prefix).await);
         }
         let workload = &self.run.workload;
+        if !workload.generate(|generator| generator.can_skip_calls())? {
+            return self.continue_until_write(probe).await;
+        }
         let mut call = workload.next_write()?.unwrap_or_else(|| self.run.plan.probe());
         if let Call::Write { key, .. } = &mut call {
             *key = self.register.get_or_insert_with(|| key.clone()).clone();
@@ -248,6 +253,24 @@ impl<'a> Recovery<'a> {
             }
         }
         Ok(response)
+    }
+
+    /// Sends the calls of client 0 until one of them is a write, or does not succeed. The final reads show whether it was lost.
+    async fn continue_until_write(&mut self, probe: &mut Probe) -> Result<Response> {
+        let workload = &self.run.workload;
+        for _ in 0..MAX_READS_BEFORE_WRITE {
+            let call = workload.generate(|generator| generator.next_call(0, Role::Writer))?;
+            let outcome = workload.operation(&mut probe.process, &mut probe.client, &call, probe.timeout, false).await?;
+            workload.generate(|generator| generator.observe(0, &call, &outcome))?;
+            if Response::of(&outcome) != Response::Success {
+                return Ok(Response::of(&outcome));
+            }
+            if call.is_write() {
+                break;
+            }
+        }
+        self.is_returned = true;
+        Ok(Response::Success)
     }
 
     /// Acquires a lock that is not in the history. The locks of the workload may be held by clients that have ended.

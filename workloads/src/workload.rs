@@ -97,6 +97,11 @@ pub trait Generator: Send {
     /// Uses at most this many keys at a time, if the workload allows it. Must be called before the first call.
     fn limit_keys(&mut self, _max: usize) {}
 
+    /// Whether calls may be dropped without being sent, to find a write. Otherwise it observes the outcome of each one.
+    fn can_skip_calls(&self) -> bool {
+        true
+    }
+
     /// Why the generator does not work any more. Then its last call must not be sent, and the run is `unknown`.
     fn error(&self) -> Option<String> {
         None

@@ -112,6 +112,10 @@ impl Generator for ProgramGenerator {
         reads.unwrap_or_default()
     }
 
+    fn can_skip_calls(&self) -> bool {
+        false
+    }
+
     fn error(&self) -> Option<String> {
         self.session.borrow().as_ref().err().map(ToString::to_string)
     }

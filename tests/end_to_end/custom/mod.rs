@@ -66,6 +66,10 @@ fn a_generator_sees_outcomes() {
     assert!(texts(&verdict["guards"], "name").contains(&"a replacement succeeded".into()));
     let is_chained = |line: &str| line.contains(r#"{"from":{"id":"d"#) && line.contains(r#""status":200"#);
     assert!(run.history().lines().any(is_chained));
+    // The recovery needs a write, and this generator only writes after it has seen a read.
+    let history = run.history();
+    let mut before_final_reads = history.lines().rev().skip_while(|line| line.contains(r#""final":true"#));
+    assert!(before_final_reads.next().unwrap().contains(r#""f":"replace""#));
 }
 
 #[test]
