@@ -20,7 +20,7 @@ use service::{Definition, Project};
 use variables::Variables;
 use yaml::Document;
 
-/// A service with one of these in its name, and without ports, is expected to exit.
+/// A service without ports is expected to exit if a word of its name begins with one of these.
 const JOB_WORDS: [&str; 5] = ["init", "migrat", "setup", "seed", "bootstrap"];
 
 /// What `[services.NAME]` changes about a service of the compose file.
@@ -246,13 +246,12 @@ impl Description {
         let ComposeFile { project, definitions, ignored_keys, mut notices, .. } = file;
         let all_options = take(&mut self.services);
         let options = |own: &Definition| all_options.get(&own.service.name).cloned().unwrap_or_default();
+        let is_job_word = |word: &str| JOB_WORDS.iter().any(|start| word.starts_with(start));
         let is_job = |own: &Definition| {
             let Service { name, .. } = &own.service;
             let is_awaited =
                 definitions.iter().any(|other| other.service.depends_on.get(name) == Some(&Condition::Completed));
-            options(own)
-                .once
-                .unwrap_or(is_awaited || own.ports.is_empty() && JOB_WORDS.iter().any(|word| name.contains(word)))
+            options(own).once.unwrap_or(is_awaited || own.ports.is_empty() && name.split(['-', '_']).any(is_job_word))
         };
         let servers: Vec<&Definition> = definitions.iter().filter(|own| !is_job(own)).collect();
         self.roles = servers.iter().map(|own| self.role_for(own, &servers, options(own))).collect();
