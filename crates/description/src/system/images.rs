@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use rashomon_plan::{Plan, SystemError};
+use rashomon_plan::{Plan, SystemError, is_version};
 
 use super::DescribedSystem;
 use crate::description::is_host_path;
 use crate::install::Image;
 use crate::template::{NodeValues, Template};
-use crate::{InstallError, Installer, Progress};
+use crate::{Description, InstallError, Installer, Progress};
 
 /// The images that were last found, by their path or name. They are found before a run: the sandbox can't reach their sources.
 static FOUND: Mutex<BTreeMap<String, Arc<Image>>> = Mutex::new(BTreeMap::new());
@@ -26,7 +26,8 @@ impl DescribedSystem {
         installer: &Installer,
         report: &mut dyn FnMut(Progress<'_>),
     ) -> Result<BTreeMap<String, Result<String, InstallError>>, SystemError> {
-        let names = self.image_names(self.description.nodes, self.description.default_settings()?.as_map())?;
+        let names =
+            image_names(&self.description, self.description.nodes, self.description.default_settings()?.as_map())?;
         let install = |name: String| {
             let image = installer.image(&self.locate(&name), true, report);
             (name, image.map(|image| image.digest.to_string()))
@@ -34,13 +35,17 @@ impl DescribedSystem {
         Ok(names.into_iter().map(install).collect())
     }
 
-    /// Finds and unpacks the images of a run, and warns if the plan was made with others.
+    /// Finds and unpacks the images of a run, also those that it upgrades to, and warns if the plan was made with others.
     pub(super) fn find_images(&self, plan: &Plan) -> Result<(), SystemError> {
         if plan.hosts.is_some() || !self.description.has_images() || self.digests.get().is_some() {
             return Ok(());
         }
-        let mut digests = BTreeMap::new();
-        for name in self.image_names(self.servers(plan), plan.settings.as_map())? {
+        let names = |description| image_names(description, self.servers(plan), plan.settings.as_map());
+        let (mut upgraded, mut digests) = (self.description.clone(), BTreeMap::new());
+        if let Some(version) = plan.faults.upgrade_to.as_deref().filter(|target| is_version(target)) {
+            upgraded.install.select(version);
+        }
+        for name in &names(&self.description)? | &names(&upgraded)? {
             let source = self.locate(&name);
             let image =
                 Installer::new()?.image(&source, false, &mut |_| {}).map_err(|error| self.not_installed(&error))?;
@@ -66,21 +71,25 @@ impl DescribedSystem {
         })?)
     }
 
-    fn image_names(&self, servers: u16, settings: &BTreeMap<String, String>) -> Result<BTreeSet<String>, SystemError> {
-        let (nodes, mut names) = (NodeValues::examples(servers), BTreeSet::new());
-        for node in &nodes {
-            let template = Template::new(&self.description, settings, &nodes, node, Path::new("/"));
-            names.extend(template.containers()?.into_iter().map(|container| container.image));
-        }
-        Ok(names)
-    }
-
     /// Makes a path absolute, and leaves a name as it is.
     pub(super) fn locate(&self, text: &str) -> String {
         let folder = self.description.folder().filter(|_| is_host_path(text));
         folder.map_or_else(
             || text.into(),
-            |folder| folder.join(text).components().collect::<std::path::PathBuf>().display().to_string(),
+            |folder| folder.join(text).components().collect::<PathBuf>().display().to_string(),
         )
     }
+}
+
+fn image_names(
+    description: &Description,
+    servers: u16,
+    settings: &BTreeMap<String, String>,
+) -> Result<BTreeSet<String>, SystemError> {
+    let (nodes, mut names) = (NodeValues::examples(servers), BTreeSet::new());
+    for node in &nodes {
+        let template = Template::new(description, settings, &nodes, node, Path::new("/"));
+        names.extend(template.containers()?.into_iter().map(|container| container.image));
+    }
+    Ok(names)
 }

@@ -366,7 +366,6 @@ impl Installation for DescribedSystem {
     }
 
     fn find_programs(&self, plan: &Plan) -> Result<(), SystemError> {
-        self.find_images(plan)?;
         self.installed(plan).map(drop)
     }
 
