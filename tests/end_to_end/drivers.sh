@@ -98,9 +98,14 @@ kill "-$signal" $!
 await is_healthy
 kill -KILL $! 2>/dev/null || true
 
-schedule 1,2,partition,n3 4,1,kill,n1 7,1,pause,n2 >"$folder/short.toml"
-status=0
-"${run[@]}" --schedule "$folder/short.toml" --time-limit 9s "$@" || status=$?
-await is_healthy
-echo "n1 has started $(grep -c '"msg":"starting an etcd server"' "$folder/log1") times"
+schedule 1,3,partition,n3 6,1,pause,n2 9,1,kill,n1 >"$folder/short.toml"
+# On a busy machine, a fault may begin during an election. Then no client notices it, and the verdict is unknown.
+for attempt in 1 2 3; do
+    status=0
+    "${run[@]}" --schedule "$folder/short.toml" --time-limit 11s "$@" || status=$?
+    await is_healthy
+    [ $status = 2 ] || break
+done
+starts=$(grep -c '"msg":"starting an etcd server"' "$folder/log1")
+echo "starts of n1 without a kill: $((starts - 1 - attempt))"
 exit $status

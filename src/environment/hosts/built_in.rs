@@ -120,8 +120,7 @@ impl BuiltInDriver {
             Ok((node, response.with_context(|| format!("{node} ({})", target.name))?))
         };
         thread::scope(|scope| {
-            let threads =
-                Vec::from_iter(nodes.into_iter().map(|node| *node).map(|node| scope.spawn(move || send(node))));
+            let threads = Vec::from_iter(nodes.into_iter().copied().map(|node| scope.spawn(move || send(node))));
             threads.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
         })
     }
