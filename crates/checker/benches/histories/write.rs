@@ -86,6 +86,7 @@ pub(crate) fn write_transactions(path: &Path, history: &[(Transaction, Vec<Micro
 
 fn encoded(micro_op: &MicroOp, came_back: bool) -> Json {
     match micro_op {
+        MicroOp::ReadRange { .. } => unreachable!("no ranges are generated"),
         MicroOp::Read { key, observed: Some(ReadValue::Value(value)) } if came_back => json!(["r", key, value]),
         MicroOp::Read { key, observed: Some(ReadValue::List(values)) } if came_back => json!(["r", key, values]),
         MicroOp::Read { key, .. } => json!(["r", key, null]),

@@ -122,6 +122,7 @@ impl Generator {
                 });
             } else {
                 let is_key = |micro_op: &MicroOp| match micro_op {
+                    MicroOp::ReadRange { .. } => unreachable!("no ranges are generated"),
                     MicroOp::Read { key, .. } | MicroOp::Append { key, .. } | MicroOp::Write { key, .. } => {
                         *key == name
                     }

@@ -122,7 +122,7 @@ pub struct Statuses {
 )]
 enum RequestForm {
     Short(String),
-    Long(RequestTable),
+    Long(Box<RequestTable>),
 }
 
 #[derive(Deserialize)]
@@ -149,7 +149,8 @@ impl From<RequestForm> for Request {
                 entry: None,
                 status: Statuses::default(),
             },
-            RequestForm::Long(RequestTable { request, headers, body, value, entry, status }) => {
+            RequestForm::Long(table) => {
+                let RequestTable { request, headers, body, value, entry, status } = *table;
                 Self { request, headers, body, value, entry, status }
             }
         }
