@@ -37,7 +37,7 @@ fn balances(outcome: Outcome) -> Vec<i64> {
     let Outcome::Ok(Returned::Map(entries)) = outcome else { panic!("{outcome:?}") };
     let balance = |(_, value): (Key, Value)| match value {
         Value::Int(balance) => balance,
-        Value::Nil | Value::Text(_) => panic!("{value}"),
+        Value::Nil | Value::Text(_) | Value::Json(_) => panic!("{value}"),
     };
     entries.into_iter().map(balance).collect()
 }
