@@ -87,7 +87,7 @@ impl<'a> Invariants<'a> {
                 }
                 Some(_) if held == tried => Ok(format!("It held in {held} checks during the run, and at the end.")),
                 Some(_) => Ok(format!(
-                    "It held in {held} checks during the run, and at the end; {} had no result.",
+                    "It held in {held} checks during the run, and at the end; {} had no result, the last one: {last_error}",
                     tried - held
                 )),
             };

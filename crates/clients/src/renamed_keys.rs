@@ -37,7 +37,16 @@ impl Client for RenamedKeys {
                 *key = Key::from(format!("{}{}{}", self.prefix, key.as_str(), self.suffix));
             }
             let mut outcome = self.client.call(&renamed, until).await;
-            if let Outcome::Ok(returned) = &mut outcome {
+            if let (Call::Custom(_), Outcome::Ok(returned)) = (call, &mut outcome) {
+                // The result of a custom call may contain its key anywhere.
+                let result = returned.json_fields()["result"].to_string();
+                if !self.suffix.is_empty()
+                    && result.contains(&self.suffix)
+                    && let Ok(own) = result.replace(&self.suffix, "").parse()
+                {
+                    *returned = Returned::from_json(own);
+                }
+            } else if let Outcome::Ok(returned) = &mut outcome {
                 for key in keys_of_returned(returned) {
                     if let Some(own) =
                         key.as_str().strip_prefix(&self.prefix).and_then(|key| key.strip_suffix(&self.suffix))
@@ -106,6 +115,7 @@ mod tests {
             self.0.lock().unwrap().push(call.clone());
             let returned = match call {
                 Call::Txn { ops } => Returned::Txn(ops.clone()),
+                Call::Custom(call) => Returned::List(vec![format!("{}/a", call.key).into()]),
                 _ => Returned::Done,
             };
             Box::pin(std::future::ready(Outcome::Ok(returned)))
@@ -129,6 +139,8 @@ mod tests {
         assert_eq!(outcome, Outcome::Ok(Returned::Txn(ops)));
         client.call(&Call::Read { key: "r1".into() }, Instant::now()).await;
         client.call(&Call::Read { key: "".into() }, Instant::now()).await;
+        let listed = client.call(&Call::custom_read("list", "k1", []), Instant::now()).await;
+        assert_eq!(listed, Outcome::Ok(Returned::List(vec!["k1/a".into()])));
         let sent = sent.lock().unwrap();
         let keys = |call: &Call| call.keys().iter().map(ToString::to_string).collect::<Vec<_>>();
         assert_eq!(keys(&sent[0]), ["l1@run-7", "l2@run-7"]);

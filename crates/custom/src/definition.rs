@@ -160,6 +160,13 @@ impl WorkloadDefinition {
                 "keys and operations_per_key must be at least 1; for a single object, write keys = [\"\"]".into()
             );
         }
+        let is_key = |key: &String| key.starts_with(char::is_alphanumeric) && !key.contains(['?', '#', '%']);
+        if matches!(&self.keys, Some(Keys::Named(names)) if names != &[""] && !names.iter().all(is_key)) {
+            return Err(
+                "a key must begin with a letter or a digit, and have no ?, # and %; only a single key may be empty"
+                    .into(),
+            );
+        }
         for (name, operation) in &self.operations {
             self.check_operation(name, operation).map_err(|problem| format!("the operation {name:?} {problem}"))?;
         }

@@ -8,13 +8,15 @@ use serde_json::{Value as Json, json};
 
 use crate::program::{Launcher, Program, ProgramError};
 
-/// A program that returns the violations of an invariant. It starts with the first check, and again after it has failed.
+/// A program that returns the violations of an invariant. It starts with the first check, and again after a timeout.
 pub struct InvariantProgram {
     name: String,
     argv: Vec<String>,
     launcher: Launcher,
     timeout: Duration,
     running: Option<Program>,
+    /// The first mistake of the program. No check succeeds after it, so the last one reports it.
+    broken: Option<ProgramError>,
 }
 
 #[derive(Deserialize)]
@@ -33,7 +35,7 @@ impl InvariantProgram {
     /// `timeout` is the time limit of one check.
     #[must_use]
     pub fn new(name: &str, argv: &[String], launcher: Launcher, timeout: Duration) -> Self {
-        Self { name: name.into(), argv: argv.into(), launcher, timeout, running: None }
+        Self { name: name.into(), argv: argv.into(), launcher, timeout, running: None, broken: None }
     }
 
     /// Blocks until the program has returned one sentence for each violation. `history` is the path of the history so far.
@@ -48,13 +50,15 @@ impl InvariantProgram {
     }
 
     fn request(&mut self, line: &str) -> Result<Vec<String>, ProgramError> {
+        self.broken.clone().map_or(Ok(()), Err)?;
         let start = || Ok(Program::start("program", &self.argv, &self.launcher)?.with_timeout(self.timeout));
         let mut program = self.running.take().map_or_else(start, Ok)?;
         let text = |violation: Json| violation.as_str().map_or_else(|| violation.to_string(), Into::into);
-        let violations = match program.request(line)? {
-            Response::Ok { result } => Ok(result.into_iter().map(text).collect()),
-            Response::Info { error } => Err(program.error(format!("returned the error {error:?}"))),
-        };
+        let violations =
+            match program.request(line).inspect_err(|error| self.broken = (!error.is_late).then(|| error.clone()))? {
+                Response::Ok { result } => Ok(result.into_iter().map(text).collect()),
+                Response::Info { error } => Err(program.error(format!("returned the error {error:?}"))),
+            };
         self.running = Some(program);
         violations
     }

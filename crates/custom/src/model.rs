@@ -10,11 +10,14 @@ use rashomon_checker::models::HistoryModel;
 use rashomon_checker::{Model, ObjectKey, Options, Verdict, Witness};
 use rashomon_history::{Call, Operation, Outcome, Returned};
 
-use crate::program::{Launcher, Program, ProgramError};
+use crate::program::{Launcher, Program, ProgramError, quoted};
 use crate::steps::{Step, Steps, TextId};
 
 /// Repeating the steps may take this fraction of the time budget in addition: 1/3.
 const REPEAT_FRACTION: u32 = 3;
+/// A model that has rejected nothing gets this many operations in this many states.
+const SAMPLED_OPERATIONS: usize = 500;
+const SAMPLED_STATES: usize = 20;
 /// What would help if a budget runs out.
 const HELP: [&str; 4] = [
     "fewer operations on each key (operations_per_key)",
@@ -23,7 +26,7 @@ const HELP: [&str; 4] = [
     "`rashomon check` with a larger --time-budget",
 ];
 
-/// Checks a history against the model program `argv`, key by key. If a call has no key, the whole history is one object.
+/// Checks a history against the model program `argv`, key by key.
 ///
 /// # Errors
 /// [`ModelError::Program`] if the program fails, is not deterministic or rejects nothing: then the verdict is `unknown`.
@@ -39,7 +42,7 @@ pub fn check_with_program(
     let model = ProgramModel {
         steps: Mutex::new(Steps::new(start()?, options.memory_budget_bytes.unwrap_or(usize::MAX))?),
         error: OnceLock::new(),
-        has_keys: operations.iter().all(|operation| operation.call.key().is_some_and(|key| !key.as_str().is_empty())),
+        has_keys: has_keys(operations)?,
         reads_are_pure: true,
         has_impure_read: AtomicBool::new(false),
     };
@@ -56,7 +59,7 @@ pub fn check_with_program(
     if let ModelReport::Linearizability(report) | ModelReport::Sequential(report) = &mut checked.result {
         match &mut report.verdict {
             Verdict::Valid { .. } => {}
-            Verdict::Invalid(witness) => model.check_unknown_outcomes(witness, operations)?,
+            Verdict::Invalid(witness) => model.look_for_mistakes(witness, operations)?,
             Verdict::Unknown { help, .. } => *help = HELP.map(Into::into).into(),
         }
     }
@@ -65,8 +68,8 @@ pub fn check_with_program(
     }
     if accepts_everything {
         return Err(ModelError::Program(format!(
-            "the model `{}` accepts these operations in any order, so it shows nothing: it must return no state for a wrong \
-             result, and some results must depend on other operations",
+            "the model `{}` has accepted every result in every state, so the check shows nothing: either no result \
+             depended on a successful write, or the model does not reject wrong results",
             argv.join(" ")
         )));
     }
@@ -100,8 +103,12 @@ impl ProgramModel {
         self.steps().step(state, call, returned).map_err(|error| self.error.set(error)).ok()
     }
 
-    /// The most common mistake in a model is that an operation with an unknown outcome can't take effect.
-    fn check_unknown_outcomes(&self, witness: &mut Witness, operations: &[Operation]) -> Result<(), ProgramError> {
+    /// The common mistakes of models: a read loses the state, or an operation with an unknown outcome can't take effect.
+    fn look_for_mistakes(&self, witness: &mut Witness, operations: &[Operation]) -> Result<(), ProgramError> {
+        if !self.reads_are_pure && !self.steps().has_choice() {
+            witness.explanation += " If the system is correct, check the model: in it, a read changes the state. It must return the \
+                                    state that it gets, and only operations that change nothing may be marked as reads.";
+        }
         let objects =
             BTreeSet::from_iter(witness.operations.iter().map(|it| self.object(&operations[it.position].call)));
         let unknown = operations.iter().filter(|it| matches!(it.outcome, Outcome::Info(_))).map(|it| &it.call);
@@ -117,16 +124,37 @@ impl ProgramModel {
         Ok(())
     }
 
-    /// Whether the model rejects any result: in the search, or if the operations are applied in the reverse order.
+    /// Whether the model rejects any result: in the search, or in another of the states that it has reached.
     fn can_reject(&self, operations: &[Operation]) -> bool {
-        let mut succeeded = operations.iter().filter(|operation| matches!(operation.outcome, Outcome::Ok(_))).rev();
-        let step = |state, operation: &Operation| {
-            let Outcome::Ok(returned) = &operation.outcome else { return Some(state) };
-            self.step(&state, &operation.call, Some(returned))
+        if self.steps().has_rejection() {
+            return true;
+        }
+        let states = self.steps().reached();
+        let states =
+            Vec::from_iter(states.iter().step_by(states.len().div_ceil(SAMPLED_STATES).max(1)).chain(states.last()));
+        let is_rejected = |operation: &Operation| match &operation.outcome {
+            Outcome::Ok(returned) => {
+                states.iter().any(|state| self.step(&vec![**state], &operation.call, Some(returned)).is_none())
+            }
+            Outcome::Fail(_) | Outcome::Info(_) => false,
         };
-        let has_rejection = self.steps().has_rejection();
-        // Twice, for a model of unique results.
-        has_rejection || succeeded.clone().chain(&mut succeeded).try_fold(self.init(), step).is_none()
+        operations.iter().step_by(operations.len().div_ceil(SAMPLED_OPERATIONS).max(1)).any(is_rejected)
+    }
+}
+
+/// Whether the history consists of independent objects. Built-in calls without a key, such as transactions, may use all of them.
+fn has_keys(operations: &[Operation]) -> Result<bool, ModelError> {
+    let has_key = |operation: &Operation| operation.call.key().is_some_and(|key| !key.as_str().is_empty());
+    let Some(without) = operations.iter().find(|operation| !has_key(operation)) else { return Ok(true) };
+    match operations.iter().find(|operation| has_key(operation)) {
+        Some(with) if operations.iter().all(|operation| matches!(operation.call, Call::Custom(_))) => {
+            Err(ModelError::Program(format!(
+                "`{}` has no key, but `{}` has one: give each operation the key of its object, or all the same key",
+                quoted(&without.call.to_string()),
+                quoted(&with.call.to_string())
+            )))
+        }
+        _ => Ok(false),
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use rashomon_command::{Guard, masked};
-use rashomon_history::shortened;
+use rashomon_history::{check_numbers, shortened};
 use serde::de::DeserializeOwned;
 
 /// The time limit for one response.
@@ -19,8 +19,9 @@ const START_TIME: Duration = Duration::from_secs(20);
 /// How long a program that closed its output may take to exit.
 const EXIT_DEADLINE: Duration = Duration::from_secs(1);
 const MAX_LINE_BYTES: usize = 16 << 20;
-/// How much of the end of standard error an error shows.
-const STDERR_BYTES: usize = 800;
+/// How much of the end of standard error is kept, and how much an error shows.
+const STDERR_BYTES: usize = 16 << 10;
+const STDERR_CHARS: usize = 800;
 /// How much of a request or a response an error shows.
 const QUOTED_CHARS: usize = 300;
 
@@ -35,6 +36,8 @@ pub(crate) struct ProgramError {
     problem: String,
     request: String,
     stderr: String,
+    /// Whether it had not responded in time.
+    pub(crate) is_late: bool,
 }
 
 /// It is killed when this is dropped, together with everything that it started.
@@ -63,6 +66,7 @@ impl Program {
             problem: format!("can't be started: {error}"),
             request: String::new(),
             stderr: String::new(),
+            is_late: false,
         })
     }
 
@@ -90,11 +94,16 @@ impl Program {
     /// Sends a line of JSON, and parses the response.
     pub(crate) fn request<T: DeserializeOwned>(&mut self, request: &str) -> Result<T, ProgramError> {
         self.last_request = format!("{request}\n");
-        let output = self.exchange().map_err(|problem| self.error(problem))?;
+        let until = Instant::now() + self.deadline;
+        let output = self
+            .exchange(until)
+            .map_err(|problem| ProgramError { is_late: Instant::now() >= until, ..self.error(problem) })?;
         self.deadline = self.timeout;
-        serde_json::from_slice(&output).map_err(|error| {
-            let output = shortened(String::from_utf8_lossy(&output).trim_end(), QUOTED_CHARS);
-            self.error(format!("printed `{output}`, which is not one valid response ({error})"))
+        let parsed =
+            check_numbers(&output).and_then(|()| serde_json::from_slice(&output).map_err(|error| error.to_string()));
+        parsed.map_err(|error| {
+            let output = quoted(&String::from_utf8_lossy(&output));
+            self.error(format!("printed `{output}`, which is not one valid response ({})", quoted(&error)))
         })
     }
 
@@ -103,18 +112,24 @@ impl Program {
         // A pipe holds 64 KiB.
         (0..8).for_each(|_| self.read_stderr());
         let stderr = masked(String::from_utf8_lossy(&self.stderr_end).trim()).into_owned();
-        let stderr: String = stderr.lines().map(|line| format!("\n  | {line}")).collect();
+        let end: String = stderr.chars().skip(stderr.chars().count().saturating_sub(STDERR_CHARS)).collect();
+        let stderr: String = end.lines().map(|line| format!("\n  | {line}")).collect();
         ProgramError {
             program: self.name.clone(),
             problem,
-            request: format!("; the request was {}", shortened(self.last_request.trim_end(), QUOTED_CHARS)),
+            is_late: false,
+            request: format!("; the request was {}", quoted(&self.last_request)),
             stderr: if stderr.is_empty() { stderr } else { format!("; its standard error ends with:{stderr}") },
         }
     }
 
     /// Returns everything that the program has printed once that contains a line break.
-    fn exchange(&mut self) -> Result<Vec<u8>, String> {
-        let (until, mut sent, mut output) = (Instant::now() + self.deadline, 0, Vec::new());
+    fn exchange(&mut self, until: Instant) -> Result<Vec<u8>, String> {
+        let (mut sent, mut output) = (0, Vec::new());
+        let mut buffer = [0; 8192];
+        if let Ok(bytes @ 1..) = self.stdout.read(&mut buffer) {
+            return Err(format!("printed `{}` without a request", quoted(&String::from_utf8_lossy(&buffer[..bytes]))));
+        }
         loop {
             if sent < self.last_request.len() {
                 match self.stdin.write(&self.last_request.as_bytes()[sent..]) {
@@ -128,7 +143,6 @@ impl Program {
             if has_errors {
                 self.read_stderr();
             }
-            let mut buffer = [0; 8192];
             match self.stdout.read(&mut buffer) {
                 Err(error) if is_temporary(&error) => {}
                 Ok(0) | Err(_) if output.is_empty() => return Err(self.describe_exit()),
@@ -180,6 +194,11 @@ impl Program {
         }
         "closed its output without a response".into()
     }
+}
+
+/// The beginning of a text. Secrets are masked first: a part of one would not be recognized.
+pub(crate) fn quoted(text: &str) -> String {
+    shortened(masked(text.trim_end()), QUOTED_CHARS)
 }
 
 fn is_temporary(error: &io::Error) -> bool {

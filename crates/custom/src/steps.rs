@@ -1,19 +1,18 @@
 //! The steps of a model program: each one is requested once, and later again to see that the model is deterministic.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Instant;
 
-use rashomon_history::{Call, Returned, shortened};
+use rashomon_history::{Call, Returned};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
 
-use crate::program::{Program, ProgramError};
+use crate::program::{Program, ProgramError, quoted};
 
 const INIT: &str = r#"{"type":"init"}"#;
 /// The memory of one entry of the cache, without its texts.
 const STEP_BYTES: usize = 150;
-const MAX_TEXT_CHARS: usize = 400;
 /// How many steps of an operation are tried with an unknown outcome.
 const UNKNOWN_SAMPLES: usize = 50;
 
@@ -131,12 +130,12 @@ impl Steps {
         changes.sort_unstable();
         let as_unknown = |(state, operation): (TextId, TextId)| {
             let mut fields: Map<String, Json> = serde_json::from_str(&self.texts[operation.0]).ok()?;
-            let is_known = fields["f"] == f && fields["outcome"] == "ok";
+            let is_selected = fields["f"] == f;
             fields.extend(unknown_outcome());
-            is_known.then_some((state, fields))
+            is_selected.then_some((state, fields))
         };
         let samples = Vec::from_iter(changes.into_iter().filter_map(as_unknown).take(UNKNOWN_SAMPLES));
-        let mut ignores = !samples.is_empty();
+        let mut ignores = true;
         for (state, fields) in samples {
             let key = (state, self.intern(fields.into()));
             let next = self.request(&self.line(key))?.states;
@@ -150,12 +149,22 @@ impl Steps {
         Ok(ignores)
     }
 
+    /// All states so far.
+    pub(crate) fn reached(&self) -> BTreeSet<TextId> {
+        self.cache.values().flat_map(|step| &step.states).chain(&self.initial).copied().collect()
+    }
+
+    /// Whether some step has had several possible results.
+    pub(crate) fn has_choice(&self) -> bool {
+        self.initial.len() > 1 || self.cache.values().any(|step| step.states.len() > 1)
+    }
+
     pub(crate) fn has_rejection(&self) -> bool {
         self.cache.values().any(|step| step.states.is_empty())
     }
 
     pub(crate) fn describe(&self, states: &[TextId], separator: &str) -> String {
-        shortened(Vec::from_iter(states.iter().map(|state| &*self.texts[state.0])).join(separator), MAX_TEXT_CHARS)
+        quoted(&Vec::from_iter(states.iter().map(|state| &*self.texts[state.0])).join(separator))
     }
 
     fn line(&self, (state, operation): (TextId, TextId)) -> String {
@@ -169,7 +178,7 @@ impl Steps {
         let mut states: Vec<TextId> = states.into_iter().map(|state| self.intern(state)).collect();
         states.sort_unstable();
         states.dedup();
-        Ok(Step { states, rejection: error.map(|error| shortened(error, MAX_TEXT_CHARS)) })
+        Ok(Step { states, rejection: error.map(|error| quoted(&error)) })
     }
 
     fn intern(&mut self, mut json: Json) -> TextId {

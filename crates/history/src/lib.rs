@@ -43,4 +43,4 @@ pub use read::{
 };
 pub use recorder::Recorder;
 pub use recording::{OpenOperation, Recording};
-pub use value::{Text, Value};
+pub use value::{Text, Value, check_numbers};

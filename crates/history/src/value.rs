@@ -153,6 +153,14 @@ impl<'de> Deserialize<'de> for Value {
     }
 }
 
+/// Rejects JSON that would change when it is read.
+///
+/// # Errors
+/// It has a whole number of more than 64 bits.
+pub fn check_numbers(json: &[u8]) -> Result<(), String> {
+    long_number(json).map_or(Ok(()), |number| Err(format!("{number} has more than 64 bits: write it as a string")))
+}
+
 /// The first whole number outside of strings that does not fit 64 bits. A JSON reader rounds it, and then different numbers are
 /// equal.
 pub(crate) fn long_number(json: &[u8]) -> Option<&str> {

@@ -16,6 +16,9 @@ pub trait Rules {
     /// Why one of them can't be created.
     fn invariants(&self, plan: &Plan, config: &ClientConfig) -> Result<Vec<Invariant>, SystemError>;
 
+    /// Whether the plan has invariants of any kind.
+    fn has_invariants(&self, plan: &Plan) -> bool;
+
     /// The results of the invariants that only need the history.
     fn check_operations(&self, plan: &Plan, operations: &[Operation]) -> Vec<CheckResult>;
 

@@ -78,6 +78,8 @@ impl CheckArgs {
         if let Some(plan) = plan.as_ref().filter(|plan| plan.workload.runs_programs()) {
             confirm_plan(plan, self.allow_commands)?;
         }
+        let has_invariants =
+            plan.iter().any(|plan| plan.system.abilities().rules.is_some_and(|rules| rules.has_invariants(plan)));
         let check = match self.most_severe(plan, &history) {
             Ok(check) => check,
             // This is not an error of the file: the user did not choose a model.
@@ -88,7 +90,11 @@ impl CheckArgs {
             let page = page(&name, &history, operations, &check, self.ttl);
             write_page(path, &page, "check", self.force).map_err(Failure::Input)?;
         }
-        Ok(FileResult::new(&name, &history, &check, &self.parameters()))
+        let mut result = FileResult::new(&name, &history, &check, &self.parameters());
+        result.notes.extend(
+            has_invariants.then(|| "the invariants of the run were not checked again: see its verdict.json".into()),
+        );
+        Ok(result)
     }
 
     /// The check result for the model. If the plan beside the history has several checks, returns the worst result.

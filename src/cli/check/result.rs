@@ -44,7 +44,7 @@ pub(super) struct FileResult {
     /// Options that were given but have no effect on the model.
     ignored_options: Vec<&'static str>,
     /// How the file was interpreted, and what was left out.
-    notes: Vec<String>,
+    pub(super) notes: Vec<String>,
     /// Whether the events have times. If not, their positions are used as times.
     has_times: bool,
     /// Bytes of an incomplete last line, which was left out.

@@ -93,9 +93,9 @@ fn a_run_is_unknown_if_a_rule_was_not_checked() {
     }
     let project = Project::new(&[
         ("pass  # in the model", "stored['oops']"),
-        ("pass  # in the invariant", "yield from checkpoint.oops"),
+        ("pass  # in the invariant", "checkpoint.is_final or checkpoint.oops"),
         ("result.size > 0", "result.oops > 0"),
-        ("result.status == 200", "result.status == 418"),
+        ("result_of = \"get\"", "result_of = \"get/oops\""),
     ]);
     let run = project.run("");
     run.expect_verdict("unknown", 2);
@@ -107,7 +107,11 @@ fn a_run_is_unknown_if_a_rule_was_not_checked() {
         let check = run.checker(check);
         assert!(check["verdict"] == "unknown" && check["reason"].as_str().unwrap().contains(reason), "{check}");
     }
-    assert!(run.verdict()["reason"].as_str().unwrap().contains("a replacement succeeded (0 of "), "{}", run.output);
+    let reason = run.verdict()["reason"].to_string();
+    assert!(
+        reason.contains("a replacement succeeded (0 of ") && reason.contains("was sent (never replace"),
+        "{reason}"
+    );
 }
 
 #[test]

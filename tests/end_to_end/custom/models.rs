@@ -94,8 +94,18 @@ fn a_model_that_mishandles_unknown_outcomes_is_noticed() {
 }
 
 #[test]
+fn values_reach_the_model_unchanged() {
+    let sum = "if op.f == 'add': return state + op.value\nop.expect(state)\nreturn state";
+    assert_eq!(check(sum, &["add 22.58 null", "add 10.01 null", "get null 32.589999999999996"])["verdict"], "valid");
+    assert_eq!(check(SET_AND_GET, &["set [1] null", "get null [true]"])["verdict"], "invalid");
+    assert_eq!(check(SET_AND_GET, &["set 1 null", "get null 1", "set 1 null"])["verdict"], "valid");
+    let reason = &check(&format!("if state: return 2 ** 70\n{SET_AND_GET}"), &VALID)["reason"];
+    assert!(reason.as_str().unwrap().contains("has more than 64 bits"), "{reason}");
+}
+
+#[test]
 fn a_read_rules_out_possible_states() {
-    let may_ignore = "if op.f == 'set': yield op.value\nelse: op.expect(state)\nyield state";
+    let may_ignore = "if op.f == 'set': yield op.value\nelse: op.expect(state)\nreturn state";
     assert_eq!(check(may_ignore, &["set 1 null", "get null 0", "set 2 null", "get null 2"])["verdict"], "valid");
     assert_eq!(check(may_ignore, &["set 1 null", "get null 0", "get null 1"])["verdict"], "invalid");
 }
@@ -110,7 +120,7 @@ fn a_model_that_fails_gives_unknown_with_the_request_and_its_errors() {
         ("if op.f == 'get': op.expect(state); return random.random()", &["not deterministic"]),
         ("calls += 1\nif calls == 1 and op.f == 'get': return 9", &["is not deterministic", in_step]),
         ("if state == 2: return {3: 'a'}", &["only strings as keys"]),
-        ("return state", &["accepts these operations in any order"]),
+        ("return state", &["has accepted every result in every state"]),
     ];
     std::thread::scope(|scope| {
         for (mistake, texts) in cases {

@@ -51,7 +51,7 @@ class Operation:
 
     def expect(self, result: Any, message: str | None = None) -> None:
         """In a model: rejects the operation if it returned something else. An unknown outcome fits every result."""
-        if self.outcome == "ok" and self.result != result:
+        if self.outcome == "ok" and not _is_equal(self.result, result):
             raise Illegal(message or f"{self.f} returned {json.dumps(self.result)} instead of {json.dumps(result)}")
 
 
@@ -68,7 +68,7 @@ class Checkpoint:
         with open(self._history, encoding="utf-8") as lines:
             events = [json.loads(line) for line in lines if line.endswith("\n")]
         completions = (event for event in events if event["process"] != "nemesis" and event["type"] != "invoke")
-        return [Operation({**event, "outcome": event["type"]}) for event in completions]
+        return [Operation({**event, **_result_of(event), "outcome": event["type"]}) for event in completions]
 
 
 class Generator(Protocol):
@@ -130,11 +130,11 @@ def timeout() -> float:
 
 
 def http(method: str, path: str, body: Any = None, *, ok: Iterable[int] = (200, 201, 204), fail: Iterable[int] = (),
-         headers: dict[str, str] | None = None) -> tuple[int, Any]:  # fmt: skip
+         headers: dict[str, str] | None = None, response_headers: dict[str, str] | None = None) -> tuple[int, Any]:  # fmt: skip
     """Sends one request to the node of this client. Returns the status, and the body as JSON or else as text.
 
     `body` is sent as JSON, unless it is `bytes`. Raises `Fail` if there is no connection or the status is in `fail`. Any other
-    status that is not in `ok` leaves the outcome unknown.
+    status that is not in `ok` leaves the outcome unknown. `response_headers` is filled in, with names in lower case.
     """
     from http.client import HTTPConnection  # Slow to import, and models don't need it.
 
@@ -150,6 +150,8 @@ def http(method: str, path: str, body: Any = None, *, ok: Iterable[int] = (200, 
         text = response.read().decode(errors="replace")
     finally:
         connection.close()
+    if response_headers is not None:
+        response_headers.update((name.lower(), value) for name, value in response.getheaders())
     if response.status in fail or response.status not in ok:
         raise (Fail if response.status in fail else OSError)(f"HTTP {response.status}: {text[:200].strip()}")
     try:
@@ -188,39 +190,70 @@ def _find(table: dict[str, Any], name: str, decorator: str) -> Any:
 _RESULT_FIELDS = {"cas": "swapped", "increment": "current", "contains": "found", "acquire": "token", "send": "offset"}
 
 
+def _result_of(event: dict[str, Any]) -> dict[str, Any]:
+    if "custom" in event or event["type"] != "ok":
+        return {}
+    if event["f"] in ("read", "read-range", "dequeue", "pop", "drain", "generate", "poll"):
+        return {"result": event.get("value"), "value": None}
+    return {"result": event.get("value" if event["f"].endswith("txn") else _RESULT_FIELDS.get(event["f"], "result"))}
+
+
+def _is_equal(actual: Any, expected: Any) -> bool:
+    """Compares as JSON: True is not 1, a tuple is a list, and the key 3 is "3"."""
+    if isinstance(expected, (list, tuple)):
+        return isinstance(actual, list) and len(actual) == len(expected) and all(map(_is_equal, actual, expected))
+    if isinstance(expected, dict):
+        fields = {str(key): value for key, value in expected.items()}
+        return isinstance(actual, dict) and actual.keys() == fields.keys() and all(_is_equal(actual[key], fields[key]) for key in fields)
+    return bool(actual == expected) and isinstance(actual, bool) == isinstance(expected, bool)
+
+
 def _invoke(request: dict[str, Any]) -> dict[str, Any]:
     f, value = request["f"], request.get("value")
     if f not in _operations:
         return {"type": "fail", "error": f'not sent: {sys.argv[0]} has nothing with @rashomon.operation("{f}")'}
     field = "result" if "custom" in request else _RESULT_FIELDS.get(f, "value")
-    return _outcome(field, lambda: _operations[f](Call(f, request.get("key", ""), value)))
+    try:
+        return {"type": "ok", field: _operations[f](Call(f, request.get("key", ""), value))}
+    except Exception as error:
+        return _error(error)
 
 
 def _invariant(request: dict[str, Any]) -> dict[str, Any]:
     name = request["name"]
     check = _find(_invariants, name, f'invariant("{name}")')
-
-    def violations() -> list[Any]:
-        found = check(Checkpoint(request))
-        if isinstance(found, (bool, str)):
-            raise TypeError(f"an invariant yields a sentence for each violation, but it returned {found!r}")
-        return list(found or ())
-
-    return _outcome("result", violations)
-
-
-def _outcome(field: str, run: Callable[[], Any]) -> dict[str, Any]:
+    violations: list[Any] = []
     try:
-        return {"type": "ok", field: run()}
-    except Fail as error:
-        return {"type": "fail", "error": str(error)}
-    except OSError as error:
-        return {"type": "info", "error": str(error) or type(error).__name__}
+        found = check(Checkpoint(request))
+        rest = _drain(found, violations.append) if isinstance(found, GeneratorType) else found
+        if isinstance(rest, (bool, str)):
+            raise TypeError(f"an invariant yields a sentence for each violation, but it returned {rest!r}")
+        violations += rest or ()
     except Exception as error:
-        import traceback
+        # Client libraries have exceptions of their own. Those of Python, such as KeyError, are mistakes in the invariant.
+        if type(error).__module__ == "builtins" and not isinstance(error, OSError):
+            raise
+        if not violations:
+            return _error(error)
+    return {"type": "ok", "result": violations}
 
-        traceback.print_exc()
-        return {"type": "info", "error": f"{type(error).__name__}: {error}"}
+
+def _drain(items: Any, add: Callable[[Any], None]) -> Any:
+    """Adds what a function yields, and returns what it returns."""
+    while True:
+        try:
+            add(next(items))
+        except StopIteration as end:
+            return end.value
+
+
+def _error(error: Exception) -> dict[str, Any]:
+    if isinstance(error, (Fail, OSError)):
+        return {"type": "fail" if isinstance(error, Fail) else "info", "error": str(error) or type(error).__name__}
+    import traceback
+
+    traceback.print_exc()
+    return {"type": "info", "error": f"{type(error).__name__}: {error}"}
 
 
 def _init(_: dict[str, Any]) -> dict[str, Any]:
@@ -231,8 +264,11 @@ def _step(request: dict[str, Any]) -> dict[str, Any]:
     states: list[Any] = []
     try:
         after = _registered["model"][1](request["state"], Operation(request))
-        for state in after if isinstance(after, GeneratorType) else [after]:
-            states.append(_copy(state))
+        if isinstance(after, GeneratorType):
+            after = _drain(after, lambda state: states.append(_copy(state)))
+            if after is None:
+                return {"states": states or sys.exit("the model has neither yielded a state, nor raised rashomon.Illegal")}
+        states.append(_copy(after))
     except Illegal as error:
         return {"states": states, "error": str(error) or None}
     return {"states": states}

@@ -1,6 +1,6 @@
 //! Interprets a response as the outcome of a call.
 
-use rashomon_history::{Call, Outcome, Returned};
+use rashomon_history::{Call, Outcome, Returned, check_numbers};
 use serde_json::{Map, Value as Json, json};
 
 use super::cut_off::PossibleResults;
@@ -55,6 +55,7 @@ impl Response {
                 ))))
             }
             StatusMeaning::Ok if is_custom => {
+                check_numbers(&self.body).map_err(invalid)?;
                 let result = match &request.value {
                     Some(pointer) => self.value(pointer).map_err(invalid)?,
                     None => json!({"status": self.status, "body": self.value("").map_err(invalid)?}),

@@ -1,6 +1,7 @@
 //! Conditions on single operations: `always` of an invariant, and `sometimes` of a guard.
 
 use minijinja::{Expression, Value};
+use rashomon_custom::WorkloadDefinition;
 use rashomon_history::{Operation, Outcome, shortened};
 use rashomon_plan::CheckResult;
 use rashomon_report::{Guard, OperationRecord};
@@ -16,7 +17,7 @@ const METHOD: &str = "a condition on each successful operation";
 /// Finds mistakes before a run.
 pub(super) fn check(condition: &str) -> Result<(), String> {
     let unknown = || {
-        let used = compile_expression(condition)?.undeclared_variables(false);
+        let used = compile(condition)?.undeclared_variables(false);
         Ok::<_, String>(used.into_iter().filter(|name| !VARIABLES.contains(&name.as_str())).min())
     };
     match within_limits(unknown).map_err(|error| error.to_string())? {
@@ -24,6 +25,22 @@ pub(super) fn check(condition: &str) -> Result<(), String> {
         Ok(Some(name)) => Err(format!("{condition:?} uses {name}; there are {}", VARIABLES.join(", "))),
         Err(problem) => Err(format!("{condition:?} is not a condition such as \"result >= 0\": {problem}")),
     }
+}
+
+/// minijinja orders values of any types, so `result >= 0` would be true for an object. Adding 0 to both sides makes that an error.
+fn compile(condition: &str) -> Result<Expression<'static, 'static>, String> {
+    let (mut strict, mut quote, mut chars) = (String::new(), None, condition.chars().peekable());
+    while let Some(c) = chars.next() {
+        match (c, quote) {
+            ('<' | '>', None) => strict += &format!("+ 0 {c}{} 0 +", chars.next_if_eq(&'=').map_or("", |_| "=")),
+            ('\\', Some(_)) => strict.extend([Some(c), chars.next()].into_iter().flatten()),
+            _ => strict.push(c),
+        }
+        if matches!(c, '"' | '\'') && quote.is_none_or(|open| open == c) {
+            quote = quote.xor(Some(c));
+        }
+    }
+    compile_expression(&strict)
 }
 
 fn holds(condition: &Expression<'_, '_>, operation: &Operation) -> Result<bool, String> {
@@ -38,7 +55,10 @@ fn holds(condition: &Expression<'_, '_>, operation: &Operation) -> Result<bool, 
         // `not result` must not be true for a timeout.
         fields.remove("result");
     }
-    let value = condition.eval(Value::from_serialize(&fields)).map_err(|error| error.to_string());
+    let value = condition.eval(Value::from_serialize(&fields)).map_err(|error| {
+        let problem = error.detail().map_or_else(|| error.kind().to_string(), Into::into);
+        problem.replace("tried to use + operator on unsupported types", "<, > and + need numbers, not")
+    });
     let holds = value.and_then(|value| bool::try_from(value).map_err(|_| "it is neither true nor false".into()));
     holds.map_err(|error| format!("it can't be evaluated for `{}`: {error}", describe(operation)))
 }
@@ -54,14 +74,33 @@ impl Description {
 
     pub(crate) fn evaluate_guards(&self, workload: &str, operations: &[Operation]) -> Vec<Guard> {
         let rules = self.guards.iter().filter(|rule| applies(rule.workload.as_ref(), workload));
-        rules.map(|rule| evaluate_guard(rule, operations)).collect()
+        let sent =
+            self.custom_workloads.get(workload).map(|definition| every_operation_was_sent(definition, operations));
+        sent.into_iter().chain(rules.map(|rule| evaluate_guard(rule, operations))).collect()
     }
+}
+
+fn every_operation_was_sent(definition: &WorkloadDefinition, operations: &[Operation]) -> Guard {
+    let wanted = definition
+        .operations
+        .iter()
+        .filter(|(_, operation)| operation.weight != Some(0))
+        .map(|(name, _)| name.as_str());
+    let missing = Vec::from_iter(wanted.filter(|name| operations.iter().all(|operation| operation.call.f() != *name)));
+    let detail = match missing.join(", ") {
+        names if names.is_empty() => names,
+        names if definition.generator.is_empty() => {
+            format!("never {names}: check weight, and the names in value_of and result_of")
+        }
+        names => format!("the generator never returned {names}"),
+    };
+    Guard { name: "every operation was sent".into(), held: missing.is_empty(), detail }
 }
 
 fn check_always(rule: &InvariantRule, operations: &[Operation]) -> Option<CheckResult> {
     let (f, text) = (rule.operation.as_ref()?, rule.always.as_ref()?);
     let selected = operations.iter().filter(|it| it.call.f() == f && matches!(it.outcome, Outcome::Ok(_)));
-    let condition = compile_expression(text).ok()?;
+    let condition = compile(text).ok()?;
     let mut error = selected.clone().next().is_none().then(|| format!("no operation {f:?} succeeded"));
     for operation in selected.clone() {
         match holds(&condition, operation) {
@@ -82,7 +121,7 @@ fn check_always(rule: &InvariantRule, operations: &[Operation]) -> Option<CheckR
 
 fn evaluate_guard(rule: &GuardRule, operations: &[Operation]) -> Guard {
     let selected = operations.iter().filter(|it| rule.operation.as_ref().is_none_or(|f| it.call.f() == f));
-    let condition = compile_expression(&rule.sometimes);
+    let condition = compile(&rule.sometimes);
     let (mut all, mut met, mut error) = (0, 0, None);
     for operation in selected {
         all += 1;
@@ -94,4 +133,30 @@ fn evaluate_guard(rule: &GuardRule, operations: &[Operation]) -> Guard {
     }
     let error = error.filter(|_| met == 0).map_or(String::new(), |error| format!("; {error}"));
     Guard { name: rule.name.clone(), held: met > 0, detail: format!("{met} of {all} operations{error}") }
+}
+
+#[cfg(test)]
+mod tests {
+    use rashomon_history::{Call, ProcessId, Returned};
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_condition_that_does_not_fit_the_result_is_an_error() {
+        let result =
+            Returned::from_json(json!({"n": -5, "text": "-5", "list": [1, 2], "sign": "a<\"b", "nothing": null}));
+        let operation =
+            Operation::new(ProcessId(0), Call::custom_read("get", "k", []), Outcome::Ok(result), 0, Some(1));
+        let evaluate = |condition: &str| holds(&compile(condition).unwrap(), &operation).ok();
+        for condition in ["result.n<0", "-6 <= result.n - 1 and result.list | length > 1", "result.text | int < 0"] {
+            assert_eq!((evaluate(condition), evaluate(&format!("not ({condition})"))), (Some(true), Some(false)));
+        }
+        assert_eq!(evaluate(r#"result.sign == "a<\"b" and result.nothing is none and 1 > 0"#), Some(true));
+        for condition in
+            ["result >= 0", "result.text >= 0", "0 > result.nothing", "result.oops is not none", "result.n"]
+        {
+            assert_eq!(evaluate(condition), None, "{condition}");
+        }
+    }
 }

@@ -330,6 +330,10 @@ impl Rules for DescribedSystem {
         self.description.invariants_of(plan.workload.name()).map(create).filter_map(Result::transpose).collect()
     }
 
+    fn has_invariants(&self, plan: &Plan) -> bool {
+        self.description.invariants_of(plan.workload.name()).next().is_some()
+    }
+
     fn check_operations(&self, plan: &Plan, operations: &[Operation]) -> Vec<CheckResult> {
         self.description.check_conditions(plan.workload.name(), operations)
     }

@@ -42,6 +42,7 @@ pub(super) fn remarks(system: &DescribedSystem, run: &FinishedRun, anomalies: &[
         remarks.extend(description.http.as_ref().and_then(|api| redirects(api, run, anomalies)));
         remarks.extend(locks(description, run, anomalies));
         remarks.extend(copies(run));
+        remarks.extend(earlier_data(description, run));
         remarks.extend(weaker_level(run, anomalies));
         remarks.extend(settings(system, run).filter(|_| !is_documented));
     }
@@ -59,6 +60,14 @@ fn passes(workload: WorkloadRef, guarantees: &Parameters, operations: &[Operatio
     let options = Options { time_budget: Some(RECHECK_TIME), ..Options::default() };
     let checks = workload.check(guarantees, operations, &options).unwrap_or_default();
     !checks.is_empty() && checks.iter().all(|check| check.is_broken() == Some(false))
+}
+
+/// Only the keys of a run are new, and requests of the user need not contain them.
+fn earlier_data(description: &Description, run: &FinishedRun) -> Option<Remark> {
+    let text = "The model starts in its initial state, but your hosts keep the data of earlier runs. Each run has new keys: your \
+                requests must use them, or you must delete the data before a run.";
+    let is_custom = description.custom_workloads.contains_key(run.plan.workload.name());
+    (is_custom && run.plan.hosts.is_some()).then(|| remark("the data on --hosts", text))
 }
 
 /// The operations that prove the first violation.

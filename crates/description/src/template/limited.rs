@@ -26,6 +26,10 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     environment.set_trim_blocks(true);
     environment.set_formatter(format_value);
     environment.add_filter("quote", |text: String| quote(&text));
+    // The built-in test takes a mistyped name for something that is not none.
+    environment.add_test("none", |value: &Value| {
+        if value.is_undefined() { Err(Error::from(ErrorKind::UndefinedError)) } else { Ok(value.is_none()) }
+    });
     // Initializes the static values of minijinja, so that no child waits for a thread that it does not have.
     let _ = environment.render_str("{{ 1 }}", ());
     environment

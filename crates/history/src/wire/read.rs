@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::error::brief;
-use crate::value::long_number;
+use crate::value::check_numbers;
 use crate::{
     Call, ClientEvent, ClientEventKind, Event, FaultPhase, Key, KeyRange, MicroOp, NemesisEvent, Outcome, ProcessId,
     ReadValue, Record, Returned, Time, Value,
@@ -72,9 +72,7 @@ fn present<'de, D: serde::Deserializer<'de>, T: Deserialize<'de>>(deserializer: 
 /// Reads one line. `index` is its position in the file, for lines without an index.
 pub(crate) fn read_line(text: &str, index: u64) -> Result<Event, String> {
     let line: InLine<'_> = serde_json::from_str(text).map_err(|error| explain_json(text, &error))?;
-    if let Some(number) = long_number(text.as_bytes()) {
-        return Err(format!("{number} has more than 64 bits: write it as a string"));
-    }
+    check_numbers(text.as_bytes())?;
     if line.process.get() == "\"nemesis\"" || line.process.get() == "\":nemesis\"" {
         return Ok(Event::Nemesis(NemesisEvent {
             index: line.index.unwrap_or(index),

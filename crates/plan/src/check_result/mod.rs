@@ -152,9 +152,14 @@ impl CheckResult {
             Model::Custom.name(),
             "search",
             Verdict::Unknown,
-            "the model did not work".into(),
+            "the check with your model has no result".into(),
             reason,
         )
+    }
+
+    /// Whether it is the check of a model of the user, which has no result if no write succeeded.
+    pub(crate) fn depends_on_guards(&self) -> bool {
+        self.checker.name == Model::Custom.name()
     }
 
     fn without_violation(name: &str, method: &str, verdict: Verdict, summary: String, reason: String) -> Self {

@@ -50,10 +50,13 @@ impl RunVerdict {
 
     /// The result of the run in one sentence: the summary of the first check with the worst result.
     fn summary(&self) -> String {
-        if let Some(check) = self.first_check(Verdict::Invalid).or(self.first_check(Verdict::Unknown)) {
+        let failed = self.guards.iter().find(|guard| !guard.held);
+        // A check may have no result because too little has happened. Then the guard names the cause.
+        let unknown = self.first_check(Verdict::Unknown).filter(|check| failed.is_none() || !check.depends_on_guards());
+        if let Some(check) = self.first_check(Verdict::Invalid).or(unknown) {
             return check.summary.clone();
         }
-        match self.guards.iter().find(|guard| !guard.held) {
+        match failed {
             None => "no violation was found".into(),
             Some(Guard { name, detail, .. }) => {
                 format!("no violation was found, but a condition was not met: {name} ({})", shortened(detail, 120))
