@@ -43,6 +43,9 @@ impl Client for RenamedKeys {
                         key.as_str().strip_prefix(&self.prefix).and_then(|key| key.strip_suffix(&self.suffix))
                     {
                         *key = Key::from(own);
+                    } else if !self.prefix.is_empty() && !matches!(call, Call::Custom(_)) {
+                        // It is outside of every range, also if it looks like a key of the workload.
+                        *key = Key::from(format!("(not of this run) {key}"));
                     }
                 }
             }

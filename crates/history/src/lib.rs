@@ -28,6 +28,7 @@ mod outcome;
 mod read;
 mod recorder;
 mod recording;
+mod unique_keys;
 mod value;
 mod wire;
 
@@ -43,4 +44,5 @@ pub use read::{
 };
 pub use recorder::Recorder;
 pub use recording::{OpenOperation, Recording};
+pub use unique_keys::check_unique_keys;
 pub use value::{Text, Value};

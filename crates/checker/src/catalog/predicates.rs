@@ -51,9 +51,11 @@ pub(super) fn as_register_transactions(
 ) -> Result<Vec<Operation>, ModelError> {
     let mut writes = Writes::new();
     for (position, operation) in operations.iter().enumerate() {
-        if !matches!(operation.call, Call::Txn { .. }) {
+        let is_append = |step: &MicroOp| matches!(step, MicroOp::Append { .. });
+        if !matches!(operation.call, Call::Txn { .. }) || steps(operation).iter().any(is_append) {
             let call = describe_call(&operation.call, operation.outcome.returned());
-            return Err(CheckError::NotOfTheModel { position, call, model: "range-txn", known: "txn" }.into());
+            let known = "txn with the steps r, w and range";
+            return Err(CheckError::NotOfTheModel { position, call, model: "range-txn", known }.into());
         }
         for step in steps(operation).iter().filter(|_| !matches!(operation.outcome, Outcome::Fail(_))) {
             if let MicroOp::Write { key, value } = step {
@@ -92,10 +94,14 @@ fn single_steps(step: &MicroOp, writes: &Writes<'_>, level: Consistency) -> Vec<
         let keys = writes.range::<&Key, _>(&range.start..).take_while(|(key, _)| range.contains(key));
         values.extend(keys.map(|(key, _)| ((*key).clone(), Value::Nil)));
     }
-    for (key, value) in entries.iter().filter(|(_, value)| *value != Value::Nil) {
-        // No transaction writes a key with this name, so every level forbids the read.
-        let key = if range.contains(key) { key.clone() } else { format!("{key} (outside of {range})").into() };
-        values.insert(key, value.clone());
+    for (key, value) in entries {
+        if !range.contains(key) {
+            // No transaction writes a key with this name, so every level forbids a read of anything but nil.
+            let value = if *value == Value::Nil { "null".into() } else { value.clone() };
+            values.insert(format!("{key} (outside of {range})").into(), value);
+        } else if *value != Value::Nil {
+            values.insert(key.clone(), value.clone());
+        }
     }
     values.into_iter().map(|(key, value)| read(key, value)).collect()
 }

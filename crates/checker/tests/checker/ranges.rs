@@ -356,3 +356,22 @@ fn phantoms_only_violate_the_levels_that_forbid_them() {
         }
     }
 }
+
+#[test]
+fn appends_and_keys_that_a_range_has_twice_or_must_not_have_never_pass() {
+    let history =
+        from_file(&[r#""f":"txn","value":[["append","a",1]]"#, r#""f":"txn","value":[["range",["a","z"],{}]]"#]);
+    let error = Model::RangeTxn.check(&Parameters::default(), &history, &Options::default()).unwrap_err();
+    assert!(error.to_string().contains("txn with the steps r, w and range"), "{error}");
+    let twice = concat!(
+        r#"{"time":0,"process":0,"type":"invoke","f":"read-range","key":"a","end":"z"}"#,
+        "\n",
+        r#"{"time":1,"process":0,"type":"ok","f":"read-range","key":"a","end":"z","value":{"a":2,"a":1}}"#,
+        "\n"
+    );
+    let error = parse_history("history.jsonl".as_ref(), twice.as_bytes()).unwrap_err().to_string();
+    assert!(error.contains("the key \"a\" twice"), "{error}");
+    for outside in [r#"["range",["a","c"],{"d":1}]"#, r#"["range",["a","c"],{"d":null}]"#] {
+        assert!(!transactions(&[r#"["w","d",1]"#, outside], "read-committed").anomalies.is_empty(), "{outside}");
+    }
+}

@@ -1,6 +1,6 @@
 //! Interprets a response as the outcome of a call.
 
-use rashomon_history::{Call, Outcome, Returned};
+use rashomon_history::{Call, Outcome, Returned, check_unique_keys};
 use serde_json::{Map, Value as Json, json};
 
 use super::cut_off::PossibleResults;
@@ -85,6 +85,7 @@ impl Response {
             _ => "value",
         };
         if has_result {
+            check_unique_keys(String::from_utf8_lossy(&self.body).trim())?;
             let mut value = self.value(request.value.as_deref().unwrap_or_default())?;
             if let (Some(pointers), Json::Array(entries)) = (&request.entry, &value) {
                 value = entries_by_key(entries, pointers)?.into();
@@ -273,6 +274,7 @@ mod tests {
         let found = Ok(Outcome::Ok(Returned::Map(vec![("a1".into(), 7.into())])));
         assert_eq!(outcome(200, r#"{"a1": "7"}"#, &call, json!("GET /")), found);
         assert_eq!(outcome(404, "", &call, json!("GET /")), Ok(Outcome::Ok(Returned::Map(Vec::new()))));
+        assert!(outcome(200, r#"{"a1": 8, "a1": 7}"#, &call, json!("GET /")).unwrap_err().contains("twice"));
         let request = || json!({"request": "GET /", "value": "/rows", "entry": ["/k", "/v"]});
         assert_eq!(outcome(200, r#"{"rows": [{"k": "a1", "v": 7}]}"#, &call, request()), found);
         for (rows, problem) in [(r#"{"k": "a1"}"#, "lacks"), (r#"{"k": "a", "v": 1}, {"k": "a", "v": 1}"#, "twice")] {

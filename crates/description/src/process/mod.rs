@@ -15,7 +15,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rashomon_history::{Call, Outcome};
+use rashomon_history::{Call, Outcome, check_unique_keys};
 use rashomon_plan::{Client, ClientConfig, Future, PauseGate};
 use serde::Serialize;
 use serde_json::{Map, Value as Json};
@@ -106,7 +106,7 @@ impl ProcessClient {
             Reply::Line(response) => match serde_json::from_str(&response) {
                 Ok(fields) => {
                     self.has_responded = true;
-                    match self.read_response(fields, &line, call) {
+                    match check_unique_keys(&response).and_then(|()| self.read_response(fields, &line, call)) {
                         Ok(outcome) => {
                             self.running = Some((running, pipe));
                             outcome

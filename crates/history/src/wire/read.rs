@@ -10,7 +10,7 @@ use crate::error::brief;
 use crate::value::long_number;
 use crate::{
     Call, ClientEvent, ClientEventKind, Event, FaultPhase, Key, KeyRange, MicroOp, NemesisEvent, Outcome, ProcessId,
-    ReadValue, Record, Returned, Time, Value,
+    ReadValue, Record, Returned, Time, Value, check_unique_keys,
 };
 
 #[derive(Deserialize)]
@@ -328,6 +328,7 @@ pub(super) fn read_returned(line: &InLine<'_>, call: &Call) -> Result<Returned, 
 /// A map, a list or a single value.
 fn read_result(raw: &str) -> Result<Returned, String> {
     Ok(if raw.starts_with('{') {
+        check_unique_keys(raw).map_err(|problem| format!("{problem} of the value of a read"))?;
         let entries: BTreeMap<String, Value> = parse(raw, "value of a read")?;
         Returned::Map(entries.into_iter().map(|(key, value)| (Key::from(key), value)).collect())
     } else if raw.starts_with('[') {
@@ -339,6 +340,7 @@ fn read_result(raw: &str) -> Result<Returned, String> {
 
 /// The result of a range read. `null` means that it found no key.
 fn range_entries(raw: &str) -> Result<Vec<(Key, Value)>, String> {
+    check_unique_keys(raw).map_err(|problem| format!("{problem} of the result of a range read"))?;
     let entries: Option<BTreeMap<Key, Value>> = parse(raw, "result of a range read, {key: value, ...}")?;
     Ok(entries.into_iter().flatten().collect())
 }
