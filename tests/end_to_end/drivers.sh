@@ -54,14 +54,18 @@ start_podman() {
             --ulimit host --log-driver k8s-file --log-opt "path=$folder/log$n" --volume /data \
             localhost/etcd /etcd $(etcd_options "$n") --data-dir /data/etcd >/dev/null
     done
+    # A pause must also reach this process, which does not descend from PID 1.
+    podman exec -d etcd2 /etcd gateway start --listen-addr 127.0.0.1:2390 >/dev/null
+    paused=2
     options=(--podman "etcd1,etcd2,etcd3")
 }
 
 rules() { for n in 1 2 3; do ip netns exec "n$n" iptables -S INPUT; done; }
 listens() { ip netns exec "n$1" ss -Hltn 'sport = :2379' | grep -q .; }
+has_old_rules() { [ "$(rules)" = "$rules_before" ]; }
 is_one_paused() { pgrep -x -r T etcd >/dev/null; }
-is_broken() { ! listens 1 && is_one_paused && [ "$(rules)" != "$rules_before" ]; }
-is_healthy() { listens 1 && listens 2 && listens 3 && ! is_one_paused && [ "$(rules)" = "$rules_before" ]; }
+is_broken() { ! listens 1 && [ "$(pgrep -c -x -r T etcd)" = "${paused:-1}" ] && [ "$(rules)" != "$rules_before" ]; }
+is_healthy() { listens 1 && listens 2 && listens 3 && ! is_one_paused && has_old_rules; }
 
 await() {
     local end=$((SECONDS + 60))
@@ -94,7 +98,11 @@ run=("$RASHOMON" test etcd --hosts "10.78.0.1:2379,10.78.0.2:2379,10.78.0.3:2379
 schedule 0,600,partition,n3 0,600,kill,n1 0,600,pause,n2 >"$folder/long.toml"
 "${run[@]}" --schedule "$folder/long.toml" --time-limit 700s --out "$folder/out" >"$folder/log" 2>&1 &
 await is_broken
+# The network of this container outlives its processes, and must not keep the rules.
+[ "$driver" != podman ] || podman kill etcd3 >/dev/null
 kill "-$signal" $!
+await has_old_rules
+[ "$driver" != podman ] || podman start etcd3 >/dev/null
 await is_healthy
 kill -KILL $! 2>/dev/null || true
 
@@ -108,4 +116,4 @@ for attempt in 1 2 3; do
 done
 starts=$(grep -c '"msg":"starting an etcd server"' "$folder/log1")
 echo "starts of n1 without a kill: $((starts - 1 - attempt))"
-exit $status
+exit "$status"

@@ -11,6 +11,8 @@ start_s() { echo 60; }
 
 PATH=$PATH:/usr/sbin:/sbin
 paused='' killed='' rules='' wanted=''
+# The network namespace that has the rules.
+held=/proc/$$/fd/8
 
 fail() {
     echo "$*" >&2
@@ -47,6 +49,8 @@ with_descendants() {
 }
 
 in_cgroup() { grep -ls "$1" /proc/[0-9]*/cgroup | cut -d / -f 3; }
+# shellcheck disable=SC3013 # dash and BusyBox have it
+is_same() { [ "$1" -ef "$2" ]; }
 is_root() { [ "$(id -u)" = 0 ]; }
 is_running() { [ -n "$(processes)" ]; }
 is_dead() { ! is_running; }
@@ -75,25 +79,32 @@ stop_processes() {
 # ADDRESS OPTION: adds (-I), finds (-C) or deletes (-D) a rule. The comment makes it differ from all rules of others.
 rule() {
     case $1 in *:*) tool=ip6tables ;; *) tool=iptables ;; esac
-    enter="nsenter -t $network -n"
-    [ "$network" != $$ ] || enter=''
+    enter="nsenter -n$held"
+    ! is_same "$held" /proc/$$/ns/net || enter=''
     $enter $tool -w 10 "$2" INPUT -s "$1" -m comment --comment "$id" -j DROP
 }
 
-# New rules come before old ones go, so that no packet passes in between. A restarted container has lost the old ones.
-update_rules() {
-    [ -n "$rules$wanted" ] || return 0
-    network=$(network_process) || return
-    [ -n "$network" ] || return 0
+# ADDRESS...: new rules come before old ones go, so that no packet passes in between.
+replace_rules() {
     old=$rules
-    for address in $wanted; do
+    for address; do
         rule "$address" -I || return
         rules="$rules $address"
     done
     for address in $old; do
         rule "$address" -D 2>/dev/null || ! rule "$address" -C 2>/dev/null || fail "can't delete the rule for $address" || return
     done
-    rules=$wanted
+    rules=$*
+}
+
+# A restarted container may have a new network namespace. The old one may also outlive all processes, and keep its rules.
+update_rules() {
+    [ -n "$wanted" ] || { replace_rules && exec 8<&-; return; }
+    network=$(network_process) || return
+    if [ -n "$network" ] && ! is_same "/proc/$network/ns/net" "$held"; then
+        replace_rules && command exec 8<"/proc/$network/ns/net" || return
+    fi
+    [ ! -e "$held" ] || replace_rules $wanted
 }
 
 on_check() {
