@@ -46,8 +46,8 @@ services:
     image: ./image.tar
     depends_on:
       etcd1: { condition: service_healthy }
-    command: [sh, -ec, "wget -qO- http://etcd1:2379/health; sleep 0.3; echo prepared >/shared/state"]
-    volumes: ["shared:/shared"]
+    command: [sh, -ec, "wget -qO- http://etcd1:2379/health; sleep 0.3; echo prepared >/shared/state; echo signed >/out/key"]
+    volumes: ["shared:/shared", "./keys:/out"]
 
   worker:
     image: ./image.tar
@@ -62,7 +62,7 @@ services:
       - sh
       - -c
       - |
-        echo "$$(hostname), $$(cat /shared/state), $$(cat /greeting), $$# argument, scratch: [$$(ls /scratch)]"
+        echo "$$(hostname), $$(cat /shared/state), $$(cat /keys/key), $$TOKEN, $$(cat /greeting), $$# arguments, scratch: [$$(ls /scratch)]"
         cat /etc/hosts
         touch /scratch/file
         if mkdir /started; then exit 3; fi
@@ -70,9 +70,12 @@ services:
         exec sleep 1000
       - sh
       - ""
+      - ${UNSET}
+    environment:
+      TOKEN: ${MY_TOKEN}
     tmpfs: /scratch
     configs: [greeting]
-    volumes: ["shared:/shared"]
+    volumes: ["shared:/shared", "./keys:/keys:ro"]
 
 configs:
   greeting:

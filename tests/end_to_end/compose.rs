@@ -15,7 +15,7 @@ fn project() -> Option<TempDir> {
     }
     let project = tempfile::tempdir_in("/var/tmp").unwrap();
     let store = project.path().join("store");
-    fs::create_dir(&store).unwrap();
+    fs::create_dir_all(store.join("keys")).unwrap();
     fs::copy("tests/compose/compose.yaml", store.join("compose.yaml")).unwrap();
     let mut build = Command::new(fs::canonicalize("tests/compose/build").unwrap());
     build.arg(format!("{}/bin/etcd", unpacked("etcd"))).current_dir(store).finish().expect_code(0);
@@ -24,7 +24,7 @@ fn project() -> Option<TempDir> {
 
 fn in_project(project: &TempDir, line: &str) -> Command {
     let mut command = rashomon(&split(line));
-    command.current_dir(project).env("XDG_CACHE_HOME", project.path().join("cache"));
+    command.current_dir(project).env("XDG_CACHE_HOME", project.path().join("cache")).env("MY_TOKEN", "abc");
     command
 }
 
@@ -36,6 +36,8 @@ fn the_services_of_a_compose_file_start_in_order_and_find_each_other() {
         "ignored keys: services.etcd1.mem_limit",
     );
     in_project(&project, "init tests --from store/compose.yaml").finish().expect_printed(0, &[services, ignored]);
+    let toml = project.path().join("tests/tests.toml");
+    fs::write(&toml, fs::read_to_string(&toml).unwrap() + "pass_environment = ['MY_TOKEN']").unwrap();
 
     let test = |options| {
         Run::by(in_project(&project, "test tests/tests.toml --nemesis none --time-limit 1s --rate 50"), &split(options))
@@ -43,12 +45,32 @@ fn the_services_of_a_compose_file_start_in_order_and_find_each_other() {
     let run = test("--set GREETING=hi");
     assert_eq!(run.checker("register")["verdict"], "valid", "{}", run.output);
     assert!(run.output.stderr.contains(ignored), "{}", run.output);
+    assert!(!run.read("plan.json").contains("\"abc\"") && !project.path().join("store/keys/key").exists());
     assert!(run.read("nodes/n4/jobs.log").contains(r#""health":"true""#));
     let log = run.read("nodes/n4/node.log");
-    assert_eq!(log.matches("builder, prepared, hi {{ world }}, 1 argument, scratch: []\n").count(), 2, "{log}");
+    assert_eq!(
+        log.matches("builder, prepared, signed, abc, hi {{ world }}, 2 arguments, scratch: []\n").count(),
+        2,
+        "{log}"
+    );
     assert!(log.contains("10.77.0.14 worker\n") && log.contains("10.77.0.15 worker\n"), "{log}");
 
     let compose = project.path().join("store/compose.yaml");
     fs::write(&compose, fs::read_to_string(&compose).unwrap().replace("sleep 0.3", "echo no table; exit 3")).unwrap();
     test("--seed 1").output.expect_error(255, &["running the service prepare once", "exit status: 3", "no table"]);
+}
+
+#[test]
+fn init_finds_the_login_of_a_database_and_prints_no_escapes() {
+    let project = tempfile::tempdir().unwrap();
+    let compose = r#"services: { db: { image: d, expose: [5432], "\e[2J": 1,
+        environment: [POSTGRES_USER=shop, "POSTGRES_PASSWORD=${PW:-a b}"] } }"#;
+    fs::write(project.path().join("compose.yaml"), compose).unwrap();
+    let output = in_project(&project, "init db --from compose.yaml").finish();
+    output.expect_printed(0, &["ignored keys"]);
+    assert!(!output.stdout.contains('\x1b'), "{output}");
+    let toml = fs::read_to_string(project.path().join("db/db.toml")).unwrap();
+    for (name, value) in [("user", "shop"), ("password", "a b"), ("database", "shop")] {
+        assert!(toml.contains(&format!("settings.{name} = {{ default = {value:?}")), "{toml}");
+    }
 }

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use anyhow::anyhow;
 use rashomon_description::description::compose::ComposeFile;
 use rashomon_plan::quote;
+use rashomon_report::printable_lines;
 
 use super::{Failure, create};
 use crate::systems::CATALOG;
@@ -45,8 +46,9 @@ pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<ExitCode, Fai
         None => "No service lists a port: write the one that clients use.",
     };
     let (reference, port) = (serde_json::Value::from(relative(&from, &to)), port.unwrap_or(8080));
+    let login = login_settings(&file, protocol);
     let text = format!(
-        "name = \"{name}\"\ncompose = {reference}\n# {hint}\nport = {port}\nprotocol = \"{protocol}\"\nworkloads = [\"{workload}\"]\n{requests}"
+        "name = \"{name}\"\ncompose = {reference}\n# {hint}\nport = {port}\nprotocol = \"{protocol}\"\nworkloads = [\"{workload}\"]\n{login}{requests}"
     );
     let toml = format!("{name}.toml");
     create(folder, &[(&toml, &text)])?;
@@ -54,7 +56,7 @@ pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<ExitCode, Fai
     let path = folder.join(&toml).to_string_lossy().into_owned();
     let system =
         CATALOG.find(&path).map_err(|error| Failure::Input(anyhow!("{error}\nFix that before the first test.")))?;
-    outln!("\n{}", system.description().compose_summary().join("\n"));
+    outln!("\n{}", printable_lines(&system.description().compose_summary().join("\n")));
     let next = if requests.is_empty() {
         "Run the first test"
     } else {
@@ -62,6 +64,23 @@ pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<ExitCode, Fai
     };
     outln!("\n{next}:\n\n  rashomon test {} --time-limit 10s", quote(&path));
     Ok(ExitCode::SUCCESS)
+}
+
+/// The lines for the login of SQL clients, from the variables of the official images.
+fn login_settings(file: &ComposeFile, protocol: &str) -> String {
+    let postgres = |name: &str| file.likely_variable(&format!("POSTGRES_{name}"));
+    let mysql =
+        |name: &str| ["MARIADB", "MYSQL"].iter().find_map(|kind| file.likely_variable(&format!("{kind}_{name}")));
+    let values = match protocol {
+        "postgres" => [postgres("USER"), postgres("PASSWORD"), postgres("DB").or(postgres("USER"))],
+        "mysql" if mysql("USER").is_some() => [mysql("USER"), mysql("PASSWORD"), mysql("DATABASE")],
+        "mysql" => [None, mysql("ROOT_PASSWORD"), mysql("DATABASE")],
+        _ => return String::new(),
+    };
+    let line = |(name, value): (&str, Option<String>)| {
+        Some(format!("settings.{name} = {{ default = {}, type = \"text\" }}\n", serde_json::Value::from(value?)))
+    };
+    ["user", "password", "database"].into_iter().zip(values).filter_map(line).collect()
 }
 
 /// The path of a file as seen from a folder. Both are absolute.

@@ -10,6 +10,7 @@ pub(crate) struct Settings {
     pub(crate) dialect: Dialect,
     pub(crate) access: Arc<Access>,
     pub(crate) user: String,
+    password: String,
     pub(crate) database: String,
     /// As in SQL: `repeatable read`.
     pub(crate) isolation: String,
@@ -35,6 +36,7 @@ impl Settings {
             dialect,
             access: Arc::clone(&config.access),
             user: config.access.login.as_ref().map_or_else(|| text("user", user), |login| login.user.clone()),
+            password: text("password", ""),
             database: text("database", database),
             isolation: one_of("isolation", &["serializable", "repeatable-read", "read-committed"])?.replace('-', " "),
             reads_at_replicas: one_of("reads", &["primary", "replicas"])? == "replicas",
@@ -42,8 +44,8 @@ impl Settings {
         })
     }
 
-    /// Empty without a login.
+    /// That of `--user`, or else that of the setting.
     pub(crate) fn password(&self) -> &[u8] {
-        self.access.login.as_ref().map_or(&[], |login| login.password.as_bytes())
+        self.access.login.as_ref().map_or(self.password.as_bytes(), |login| login.password.as_bytes())
     }
 }

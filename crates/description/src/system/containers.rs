@@ -88,11 +88,12 @@ impl DescribedSystem {
     /// Mounts the layer and fills the volumes, unless they exist. A node that was replaced or upgraded gets a new layer.
     pub(super) fn create_container(
         &self,
-        filled: &FilledContainer,
+        containers: &[FilledContainer],
         index: usize,
         host: &Host,
     ) -> Result<(), SystemError> {
         static MEMORY: OnceLock<io::Result<()>> = OnceLock::new();
+        let filled = &containers[index];
         let (image, file) = (self.image(&filled.image)?, container_file(host.node, index)?);
         let folder = Installer::new()?.containers();
         MEMORY.get_or_init(|| mount_memory(&folder)).as_ref().map_err(|error| format!("mounting a tmpfs: {error}"))?;
@@ -111,7 +112,7 @@ impl DescribedSystem {
         };
         let mut mounts = vec![data];
         for volume in volumes(filled, &image)? {
-            let mount = self.create_volume(&volume, index, host, &layer, user.owner);
+            let mount = self.create_volume(&volume, containers, index, host, &layer, user.owner);
             mounts.push(mount.map_err(|error| format!("creating the volume {}: {error}", volume.target.display()))?);
         }
         mounts.extend(filled.tmpfs.iter().enumerate().map(|(index, target)| layer.tmpfs(index, target.as_ref())));
@@ -163,6 +164,7 @@ impl DescribedSystem {
     fn create_volume(
         &self,
         volume: &Volume,
+        containers: &[FilledContainer],
         index: usize,
         host: &Host,
         layer: &Layer,
@@ -170,31 +172,50 @@ impl DescribedSystem {
     ) -> io::Result<Mount> {
         let Volume { source, target, is_read_only } = volume;
         let mount = |base, source| Mount { base, source, target: target.clone(), is_read_only: *is_read_only };
-        let name = match source {
-            VolumeSource::Host(path) if *is_read_only => {
+        let (name, original, owner, below) = match source {
+            VolumeSource::Host(path) => {
                 let found =
                     fs::canonicalize(self.locate(path)).map_err(|error| io::Error::other(format!("{path}: {error}")));
-                return Ok(mount(found?, PathBuf::new()));
+                match found.as_ref().ok().and_then(|found| self.shared_copy(found, containers)) {
+                    Some((name, original, below)) => (name, Some(original), Some(user), below),
+                    None if *is_read_only => return Ok(mount(found?, PathBuf::new())),
+                    None => (volume_name(index, target), None, None, PathBuf::new()),
+                }
             }
-            VolumeSource::Data(name) => name.clone(),
-            VolumeSource::Anonymous | VolumeSource::Host(_) => {
-                Path::new(&format!("volumes-{}", index + 1)).join(target.display().to_string()[1..].replace('/', "%"))
+            _ => {
+                let name =
+                    if let VolumeSource::Data(name) = source { name.clone() } else { volume_name(index, target) };
+                (name, Some(resolve_in(&layer.root(), target)?).filter(|path| path.exists()), None, PathBuf::new())
             }
         };
         let copy = resolve_in(&host.data.canonicalize()?, &name)?;
         if !copy.exists() {
-            let (original, owner) = match source {
-                VolumeSource::Host(path) => (fs::canonicalize(self.locate(path)).ok(), Some(user)),
-                _ => (Some(resolve_in(&layer.root(), target)?).filter(|path| path.exists()), None),
-            };
             fs::create_dir_all(copy.parent().unwrap_or(&host.data))?;
             match original {
                 Some(original) => copy_tree(&original, &copy, owner)?,
                 None => fs::create_dir(&copy).and_then(|()| user.give(&copy))?,
             }
         }
-        Ok(mount(host.data.clone(), name))
+        Ok(mount(host.data.clone(), name.iter().chain(&below).collect()))
     }
+
+    /// The containers of a node share the copy of the outermost writable volume that contains a path of this machine.
+    /// Returns the name of the copy, its original, and the path within it.
+    fn shared_copy(&self, path: &Path, containers: &[FilledContainer]) -> Option<(PathBuf, PathBuf, PathBuf)> {
+        let all = containers.iter().enumerate().flat_map(|(index, own)| own.volumes.iter().map(move |it| (index, it)));
+        let copies = all.filter(|(_, volume)| !volume.is_read_only).filter_map(|(index, volume)| {
+            let VolumeSource::Host(source) = &volume.source else { return None };
+            let original = fs::canonicalize(self.locate(source)).ok()?;
+            let below = path.strip_prefix(&original).ok()?.into();
+            Some((volume_name(index, &volume.target), original, below))
+        });
+        copies.min_by_key(|(_, original, _)| original.as_os_str().len())
+    }
+}
+
+/// The folder in the data folder for a volume without a name.
+fn volume_name(container: usize, target: &Path) -> PathBuf {
+    Path::new(&format!("volumes-{}", container + 1)).join(target.display().to_string()[1..].replace('/', "%"))
 }
 
 /// The volumes of the image and of the description, outer ones first.

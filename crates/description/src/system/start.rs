@@ -31,7 +31,7 @@ impl DescribedSystem {
         }
         let containers = template.containers()?;
         for (index, container) in containers.iter().enumerate() {
-            let created = self.create_container(container, index, host);
+            let created = self.create_container(&containers, index, host);
             created.map_err(|error| format!("creating a container from {}: {error}", container.image))?;
         }
         let with_path = |command: Command| {

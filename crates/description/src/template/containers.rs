@@ -1,6 +1,7 @@
 //! The templates of processes that run from an image.
 
 use std::collections::BTreeMap;
+use std::env;
 
 use minijinja::context;
 
@@ -36,6 +37,10 @@ impl Template<'_> {
     /// One for each process of the node that has an image.
     pub(crate) fn containers(&self) -> Result<Vec<FilledContainer>, TemplateError> {
         let (inside, mut containers) = (self.for_target(Target::Container(0)), Vec::new());
+        // Only for the environment of a container, which gets these variables anyway.
+        let own = |name| (name, env::var(name).unwrap_or_default());
+        let passed: BTreeMap<&String, String> = self.description.pass_environment.iter().map(own).collect();
+        let with_passed = Self { values: context! { passed, ..inside.values.clone() }, ..inside };
         for (field, process) in self.own_processes()? {
             let Some(image) = &process.image else { continue };
             let fill = |template: &String| inside.fill(&field, template);
@@ -49,7 +54,7 @@ impl Template<'_> {
                 hostname: process.hostname.as_ref().map(fill).transpose()?,
                 tmpfs: process.tmpfs.iter().map(fill).collect::<Result<_, _>>()?,
                 volumes: process.volumes.iter().map(volume).collect::<Result<_, _>>()?,
-                environment: inside.variables(&field, &process.environment)?,
+                environment: with_passed.variables(&field, &process.environment)?,
             });
         }
         Ok(containers)

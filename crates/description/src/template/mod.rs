@@ -309,6 +309,8 @@ impl<'a> Template<'a> {
     ) -> Result<Command, TemplateError> {
         let template = self.for_target(target);
         let mut argv = template.words(field, words)?;
+        // This command is from the TOML file, also if there is a compose file.
+        argv.retain(|word| !word.is_empty());
         if argv.is_empty() {
             return Err(TemplateError { field: field.into(), problem: "the command is empty".into() });
         }
@@ -318,15 +320,10 @@ impl<'a> Template<'a> {
         Ok(Command { argv, environment: template.variables(field, environment)?, target })
     }
 
-    /// Leaves out empty words.
+    /// Leaves out empty words. A compose file means them, as in `redis-server --save ""`.
     fn words(&self, field: &str, templates: &[String]) -> Result<Vec<String>, TemplateError> {
-        let words = templates.iter().map(|template| (template, self.fill(field, template)));
-        // A compose file means it, as in `redis-server --save ""`.
-        let is_kept = |template: &str| template.is_empty() && self.description.composed.is_some();
-        words
-            .filter(|(template, word)| is_kept(template) || !word.as_ref().is_ok_and(String::is_empty))
-            .map(|(_, word)| word)
-            .collect()
+        let words = templates.iter().map(|template| self.fill(field, template));
+        words.filter(|word| self.description.composed.is_some() || !word.as_ref().is_ok_and(String::is_empty)).collect()
     }
 
     fn variables(

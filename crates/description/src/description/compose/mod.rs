@@ -16,8 +16,9 @@ use serde::{Deserialize, Serialize};
 use super::check::MAX_NODES;
 use super::{Description, DescriptionError, File, Probe, Process, Role, Setting};
 use crate::catalog::read_limited;
+use crate::template::fill;
 pub(crate) use service::health_command;
-use service::{Definition, Project};
+use service::{Definition, Project, Source};
 use variables::Variables;
 use yaml::Document;
 
@@ -98,19 +99,20 @@ impl ComposeFile {
     /// # Errors
     /// The file can't be read, or has no services.
     pub fn read(path: &Path) -> Result<Self, DescriptionError> {
-        Self::read_with(path, &BTreeMap::new(), BTreeMap::new())
+        Self::read_with(path, &BTreeMap::new(), Variables::default())
     }
 
     fn read_with(
         path: &Path,
         options: &BTreeMap<String, ServiceOptions>,
-        values: BTreeMap<String, String>,
+        variables: Variables,
     ) -> Result<Self, DescriptionError> {
         let unreadable = |problem: String| DescriptionError::Unreadable { path: path.display().to_string(), problem };
         let text = read_limited(path).map_err(|error| unreadable(error.to_string()))?;
         let absolute = std::path::absolute(path).map_err(|error| unreadable(error.to_string()))?;
         let folder = absolute.parent().and_then(|folder| folder.canonicalize().ok()).unwrap_or_default();
-        let variables = read_variables(&folder, values).map_err(|problem| unreadable(format!("in .env: {problem}")))?;
+        let variables =
+            read_variables(&folder, variables).map_err(|problem| unreadable(format!("in .env: {problem}")))?;
         let document = Document::parse(&text, variables).map_err(|error| unreadable(error.to_string()))?;
         let root = document.root();
         if !root.get("services").value.is_mapping() {
@@ -137,6 +139,18 @@ impl ComposeFile {
     /// nodes.
     #[must_use]
     pub fn likely_port(&self) -> Option<u16> {
+        self.likely_server().map(|server| server.ports[0])
+    }
+
+    /// The value of an environment variable of the service that has the [likely port](Self::likely_port), unless it is empty.
+    #[must_use]
+    pub fn likely_variable(&self, name: &str) -> Option<String> {
+        let settings: BTreeMap<_, _> = self.settings.iter().map(|(name, setting)| (name, &setting.default)).collect();
+        let template = self.likely_server()?.process.environment.get(name)?;
+        fill(template, &minijinja::context! { settings }).ok().filter(|value| !value.is_empty())
+    }
+
+    fn likely_server(&self) -> Option<&Definition> {
         let mut depths = BTreeMap::new();
         for Definition { service, .. } in &self.definitions {
             let below = service.depends_on.keys().filter_map(|name| depths.get(name)).max();
@@ -144,13 +158,11 @@ impl ComposeFile {
         }
         let peers = |own: &Definition| self.definitions.iter().filter(|other| are_peers(own, other)).count();
         let with_ports = self.definitions.iter().rev().filter(|definition| !definition.ports.is_empty());
-        Some(with_ports.max_by_key(|own| (depths[&own.service.name], peers(own), own.replicas))?.ports[0])
+        with_ports.max_by_key(|own| (depths[&own.service.name], peers(own), own.replicas))
     }
 }
 
-fn read_variables(folder: &Path, overrides: BTreeMap<String, String>) -> Result<Variables, String> {
-    let mut variables = Variables::default();
-    variables.values = overrides;
+fn read_variables(folder: &Path, mut variables: Variables) -> Result<Variables, String> {
     variables.values.entry("PWD".into()).or_insert(folder.display().to_string());
     if folder.join(".env").is_file() {
         let text = read_limited(&folder.join(".env")).map_err(|error| error.to_string())?;
@@ -226,14 +238,20 @@ impl Description {
                 "the compose file defines processes and roles: change them in [services.NAME]".into(),
             ));
         }
-        let values = self.settings.iter().map(|(name, setting)| (name.clone(), setting.default.clone())).collect();
-        let mut file = ComposeFile::read_with(&folder.join(&path), &self.services, values)?;
+        let mut variables = Variables::default();
+        variables.passed.clone_from(&self.pass_environment);
+        variables.values =
+            self.settings.iter().map(|(name, setting)| (name.clone(), setting.default.clone())).collect();
+        let mut file = ComposeFile::read_with(&folder.join(&path), &self.services, variables)?;
         if !file.errors.is_empty() {
             return Err(malformed(format!("in {path}:\n  {}", file.errors.join("\n  "))));
         }
         for (name, setting) in take(&mut file.settings) {
-            if env::var(&name).is_ok_and(|value| value != setting.default) && name != "PWD" {
-                file.notices.push(format!("${name}: your environment is ignored; use --set, .env or [settings]"));
+            if self.pass_environment.contains(&name) {
+                file.notices.push(format!("${name}: your value is only used in `environment` and `env_file`"));
+            } else if env::var(&name).is_ok_and(|value| value != setting.default) && name != "PWD" {
+                let advice = "use --set, .env or [settings], or pass_environment for a secret";
+                file.notices.push(format!("${name}: your environment is ignored; {advice}"));
             }
             // A setting of the description stays as it is, unless a run can't change the variable.
             if !setting.values.is_empty() || !self.settings.contains_key(&name) {
@@ -279,15 +297,14 @@ impl Description {
             self.files.extend(own.files.iter().map(|file| File { role: Some(service.role.clone()), ..file.clone() }));
             self.processes.push(Process { role: Some(service.role.clone()), ..own.process.clone() });
         }
-        for volume in definitions.iter().flat_map(|own| &own.named_volumes).collect::<BTreeSet<_>>() {
-            let users = definitions.iter().zip(&services).filter(|(own, _)| own.named_volumes.contains(volume));
+        let is_on_several_nodes = |source: &&Source| {
+            let users = definitions.iter().zip(&services).filter(|(own, _)| source.reaches(own));
             let roles: BTreeSet<&String> = users.map(|(_, service)| &service.role).collect();
-            if self.roles.iter().filter(|role| roles.contains(&role.name)).filter_map(|role| role.nodes).sum::<u16>()
-                > 1
-            {
-                notices.push(format!("volumes.{volume}: not shared; each node has its own"));
-            }
-        }
+            self.roles.iter().filter(|role| roles.contains(&role.name)).filter_map(|role| role.nodes).sum::<u16>() > 1
+        };
+        let split = definitions.iter().flat_map(|own| &own.sources).filter(is_on_several_nodes);
+        let names: BTreeSet<_> = split.map(|source| &source.name).collect();
+        notices.extend(names.iter().map(|name| format!("{name}: not shared; each node has its own")));
         notices.extend((!ignored_keys.is_empty()).then(|| format!("ignored keys: {}", ignored_keys.join(", "))));
         self.composed = Some(Composed { project, services, notices });
         self.fit_nodes_to_roles();
@@ -336,8 +353,7 @@ impl Description {
 
 /// The service on whose first node a job runs: best one that needs what the job writes to a volume.
 fn host_of_job<'a>(job: &Definition, servers: &[&'a Definition]) -> &'a Definition {
-    let shares_volume =
-        |server: &&&Definition| server.named_volumes.iter().any(|name| job.named_volumes.contains(name));
+    let shares_volume = |server: &&&Definition| job.sources.iter().any(|source| source.reaches(server));
     servers.iter().find(shares_volume).unwrap_or(&servers[0])
 }
 

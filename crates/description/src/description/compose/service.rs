@@ -25,9 +25,26 @@ pub(super) struct Definition {
     pub(super) replicas: u16,
     /// The TCP ports in the container: those of `ports`, then those of `expose`.
     pub(super) ports: Vec<u16>,
-    pub(super) named_volumes: Vec<String>,
+    pub(super) sources: Vec<Source>,
     /// The configs whose content is in the compose file.
     pub(super) files: Vec<File>,
+}
+
+/// A named volume or a path of this machine that a service mounts.
+pub(super) struct Source {
+    /// For notices.
+    pub(super) name: String,
+    /// Relative for a named volume.
+    path: PathBuf,
+    /// Whether each node has its own.
+    is_per_node: bool,
+}
+
+impl Source {
+    /// Whether the service sees what is written here, if it runs on the same node.
+    pub(super) fn reaches(&self, service: &Definition) -> bool {
+        self.is_per_node && service.sources.iter().any(|other| other.path.starts_with(&self.path))
+    }
 }
 
 impl Project<'_> {
@@ -68,9 +85,11 @@ impl Project<'_> {
             process: 0,
             is_job: false,
         };
+        for name in service.names.iter().filter(|name| !name.is_empty()) {
+            check_name(name, entry);
+        }
         let ports = ports.iter().filter_map(port).collect();
-        let mut definition =
-            Definition { service, process, replicas, ports, named_volumes: Vec::new(), files: Vec::new() };
+        let mut definition = Definition { service, process, replicas, ports, sources: Vec::new(), files: Vec::new() };
         self.add_volumes(entry, &mut definition);
         self.add_configs(entry, &mut definition);
         definition
@@ -88,7 +107,7 @@ impl Project<'_> {
                 if image.value.is_null() && build.value.is_null() && entry.get("extends").value.is_null() {
                     entry.error("there is no image");
                 }
-                format!("{}-{name}", self.name)
+                literal(&format!("{}-{name}", self.name))
             }
         };
         if !build.value.is_null() {
@@ -106,7 +125,7 @@ impl Project<'_> {
         let (variables, mut texts) = (&entry.document.variables, BTreeMap::new());
         for file in entry.get("env_file").items() {
             let path = self.path(&file.short_or("path").string().unwrap_or_default());
-            if file.get("required").string().as_deref() == Some("false") && !path.exists() {
+            if file.long("required").string().as_deref() == Some("false") && !path.exists() {
                 continue;
             }
             let content = read_limited(&path).map_err(|error| error.to_string());
@@ -124,12 +143,9 @@ impl Project<'_> {
         };
         let mut variables = variables.borrow_mut();
         for (name, value) in assignments {
-            // A name without a value passes on the variable, if it is set.
-            let passed =
-                || variables.values.contains_key(&name).then(|| variables.interpolate(&format!("${name}")).ok())?;
-            texts.extend(value.or_else(passed).map(|value| (name, value)));
+            texts.extend(value.or_else(|| variables.inherit(&name)).map(|value| (name, value)));
         }
-        texts.into_iter().map(|(name, text)| (name, variables.template(&text))).collect()
+        texts.into_iter().map(|(name, text)| (name, variables.environment_template(&text))).collect()
     }
 
     fn add_volumes(&self, entry: &Entry<'_>, definition: &mut Definition) {
@@ -137,7 +153,7 @@ impl Project<'_> {
             definition.process.tmpfs.extend(tmpfs.split(':').next().map(literal));
         }
         for volume in entry.get("volumes").items() {
-            let kind = volume.get("type").string().unwrap_or_default();
+            let kind = volume.long("type").string().unwrap_or_default();
             let (source, target, is_read_only) = if volume.value.is_mapping() {
                 let [source, target, read_only] =
                     ["source", "target", "read_only"].map(|key| volume.get(key).string().unwrap_or_default());
@@ -157,18 +173,22 @@ impl Project<'_> {
                 definition.process.tmpfs.push(literal(&target));
                 continue;
             } else if is_bind && (path.is_file() || path.is_dir()) {
+                definition.sources.push(Source { name: source, path: path.clone(), is_per_node: !is_read_only });
                 format!("{}:{target}{mode}", path.display())
             } else if is_bind && path.exists() {
                 volume.ignore(format!("{source} is not a file or a folder"));
                 continue;
             } else if is_bind {
                 volume.notice(format!("{source} does not exist, so {target} is a new volume"));
-                target
+                let name = path.strip_prefix(self.folder).unwrap_or(&path).display().to_string().replace('/', "%");
+                definition.sources.push(Source { name: source, path, is_per_node: true });
+                format!("new%{name}:{target}{mode}")
             } else if source.is_empty() {
                 target
             } else {
                 self.root.get("volumes").get(&source);
-                definition.named_volumes.push(source.clone());
+                let name = format!("volumes.{source}");
+                definition.sources.push(Source { name, path: source.clone().into(), is_per_node: true });
                 format!("{source}:{target}{mode}")
             };
             definition.process.volumes.push(literal(&mount));
@@ -179,7 +199,8 @@ impl Project<'_> {
         for (kind, folder) in [("configs", "/"), ("secrets", "/run/secrets")] {
             for config in entry.get(kind).items() {
                 let name = config.short_or("source").string().unwrap_or_default();
-                let target = Path::new(folder).join(config.get("target").string().as_ref().unwrap_or(&name));
+                check_name(&name, &config);
+                let target = Path::new(folder).join(config.long("target").string().as_ref().unwrap_or(&name));
                 let defined = self.root.get(kind).get(&name);
                 let source = if let Some(file) = defined.get("file").string() {
                     self.path(&file).display().to_string()
@@ -196,11 +217,21 @@ impl Project<'_> {
     }
 }
 
-/// The port in the container: 80 of `127.0.0.1:8000-8002:80/tcp`.
+/// Names become host names and file names.
+fn check_name(name: &str, entry: &Entry<'_>) {
+    if name.trim_matches('.').is_empty() || name.contains(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c)) {
+        entry.error(format!("the name {name:?} is invalid: use letters, digits, `.`, `_` and `-`"));
+    }
+}
+
+/// The TCP port in the container: 80 of `127.0.0.1:8000-8002:80/tcp`.
 fn port(entry: &Entry<'_>) -> Option<u16> {
-    let (text, protocol) = (entry.short_or("target").string()?, entry.get("protocol").string());
-    let port = text.trim_end_matches("/tcp").rsplit(':').next()?.split('-').next()?;
-    port.parse().ok().filter(|_| !text.ends_with("/udp") && protocol.is_none_or(|protocol| protocol == "tcp"))
+    let (text, protocol) = (entry.short_or("target").string().unwrap_or_default(), entry.long("protocol").string());
+    let (ports, protocol) = text.split_once('/').unwrap_or((&text, protocol.as_deref().unwrap_or("tcp")));
+    let port = ports.rsplit(':').next()?.split('-').next()?.parse();
+    port.map_err(|_| entry.error(format!("{text:?} is not a port")))
+        .ok()
+        .filter(|_| protocol.eq_ignore_ascii_case("tcp"))
 }
 
 fn condition(dependency: &Entry<'_>) -> Condition {
@@ -219,20 +250,25 @@ fn condition(dependency: &Entry<'_>) -> Condition {
 
 /// `None` for the check of the image; empty for no check.
 fn health_check(check: &Entry<'_>, options: &ServiceOptions) -> Option<Vec<String>> {
-    let test: Vec<String> = check.get("test").items().iter().filter_map(Entry::template).collect();
+    let test = check.get("test");
+    let shell = test.value.is_string().then(|| "CMD-SHELL".into());
+    let words: Vec<String> = shell.into_iter().chain(test.items().iter().filter_map(Entry::template)).collect();
     if check.get("disable").string().as_deref() == Some("true") || options.healthcheck == Some(false) {
         return Some(Vec::new());
     }
-    let is_text = check.get("test").value.is_string();
-    (!test.is_empty()).then(|| health_command(&[Vec::from_iter(is_text.then(|| "CMD-SHELL".into())), test].concat()))
+    let command = health_command(&words);
+    if words.first()? != "NONE" && command.is_empty() {
+        test.error(r#"write ["CMD", PROGRAM, ...], ["CMD-SHELL", SCRIPT] or ["NONE"]"#);
+    }
+    Some(command)
 }
 
 /// The command of a health check in Docker's form, such as `["CMD", "true"]`; empty for `["NONE"]`.
 pub(crate) fn health_command(test: &[String]) -> Vec<String> {
     match test {
         [kind, script @ ..] if kind == "CMD-SHELL" => vec!["/bin/sh".into(), "-c".into(), script.join(" ")],
-        [_, command @ ..] => command.into(),
-        [] => Vec::new(),
+        [kind, command @ ..] if kind == "CMD" => command.into(),
+        _ => Vec::new(),
     }
 }
 

@@ -3,7 +3,6 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::template::fill;
 
 /// Loads a description with this compose file. `files` has more files, or more lines for `x.toml`.
 fn load(compose: &str, files: &[(&str, &str)]) -> Result<Description, String> {
@@ -20,7 +19,8 @@ fn load(compose: &str, files: &[(&str, &str)]) -> Result<Description, String> {
 fn filled(description: &Description, chosen: &[(&str, &str)]) -> Value {
     let defaults = description.default_settings().unwrap();
     let settings = chosen.iter().fold(defaults, |settings, (name, value)| settings.with(name, value));
-    let fill = |template: &String| fill(template, &minijinja::context! { settings }).unwrap();
+    let passed = json!({ "TOKEN": "secret" });
+    let fill = |template: &String| fill(template, &minijinja::context! { settings, passed }).unwrap();
     let Process { command, environment, .. } = &description.processes[0];
     let environment: BTreeMap<_, _> = environment.iter().map(|(name, value)| (name, fill(value))).collect();
     json!({ "command": command.iter().map(fill).collect::<Vec<_>>(), "environment": environment })
@@ -86,6 +86,29 @@ fn services_become_nodes_and_every_ignored_key_is_reported() {
 }
 
 #[test]
+fn env_files_are_read_like_docker_compose_and_secrets_stay_out_of_the_description() {
+    let compose = "services: { app: { image: a, env_file: e, environment: [T=<$TOKEN>] } }";
+    let env = ("e", "A='it\\'s\\n'\nB=\"a\\rb\\q\"\nC: d=e\nONE\nNO # comment\n");
+    let description = load(compose, &[env, (".env", "ONE=1"), ("x.toml", "pass_environment = ['TOKEN']")]).unwrap();
+    let expected = json!({ "A": "it's\\n", "B": "a\rb\\q", "C": "d=e", "ONE": "1", "T": "<secret>" });
+    assert_eq!(filled(&description, &[])["environment"], expected);
+    assert!(load(compose, &[("e", "two words")]).unwrap_err().contains("a line is not NAME=value"));
+}
+
+#[test]
+fn a_job_runs_on_the_node_that_mounts_its_folder() {
+    let compose = "
+        services:
+          db: { image: d }
+          app: { image: a, expose: [80], scale: 2, volumes: ['./x.toml:/x:ro'] }
+          init: { image: a, volumes: ['.:/out'] }
+    ";
+    let summary = load(compose, &[]).unwrap().compose_summary();
+    assert!(summary[0].ends_with("init (once, on n2)"), "{summary:?}");
+    assert_eq!(summary[1..], ["  .: not shared; each node has its own"]);
+}
+
+#[test]
 fn a_wrong_compose_file_is_explained() {
     let nested = format!("a: {{ image: '{}' }}", "${A:-".repeat(5000) + &"}".repeat(5000));
     for (services, expected) in [
@@ -98,6 +121,14 @@ fn a_wrong_compose_file_is_explained() {
         ("a: { image: a, scale: 10 }", "need 10 nodes"),
         ("a: { image: a, ports: [81] }", "no service lists the port 80"),
         ("a: { extends: b }", "services.a.extends: this is not supported"),
+        ("a: { image: a, deploy: 3 }", "services.a.deploy: expected keys with values"),
+        ("a: { image: a, healthcheck: curl }", "services.a.healthcheck: expected keys with values"),
+        ("a: { image: a, depends_on: { b: healthy } }, b: { image: b }", "depends_on.b: expected keys with values"),
+        ("a: { image: a, healthcheck: { test: [curl, x] } }", "services.a.healthcheck.test: write [\"CMD\""),
+        ("a: { image: a, ports: [abc] }", "services.a.ports[0]: \"abc\" is not a port"),
+        ("'{{ 7*7 }}': { build: . }", "the name \"{{ 7*7 }}\" is invalid"),
+        ("a: { image: a, hostname: \"a\\nb\" }", "is invalid"),
+        ("a: { image: a, configs: [../c] }", "the name \"../c\" is invalid"),
         ("a: {}", "services.a: there is no image"),
         ("a: [", "line 1"),
         (&nested, "has no `}`"),

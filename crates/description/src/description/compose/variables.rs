@@ -1,6 +1,7 @@
 //! The variables of a compose file, such as `${TAG:-latest}`. They become settings, so that a plan has their values.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::env;
 
 use crate::description::{Setting, SettingType};
 
@@ -30,10 +31,21 @@ struct Use {
     fallback: String,
 }
 
+impl Use {
+    fn expression(&self) -> String {
+        match self.fallback.as_str() {
+            "" => format!("settings.{}", self.name),
+            fallback => format!("settings.{} or {}", self.name, serde_json::Value::from(fallback)),
+        }
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Variables {
     /// From `.env`, and from the defaults of settings.
     pub(super) values: BTreeMap<String, String>,
+    /// The names in `pass_environment`.
+    pub(super) passed: Vec<String>,
     uses: Vec<Use>,
     /// Their values were needed to read the file, so a run can't change them.
     fixed: BTreeSet<String>,
@@ -77,9 +89,10 @@ impl Variables {
     /// `modifier` is what follows the name, such as `:-default`.
     fn expand(&mut self, name: &str, modifier: &str, depth: usize) -> Result<String, String> {
         let is_set = self.values.get(name).is_some_and(|value| !value.is_empty() || !modifier.starts_with(':'));
+        let is_passed = self.passed.iter().any(|passed| passed == name) && env::var_os(name).is_some();
         let mut operator = modifier.strip_prefix(':').unwrap_or(modifier).chars();
         let fallback = match (operator.next(), operator.as_str()) {
-            (Some('?'), message) if !is_set => {
+            (Some('?'), message) if !is_set && !is_passed => {
                 return Err(format!("the variable {name} is required ({message}): set it in .env or in [settings]"));
             }
             (None | Some('?'), _) if !name.is_empty() => String::new(),
@@ -129,10 +142,20 @@ impl Variables {
     }
 
     pub(super) fn template(&self, text: &Text) -> String {
-        self.render(&text.0, literal, |Use { name, fallback }, _| match fallback.as_str() {
-            "" => format!("{{{{ settings.{name} }}}}"),
-            _ => format!("{{{{ settings.{name} or {} }}}}", serde_json::Value::from(fallback.as_str())),
+        self.render(&text.0, literal, |used, _| format!("{{{{ {} }}}}", used.expression()))
+    }
+
+    /// Only here the variables of `pass_environment` count: commands and files would show a secret.
+    pub(super) fn environment_template(&self, text: &Text) -> String {
+        self.render(&text.0, literal, |used, _| {
+            let passed = self.passed.contains(&used.name).then(|| format!("passed.{} or ", used.name));
+            format!("{{{{ {}{} }}}}", passed.unwrap_or_default(), used.expression())
         })
+    }
+
+    /// The value of a name without one: that of the variable, if it is set.
+    pub(super) fn inherit(&mut self, name: &str) -> Option<Text> {
+        self.values.contains_key(name).then(|| self.interpolate(&format!("${name}")).ok())?
     }
 
     /// Splits a command into the templates of its words. A variable that is not exactly one word is filled in first.
@@ -155,10 +178,13 @@ impl Variables {
         let mut assigned = BTreeMap::<String, Text>::new();
         while !rest.is_empty() {
             let (line, next_line) = rest.split_once('\n').unwrap_or((rest, ""));
-            let assignment = line.find('=').filter(|_| !line.trim_start().starts_with('#'));
-            let Some((name, value)) =
-                assignment.map(|at| (line[..at].trim(), rest[at + 1..].trim_start_matches([' ', '\t'])))
-            else {
+            let (name, value) = rest.split_at(line.find(['=', ':', '#']).unwrap_or(line.len()));
+            let name = name.trim().trim_start_matches("export ").trim();
+            if name.contains(char::is_whitespace) {
+                return Err("a line is not NAME=value".into());
+            }
+            let Some(value) = value.strip_prefix(['=', ':']).map(|value| value.trim_start_matches([' ', '\t'])) else {
+                assigned.extend(self.inherit(name).map(|text| (name.into(), text)));
                 rest = next_line;
                 continue;
             };
@@ -175,7 +201,7 @@ impl Variables {
                 text = Text(self.fix(&text));
             }
             self.values.retain(|name, _| !earlier.contains_key(name));
-            assigned.insert(name.trim_start_matches("export ").trim().into(), text);
+            assigned.insert(name.into(), text);
             rest = after.split_once('\n').map_or("", |(_, next_line)| next_line);
         }
         Ok(assigned)
@@ -228,12 +254,17 @@ fn env_value(text: &str) -> Option<(String, &str)> {
         match (chars.next()?, quote) {
             (end, _) if end == quote => return Some((value, chars.as_str())),
             ('$', '\'') => value += "$$",
-            ('\\', '"') => match chars.next()? {
-                'n' => value.push('\n'),
-                't' => value.push('\t'),
-                '$' => value += "$$",
-                escaped @ ('"' | '\\') => value.push(escaped),
+            ('\\', '\'') => match chars.next()? {
+                '\'' => value.push('\''),
+                '$' => value += "\\$$",
                 other => value.extend(['\\', other]),
+            },
+            ('\\', '"') => match chars.next()? {
+                '$' => value += "$$",
+                other => match "abfnrtv\"\\".find(other) {
+                    Some(index) => value += &"\x07\x08\x0c\n\r\t\x0b\"\\"[index..=index],
+                    None => value.extend(['\\', other]),
+                },
             },
             (other, _) => value.push(other),
         }

@@ -72,6 +72,14 @@ impl<'a> Entry<'a> {
     }
 
     pub(super) fn get(&self, key: &str) -> Self {
+        if !self.value.is_mapping() && !self.value.is_null() {
+            self.error("expected keys with values");
+        }
+        self.long(key)
+    }
+
+    /// The value of `key` in the long syntax, or null in the short one.
+    pub(super) fn long(&self, key: &str) -> Self {
         self.child(key, self.value.get(key).unwrap_or(&Value::Null)).mark_read()
     }
 
@@ -130,7 +138,10 @@ impl<'a> Entry<'a> {
     }
 
     pub(super) fn error(&self, problem: impl Display) {
-        self.document.errors.borrow_mut().push(format!("{}: {problem}", self.path));
+        let (mut errors, error) = (self.document.errors.borrow_mut(), format!("{}: {problem}", self.path));
+        if !errors.contains(&error) {
+            errors.push(error);
+        }
     }
 
     pub(super) fn notice(&self, text: impl Display) {
