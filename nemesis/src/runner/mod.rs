@@ -199,7 +199,7 @@ impl Nemesis {
         self.record();
         if let Some(commands) = commands {
             let counter = self.counter(number).await;
-            match self.apply(commands).await {
+            match self.apply(commands, Err).await {
                 Err(error) if error.is::<NoEffect>() => {
                     self.executor.observe(number, Effect::Missing(error.to_string()))
                 }
@@ -218,10 +218,9 @@ impl Nemesis {
         self.check_effects().await;
         let Some(ending) = self.executor.end(number) else { return Ok(()) };
         self.record();
-        let result = match self.apply(ending.commands.clone()).await {
-            Err(error) if error.is::<NoEffect>() => Ok(error.to_string()),
-            result => result.map_err(|error| error.to_string()),
-        };
+        // A command without effect must not skip those that restart a node.
+        let go_on = |error: InjectError| if error.is::<NoEffect>() { Ok(error.to_string()) } else { Err(error) };
+        let result = self.apply(ending.commands.clone(), go_on).await.map_err(|error| error.to_string());
         self.baselines.remove(&number);
         // The commands may have started a node, and paused it again for another fault.
         self.baselines.values_mut().for_each(|baseline| baseline.since = Instant::now());
@@ -231,10 +230,16 @@ impl Nemesis {
         ended
     }
 
-    /// Carries out the commands in order, until one fails.
-    async fn apply(&self, commands: Vec<FaultCommand>) -> Result<String, InjectError> {
+    /// Carries out the commands in order, until one fails and `recover` returns its error.
+    async fn apply(
+        &self,
+        commands: Vec<FaultCommand>,
+        recover: fn(InjectError) -> Result<String, InjectError>,
+    ) -> Result<String, InjectError> {
         let injector = Arc::clone(&self.injector);
-        let apply = move || commands.iter().map(|command| injector.apply(command)).collect::<Result<Vec<_>, _>>();
+        let apply = move || {
+            commands.iter().map(|command| injector.apply(command).or_else(recover)).collect::<Result<Vec<_>, _>>()
+        };
         let results = spawn_blocking(apply).await.unwrap_or_else(|panic| Err(panic.into()));
         results.map(|descriptions| descriptions.join("; "))
     }

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use rashomon_core::{NodeId, Rng, count, counted, list_nodes};
 use rashomon_disk::model::Loss;
-use rashomon_disk::{Failures, Power};
+use rashomon_disk::{Disk, Failures, Power};
 use rashomon_nemesis::faults::disk::{Damage, DamageKind, DiskState};
 use rashomon_nemesis::{InjectError, NoEffect};
 use rashomon_sandbox::{Node, Sandbox, SandboxError};
@@ -44,9 +44,13 @@ impl Faults {
             self.sandbox.node(*node)?.disk()?.set_power(Power::Failing);
         }
         let seed = self.rng.next_u64();
+        let has_written = |node: NodeId| writes(&self.sandbox, node) > self.writes_before[&node];
         let losses = self.sandbox.at_once(nodes.clone(), |node| {
             let mut rng = Rng::stream(seed, &node.id().to_string());
             Ok(match node.power_off(is_torn.then_some(&mut rng))? {
+                loss if loss == Loss::default() && !has_written(node.id()) => {
+                    format!("{} is off, and has not written to its data folder", node.id())
+                }
                 loss if loss == Loss::default() => format!("{} is off, and had synced everything", node.id()),
                 Loss { bytes, files, directory_changes } => format!(
                     "{} is off, and lost {} bytes in {} and {}",
@@ -57,10 +61,12 @@ impl Faults {
                 ),
             })
         })?;
-        if writes(&self.sandbox) == self.writes_before {
-            return Err(
-                NoEffect("no server has written to its data folder, and other files can't lose data".into()).into()
-            );
+        if !nodes.iter().copied().any(has_written) {
+            let nodes = list_nodes(nodes);
+            return Err(NoEffect(format!(
+                "nothing was written to the data folder of {nodes}, and other files can't lose data"
+            ))
+            .into());
         }
         Ok(losses.join("; "))
     }
@@ -162,7 +168,7 @@ impl Faults {
     }
 }
 
-/// The writes that all disks have ever received.
-pub(super) fn writes(sandbox: &Sandbox) -> u64 {
-    sandbox.nodes().filter_map(|node| Some(sandbox.node(node).ok()?.disk().ok()?.writes())).sum()
+/// The writes that the disk of a node has ever received.
+pub(super) fn writes(sandbox: &Sandbox, node: NodeId) -> u64 {
+    sandbox.node(node).and_then(Node::disk).map_or(0, Disk::writes)
 }

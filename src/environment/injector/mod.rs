@@ -37,7 +37,8 @@ struct Faults {
     rng: Rng,
     /// By node: files that have not changed since then are its configuration.
     prepared_at: BTreeMap<NodeId, SystemTime>,
-    writes_before: u64,
+    /// By node: the writes that its disk had received before the workload.
+    writes_before: BTreeMap<NodeId, u64>,
     /// The nodes that must stay down until a command starts them.
     down: BTreeSet<NodeId>,
     paused: BTreeSet<NodeId>,
@@ -78,7 +79,7 @@ impl SandboxInjector {
             administrator,
             rng: Rng::stream(seed, "disks"),
             prepared_at: sandbox.nodes().map(|node| (node, SystemTime::now())).collect(),
-            writes_before: disks::writes(&sandbox),
+            writes_before: sandbox.nodes().map(|node| (node, disks::writes(&sandbox, node))).collect(),
             down: BTreeSet::new(),
             paused: BTreeSet::new(),
             excuses: BTreeSet::new(),

@@ -38,7 +38,7 @@ fn a_power_loss_does_not_count_if_the_data_is_elsewhere() {
     if has_fuse() {
         let run = scheduled(&format!("{SERVER} --set mode=outside"), &[(1.0, 0.1, "power", "")]);
         run.expect_verdict("unknown", 2);
-        assert!(run.history().contains("no server has written to its data folder"));
+        assert!(run.history().contains("nothing was written to the data folder of n1"));
     }
 }
 
