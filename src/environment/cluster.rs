@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -201,6 +201,11 @@ impl RunningCluster {
     pub(crate) fn failed_helpers(&self) -> Vec<String> {
         let Servers::Started { sandbox, .. } = &self.servers else { return Vec::new() };
         sandbox.failed_helpers()
+    }
+
+    /// By node: see [`Node::files_in_layers`].
+    pub(crate) fn files_in_layers(&self, plan: &Plan) -> Vec<(NodeId, Vec<PathBuf>)> {
+        NodeId::all(plan.nodes).filter_map(|id| Some((id, self.node(id)?.files_in_layers()))).collect()
     }
 
     /// By node: how long its threads have waited for a processor. Empty for hosts of the user.

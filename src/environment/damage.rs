@@ -1,14 +1,17 @@
-//! Damages one file of a node, and repairs it if the server refuses to run.
+//! Damages one file of a node, and repairs it if the server refuses to run. The server may have replaced any part of its path by a link.
 
-use std::fs::{self, Metadata};
-use std::io;
-use std::os::unix::fs::{MetadataExt, lchown};
+use std::fs::{self, File, Metadata};
+use std::io::{self, Write};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use nix::fcntl::OFlag;
 use rashomon_core::{Rng, count};
 use rashomon_nemesis::faults::disk::DamageKind;
 use wildmatch::WildMatch;
+
+use crate::results::no_links;
 
 /// A damaged file is kept in memory.
 const MAX_FILE_BYTES: u64 = 256 << 20;
@@ -39,6 +42,7 @@ pub(super) fn choose(
     since: SystemTime,
     rng: &mut Rng,
 ) -> impl Iterator<Item = ChosenFile> + use<> {
+    let data = &data.canonicalize().unwrap_or_else(|_| data.into());
     let (pattern, mut folders, mut files) = (pattern.map(WildMatch::new), vec![data.to_owned()], Vec::new());
     while let Some(folder) = folders.pop() {
         // The server may still be running, and remove files. Links are not followed.
@@ -59,7 +63,7 @@ pub(super) fn choose(
     files.sort();
     rng.shuffle(&mut files);
     files.into_iter().filter_map(|(name, path)| {
-        let content = fs::read(&path).ok().filter(|content| used_len(content) > 0)?;
+        let content = no_links::read(&path).ok().filter(|content| used_len(content) > 0)?;
         Some(ChosenFile { path, name, content })
     })
 }
@@ -68,8 +72,8 @@ impl ChosenFile {
     /// Damages the file, whose server must not run. Returns a description; `None` if that would change nothing.
     pub(super) fn damage(self, kind: DamageKind, rng: &mut Rng) -> io::Result<Option<(String, DamagedFile)>> {
         let Self { path, name, content: older } = self;
-        let Some(file) = fs::symlink_metadata(&path).ok().filter(|file| file.is_file()) else { return Ok(None) };
-        let original = fs::read(&path)?;
+        let Ok(file) = no_links::open_file(&path).and_then(|file| file.metadata()) else { return Ok(None) };
+        let original = no_links::read(&path)?;
         let (at, len) = (rng.below(used_len(&original).max(1)), count(original.len() as u64));
         let (description, damaged) = match kind {
             _ if original.is_empty() => return Ok(None),
@@ -99,7 +103,7 @@ impl ChosenFile {
             DamageKind::Outdated if older == original => return Ok(None),
             DamageKind::Outdated => (format!("replaced {name} ({len} bytes) by an older copy"), Some(older)),
         };
-        damaged.as_ref().map_or_else(|| fs::remove_file(&path), |damaged| fs::write(&path, damaged))?;
+        damaged.as_ref().map_or_else(|| no_links::remove_file(&path), |damaged| write(&path, damaged).map(drop))?;
         let damaged = damaged.map(|damaged| crc32fast::hash(&damaged));
         Ok(Some((description, DamagedFile { path, name, original, metadata: file, damaged })))
     }
@@ -109,18 +113,26 @@ impl DamagedFile {
     /// Restores the file, unless the server has changed it meanwhile: then the old content would be further damage. Returns
     /// a description.
     pub(super) fn repair(self) -> io::Result<String> {
-        let is_unchanged = match fs::symlink_metadata(&self.path) {
-            Ok(file) => file.is_file() && Some(crc32fast::hash(&fs::read(&self.path)?)) == self.damaged,
-            Err(_) => self.damaged.is_none() && self.path.parent().is_some_and(Path::is_dir),
+        let is_unchanged = match no_links::in_parent(&self.path, |path| Ok(path.symlink_metadata().is_ok())) {
+            Ok(true) => no_links::read(&self.path).is_ok_and(|content| Some(crc32fast::hash(&content)) == self.damaged),
+            Ok(false) => self.damaged.is_none(),
+            Err(_) => false,
         };
         if !is_unchanged {
             return Ok(format!("the damaged file {} is not repaired, because the server has changed it", self.name));
         }
-        fs::write(&self.path, self.original)?;
-        lchown(&self.path, Some(self.metadata.uid()), Some(self.metadata.gid()))?;
-        fs::set_permissions(&self.path, self.metadata.permissions())?;
+        let file = write(&self.path, &self.original)?;
+        fchown(&file, Some(self.metadata.uid()), Some(self.metadata.gid()))?;
+        file.set_permissions(self.metadata.permissions())?;
         Ok(format!("the damaged file {} is repaired", self.name))
     }
+}
+
+fn write(path: &Path, content: &[u8]) -> io::Result<File> {
+    let flags = (OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK).bits();
+    let open = |path: &Path| File::options().write(true).create(true).truncate(true).custom_flags(flags).open(path);
+    let mut file = no_links::in_parent(path, open)?;
+    file.write_all(content).map(|()| file)
 }
 
 /// Servers write such files anew when they start, so their damage would test nothing.
@@ -166,6 +178,22 @@ mod tests {
         fs::write(data.path().join("server.pid"), "17").unwrap();
         assert_eq!(choose(data.path(), None, SystemTime::UNIX_EPOCH, &mut rng).count(), 2);
         assert!(choose(data.path(), None, SystemTime::now(), &mut rng).next().is_none(), "no file has changed since");
+    }
+
+    #[test]
+    fn a_folder_that_became_a_link_is_not_followed() {
+        let (data, outside, mut rng) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap(), Rng::from_seed(1));
+        let folder = data.path().join("wal");
+        fs::create_dir(&folder).unwrap();
+        fs::write(folder.join("log"), "inside").unwrap();
+        let [first, second] =
+            [(); 2].map(|()| choose(data.path(), None, SystemTime::UNIX_EPOCH, &mut rng).next().unwrap());
+        let (_, damaged) = first.damage(DamageKind::Delete, &mut rng).unwrap().unwrap();
+        fs::remove_dir(&folder).unwrap();
+        std::os::unix::fs::symlink(&outside, &folder).unwrap();
+        assert!(damaged.repair().unwrap().contains("not repaired"));
+        fs::File::create_new(outside.path().join("log")).unwrap().write_all(b"outside").unwrap();
+        assert!(second.damage(DamageKind::Delete, &mut rng).unwrap().is_none());
     }
 
     #[test]

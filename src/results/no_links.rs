@@ -110,7 +110,7 @@ pub(crate) fn remove_if_empty(path: &Path) -> io::Result<()> {
 }
 
 /// Calls `change` with a path to the same entry that stays valid if a folder above it is replaced.
-fn in_parent(path: &Path, change: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
+pub(crate) fn in_parent<T>(path: &Path, change: impl FnOnce(&Path) -> io::Result<T>) -> io::Result<T> {
     let (parent, name) = path.parent().zip(path.file_name()).ok_or(ErrorKind::InvalidInput)?;
     let parent = open_folder(parent)?;
     change(&path_of(&parent).join(name))

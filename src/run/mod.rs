@@ -160,6 +160,7 @@ async fn run_through(
         recovery_error: not_recovered.as_ref().map(ToString::to_string),
         unexpected_exits: exits.iter().map(server_checks::with_cause).collect(),
         failed_helpers: cluster.failed_helpers(),
+        files_in_layers: cluster.files_in_layers(plan),
         bypassed_nodes: workload.traffic.bypassed(),
         damaged_nodes,
         is_untraced: cluster.is_untraced(),

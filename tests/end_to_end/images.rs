@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use rashomon_command::Guard;
 use tempfile::TempDir;
 
-use crate::rashomon::{Finish, Run, can_install, has, rashomon, split};
+use crate::rashomon::{Finish, Run, can_install, has, has_fuse, rashomon, split};
 use crate::unprivileged::OrdinaryUser;
 
 const DESCRIPTION: &str = r#"
@@ -90,6 +90,80 @@ fn a_volume_loses_what_was_not_synced() {
         run.expect_verdict("invalid", 1);
         assert_eq!(run.checker("register")["verdict"], "invalid", "{}", run.output);
     }
+}
+
+#[test]
+fn faults_of_disks_do_not_count_for_a_container_without_a_volume() {
+    if !has(&["busybox"]) || !has_fuse() {
+        return;
+    }
+    let project = Project::new("");
+    let services = r#"services:
+  app:
+    image: ./image.tar
+    expose: [80]
+    entrypoint: [sh, -c, "busybox sed -i s,/data/,/state/, /www/cgi-bin/kv; exec httpd -f -h /www"]
+  metrics:
+    image: ./image.tar
+    entrypoint: [sh, -c, "while :; do echo >>/data/log; busybox sleep 0.2; done"]
+"#;
+    fs::write(project.path("compose.yaml"), services).unwrap();
+    let is_kept = |line: &&str| !["nodes", "volumes", "ready =", "setup"].iter().any(|field| line.starts_with(field));
+    let fields = Vec::from_iter(DESCRIPTION.lines().filter(is_kept)).join("\n");
+    fs::write(project.path("kv.toml"), format!("compose = 'compose.yaml'{fields}")).unwrap();
+    let fault = |at, name| format!("[[fault]]\nat = '{at}s'\nduration = '200ms'\nname = '{name}'\ntarget = 'n1'\n");
+    fs::write(project.path("faults.toml"), fault(1, "power") + &fault(2, "disk:sync-error")).unwrap();
+    let run = project.test(rashomon(&[]), &format!("--schedule {} --time-limit 3s", project.path("faults.toml")));
+    run.expect_verdict("unknown", 2);
+    run.output.expect_printed(2, &["power 1 (0 confirmed)", "disk 1 (0 confirmed)"]);
+    assert!(run.read("nodes/n1/node.log").contains("start 3 of n1"), "{}", run.output);
+    let gaps = run.verdict()["not_tested"].to_string();
+    assert!(
+        gaps.contains("container of n1") && gaps.contains("add a volume") && !gaps.contains("container of n2"),
+        "{gaps}"
+    );
+}
+
+/// It inherits the folder `outside` as descriptor 9. In namespaces of its own, it can replace a device by a link.
+const ATTACKS: &str = r#"
+echo >/proc/self/fd/9/by-descriptor
+busybox chmod 666 /proc/self/fd/0
+cd /rashomon; echo >program; busybox chmod 4777 program; busybox mkdir -p locked/inner /new; busybox chmod 0 locked
+[ -L /dev/zero ] && echo "the link is there" || busybox unshare -Urm sh -c '
+    busybox mount -t tmpfs new /new; busybox mkdir /new/old; busybox cp -a /bin /new; cd /new
+    busybox pivot_root . old; cd "/old$OUTSIDE/dev"
+    busybox umount -l /old; busybox rm zero; busybox ln -s "$OUTSIDE/by-device" zero'
+exec entry httpd -f -h /www
+"#;
+
+#[test]
+fn a_hostile_container_changes_nothing_outside() {
+    if !has(&["busybox"]) {
+        return;
+    }
+    let project = Project::new("");
+    let (outside, description) = (project.path("outside"), project.path("kv.toml"));
+    let test = |entrypoint: &str, options| {
+        let fields = format!("image = './image.tar'\nentrypoint = {entrypoint}\nenvironment.OUTSIDE = '{outside}'");
+        fs::write(&description, fields + DESCRIPTION).unwrap();
+        let mut with_descriptor = Command::new("sh");
+        with_descriptor.args(["-c", r#"exec "$@" 9<"$0""#, &outside]).arg(rashomon(&[]).get_program());
+        project.test(with_descriptor, options)
+    };
+    // With so few operations the run is not valid, so its data is kept.
+    let run = test(&format!("['sh', '-c', '''{ATTACKS}''']"), "--nemesis kill --time-limit 2s --rate 5");
+    let log = run.read("nodes/n1/node.log");
+    assert!(log.contains("fd/0: Read-only file system") && log.contains("the link is there"), "{log}{}", run.output);
+    assert_eq!(fs::read_dir(&outside).unwrap().count(), 0);
+    let mode = |name| fs::metadata(run.folder().join("nodes/n1/data").join(name)).unwrap().mode() & 0o7777;
+    assert_eq!([mode("program"), mode("locked")], [0o755, 0o700]);
+    let binary = fs::canonicalize(rashomon(&[]).get_program()).unwrap();
+    assert!(
+        !run.read("nodes/n1/command").contains(binary.to_str().unwrap()),
+        "an image can change the program that starts it"
+    );
+
+    test("['/proc/1/root/bin/busybox', 'true']", "--nemesis none").output.expect_error(255, &["Permission denied"]);
 }
 
 #[test]

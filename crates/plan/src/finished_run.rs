@@ -1,6 +1,7 @@
 //! The record of a finished run, real or simulated. [`FinishedRun::verdict`] decides what it shows.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use rashomon_core::{NodeId, Time};
 use rashomon_history::{Call, History, Operation};
@@ -41,6 +42,8 @@ pub struct FinishedRun {
     pub unexpected_exits: Vec<String>,
     /// Processes that failed, but are not known to be servers.
     pub failed_helpers: Vec<String>,
+    /// By node: the files that its containers wrote outside of their volumes, the newest first.
+    pub files_in_layers: Vec<(NodeId, Vec<PathBuf>)>,
     /// The nodes in whose name operations succeeded while they were paused or dead.
     pub bypassed_nodes: Vec<String>,
     /// The nodes that had a damaged file.
@@ -95,6 +98,7 @@ impl FinishedRun {
             recovery_error: None,
             unexpected_exits: Vec::new(),
             failed_helpers: Vec::new(),
+            files_in_layers: Vec::new(),
             bypassed_nodes: Vec::new(),
             damaged_nodes: Vec::new(),
             is_untraced: false,

@@ -52,7 +52,9 @@ mod subordinate;
 mod tools;
 
 pub use clock::{ClockError, WallClock};
-pub use container::{Container, Layer, Mount, Owner, User, copy_tree, mount_memory, resolve_in};
+pub use container::{
+    Container, Layer, Mount, Owner, PinnedPath, User, copy_helper, copy_tree, mount_memory, resolve_in,
+};
 pub use enter::{Entered, Inside, already_inside, enter, enter_with_subordinate_ids};
 pub use error::SandboxError;
 pub use iptables::{IptablesError, client_address_for};

@@ -8,7 +8,9 @@ use std::sync::OnceLock;
 
 use rashomon_core::NodeId;
 use rashomon_plan::{Host, SystemError};
-use rashomon_sandbox::{Container, Layer, Mount, Owner, User, copy_tree, mount_memory, resolve_in};
+use rashomon_sandbox::{
+    Container, Layer, Mount, Owner, PinnedPath, User, copy_helper, copy_tree, mount_memory, resolve_in,
+};
 
 use super::DescribedSystem;
 use crate::Installer;
@@ -20,6 +22,8 @@ use crate::template::{Command, DATA_IN_CONTAINER, FilledContainer, Target};
 const VARIABLE_PREFIX: &str = "RASHOMON_CONTAINER_";
 /// It is set for the helper of a process, but not for that of a step or a probe.
 const STARTS_CONTAINER: &str = "RASHOMON_STARTS_CONTAINER";
+/// The name of the helper beside the layers.
+const HELPER: &str = "rashomon";
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// Replaces this process by a program in the container that `file` describes. Returns why that failed.
@@ -44,7 +48,8 @@ pub fn exec_in_container(file: &Path, argv: &[String]) -> String {
 pub(crate) fn on_machine(command: Command, node: NodeId) -> Result<Command, SystemError> {
     let Target::Container(index) = command.target else { return Ok(command) };
     let file = container_file(node, index)?;
-    let helper = ["/proc/self/exe", "node", "container", &file.to_string_lossy(), "--"].map(String::from);
+    let program = file.with_file_name(HELPER);
+    let helper = [&program.to_string_lossy(), "node", "container", &file.to_string_lossy(), "--"].map(String::from);
     let environment = command.environment.into_iter().map(|(name, value)| (format!("{VARIABLE_PREFIX}{name}"), value));
     Ok(Command {
         argv: helper.into_iter().chain(command.argv).collect(),
@@ -91,11 +96,12 @@ impl DescribedSystem {
         filled: &FilledContainer,
         index: usize,
         host: &Host,
-    ) -> Result<(), SystemError> {
+    ) -> Result<Layer, SystemError> {
         static MEMORY: OnceLock<io::Result<()>> = OnceLock::new();
         let (image, file) = (self.image(&filled.image)?, container_file(host.node, index)?);
         let folder = Installer::new()?.containers();
-        MEMORY.get_or_init(|| mount_memory(&folder)).as_ref().map_err(|error| format!("mounting a tmpfs: {error}"))?;
+        let prepared = MEMORY.get_or_init(|| mount_memory(&folder).and_then(|()| copy_helper(&folder.join(HELPER))));
+        prepared.as_ref().map_err(|error| format!("preparing a tmpfs: {error}"))?;
         let name = format!("{}-{index}-{}-{}", host.node, host.replacements, image.digest.hex());
         let layer = Layer::mount(folder.join(name), &image.root, &image.owners)?;
         let user = filled.user.as_ref().or(image.options.user.as_ref());
@@ -133,14 +139,17 @@ impl DescribedSystem {
         // A probe may read the file at any time.
         let fresh = file.with_extension("new");
         fs::write(&fresh, serde_json::to_vec(&container)?)?;
-        Ok(fs::rename(fresh, file)?)
+        fs::rename(fresh, file)?;
+        Ok(container.layer)
     }
 
     /// Lets the user of a container write to the data folder and its `[[file]]`s.
     fn give_data_folder(&self, data: &Path, user: Owner) -> io::Result<()> {
         let files = self.description.files.iter().flat_map(|file| Path::new(&file.path).ancestors());
-        for path in files.chain([Path::new("")]).map(|name| resolve_in(data, name)) {
-            Some(path?).filter(|path| path.exists()).map_or(Ok(()), |path| user.give(&path))?;
+        for name in files.chain([Path::new("")]) {
+            if resolve_in(data, name)?.exists() {
+                user.give(PinnedPath::new(data, name)?.path())?;
+            }
         }
         Ok(())
     }
@@ -181,16 +190,18 @@ impl DescribedSystem {
                 Path::new(&format!("volumes-{}", index + 1)).join(target.display().to_string()[1..].replace('/', "%"))
             }
         };
-        let copy = resolve_in(&host.data.canonicalize()?, &name)?;
+        let pinned = PinnedPath::new(&host.data, &name)?;
+        let copy = pinned.path();
         if !copy.exists() {
             let (original, owner) = match source {
-                VolumeSource::Host(path) => (fs::canonicalize(self.locate(path)).ok(), Some(user)),
-                _ => (Some(resolve_in(&layer.root(), target)?).filter(|path| path.exists()), None),
+                VolumeSource::Host(path) => {
+                    (fs::canonicalize(self.locate(path)).ok().map(|path| (path, Path::new(""))), Some(user))
+                }
+                _ => (resolve_in(&layer.root(), target)?.exists().then(|| (layer.root(), target.as_path())), None),
             };
-            fs::create_dir_all(copy.parent().unwrap_or(&host.data))?;
             match original {
-                Some(original) => copy_tree(&original, &copy, owner)?,
-                None => fs::create_dir(&copy).and_then(|()| user.give(&copy))?,
+                Some((root, path)) => copy_tree(PinnedPath::new(&root, path)?.path(), copy, owner)?,
+                None => fs::create_dir(copy).and_then(|()| user.give(copy))?,
             }
         }
         Ok(mount(host.data.clone(), name))

@@ -1,11 +1,12 @@
 //! How the nodes of a described system are started.
 
 use std::collections::BTreeMap;
-use std::fs;
+use std::fs::{self, File};
+use std::io::{ErrorKind, Write};
 use std::path::Path;
 
 use rashomon_plan::{Cluster, Host, SetupCommand, SystemError};
-use rashomon_sandbox::{NodeCommand, resolve_in};
+use rashomon_sandbox::{NodeCommand, PinnedPath};
 
 use super::{DescribedSystem, on_machine};
 use crate::Programs;
@@ -20,19 +21,17 @@ impl DescribedSystem {
         let template = self.template(cluster, host)?;
         for (path, content) in template.files()? {
             // A container may have left links.
-            let path = resolve_in(&host.data, path.as_ref())?;
-            // Before an upgrade, the server may have changed them.
-            if path.exists() {
-                continue;
+            match PinnedPath::new(&host.data, path.as_ref()).and_then(|file| File::create_new(file.path())) {
+                // Before an upgrade, the server may have changed them.
+                Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
+                file => file.and_then(|mut file| file.write_all(content.as_bytes())),
             }
-            let folder = path.parent().unwrap_or(&host.data);
-            fs::create_dir_all(folder).map_err(|error| format!("creating {}: {error}", folder.display()))?;
-            fs::write(&path, content).map_err(|error| format!("writing {}: {error}", path.display()))?;
+            .map_err(|error| format!("writing {}: {error}", host.data.join(path).display()))?;
         }
-        let containers = template.containers()?;
+        let (containers, mut layers) = (template.containers()?, Vec::new());
         for (index, container) in containers.iter().enumerate() {
             let created = self.create_container(container, index, host);
-            created.map_err(|error| format!("creating a container from {}: {error}", container.image))?;
+            layers.push(created.map_err(|error| format!("creating a container from {}: {error}", container.image))?);
         }
         let with_path = |command: Command| {
             let mut command = self.start_process(command, &containers, host.node)?;
@@ -55,7 +54,7 @@ impl DescribedSystem {
             }
             _ => self.supervisor_command(programs, &processes, &host.data)?,
         };
-        Ok(NodeCommand { is_untraced: !self.description.trace, has_containers: !containers.is_empty(), ..command })
+        Ok(NodeCommand { is_untraced: !self.description.trace, layers, ..command })
     }
 
     /// The values for the templates of this node.

@@ -1,6 +1,7 @@
 //! What a run did not test. A pass says nothing about it.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use rashomon_core::NodeId;
 use rashomon_history::{Operation, Outcome};
@@ -21,7 +22,7 @@ pub(super) fn not_tested(run: &FinishedRun) -> Vec<String> {
         return Vec::new();
     }
     let faults = fault_intervals(&run.history);
-    let mut gaps = Vec::new();
+    let mut gaps = files_without_volume(run);
     for kind in &plan.nemesis {
         let of_kind: Vec<&FaultInterval> = faults.iter().filter(|fault| fault.known_kind() == Some(*kind)).collect();
         gaps.extend(without_effect(run, *kind, &of_kind));
@@ -81,6 +82,19 @@ pub(super) fn not_tested(run: &FinishedRun) -> Vec<String> {
 
 fn servers(run: &FinishedRun) -> u16 {
     run.plan.layout().servers
+}
+
+/// Containers whose files are out of reach for the faults that lose data.
+fn files_without_volume(run: &FinishedRun) -> Vec<String> {
+    let has_disks =
+        run.plan.schedule.entries.iter().any(|entry| entry.fault.needs_disk() || entry.fault.kind() == FaultKind::Disk);
+    let gap = |(node, files): &(NodeId, Vec<PathBuf>)| {
+        let (newest, files) = (files.first()?, counted(files.len(), "file"));
+        Some(format!(
+            "the container of {node} wrote {files} that no power or disk fault can lose, such as {newest:?}: if that is its data, add a volume"
+        ))
+    };
+    run.files_in_layers.iter().filter(|_| has_disks).filter_map(gap).collect()
 }
 
 /// Faults that were injected, but did nothing to the system.

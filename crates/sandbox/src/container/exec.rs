@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::os::unix::fs::fchown;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -15,30 +15,45 @@ use nix::libc;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::stat::{Mode, fstat, umask};
-use nix::unistd::{chdir, pivot_root, sethostname};
+use nix::unistd::{chdir, dup2_stderr, dup2_stdin, dup2_stdout, pivot_root, sethostname};
 use rustix::fs::CWD;
 use rustix::mount::{MoveMountFlags, OpenTreeFlags, move_mount, open_tree};
 
-use super::layer::DEVICES;
-use super::{Container, resolve_in};
+use super::paths::path_of;
+use super::{Container, PinnedPath, resolve_in};
 use crate::SandboxError;
 
 const NOTHING: Option<&str> = None;
 /// With these, root could change the kernel of the machine.
 const READ_ONLY_IN_PROC: [&str; 5] = ["/proc/sys", "/proc/sysrq-trigger", "/proc/irq", "/proc/bus", "/proc/fs"];
+/// The devices of the machine that a container gets. With `/dev/tty` it could type in the terminal of the user.
+const DEVICES: [&str; 5] = ["/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"];
+
+/// Makes a read-only copy of this program, for the calls of [`Container::exec`]. An image can execute `/proc/self/exe` with a loader
+/// of its own, and could then change the original (CVE-2019-5736).
+///
+/// # Errors
+/// Those of the file system, or this process is not in a sandbox.
+pub fn copy_helper(path: &Path) -> io::Result<()> {
+    fs::copy("/proc/self/exe", path)?;
+    Tree::of(path, true)?.attach(path)
+}
 
 impl Container {
-    /// Executes a program in the container, with these additional variables. This process must have one thread.
+    /// Executes a program in the container, with these additional variables. This process must be the copy of
+    /// [`copy_helper`], have one thread, and need none of its open files any more.
     ///
     /// # Errors
     /// It only returns if a step fails.
     pub fn exec(&self, argv: &[String], environment: &BTreeMap<String, String>) -> Result<Infallible, SandboxError> {
         self.enter_namespaces().map_err(SandboxError::io(format!("enter the host of {}", self.name)))?;
+        close_inherited_files().map_err(SandboxError::io("close the inherited files"))?;
         // The sources are opened before the root changes, and the targets are created afterwards. So no link of the image
         // can lead to this machine. Links can lead there through /proc, so that comes last.
         let (proc, mut mounts) = self.system_mounts().map_err(SandboxError::io("prepare /dev, /proc and /sys"))?;
         for volume in &self.mounts {
-            let tree = resolve_in(&volume.base, &volume.source).and_then(|path| Tree::of(&path, volume.is_read_only));
+            let tree = PinnedPath::new(&volume.base, &volume.source)
+                .and_then(|source| Tree::of(source.path(), volume.is_read_only));
             let doing = format!("open {}", volume.base.join(&volume.source).display());
             mounts.push((&volume.target, tree.map_err(SandboxError::io(doing))?));
         }
@@ -71,12 +86,6 @@ impl Container {
     /// Returns `/proc`, and all others with their targets.
     fn system_mounts(&self) -> io::Result<(Tree, Vec<(&Path, Tree)>)> {
         let (dev, sys, host_name) = (self.layer.path("dev"), self.layer.path("sys"), self.layer.path("hostname"));
-        for (device, name) in DEVICES.iter().map(|name| (Path::new("/dev").join(name), name)) {
-            if device.exists() {
-                // A device can still be written to, but its permissions can't be changed.
-                Tree::of(&device, true)?.attach(&dev.join(name))?;
-            }
-        }
         for path in READ_ONLY_IN_PROC.iter().map(Path::new).filter(|path| path.exists()) {
             Tree::of(path, true)?.attach(path)?;
         }
@@ -90,12 +99,26 @@ impl Container {
             (Path::new("/sys"), Tree::of(&sys, true)?),
             (Path::new("/etc/hostname"), Tree::of(&host_name, true)?),
         ];
-        let hosts = Path::new("/etc/hosts");
-        if hosts.exists() {
-            mounts.push((hosts, Tree::of(hosts, true)?));
+        // A device can still be written to, but its permissions can't be changed.
+        for path in DEVICES.into_iter().chain(["/etc/hosts"]).map(Path::new).filter(|path| path.exists()) {
+            mounts.push((path, Tree::of(&path.canonicalize()?, true)?));
         }
         Ok((Tree::of("/proc".as_ref(), false)?, mounts))
     }
+}
+
+/// Every open file leads to this machine. Only pipes and logs stay; devices are replaced by a `/dev/null` that can't be changed.
+fn close_inherited_files() -> io::Result<()> {
+    // SAFETY: the call takes no pointers, and nothing in this process uses these descriptors again.
+    #[expect(unsafe_code, reason = "neither nix nor rustix has a wrapper for close_range")]
+    Errno::result(unsafe { libc::syscall(libc::SYS_close_range, 3, u32::MAX, 0) })?;
+    let tree = Tree::of("/dev/null".as_ref(), true)?;
+    let null = File::options().read(true).write(true).open(path_of(&tree.0))?;
+    let is_device = |file: &dyn AsFd| fstat(file).is_ok_and(|file| file.st_mode & libc::S_IFMT == libc::S_IFCHR);
+    is_device(&io::stdin()).then(|| dup2_stdin(&null)).transpose()?;
+    is_device(&io::stdout()).then(|| dup2_stdout(&null)).transpose()?;
+    is_device(&io::stderr()).then(|| dup2_stderr(&null)).transpose()?;
+    Ok(())
 }
 
 fn change_root(root: &Path) -> nix::Result<()> {
@@ -110,9 +133,10 @@ fn change_root(root: &Path) -> nix::Result<()> {
 struct Tree(OwnedFd);
 
 impl Tree {
+    /// A link in the last part of the path is not followed.
     fn of(path: &Path, is_read_only: bool) -> io::Result<Self> {
         let flags = OpenTreeFlags::OPEN_TREE_CLONE | OpenTreeFlags::OPEN_TREE_CLOEXEC | OpenTreeFlags::AT_RECURSIVE;
-        let tree = open_tree(CWD, path, flags)?;
+        let tree = open_tree(CWD, path, flags | OpenTreeFlags::AT_SYMLINK_NOFOLLOW)?;
         if is_read_only {
             // `struct mount_attr`, of which the first field has the attributes to set.
             let attributes: [u64; 4] = [libc::MOUNT_ATTR_RDONLY, 0, 0, 0];

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::{lchown, symlink};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use nix::errno::Errno;
 use nix::mount::{MsFlags, mount};
 use serde::{Deserialize, Serialize};
 
+use super::paths::path_of;
 use super::{Container, Mount, resolve_in};
 
 /// The numbers of a user and a group.
@@ -44,11 +45,8 @@ pub fn mount_memory(folder: &Path) -> io::Result<()> {
 }
 
 /// A folder with the root of a container, and its `/dev`.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Layer(PathBuf);
-
-/// The devices of the machine that a container gets.
-pub(super) const DEVICES: [&str; 6] = ["null", "zero", "full", "random", "urandom", "tty"];
 
 impl Layer {
     /// Mounts a layer over `image` in `folder`, unless that was done before. `owners` has the files that don't belong to root,
@@ -85,6 +83,25 @@ impl Layer {
         Mount { base: self.path("tmpfs"), source: index.to_string().into(), target: target.into(), is_read_only: false }
     }
 
+    /// The files with content that the container has written here, and when. `/run` and lock files are no data.
+    pub(crate) fn written_files(&self) -> Vec<(SystemTime, PathBuf)> {
+        // A new owner also copies a file to the layer, but keeps its time.
+        let created_at = fs::metadata(self.path("work")).and_then(|folder| folder.modified()).ok();
+        let (mut folders, mut files) = (vec![(self.path("upper"), PathBuf::from("/"))], Vec::new());
+        while let Some((folder, inside)) = folders.pop() {
+            for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+                let (path, Ok(file)) = (inside.join(entry.file_name()), entry.metadata()) else { continue };
+                let is_lock = path.extension().is_some_and(|end| end == "lock" || end == "pid");
+                if file.is_dir() && path != Path::new("/run") && path != Path::new("/var/run") {
+                    folders.push((entry.path(), path));
+                } else if file.is_file() && file.len() > 0 && !is_lock {
+                    files.extend(file.modified().ok().filter(|time| Some(*time) > created_at).map(|time| (time, path)));
+                }
+            }
+        }
+        files
+    }
+
     pub(super) fn path(&self, name: &str) -> PathBuf {
         self.0.join(name)
     }
@@ -93,7 +110,7 @@ impl Layer {
         set_mode(&self.path("upper"), 0o755)?;
         // The paths may contain the separators of the options.
         let folders = [File::open(image)?, File::open(self.path("upper"))?, File::open(self.path("work"))?];
-        let [lower, upper, work] = folders.each_ref().map(|folder| format!("/proc/self/fd/{}", folder.as_raw_fd()));
+        let [lower, upper, work] = folders.each_ref().map(|folder| path_of(folder).display().to_string());
         let mount_with = |option: &str| {
             let options = format!("lowerdir={lower},upperdir={upper},workdir={work},{option}");
             mount(Some("overlay"), &self.root(), Some("overlay"), MsFlags::MS_NODEV, Some(options.as_str()))
@@ -111,7 +128,7 @@ impl Layer {
         for (name, target) in [("fd", ""), ("stdin", "/0"), ("stdout", "/1"), ("stderr", "/2")] {
             symlink(format!("/proc/self/fd{target}"), dev.join(name))?;
         }
-        DEVICES.iter().try_for_each(|name| fs::write(dev.join(name), ""))
+        Ok(())
     }
 }
 

@@ -13,9 +13,10 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+pub use exec::copy_helper;
 pub use layer::{Layer, Owner, mount_memory};
 pub(crate) use paths::reclaim;
-pub use paths::{copy_tree, resolve_in};
+pub use paths::{PinnedPath, copy_tree, resolve_in};
 pub use user::User;
 
 /// Everything that the processes of a container have in common.

@@ -1,11 +1,13 @@
 //! Walks folders whose links can't be trusted.
 
-use std::fs;
+use std::fs::{self, File, Permissions};
 use std::io;
-use std::os::unix::fs::{MetadataExt, lchown, symlink};
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, lchown, symlink};
 use std::path::{Component, Path, PathBuf};
 
 use nix::errno::Errno;
+use nix::libc::{O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_PATH};
 use nix::unistd::{getegid, geteuid};
 
 use super::Owner;
@@ -14,6 +16,7 @@ use super::Owner;
 const MAX_LINKS: usize = 40;
 
 /// What `path` means for a process whose root is `root`. The result is below `root`, contains no links, and need not exist.
+/// If a container can change `root` meanwhile, use [`PinnedPath`].
 ///
 /// # Errors
 /// The links form a cycle.
@@ -42,7 +45,48 @@ fn is_no_link(error: &io::Error) -> bool {
     matches!(error.raw_os_error().map(Errno::from_raw), Some(Errno::EINVAL | Errno::ENOENT | Errno::ENOTDIR))
 }
 
-/// Copies a file, a link or a folder with its permissions to a new path. Without `owner`, the owners are kept.
+/// A path whose folder is open, so that a running container can't redirect it. Its last part may still become a link: only use
+/// calls that don't follow one, such as `lchown` and [`File::create_new`].
+#[derive(Debug)]
+pub struct PinnedPath {
+    path: PathBuf,
+    _folder: Option<File>,
+}
+
+impl PinnedPath {
+    /// Like [`resolve_in`], and creates the missing folders above the result.
+    ///
+    /// # Errors
+    /// Those of the file system, also if a folder became a link meanwhile.
+    pub fn new(root: &Path, path: &Path) -> io::Result<Self> {
+        let mut pinned = Self { path: root.into(), _folder: None };
+        for name in resolve_in(root, path)?.iter().skip(root.iter().count()) {
+            // If it is missing afterwards, the next step fails.
+            let _ = fs::create_dir(&pinned.path);
+            let folder = open(&pinned.path, O_PATH | O_DIRECTORY)?;
+            pinned = Self { path: path_of(&folder).join(name), _folder: Some(folder) };
+        }
+        Ok(pinned)
+    }
+
+    /// It is only valid in this process, and as long as `self` exists.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+}
+
+/// Does not follow a link in the last part.
+fn open(path: &Path, flags: i32) -> io::Result<File> {
+    File::options().read(true).custom_flags(flags | O_NOFOLLOW).open(path)
+}
+
+pub(super) fn path_of(file: &impl AsRawFd) -> PathBuf {
+    format!("/proc/self/fd/{}", file.as_raw_fd()).into()
+}
+
+/// Copies a file, a link or a folder with its permissions to a new path. Without `owner`, the owners are kept. It follows no
+/// link in or below the last parts of the paths, even if one appears meanwhile.
 ///
 /// # Errors
 /// Those of the file system.
@@ -51,31 +95,57 @@ pub fn copy_tree(from: &Path, to: &Path, owner: Option<Owner>) -> io::Result<()>
     if original.is_symlink() {
         symlink(fs::read_link(from)?, to)?;
     } else if original.is_file() {
-        fs::copy(from, to)?;
+        let mut copy = File::create_new(to)?;
+        io::copy(&mut open(from, O_NONBLOCK)?, &mut copy)?;
+        copy.set_permissions(original.permissions())?;
     } else if original.is_dir() {
         fs::create_dir(to)?;
-        for entry in fs::read_dir(from)? {
+        let (from, to) = (open(from, O_DIRECTORY)?, open(to, O_DIRECTORY)?);
+        let (real_from, real_to) = (fs::read_link(path_of(&from))?, fs::read_link(path_of(&to))?);
+        for entry in fs::read_dir(path_of(&from))? {
             let entry = entry?;
             // The folder of a project may contain the results, and so the copy.
-            if !to.starts_with(entry.path()) {
-                copy_tree(&entry.path(), &to.join(entry.file_name()), owner)?;
+            if !real_to.starts_with(real_from.join(entry.file_name())) {
+                copy_tree(&entry.path(), &path_of(&to).join(entry.file_name()), owner)?;
             }
         }
-        fs::set_permissions(to, original.permissions())?;
+        to.set_permissions(original.permissions())?;
     } else {
         return Ok(());
     }
     owner.unwrap_or(Owner { user: original.uid(), group: original.gid() }).give(to)
 }
 
-/// Gives all files below `path` to the user of this process, who could otherwise neither read nor delete them.
+/// Lets the user of this process read and delete all files below `path`, and removes what would give rights to others.
 pub(crate) fn reclaim(path: &Path) -> io::Result<()> {
-    let (file, user, group) = (fs::symlink_metadata(path)?, geteuid().as_raw(), getegid().as_raw());
-    if file.uid() != user {
-        lchown(path, Some(user), Some(group))?;
+    // This also removes the capabilities of a file.
+    lchown(path, Some(geteuid().as_raw()), Some(getegid().as_raw()))?;
+    let file = open(path, O_PATH)?;
+    let (found, path) = (file.metadata()?, path_of(&file));
+    if !found.is_symlink() {
+        let own = if found.is_dir() { 0o700 } else { 0o600 };
+        fs::set_permissions(&path, Permissions::from_mode(found.mode() & 0o755 | own))?;
     }
-    if file.is_dir() {
-        fs::read_dir(path)?.try_for_each(|entry| reclaim(&entry?.path()))?;
+    if !found.is_dir() {
+        return Ok(());
     }
-    Ok(())
+    // An error must not spare the other files.
+    let entries = fs::read_dir(&path)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+    Vec::from_iter(entries.iter().map(|entry| reclaim(entry))).into_iter().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pinned_path_stays_inside_if_its_folder_becomes_a_link() {
+        let (root, outside) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        symlink("/../folder", root.path().join("link")).unwrap();
+        let pinned = PinnedPath::new(root.path(), "link/file".as_ref()).unwrap();
+        fs::rename(root.path().join("folder"), root.path().join("moved")).unwrap();
+        symlink(&outside, root.path().join("folder")).unwrap();
+        File::create_new(pinned.path()).unwrap();
+        assert!(root.path().join("moved/file").exists());
+    }
 }

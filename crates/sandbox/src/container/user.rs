@@ -7,7 +7,9 @@ use std::path::Path;
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, unshare};
 use nix::unistd::{Gid, Uid, getegid, geteuid, setgid, setgroups, setuid};
-use rustix::thread::{CapabilitySet, remove_capability_from_bounding_set};
+use rustix::thread::{
+    CapabilitySet, CapabilitySets, capabilities, remove_capability_from_bounding_set, set_capabilities,
+};
 use serde::{Deserialize, Serialize};
 
 use super::{Owner, resolve_in};
@@ -84,7 +86,15 @@ impl User {
         let _ = setgroups(&Vec::from_iter(self.groups.iter().copied().map(Gid::from_raw)));
         match setgid(Gid::from_raw(group)).and_then(|()| setuid(Uid::from_raw(user))) {
             Err(Errno::EINVAL) => {}
-            switched => return Ok(switched?),
+            Err(errno) => return Err(errno.into()),
+            // With all capabilities, the path of the program could lead to this machine through /proc/1/root.
+            Ok(()) => {
+                let kept = capabilities(None)?.permitted & KEPT_CAPABILITIES;
+                return Ok(set_capabilities(
+                    None,
+                    CapabilitySets { effective: kept, permitted: kept, inheritable: CapabilitySet::empty() },
+                )?);
+            }
         }
         let (own_user, own_group) = (geteuid(), getegid());
         unshare(CloneFlags::CLONE_NEWUSER)?;

@@ -18,7 +18,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use std::{fmt, iter};
 
-use crate::container::reclaim;
+use crate::container::{Layer, reclaim};
 use crate::{NetNamespace, Processes, SUBORDINATE_IDS_ADVICE, SignalError, WallClock, has_several_users, identity};
 use nix::unistd::{Pid, gettid};
 use rashomon_core::NodeId;
@@ -48,8 +48,8 @@ pub struct NodeCommand {
     pub user: Option<String>,
     /// Exit codes after which the first process starts another one again. They are counted, and are not unexpected.
     pub restart_codes: Vec<i32>,
-    /// Whether it starts processes in a [`Container`](crate::Container).
-    pub has_containers: bool,
+    /// The layers of the [`Container`](crate::Container)s in which it starts processes.
+    pub layers: Vec<Layer>,
 }
 
 impl fmt::Display for NodeCommand {
@@ -181,11 +181,18 @@ impl Node {
 
     /// The users of a container leave files that belong to them.
     pub(super) fn reclaim_files(&self) -> Result<(), SandboxError> {
-        if self.shared.lock().command.as_ref().is_some_and(|command| !command.has_containers) {
+        if self.shared.lock().command.as_ref().is_some_and(|command| command.layers.is_empty()) {
             return Ok(());
         }
         let folder = &self.shared.folder;
         reclaim(folder).map_err(SandboxError::io(format!("change the owner of {}", folder.display())))
+    }
+
+    /// The files that its containers have written outside of their volumes, the newest first.
+    pub fn files_in_layers(&self) -> Vec<PathBuf> {
+        let layers = self.shared.lock().command.as_ref().map(|command| command.layers.clone());
+        let files: BTreeSet<_> = layers.iter().flatten().flat_map(Layer::written_files).collect();
+        files.into_iter().rev().map(|(_, path)| path).collect()
     }
 
     pub(super) fn log_path(&self) -> PathBuf {
@@ -248,7 +255,7 @@ impl Node {
         let command = incarnation.command.clone().ok_or(SandboxError::NotLaunched { node })?;
         let log = self.shared.open_log(&format!("start {} of {node}", incarnation.number + 1))?;
         drop(incarnation);
-        if command.has_containers && !has_several_users() {
+        if !command.layers.is_empty() && !has_several_users() {
             self.mark_log(&format!("the container can't switch users or change owners: {SUBORDINATE_IDS_ADVICE}"))?;
         }
         let failed = SandboxError::io(format!("start {node} with `{}`", command.command_line()));
