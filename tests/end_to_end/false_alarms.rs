@@ -46,10 +46,9 @@ command = ["python3", "./server.py", "{{{{ ip }}}}", "{{{{ nodes[0].ip }}}}", "{
     let path = folder.path().join("quirky.toml");
     fs::write(&path, description).unwrap();
     let mut arguments = vec![path.to_str().unwrap(), "--time-limit", "2s", "--rate", "100", "--clients", "3"];
-    arguments.extend(["--operation-deadline", "5s"].into_iter().chain(options.split_whitespace()));
-    if !options.contains("--nemesis") {
-        arguments.extend(["--nemesis", "none"]);
-    }
+    arguments.extend(options.split_whitespace());
+    let defaults = [["--operation-deadline", "5s"], ["--nemesis", "none"]];
+    arguments.extend(defaults.into_iter().filter(|[name, _]| !options.contains(name)).flatten());
     Run::new(&arguments)
 }
 
@@ -119,6 +118,18 @@ fn a_change_is_only_lost_if_no_node_has_it_in_the_end() {
         let forgetful = run("forget", HTTP, "--workload counter");
         expect_headline(&forgetful, "lost", "stale");
         assert!(!forgetful.output.stdout.contains("if the system is correct"), "{}", forgetful.output.stdout);
+    }
+}
+
+#[test]
+fn a_final_read_that_always_fails_is_named_and_does_not_block_the_others() {
+    if has(&["python3"]) {
+        let run = run("stuck", HTTP, "--workload register --operation-deadline 1500ms");
+        run.expect_verdict("unknown", 2);
+        let (reason, history) = (run.verdict()["reason"].to_string(), run.history());
+        assert!(reason.contains("`read r1` always failed on n1") && reason.contains("HTTP 500"), "{reason}");
+        let reads = |key| history.lines().filter(|line| line.contains(r#""final":true"#) && line.contains(key)).count();
+        assert!(reads(r#""r2""#) == 2 && reads(r#""r1""#) < 400, "{history}");
     }
 }
 

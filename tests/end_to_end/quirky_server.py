@@ -5,6 +5,7 @@ done-NNN  answers some writes that took effect with this status, and a Location 
 lag       reads only see writes that are two seconds old
 behind    the other nodes return only the first half of the writes of a key
 forget    acknowledges some writes without storing them
+stuck     answers all reads of the key r1 with 500
 """
 
 import json
@@ -45,7 +46,7 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body.encode())
 
     def do_GET(self):
-        self.respond(200, json.dumps(read(self.path)))
+        self.respond(500 if (quirk, self.path) == ("stuck", "/r1") else 200, json.dumps(read(self.path)))
 
     def do_PUT(self):
         value, is_odd = json.loads(self.rfile.read(int(self.headers["Content-Length"]))), random.random() < 0.3

@@ -1,5 +1,6 @@
 //! The clients of a run. Each one sends a request, waits for the response, records both, and repeats.
 
+use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -16,6 +17,8 @@ use crate::{Acknowledged, RunClient, Stop, Traffic, is_invalid};
 
 /// How long a client without a rate waits after a failed request. Otherwise it would waste CPU time on failures.
 const RETRY_PAUSE: Duration = Duration::from_millis(5);
+/// The pause before a final read is repeated doubles up to this.
+const MAX_RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// The number of invalid responses after which a final read is not repeated.
 const INVALID_RESPONSES_MAX: u32 = 5;
 
@@ -122,9 +125,10 @@ impl WorkloadRun {
             let (workload, reads, completed) = (Arc::clone(self), Arc::clone(&reads), Arc::clone(&completed));
             tasks.spawn(async move {
                 let mut process = workload.process_of_new_client();
-                for call in reads.iter() {
-                    let is_completed = workload.final_read(&mut process, &mut client, call, deadline).await?;
-                    completed.fetch_add(is_completed.into(), Ordering::Relaxed);
+                // Calls with an effect, such as a drain or a poll, keep their position.
+                for calls in reads.chunk_by(|one, next| one.only_reads() && next.only_reads()) {
+                    let count = workload.read_in_any_order(&mut process, &mut client, calls, deadline).await?;
+                    completed.fetch_add(count, Ordering::Relaxed);
                 }
                 Ok(())
             });
@@ -133,30 +137,38 @@ impl WorkloadRun {
         Ok((completed.load(Ordering::Relaxed), wanted))
     }
 
-    /// Repeats a read until it succeeds or `deadline` has passed. Returns whether it succeeded.
-    async fn final_read(
+    /// Repeats reads until they have succeeded or `deadline` has passed. One that fails waits behind the others. Returns how many
+    /// succeeded.
+    async fn read_in_any_order(
         &self,
         process: &mut ProcessId,
         client: &mut RunClient,
-        call: &Call,
+        calls: &[Call],
         deadline: Instant,
-    ) -> Result<bool> {
-        let mut timeout = self.operation_deadline;
-        let mut invalid = 0;
-        while Instant::now() < deadline && invalid < INVALID_RESPONSES_MAX {
+    ) -> Result<u64> {
+        let (timeout, due) = (self.operation_deadline, Instant::now());
+        let mut pending: VecDeque<_> =
+            calls.iter().map(|call| PendingRead { call, timeout, due, pause: RETRY_PAUSE, invalid: 0 }).collect();
+        let mut completed = 0;
+        while let Some(mut read) = pending.pop_front().filter(|_| Instant::now() < deadline) {
+            if read.due > Instant::now() {
+                sleep_until(read.due).await;
+            }
             let start = Instant::now();
-            let outcome = self.operation(process, client, call, timeout, true).await?;
+            let outcome = self.operation(process, client, read.call, read.timeout, true).await?;
             if matches!(outcome, Outcome::Ok(_)) {
-                return Ok(true);
+                completed += 1;
+                continue;
             }
-            invalid += u32::from(is_invalid(&outcome));
-            if start.elapsed() >= timeout {
-                let left = deadline.saturating_duration_since(Instant::now());
-                timeout = next_timeout(timeout, left);
+            if start.elapsed() >= read.timeout {
+                read.timeout = next_timeout(read.timeout, deadline.saturating_duration_since(Instant::now()));
             }
+            (read.due, read.pause) = (Instant::now() + read.pause, MAX_RETRY_PAUSE.min(read.pause * 2));
+            read.invalid += u32::from(is_invalid(&outcome));
+            pending.extend((read.invalid < INVALID_RESPONSES_MAX).then_some(read));
             tokio::time::sleep(RETRY_PAUSE).await;
         }
-        Ok(false)
+        Ok(completed)
     }
 
     /// The next write of the workload whose effect a read can show. Not for locks, whose calls depend on each other.
@@ -225,6 +237,18 @@ impl WorkloadRun {
         }
         Ok(outcome)
     }
+}
+
+/// A final read that has not succeeded yet.
+struct PendingRead<'a> {
+    call: &'a Call,
+    timeout: Duration,
+    /// When it may be sent again.
+    due: Instant,
+    /// The pause after its next failure.
+    pause: Duration,
+    /// The number of its invalid responses.
+    invalid: u32,
 }
 
 /// The time limit of a final read after one that timed out. With a fixed limit, a node with much data would never
