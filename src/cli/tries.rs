@@ -95,7 +95,8 @@ impl Tries<'_> {
             tally.add(number, repeated.status);
             let result = self.result(&repeated);
             if !self.is_quiet {
-                errln!("try {number} of {}: {result}", self.count);
+                let text = if result == TryResult::Unknown { repeated.summary() } else { result.to_string() };
+                errln!("try {number} of {}: {text}", self.count);
             }
             let folder = if self.keep_all || !matches!(result, TryResult::Valid | TryResult::Unknown) {
                 repeated.folder

@@ -10,7 +10,8 @@ use std::process::{ExitStatus, Stdio};
 use anyhow::{Context, Result};
 use rashomon_clients::with_new_keys;
 use rashomon_plan::Plan;
-use rashomon_report::VerdictFile;
+use rashomon_report::describe::clip;
+use rashomon_report::{VerdictFile, printable};
 
 use crate::cli::Output;
 use crate::process::{ChildRuns, run_command};
@@ -20,6 +21,8 @@ pub(crate) use rate::Rate;
 pub(crate) use shrink::{Search, shrink, size};
 pub(crate) use simulated::find_simulated;
 
+const SUMMARY_CHARS: usize = 200;
+
 /// The result of a repeated run.
 pub(crate) struct Repeated {
     pub(crate) status: ExitStatus,
@@ -27,6 +30,14 @@ pub(crate) struct Repeated {
     pub(crate) folder: Option<RunFolder>,
     /// `None` if the run failed.
     pub(crate) verdict: Option<VerdictFile>,
+}
+
+impl Repeated {
+    /// The verdict and its summary, on one line.
+    pub(crate) fn summary(&self) -> String {
+        let line = |file: &VerdictFile| printable(&format!("{}: {}", file.verdict, clip(&file.summary, SUMMARY_CHARS)));
+        self.verdict.as_ref().map_or_else(|| "no verdict".into(), line)
+    }
 }
 
 /// Runs the plan once more in a separate process, and so in a separate sandbox. Its files go to the new folder `out`. The user must have

@@ -94,6 +94,7 @@ impl<'a> Search<'a> {
         fs::create_dir(&self.folder).with_context(|| format!("creating {}", self.folder.display()))?;
         let repeated = repeat(self.children, plan, &self.folder.join("run"), errors)?;
         self.last_run = start.elapsed();
+        errln!("  ran {}: {}", size(plan), repeated.summary());
         Ok(repeated)
     }
 
