@@ -22,10 +22,10 @@ const MAX_TEXT: usize = 400;
 /// Characters of an explanation in the row of a further example.
 const ROW_CHARS: usize = 130;
 
-/// `stale read of r5`.
+/// `stale read on key r5`.
 pub(super) fn name(anomaly: &Anomaly) -> Cow<'_, str> {
     match &anomaly.key {
-        Some(key) => format!("{} of {key}", anomaly.kind).into(),
+        Some(key) => format!("{} on key {key}", anomaly.kind).into(),
         None => anomaly.kind.as_str().into(),
     }
 }

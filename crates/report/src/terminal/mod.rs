@@ -204,7 +204,7 @@ impl Summary {
         self.labelled("operations", &text);
         for (position, error) in statistics.errors.iter().take(3).enumerate() {
             let label = if position == 0 { "errors" } else { "" };
-            let text = printable(&error.error);
+            let text = printable(error.error.trim_end());
             let text = format!("{} x {}{}", count(error.count), ellipsis(&text, 120), error.similar());
             self.labelled(label, &text);
         }
@@ -258,7 +258,7 @@ impl Summary {
 
 fn anomaly_title(anomaly: &Anomaly) -> String {
     match &anomaly.key {
-        Some(key) => printable(&format!("{} of {}", anomaly.kind, ellipsis(key, 40))),
+        Some(key) => printable(&format!("{} on key {}", anomaly.kind, ellipsis(key, 40))),
         None => printable(&anomaly.kind),
     }
 }

@@ -58,7 +58,9 @@ fn value_length(text: &str) -> usize {
 pub fn printable(text: &str) -> String {
     let mut printable = String::with_capacity(text.len());
     for char in text.chars() {
-        if char.is_control() || matches!(char, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
+        if matches!(char, '\n' | '\r' | '\t') {
+            printable.extend(char.escape_default());
+        } else if char.is_control() || matches!(char, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
             // Writing to a String can't fail.
             let _ = write!(printable, "\\u{:04x}", u32::from(char));
         } else {
@@ -129,7 +131,7 @@ mod tests {
 
     #[test]
     fn control_characters_are_escaped() {
-        assert_eq!(printable("é\x1b[2J\r\n\u{9b}\u{202e}"), r"é\u001b[2J\u000d\u000a\u009b\u202e");
+        assert_eq!(printable("é\x1b[2J\r\n\u{9b}\u{202e}"), r"é\u001b[2J\r\n\u009b\u202e");
         assert_eq!(printable_lines("a\x07\nb"), "a\\u0007\nb");
     }
 }
