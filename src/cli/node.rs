@@ -54,13 +54,19 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode, Failure> {
             Err(error @ NodeError::Settings(_)) => Err(Failure::Input(error.into())),
             Err(error) => Err(Failure::Internal(error.into())),
         },
-        NodeSystem::Container { file, command } => Err(Failure::Internal(anyhow!(exec_in_container(&file, &command)))),
+        NodeSystem::Container { file, command } => {
+            let error = exec_in_container(&file, &command);
+            let is_lasting = matches!(error, rashomon_sandbox::SandboxError::NotRunnable { .. });
+            let code = Failure::Internal(error.into()).report();
+            // As in a shell. A step with this code is not repeated.
+            Ok(if is_lasting { ExitCode::from(127) } else { code })
+        }
         NodeSystem::Processes { file } => {
             let mut supervisor = Supervisor::default();
             // The controller may read the log as soon as one of the others is killed, so the reason comes first.
             let code = Failure::Internal(anyhow!(supervisor.run(&file))).report();
             supervisor.kill_all();
-            Ok(code)
+            Ok(if supervisor.has_succeeded() { ExitCode::SUCCESS } else { code })
         }
     }
 }

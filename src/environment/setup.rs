@@ -158,6 +158,8 @@ pub(super) async fn run_step(step: &SetupCommand, sandbox: &Sandbox, log_name: &
     let how = loop {
         match run_until(deadline, *node, command, sandbox, &log).await? {
             Some(status) if status.success() => return Ok(log),
+            // The codes of a shell for a program that can't be run.
+            Some(status) if matches!(status.code(), Some(126 | 127)) => break status.to_string(),
             Some(_) if *retries && Instant::now() + RETRY_AFTER < deadline => sleep(RETRY_AFTER).await,
             Some(status) => break status.to_string(),
             None if *retries => break format!("no success after {seconds} s"),

@@ -158,7 +158,7 @@ async fn run_through(
         is_interrupted,
         harness_error: harness_error.map(|error| format!("{error:#}")),
         recovery_error: not_recovered.as_ref().map(ToString::to_string),
-        unexpected_exits: exits.iter().map(server_checks::with_cause).collect(),
+        unexpected_exits: exits.iter().map(|exit| server_checks::with_cause(plan, exit)).collect(),
         failed_helpers: cluster.failed_helpers(),
         bypassed_nodes: workload.traffic.bypassed(),
         damaged_nodes,

@@ -260,7 +260,8 @@ impl<'a> Recovery<'a> {
         let workload = &self.run.workload;
         for _ in 0..MAX_READS_BEFORE_WRITE {
             let call = workload.generate(|generator| generator.next_call(0, Role::Writer))?;
-            let outcome = workload.operation(&mut probe.process, &mut probe.client, &call, probe.timeout, false).await?;
+            let outcome =
+                workload.operation(&mut probe.process, &mut probe.client, &call, probe.timeout, false).await?;
             workload.generate(|generator| generator.observe(0, &call, &outcome))?;
             if Response::of(&outcome) != Response::Success {
                 return Ok(Response::of(&outcome));

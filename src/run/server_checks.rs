@@ -55,8 +55,9 @@ pub(super) fn check_crashes_and_recovery(
     is_interrupted: bool,
 ) -> Option<CheckResult> {
     // What has stopped this run may also have asked the servers to exit.
-    let is_crash =
-        |exit: &&UnexpectedExit| !exit.is_from_outside() && (exit.status.signal().is_some() || !is_interrupted);
+    let is_crash = |exit: &&UnexpectedExit| {
+        !exit.is_from_outside() && job_hint(plan, exit).is_none() && (exit.status.signal().is_some() || !is_interrupted)
+    };
     let crashes: Vec<(String, String)> = exits.iter().filter(is_crash).map(describe).collect();
     if !crashes.is_empty() {
         return CheckResult::of_findings(
@@ -83,9 +84,16 @@ pub(super) fn check_crashes_and_recovery(
     )
 }
 
-/// The summary of an exit, and what the machine may have to do with it.
-pub(super) fn with_cause(exit: &UnexpectedExit) -> String {
-    let cause = if exit.is_from_outside() {
+/// What to do if the node may be a job that has finished, and not a server.
+pub(super) fn job_hint(plan: &Plan, exit: &UnexpectedExit) -> Option<String> {
+    plan.system.abilities().definition.filter(|_| exit.status.success())?.job_hint(plan, exit.node)
+}
+
+/// The summary of an exit, and what the machine or the description may have to do with it.
+pub(super) fn with_cause(plan: &Plan, exit: &UnexpectedExit) -> String {
+    let cause = if let Some(hint) = job_hint(plan, exit) {
+        format!(": {hint}")
+    } else if exit.is_from_outside() {
         ": Rashomon did not send this signal; the machine may be out of memory".into()
     } else if logged_full_disk(exit) {
         format!(": {DISK_FULL}")

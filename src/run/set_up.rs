@@ -11,6 +11,7 @@ use rashomon_sandbox::{Inside, last_lines};
 use tokio::time::Instant;
 
 use super::log_times::LogWatch;
+use super::server_checks::job_hint;
 use super::watch_nodes::Watch;
 use super::{POLL_INTERVAL, Progress, Run};
 use crate::environment::RunningCluster;
@@ -60,7 +61,7 @@ impl<'a> Run<'a> {
         self.wait_until(Watch::all_respond).await?;
         let nodes = folder.nodes();
         tokio::select! {
-            joined = self.cluster.set_up(self.plan, &nodes) => joined.context("joining the servers to a cluster")?,
+            joined = self.cluster.set_up(self.plan, &nodes) => joined.context("running a [[setup]] step")?,
             () = self.stop.requested() => bail!("stopped before the cluster was ready"),
         }
         self.wait_until(Watch::is_settled).await?;
@@ -92,16 +93,14 @@ impl<'a> Run<'a> {
                     give_up = match &wrong {
                         None => started_at + deadline,
                         Some(port) if port.is_final => Instant::now(),
-                        Some(port) => {
-                            self.progress.notice(&port.problem);
-                            next_port.min(started_at + deadline)
-                        }
+                        Some(_) => next_port.min(started_at + deadline),
                     };
                 }
                 ports_at = Some(Instant::now() + PORTS_EVERY);
             }
             if let Some(death) = self.cluster.unexpected_exits().first() {
-                bail!("a server ended before the cluster was ready: {death}");
+                let hint = job_hint(self.plan, death).map(|hint| format!("\n{hint}")).unwrap_or_default();
+                bail!("a server ended before the cluster was ready: {death}{hint}");
             }
             if self.stop.is_requested() {
                 bail!("stopped before the cluster was ready");

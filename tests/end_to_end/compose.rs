@@ -35,10 +35,11 @@ fn the_services_of_a_compose_file_start_in_order_and_find_each_other() {
         "etcd3 (n3; clients use port 2379), prepare (once, on n4), worker (n4, n5)",
         "ignored keys: services.etcd1.mem_limit",
     );
-    in_project(&project, "init tests --from store/compose.yaml").finish().expect_printed(0, &[services, ignored]);
+    let once = "[services] worker = { once = true }";
+    in_project(&project, "init tests --from store/compose.yaml").finish().expect_printed(0, &[services, ignored, once]);
 
     let test = |options| {
-        Run::by(in_project(&project, "test tests/tests.toml --nemesis none --time-limit 1s --rate 50"), &split(options))
+        Run::by(in_project(&project, "test tests/store.toml --nemesis none --time-limit 1s --rate 50"), &split(options))
     };
     let run = test("--set GREETING=hi");
     assert_eq!(run.checker("register")["verdict"], "valid", "{}", run.output);
@@ -49,6 +50,15 @@ fn the_services_of_a_compose_file_start_in_order_and_find_each_other() {
     assert!(log.contains("10.77.0.14 worker\n") && log.contains("10.77.0.15 worker\n"), "{log}");
 
     let compose = project.path().join("store/compose.yaml");
-    fs::write(&compose, fs::read_to_string(&compose).unwrap().replace("sleep 0.3", "echo no table; exit 3")).unwrap();
-    test("--seed 1").output.expect_error(255, &["running the service prepare once", "exit status: 3", "no table"]);
+    let text = fs::read_to_string(&compose).unwrap();
+    let with = |old, new| {
+        fs::write(&compose, text.replace(old, new)).unwrap();
+        test("--seed 1").output
+    };
+    with("sleep 0.3", "echo no table; exit 3")
+        .expect_error(255, &["running the service prepare once", "exit status: 3", "no table"]);
+    // The worker ends during the start or during the run.
+    let job = with("exec sleep 1000", "exec sleep 0.7");
+    let printed = format!("{}{}", job.stdout, job.stderr).split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(matches!(job.code, Some(2 | 255)) && printed.contains(once), "{job}");
 }

@@ -86,18 +86,17 @@ fn a_server_on_another_port_ends_the_run_early() {
         return;
     }
     let cases = [
-        // Early, and with the error.
-        ("\"8080\"", "n1 listens on port 8080, but clients connect to port 8000", 2),
-        ("\"8000\", \"--bind\", \"127.0.0.1\"", "n1 only listens on 127.0.0.1:8000", 1),
+        ("\"8080\"", "n1 listens on port 8080, but clients connect to port 8000"),
+        ("\"8000\", \"--bind\", \"127.0.0.1\"", "n1 only listens on 127.0.0.1:8000"),
     ];
-    for (arguments, expected, times) in cases {
+    for (arguments, expected) in cases {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("kv.toml");
         let command = format!("command = [\"python3\", \"-m\", \"http.server\", {arguments}]");
         fs::write(&path, KV.replace("command = [\"python3\", \"./server.py\"]", &command)).unwrap();
         let output = Run::new(&[path.to_str().unwrap()]).output;
         output.expect_error(255, &["the cluster was not ready after", expected]);
-        assert_eq!(output.stderr.matches(expected).count(), times, "{}", output.stderr);
+        assert_eq!(output.stderr.matches(expected).count(), 1, "{}", output.stderr);
         assert!(!output.stderr.contains("not ready after 60 s"), "it ends early: {}", output.stderr);
     }
 }

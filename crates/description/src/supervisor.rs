@@ -49,6 +49,12 @@ impl Supervisor {
         self.run_until_one_ends(file).unwrap_or_else(|error| error.to_string())
     }
 
+    /// Whether there was only one process, and it has exited with 0. It may be a job, so the node must not hide its status.
+    pub fn has_succeeded(&mut self) -> bool {
+        let [only] = self.running.as_mut_slice() else { return false };
+        matches!(only.child.try_wait(), Ok(Some(status)) if status.success())
+    }
+
     /// Kills the processes that still run.
     pub fn kill_all(&mut self) {
         for Running { child, .. } in &mut self.running {

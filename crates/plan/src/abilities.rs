@@ -98,6 +98,11 @@ pub trait Configuration {
         BTreeMap::new()
     }
 
+    /// The groups of nodes for which no other node can stand in, such as the only database of an application.
+    fn tiers(&self, _plan: &Plan) -> Vec<Vec<NodeId>> {
+        Vec::new()
+    }
+
     /// The kinds of faults that make sense. By default all that the environment can inject, but no changes of members; clients
     /// are only paused if they hold locks.
     fn faults(&self, workload: WorkloadRef, environment: Environment) -> Vec<FaultKind> {
@@ -349,6 +354,9 @@ pub trait Definition {
 
     /// What the user should know before a run, such as ignored keys, as one line each.
     fn notices(&self) -> Vec<String>;
+
+    /// If this node may not be a server, but a job that exits by design: how to declare that.
+    fn job_hint(&self, plan: &Plan, node: NodeId) -> Option<String>;
 
     /// What a definition that is not built in runs and writes, as one line each. The user sees it before a replay.
     fn foreign_effects(&self) -> Vec<String>;

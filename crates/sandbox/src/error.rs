@@ -24,6 +24,8 @@ pub enum SandboxError {
     NodeCount { nodes: u16, max: u16 },
     #[error("can't {doing}: {error}")]
     Io { doing: String, error: io::Error },
+    #[error("can't run {program:?} in the container: {error}")]
+    NotRunnable { program: String, error: io::Error },
     #[error("can't {doing}: {stderr}")]
     Program { doing: String, stderr: String },
     #[error("iptables does not work here: {error}")]
@@ -81,6 +83,7 @@ impl SandboxError {
             | Self::ManyThreads { .. }
             | Self::NodeCount { .. }
             | Self::Io { .. }
+            | Self::NotRunnable { .. }
             | Self::Rules { .. }
             | Self::NothingDropped { .. }
             | Self::UnknownNode { .. }

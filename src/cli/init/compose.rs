@@ -32,8 +32,7 @@ pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<ExitCode, Fai
     let absolute =
         |path: &Path| path::absolute(Path::new(".").join(path)).map_err(|error| Failure::Input(error.into()));
     let (from, to) = (absolute(folder)?, absolute(compose)?);
-    let name = from.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
-    let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+    let name = file.project().to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), "-");
     let name = if name.starts_with(|c: char| c.is_ascii_lowercase()) { name } else { format!("system-{name}") };
 
     let port = file.likely_port();
@@ -60,6 +59,7 @@ pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<ExitCode, Fai
     } else {
         "Write your requests into [http]. Then run the first test"
     };
+    system.job_hints().for_each(|hint| outln!("  {}", rashomon_report::printable(&hint)));
     outln!("\n{next}:\n\n  rashomon test {} --time-limit 10s", quote(&path));
     Ok(ExitCode::SUCCESS)
 }

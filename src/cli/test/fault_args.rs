@@ -24,7 +24,7 @@ pub(super) struct FaultArgs {
     /// Duration of each fault [default: 1.5s to 3.5s, or that of the system]
     #[arg(long, value_name = "DURATION", value_parser = parse_length)]
     fault_duration: Option<Duration>,
-    /// Time without faults before each fault [default: 0.7s to 1.5s, or that of the system]
+    /// Time without faults before each fault [default: a quarter to half of --fault-duration if that is given; otherwise 0.7s to 1.5s, or that of the system]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     fault_gap: Option<Duration>,
     /// Event that each fault waits for: log:TEXT, leader-change or sync; with FAULT= in front, only that kind of fault waits

@@ -34,6 +34,9 @@ fn nodes_start_as_their_role_says_and_faults_target_a_role() {
     }
     assert_eq!((&run.plan()["clients"], &run.plan()["rate"]), (&2.into(), &50.into()));
 
+    let guards = test("--nemesis kill --fault-target store --time-limit 2s").verdict()["guards"].to_string();
+    assert!(guards.contains("clients sent requests during faults"), "no other node can respond: {guards}");
+
     let first_build = built_at();
     let lossy = test("--nemesis none --set bug=lose");
     lossy.expect_verdict("invalid", 1);

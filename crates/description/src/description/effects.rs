@@ -18,8 +18,8 @@ impl Description {
         let lines = install.sources().into_iter().flat_map(|(source, packages)| {
             packages.iter().map(move |package| format!("{} {package}", source.action()))
         });
-        let images = self.processes.iter().flat_map(|process| &process.image);
-        let lines = lines.chain(images.map(|image| format!("pull or unpack the image {}", quote(image))));
+        let images: BTreeSet<_> = self.processes.iter().flat_map(|process| &process.image).collect();
+        let lines = lines.chain(images.into_iter().map(|image| format!("pull or unpack the image {}", quote(image))));
         lines.chain(self.version_effect()).collect()
     }
 

@@ -57,6 +57,16 @@ impl Description {
         [&self.ready, &self.leader].into_iter().chain(of_roles).flatten()
     }
 
+    /// Whether the nodes of one role may stand in for those of the other: both serve clients, both run the same processes, or
+    /// their names only differ in digits, such as etcd1 and etcd2.
+    pub(crate) fn are_alike(&self, one: &Role, other: &Role) -> bool {
+        let stem = |role: &Role| role.name.replace(|c: char| c.is_ascii_digit(), "");
+        let mut own_processes = self.processes.iter().flat_map(|process| &process.role);
+        one.clients && other.clients
+            || stem(one) == stem(other)
+            || !own_processes.any(|role| *role == one.name || *role == other.name)
+    }
+
     /// The nodes of the roles that have a number.
     fn fixed_nodes(&self) -> u16 {
         self.roles.iter().filter_map(|role| role.nodes).fold(0, u16::saturating_add)

@@ -17,9 +17,21 @@ impl DescribedSystem {
     }
 
     /// The service of a node, not a job that runs there.
-    fn service_of(&self, plan: &Plan, node: NodeId) -> Option<&Service> {
+    pub(super) fn service_of(&self, plan: &Plan, node: NodeId) -> Option<&Service> {
         let role = self.role_of(plan, node)?;
         self.services().find(|service| service.role == role.name && !service.is_job)
+    }
+
+    /// For each service that is a node but may be a job: how to declare that.
+    pub fn job_hints(&self) -> impl Iterator<Item = String> {
+        self.services().filter_map(|service| self.job_hint_for(service))
+    }
+
+    pub(super) fn job_hint_for(&self, Service { name, role, is_job, .. }: &Service) -> Option<String> {
+        let has_port = self.description.roles.iter().any(|own| own.name == *role && own.port != Some(0));
+        (!is_job && !has_port).then(|| {
+            format!("{name} has no port; if it runs once and exits, add [services] {name} = {{ once = true }}")
+        })
     }
 
     /// As in Docker Compose, a replica also has a name of its own, such as `shop-app-2`.

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 
 use rashomon_core::NodeId;
 use rashomon_plan::{Host, SystemError};
-use rashomon_sandbox::{Container, Layer, Mount, Owner, User, copy_tree, mount_memory, resolve_in};
+use rashomon_sandbox::{Container, Layer, Mount, Owner, SandboxError, User, copy_tree, mount_memory, resolve_in};
 
 use super::DescribedSystem;
 use crate::Installer;
@@ -24,19 +24,19 @@ const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/s
 
 /// Replaces this process by a program in the container that `file` describes. Returns why that failed.
 #[must_use]
-pub fn exec_in_container(file: &Path, argv: &[String]) -> String {
+pub fn exec_in_container(file: &Path, argv: &[String]) -> SandboxError {
     let passed = |(name, value): (std::ffi::OsString, std::ffi::OsString)| {
         Some((name.to_str()?.strip_prefix(VARIABLE_PREFIX)?.into(), value.into_string().ok()?))
     };
     match fs::read(file).and_then(|json| Ok(serde_json::from_slice::<Container>(&json)?)) {
         Ok(container) => {
             if let Some(Err(error)) = std::env::var_os(STARTS_CONTAINER).map(|_| container.empty_tmpfs()) {
-                return format!("emptying a tmpfs: {error}");
+                return SandboxError::Io { doing: "empty a tmpfs".into(), error };
             }
             let Err(error) = container.exec(argv, &std::env::vars_os().filter_map(passed).collect());
-            error.to_string()
+            error
         }
-        Err(error) => format!("reading {}: {error}", file.display()),
+        Err(error) => SandboxError::Io { doing: format!("read {}", file.display()), error },
     }
 }
 

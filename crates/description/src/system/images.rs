@@ -47,8 +47,7 @@ impl DescribedSystem {
         }
         for name in &names(&self.description)? | &names(&upgraded)? {
             let source = self.locate(&name);
-            let image =
-                Installer::new()?.image(&source, false, &mut |_| {}).map_err(|error| self.not_installed(&error))?;
+            let image = Installer::new()?.image(&source, false, &mut |_| {}).map_err(|error| self.no_image(&error))?;
             let digest = image.digest.to_string();
             if let Some(before) = self.planned_digests.get(&name).filter(|before| **before != digest) {
                 let _ = writeln!(
@@ -61,6 +60,15 @@ impl DescribedSystem {
         }
         self.digests.get_or_init(|| digests);
         Ok(())
+    }
+
+    fn no_image(&self, error: &InstallError) -> String {
+        let archive = match (error, &self.description.composed) {
+            (InstallError::NotInCache { .. }, Some(_)) => r#"[services] NAME = { image = "./x.tar" }"#,
+            (InstallError::NotInCache { .. }, None) => r#"image = "./x.tar""#,
+            _ => return self.not_installed(error),
+        };
+        format!("{}\nWithout a registry, use an archive of `docker save`: {archive}", self.not_installed(error))
     }
 
     /// An image of [`Self::find_images`].

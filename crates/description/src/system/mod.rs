@@ -138,7 +138,9 @@ impl DescribedSystem {
 
     fn not_installed(&self, error: &InstallError) -> String {
         let install = if error.is_fixed_by_install() {
-            format!("; install it with: rashomon install {}", quote(&self.argument))
+            let asks = !self.is_built_in() && !self.description.install_effects().is_empty();
+            let flag = if asks { " (it asks first; in a script, add --allow-commands)" } else { "" };
+            format!("; install it with: rashomon install {}{flag}", quote(&self.argument))
         } else {
             String::new()
         };
@@ -286,6 +288,15 @@ impl Configuration for DescribedSystem {
             }
         }
         roles
+    }
+
+    fn tiers(&self, plan: &Plan) -> Vec<Vec<NodeId>> {
+        let tier = |role| {
+            let is_alike =
+                |node: &NodeId| self.role_of(plan, *node).is_some_and(|own| self.description.are_alike(role, own));
+            NodeId::all(self.servers(plan)).filter(is_alike).collect()
+        };
+        self.description.roles.iter().map(tier).collect()
     }
 
     fn faults(&self, workload: WorkloadRef, environment: Environment) -> Vec<FaultKind> {
@@ -486,6 +497,10 @@ impl Definition for DescribedSystem {
 
     fn notices(&self) -> Vec<String> {
         self.description.compose_summary()
+    }
+
+    fn job_hint(&self, plan: &Plan, node: NodeId) -> Option<String> {
+        self.job_hint_for(self.service_of(plan, node)?)
     }
 
     fn foreign_effects(&self) -> Vec<String> {

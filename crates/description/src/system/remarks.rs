@@ -247,8 +247,11 @@ fn settings(system: &DescribedSystem, run: &FinishedRun) -> Option<Remark> {
             .then(|| format!("{}={value}", setting.name))
     };
     let settings: Vec<String> = system.settings().into_iter().filter_map(describe).collect();
-    let text = format!("The system may promise less with {} than was checked.", settings.join(", "));
-    (!settings.is_empty()).then(|| remark(&format!("--set {}", settings.join(", ")), text))
+    let text = format!(
+        "This run used {}. Rashomon does not know whether that matters: look up what the system promises with these values.",
+        settings.join(", ")
+    );
+    (!settings.is_empty()).then(|| remark("the settings", text))
 }
 
 fn log_patterns(description: &Description, anomalies: &[Anomaly]) -> Option<Remark> {

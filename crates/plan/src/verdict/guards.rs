@@ -1,7 +1,7 @@
 //! Guards: what a run must have done before it can be called valid.
 
-use rashomon_core::Time;
-use rashomon_history::{Operation, Outcome};
+use rashomon_core::{NodeId, Time};
+use rashomon_history::{Operation, Outcome, shortened};
 use rashomon_nemesis::FaultKind;
 use rashomon_report::Guard;
 use rashomon_report::statistics::{FaultInterval, fault_intervals};
@@ -15,6 +15,8 @@ const MIN_ACKNOWLEDGED_PERCENT: u64 = 5;
 const MIN_ACKNOWLEDGED: u64 = 50;
 /// The minimum number of operations that must succeed during faults: fewer say nothing about the effect of a fault.
 const MIN_DURING_FAULTS: usize = 10;
+const MAX_CALL_CHARS: usize = 80;
+const MAX_ERROR_CHARS: usize = 200;
 
 /// All guards of a run, in the order of the report.
 pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
@@ -120,10 +122,9 @@ fn requests_during_faults(plan: &Plan, operations: &[Operation], faults: &[Fault
             fault.took_effect() && fault.started_at <= completed && operation.invoked <= end
         })
     };
-    let hits_all = |fault: &FaultInterval| {
-        !matches!(fault.known_kind(), Some(FaultKind::Partition | FaultKind::Packet))
-            && fault.targets.nodes.len() == usize::from(plan.layout().servers)
-    };
+    let all = Vec::from_iter(NodeId::all(plan.layout().servers));
+    let tiers = plan.system.abilities().configuration.tiers(plan);
+    let hits_all = |fault: &FaultInterval| tiers.iter().chain([&all]).any(|tier| takes_out(fault, tier, &all));
     // What a power loss has done shows afterwards.
     let is_power = |fault: &FaultInterval| fault.known_kind() == Some(FaultKind::Power);
     if plan.layout().servers == 1 || faults.iter().all(|fault| hits_all(fault) || is_power(fault)) {
@@ -136,6 +137,20 @@ fn requests_during_faults(plan: &Plan, operations: &[Operation], faults: &[Fault
     let during = acknowledged.filter(|operation| during_fault(operation)).count();
     let detail = format!("{during} succeeded, at least {MIN_DURING_FAULTS} needed");
     guard("operations succeeded during faults", during >= MIN_DURING_FAULTS, detail)
+}
+
+/// Whether a fault hits every node of a tier, or cuts them off from all other nodes.
+fn takes_out(fault: &FaultInterval, tier: &[NodeId], all: &[NodeId]) -> bool {
+    let has = |names: &[String], node: &NodeId| names.contains(&node.to_string());
+    let is_cut_off = |node: &NodeId| {
+        let dropped = fault.targets.drops.get(&node.to_string());
+        dropped.is_some_and(|dropped| all.iter().all(|other| tier.contains(other) || has(dropped, other)))
+    };
+    match fault.known_kind() {
+        Some(FaultKind::Packet) => false,
+        Some(FaultKind::Partition) => tier.len() < all.len() && tier.iter().all(is_cut_off),
+        _ => tier.iter().all(|node| has(&fault.targets.nodes, node)),
+    }
 }
 
 fn no_unexpected_exits(run: &FinishedRun) -> Guard {
@@ -154,5 +169,20 @@ fn recovered(run: &FinishedRun) -> Guard {
 
 fn final_reads_succeeded(run: &FinishedRun) -> Guard {
     let (succeeded, wanted) = run.final_reads;
-    guard("all final reads succeeded", succeeded == wanted && wanted > 0, format!("{succeeded} of {wanted}"))
+    let stuck = if succeeded < wanted { stuck_read(run.operations()) } else { None };
+    let detail = format!("{succeeded} of {wanted}{}", stuck.unwrap_or_default());
+    guard("all final reads succeeded", succeeded == wanted && wanted > 0, detail)
+}
+
+/// Names the last final read that never succeeded at its node, and its error.
+fn stuck_read(operations: &[Operation]) -> Option<String> {
+    let reads = || operations.iter().rev().filter(|operation| operation.is_final);
+    reads().find_map(|read| {
+        let (Outcome::Fail(error) | Outcome::Info(error)) = &read.outcome else { return None };
+        let mut attempts = reads().filter(|other| other.node == read.node && other.call == read.call);
+        let (call, node) = (shortened(&read.call, MAX_CALL_CHARS), read.node.as_deref()?);
+        (!attempts.any(|attempt| matches!(attempt.outcome, Outcome::Ok(_)))).then(|| {
+            format!("; `{call}` always failed on {node}, last with: {}", shortened(error.trim(), MAX_ERROR_CHARS))
+        })
+    })
 }

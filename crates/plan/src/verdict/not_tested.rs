@@ -147,7 +147,7 @@ fn spared_nodes(run: &FinishedRun, kind: FaultKind, faults: &[&FaultInterval]) -
         }
     }
     if kind.info().restarts_nodes && faults.iter().all(|fault| fault.targets.nodes.len() < servers(run).into()) {
-        gaps.push(format!("no {kind} hit all nodes at once"));
+        gaps.push(format!("no {kind} fault hit all nodes at once"));
     }
     gaps
 }

@@ -57,7 +57,16 @@ impl Container {
         self.user.switch_to().map_err(SandboxError::io(format!("become the user {}", self.user.owner.user)))?;
         let (program, args) = argv.split_first().map_or(("", argv), |(program, args)| (program, args));
         let error = Command::new(program).args(args).env_clear().envs(&self.environment).envs(environment).exec();
-        Err(SandboxError::io(format!("run {program:?} in the container"))(error))
+        Err(SandboxError::NotRunnable { program: program.into(), error: self.explain(program, error) })
+    }
+
+    /// The kernel reports a missing loader or interpreter like a missing program.
+    fn explain(&self, program: &str, error: io::Error) -> io::Error {
+        let path = self.environment.get("PATH").filter(|_| !program.contains('/')).map_or("", String::as_str);
+        let exists = path.split(':').any(|folder| Path::new(folder).join(program).is_file());
+        let reason =
+            "the file exists, but the image lacks its ELF loader (see `ldd`) or the interpreter in its #! line";
+        if exists && error.kind() == io::ErrorKind::NotFound { io::Error::other(reason) } else { error }
     }
 
     fn enter_namespaces(&self) -> io::Result<()> {

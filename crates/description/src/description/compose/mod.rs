@@ -133,6 +133,12 @@ impl ComposeFile {
         Ok(Self { project: project.name, definitions, ignored_keys, settings, notices, errors: document.errors.take() })
     }
 
+    /// The `name` of the project, by default that of its folder.
+    #[must_use]
+    pub fn project(&self) -> &str {
+        &self.project
+    }
+
     /// The most likely port for clients: that of the service with the longest chain of dependencies, or else with the most
     /// nodes.
     #[must_use]

@@ -27,6 +27,15 @@ fn filled(description: &Description, chosen: &[(&str, &str)]) -> Value {
 }
 
 #[test]
+fn members_of_a_cluster_can_stand_in_for_each_other() {
+    let compose = "services: { a: { image: a, ports: [80] }, b: { image: b, ports: [80] }, \
+                   db: { image: d }, etcd1: { image: e }, etcd2: { image: e } }";
+    let description = load(compose, &[]).unwrap();
+    let alike = |one| description.roles.iter().filter(|other| description.are_alike(one, other)).count();
+    assert_eq!(Vec::from_iter(description.roles.iter().map(alike)), [2, 2, 1, 2, 2]);
+}
+
+#[test]
 fn variables_have_the_values_of_docker_compose_and_are_settings() {
     let compose = r#"
         x-base: &base { image: a, scale: "${COUNT:-1}" }
