@@ -37,11 +37,11 @@ fn the_services_of_a_compose_file_start_in_order_and_find_each_other() {
     );
     let once = "[services] worker = { once = true }";
     in_project(&project, "init tests --from store/compose.yaml").finish().expect_printed(0, &[services, ignored, once]);
-    let toml = project.path().join("tests/store.toml");
+    let toml = project.path().join("tests/tests.toml");
     fs::write(&toml, fs::read_to_string(&toml).unwrap() + "pass_environment = ['MY_TOKEN']").unwrap();
 
     let test = |options| {
-        Run::by(in_project(&project, "test tests/store.toml --nemesis none --time-limit 1s --rate 50"), &split(options))
+        Run::by(in_project(&project, "test tests/tests.toml --nemesis none --time-limit 1s --rate 50"), &split(options))
     };
     let run = test("--set GREETING=hi");
     assert_eq!(run.checker("register")["verdict"], "valid", "{}", run.output);

@@ -29,11 +29,15 @@ write = "PUT /kv/{{ key }}"
 /// Writes the description into `folder`, by default that of the compose file.
 pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<ExitCode, Failure> {
     let file = ComposeFile::read(compose).map_err(|error| Failure::Input(error.into()))?;
+    // `rashomon test FOLDER` looks for a file with the name of the folder.
+    let name = folder
+        .and_then(|folder| folder.file_name()?.to_str())
+        .map_or_else(|| file.project().to_lowercase(), str::to_lowercase);
     let folder = folder.or(compose.parent()).unwrap_or(Path::new(""));
     let absolute =
         |path: &Path| path::absolute(Path::new(".").join(path)).map_err(|error| Failure::Input(error.into()));
     let (from, to) = (absolute(folder)?, absolute(compose)?);
-    let name = file.project().to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+    let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
     let name = if name.starts_with(|c: char| c.is_ascii_lowercase()) { name } else { format!("system-{name}") };
 
     let port = file.likely_port();

@@ -11,8 +11,8 @@ use super::drains::Drained;
 use super::error::ModelError;
 use super::parameters::{Parameters, RequestedConsistency};
 use super::predicates::{as_register_transactions, name_phantoms};
+use super::rejection::explain_rejection;
 use super::revisions::Revisions;
-use crate::linearizability::explain::rejection::explain_rejection;
 use crate::model::any_state::WithAnyState;
 use crate::models::hints::name_other_type;
 use crate::models::{

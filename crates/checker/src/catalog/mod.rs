@@ -11,6 +11,7 @@ mod initial;
 mod observations;
 mod parameters;
 mod predicates;
+mod rejection;
 mod revisions;
 mod translate;
 

@@ -8,7 +8,7 @@ pub(crate) mod explain;
 pub(crate) mod fragments;
 mod local;
 mod partition;
-mod prefix;
+pub(crate) mod prefix;
 
 use std::time::Instant;
 

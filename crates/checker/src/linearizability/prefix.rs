@@ -85,7 +85,7 @@ impl Cutoff {
 }
 
 /// Describes the prefix before the completion of the operation at an index.
-pub(super) fn describe_prefix<C, R>(partition: &Partition<'_, C, R>, stuck: u32) -> LegalPrefix {
+pub(crate) fn describe_prefix<C, R>(partition: &Partition<'_, C, R>, stuck: u32) -> LegalPrefix {
     let (operations, last) = Cutoff::before_completion(partition, stuck).completed(partition);
     let until = last.map(|index| partition.entries[index as usize].position);
     let text = match operations {

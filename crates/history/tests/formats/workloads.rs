@@ -163,7 +163,8 @@ fn operations_that_neither_read_nor_write_are_left_out() {
     assert_eq!(
         error_message(&unknown),
         "h:2: the call is truncate, which no model knows; map it to a known call such as read, write or add with --call \
-         truncate=CALL, or leave it out with --call truncate=ignore; docs/reference/history.md lists the calls"
+         truncate=CALL, keep it for --model-command with --call truncate=custom, or leave it out with --call \
+         truncate=ignore; docs/reference/history.md lists the calls"
     );
 }
 

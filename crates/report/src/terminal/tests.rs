@@ -9,7 +9,7 @@ fn an_invalid_run_lists_the_operations_that_prove_it() {
     let (file, _) = stale_read();
     let text = terminal_summary(&file, &PLAIN);
     assert!(text.starts_with("INVALID  1 of 1 reads returned an old value\n"), "{text}");
-    assert!(text.contains("stale-read of x: 2 operations that prove it"), "{text}");
+    assert!(text.contains("stale-read on key x: 2 operations that prove it"), "{text}");
     assert!(text.contains("  1  0.010 s - 0.020 s      process 0 on n1     write x = 2: ok"), "{text}");
     assert!(text.contains("  2  0.030 s - 0.040 s      process 1 on n2     read x: 1"), "{text}");
     assert!(text.contains("  version     3.4.23\n  client      etcd3 0.12.0\n"), "{text}");
@@ -59,7 +59,7 @@ fn remarks_are_printed_between_the_reason_and_the_witness() {
     let text = terminal_summary(&file, &PLAIN);
     let position = |part: &str| text.find(part).unwrap_or_else(|| panic!("{part} is missing: {text}"));
     assert!(position("was acknowledged before") < position("  a known limit\n  It never waits.\n  [Skeen 1981]\n"));
-    assert!(position("[Skeen 1981]") < position("stale-read of x"));
+    assert!(position("[Skeen 1981]") < position("stale-read on key x"));
 }
 
 #[test]

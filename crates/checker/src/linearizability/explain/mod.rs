@@ -1,9 +1,8 @@
 //! Turns an invalid history into a witness.
 
 pub(crate) mod first;
-pub(crate) mod rejection;
 pub(crate) mod show;
-mod shrink;
+pub(crate) mod shrink;
 
 use super::partition::Part;
 use super::prefix::describe_prefix;

@@ -127,7 +127,7 @@ impl<M: Model> Shrinker<'_, '_, '_, M> {
 }
 
 /// Leaves out two operations at a time, such as the enqueue and the dequeue of the same value.
-pub(super) fn without_pairs(mut kept: Vec<u32>, is_enough: impl Fn(&[u32]) -> bool) -> Vec<u32> {
+pub(crate) fn without_pairs(mut kept: Vec<u32>, is_enough: impl Fn(&[u32]) -> bool) -> Vec<u32> {
     let mut first = 0;
     while first < kept.len() && kept.len() <= PAIRED_MAX {
         let without = |second: usize| -> Vec<u32> {

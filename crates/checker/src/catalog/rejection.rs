@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 
 use rashomon_history::{Call, Operation, Returned};
 
-use super::show::describe_entry;
+use crate::linearizability::explain::show::describe_entry;
+use crate::linearizability::explain::shrink::without_pairs;
 use crate::linearizability::fragments::needed;
 use crate::linearizability::prefix::{Cutoff, describe_prefix};
 use crate::model::any_state::AnyState;
@@ -35,7 +36,7 @@ struct Rejected<'a> {
 }
 
 /// Replaces the operations and the texts of a witness. Returns `None` and changes nothing if the time runs out.
-pub(crate) fn explain_rejection(
+pub(super) fn explain_rejection(
     model: &AnyModel<'_>,
     operations: &[Operation],
     witness: &mut Witness,
@@ -149,7 +150,7 @@ impl<'a> Rejected<'a> {
             kept.clone_from(&self.order);
         }
         let suffix = (1..kept.len()).rev().find(|start| is_enough(&kept[*start..])).unwrap_or(0);
-        super::shrink::without_pairs(kept.split_off(suffix), is_enough)
+        without_pairs(kept.split_off(suffix), is_enough)
     }
 
     /// The summary and the explanation.
