@@ -30,6 +30,7 @@ mod results;
 mod run;
 mod serve;
 mod systems;
+mod virtual_time;
 
 // Run a test.
 pub use rashomon_plan::{Environment, FaultSettings, FaultTarget, HostCommands, Hosts, Plan, PlanError, TestOptions};

@@ -60,7 +60,7 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<ExitCode, Failure> {
     file.plan = with_new_keys(file.plan);
     match (file.plan.environment, args.tries) {
         (Environment::Sandbox | Environment::Hosts, Some(count)) => repeat(&file, count, args),
-        (Environment::Simulation, Some(_)) => {
+        (Environment::Simulation | Environment::VirtualTime, Some(_)) => {
             Err(Failure::Input(anyhow!("a simulated run is repeated exactly: leave out --tries")))
         }
         (Environment::Sandbox | Environment::Hosts, None) => {
@@ -69,6 +69,7 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<ExitCode, Failure> {
             }
             real_run::run(&file.plan, &output)
         }
+        (Environment::VirtualTime, None) => super::virtual_run::run(&file.plan, &output),
         (Environment::Simulation, None) => {
             let (verdict, folder) = simulated_run::write_run(&file.plan, &output).map_err(Failure::Internal)?;
             match (file.history(), &folder) {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use jiff::Timestamp;
 use rashomon_clients::CLIENT_LOG;
-use rashomon_plan::{Environment, FinishedRun, Plan};
+use rashomon_plan::{FinishedRun, Plan};
 use rashomon_report::{ReportInput, Verdict, VerdictFile, render};
 use rashomon_sandbox::Inside;
 
@@ -27,7 +27,7 @@ pub(super) fn save_real(
     let saved = retry_write(|| {
         write_verdict_and_report(run, verdict, environment_rows, folder)?;
         // The data is only useful if something went wrong.
-        let is_data_useless = run.plan.environment == Environment::Sandbox && verdict.verdict == Verdict::Valid;
+        let is_data_useless = run.plan.environment.starts_processes() && verdict.verdict == Verdict::Valid;
         if is_data_useless { folder.forget_data() } else { Ok(()) }
     });
     folder.free_zeros();
@@ -97,7 +97,7 @@ fn write_verdict_and_report(
     let mut links = Vec::new();
     let mut link = |label: &str, file: &str| links.extend(folder.stored(file).map(|file| (label.to_owned(), file)));
     ["history.jsonl", "plan.json", "verdict.json"].iter().for_each(|file| link(file, file));
-    if plan.environment == Environment::Sandbox {
+    if plan.environment.starts_processes() {
         for node in 1..=plan.nodes {
             for (what, file) in [("", "node.log"), (", setup", "setup.log"), (", clients", CLIENT_LOG)] {
                 link(&format!("n{node}{what}"), &format!("nodes/n{node}/{file}"));

@@ -172,3 +172,18 @@ async fn run_through(
     let saved = files::save_real(&run, &verdict, &files::environment_rows(plan, &cluster, inside, ready_after), folder);
     Ok((verdict, saved))
 }
+
+/// A run of real servers, with its verdict.
+pub(crate) struct CheckedRun {
+    pub(crate) run: FinishedRun,
+    pub(crate) verdict: VerdictFile,
+    /// Details of the environment, for the report.
+    pub(crate) rows: Vec<(String, String)>,
+}
+
+impl CheckedRun {
+    /// Writes the plan, the verdict and the report, and frees disk space.
+    pub(crate) fn save(&self, folder: &RunFolder) -> Result<()> {
+        files::save_real(&self.run, &self.verdict, &[], folder)
+    }
+}

@@ -8,7 +8,7 @@ use nix::sys::statvfs::statvfs;
 use rashomon_core::{NodeId, Time};
 use rashomon_description::logs::{LogMatch, scan};
 use rashomon_history::{HistoryError, shortened};
-use rashomon_plan::{CheckResult, Environment, NodeStatus, Plan, StoppedNode, Violation};
+use rashomon_plan::{CheckResult, NodeStatus, Plan, StoppedNode, Violation};
 use rashomon_report::KnownKind;
 use rashomon_sandbox::UnexpectedExit;
 use tokio::task::{JoinError, JoinHandle};
@@ -122,7 +122,7 @@ pub(super) fn check_logs(
     cluster: &RunningCluster,
 ) -> Option<CheckResult> {
     let patterns = plan.system.info().fail_on_log;
-    if patterns.is_empty() || plan.environment != Environment::Sandbox {
+    if patterns.is_empty() || !plan.environment.starts_processes() {
         return None;
     }
     let lines = NodeId::all(plan.layout().servers).flat_map(|node| {
@@ -144,7 +144,7 @@ pub(super) fn check_stored_data(
     statuses: &[Option<NodeStatus>],
     damaged: &[NodeId],
 ) -> Option<CheckResult> {
-    if plan.environment != Environment::Sandbox {
+    if !plan.environment.starts_processes() {
         return None;
     }
     let stopped = |node: NodeId| StoppedNode {
@@ -163,7 +163,7 @@ pub(super) struct Inspection(Option<JoinHandle<Violation>>);
 impl Inspection {
     /// Runs without faults are left alone, since benchmarks use them.
     pub(super) fn start(Run { plan, nodes, workload, .. }: &Run<'_>) -> Self {
-        let is_wanted = plan.environment == Environment::Sandbox && !plan.nemesis.is_empty();
+        let is_wanted = plan.environment.starts_processes() && !plan.nemesis.is_empty();
         let workload = Arc::clone(workload);
         let inspector = plan.system.abilities().inspector.filter(|_| is_wanted);
         Self(inspector.and_then(|inspector| inspector.inspect(plan, &nodes.addresses)).map(|inspection| {

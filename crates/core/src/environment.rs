@@ -16,11 +16,22 @@ pub enum Environment {
     Hosts,
     /// The same servers in one thread, with a simulated network, disks, clocks and time. The seed repeats a run exactly.
     Simulation,
+    /// The processes of the sandbox below a supervisor that owns time, scheduling, randomness and the network. The seed repeats a
+    /// run exactly.
+    VirtualTime,
+}
+
+impl Environment {
+    /// Whether the harness starts the servers as processes, and so has their logs and files.
+    #[must_use]
+    pub fn starts_processes(self) -> bool {
+        matches!(self, Self::Sandbox | Self::VirtualTime)
+    }
 }
 
 /// No environment has this name.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("unknown environment {0:?}; use sandbox, simulation or hosts")]
+#[error("unknown environment {0:?}; use sandbox, simulation, virtual-time or hosts")]
 pub struct UnknownEnvironment(String);
 
 impl fmt::Display for Environment {
@@ -29,6 +40,7 @@ impl fmt::Display for Environment {
             Self::Sandbox => "sandbox",
             Self::Hosts => "hosts",
             Self::Simulation => "simulation",
+            Self::VirtualTime => "virtual-time",
         })
     }
 }
@@ -41,6 +53,7 @@ impl FromStr for Environment {
             "sandbox" => Ok(Self::Sandbox),
             "hosts" => Ok(Self::Hosts),
             "simulation" => Ok(Self::Simulation),
+            "virtual-time" => Ok(Self::VirtualTime),
             other => Err(UnknownEnvironment(other.to_owned())),
         }
     }

@@ -16,7 +16,7 @@ use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
 use crate::cli::named::parse_named;
 use crate::cli::output::{Output, OutputArgs};
-use crate::cli::{Failure, install, many, real_run, simulated_run};
+use crate::cli::{Failure, install, many, real_run, simulated_run, virtual_run};
 use crate::process::receive_plan;
 use crate::systems;
 use fault_args::FaultArgs;
@@ -136,7 +136,7 @@ pub(crate) fn run(args: &TestArgs) -> Result<ExitCode, Failure> {
     let options = args.options(seed)?;
     let output = Output::new(&args.output);
     let input_error = |error: PlanError| Failure::Input(error.into());
-    if options.environment == Environment::Sandbox {
+    if options.environment.starts_processes() {
         // Nobody should wait for a download only to learn that an option is wrong.
         options.check().map_err(input_error)?;
         install::offer(&options.system, &options.programs)?;
@@ -166,6 +166,7 @@ pub(crate) fn run_received_plan() -> Result<ExitCode, Failure> {
 fn run_plan(plan: &Plan, output: &Output) -> Result<ExitCode, Failure> {
     match plan.environment {
         Environment::Simulation => simulated_run::run(plan, output),
+        Environment::VirtualTime => virtual_run::run(plan, output),
         Environment::Sandbox | Environment::Hosts => real_run::run(plan, output),
     }
 }
@@ -174,7 +175,7 @@ fn run_plan(plan: &Plan, output: &Output) -> Result<ExitCode, Failure> {
 pub(super) fn plan_for_seed(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
     match options.environment {
         Environment::Simulation => random_plan(options, seed),
-        Environment::Sandbox | Environment::Hosts => options.plan(seed),
+        Environment::Sandbox | Environment::Hosts | Environment::VirtualTime => options.plan(seed),
     }
 }
 
@@ -183,7 +184,7 @@ impl TestArgs {
         let system = systems::find(&self.system).map_err(Failure::Input)?;
         let hosts = self.hosts.hosts(seed)?;
         let environment = match (self.simulate, &hosts) {
-            (true, _) => Environment::Simulation,
+            (true, _) => TestOptions::new(system.clone()).simulated().environment,
             (false, Some(_)) => Environment::Hosts,
             (false, None) => Environment::Sandbox,
         };

@@ -134,7 +134,9 @@ fn blocked(settings: TxnSettings, run: &FinishedRun, verdict: &VerdictFile) -> O
     let resolved = match run.plan.environment {
         _ if run.recovered_after_ms.is_none() || completed < wanted => "",
         Environment::Simulation => " At the end all transactions were decided, and no lock was held.",
-        Environment::Sandbox | Environment::Hosts => " At the end all transactions were decided.",
+        Environment::Sandbox | Environment::Hosts | Environment::VirtualTime => {
+            " At the end all transactions were decided."
+        }
     };
     let text = format!(
         "Nothing was committed for {}, from {} on: fault #{} ({}) hit the coordinator, and with plain two-phase commit no other \

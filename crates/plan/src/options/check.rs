@@ -68,7 +68,7 @@ impl TestOptions {
                 "variants of faults, --fault-when, --fault-overlap, --fault-storms, --schedule and --upgrade-to only work for real servers",
             ),
             (Environment::Hosts, None) => impossible("the environment hosts needs --hosts"),
-            (Environment::Sandbox | Environment::Simulation, Some(_)) => {
+            (Environment::Sandbox | Environment::Simulation | Environment::VirtualTime, Some(_)) => {
                 impossible(format!("--hosts does not fit the environment {}", self.environment))
             }
             (Environment::Hosts | Environment::Simulation, _) if self.faults.cuts_clients => {
@@ -169,7 +169,7 @@ impl TestOptions {
         if self.faults.cuts_clients && self.system.info().client_source == ClientSource::Any {
             return impossible(format!("--partition-clients does not work with the clients of {name}: leave it out"));
         }
-        if self.environment != Environment::Sandbox && !self.programs.is_empty() {
+        if !self.environment.starts_processes() && !self.programs.is_empty() {
             return impossible("--binary only works for real servers that Rashomon starts");
         }
         self.check_consistency(workload)?;

@@ -78,10 +78,11 @@ impl TestOptions {
         }
     }
 
-    /// The same options for the simulation.
+    /// The same options for the simulation: in this process if the servers do no I/O, and otherwise in virtual time.
     #[must_use]
     pub fn simulated(self) -> Self {
-        Self { environment: Environment::Simulation, ..self }
+        let has_simulator = self.system.simulator().is_some();
+        Self { environment: if has_simulator { Environment::Simulation } else { Environment::VirtualTime }, ..self }
     }
 
     /// The workload that was chosen, by the name that this system uses for it.

@@ -1,0 +1,4 @@
+//! Runs unmodified programs deterministically.
+
+mod report;
+pub use report::*;
