@@ -83,6 +83,12 @@ enum Command {
     /// Run the plan on standard input. Commands with several runs start this in child processes
     #[command(hide = true)]
     RunPlan,
+    /// Supervise the run on standard input in virtual time
+    #[command(hide = true)]
+    Supervise,
+    /// Run the plan on standard input below the supervisor
+    #[command(hide = true)]
+    RunSupervised,
     /// Print a completion script for a shell
     Completions(completions::CompletionsArgs),
     /// Print the JSON Schema of descriptions, for editors
@@ -118,6 +124,8 @@ pub fn main() -> ExitCode {
         Command::Install(args) => install::run(&args),
         Command::Node(args) => node::run(args),
         Command::RunPlan => test::run_received_plan(),
+        Command::Supervise => crate::virtual_time::supervise().map_err(Failure::Internal),
+        Command::RunSupervised => crate::virtual_time::control().map_err(Failure::Internal),
         Command::Completions(args) => Ok(completions::completions(&args)),
         Command::Schema => {
             outln!("{:#}", systems::CATALOG.schema());

@@ -162,7 +162,7 @@ impl RunningCluster {
 
     /// The disk of a node, if faults need one.
     pub(crate) fn disk(&self, node: NodeId) -> Option<&Disk> {
-        self.node(node)?.disk().ok()
+        self.node(node)?.disk().ok()?.in_real_time()
     }
 
     /// The bytes of a node's log in which faults excuse errors.

@@ -12,8 +12,10 @@ use futures_util::future::try_join_all;
 use rashomon_clients::system_error;
 use rashomon_core::NodeId;
 use rashomon_nemesis::{Event, FaultKind, ScheduledFault};
-use rashomon_plan::{Access, Cluster, Host, Plan, SetupCommand, StartAction, StartTask, http_client, version_in};
-use rashomon_sandbox::{NodeCommand, Sandbox, WallClock, last_lines};
+use rashomon_plan::{
+    Access, Cluster, Environment, Host, Plan, SetupCommand, StartAction, StartTask, http_client, version_in,
+};
+use rashomon_sandbox::{NodeCommand, Sandbox, check_clocks, last_lines};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -35,11 +37,14 @@ pub(super) fn prepare_faults(plan: &Plan, sandbox: &Sandbox) -> Result<()> {
         sandbox.nodes().try_for_each(|node| sandbox.node(node)?.mount_disk())?;
     }
     let kinds = plan.schedule.kinds();
+    if plan.environment == Environment::VirtualTime {
+        return Ok(());
+    }
     if kinds.contains(&FaultKind::Packet) {
         sandbox.start_packet_queues(plan.seed)?;
     }
     if kinds.contains(&FaultKind::Clock) {
-        WallClock::check_machine()?;
+        check_clocks()?;
     }
     Ok(())
 }

@@ -42,8 +42,13 @@ pub(crate) fn version_command(plan: &Plan) -> io::Result<Command> {
 }
 
 fn command(subcommand: &[&str], plan: &Plan, options: &impl Serialize) -> io::Result<Command> {
+    command_with_input(subcommand, &serde_json::to_vec(&(plan, options))?)
+}
+
+/// This program, with these bytes on standard input.
+pub(crate) fn command_with_input(subcommand: &[&str], bytes: &[u8]) -> io::Result<Command> {
     let mut input = File::from(memfd_create("plan", MFdFlags::MFD_CLOEXEC)?);
-    input.write_all(&serde_json::to_vec(&(plan, options))?)?;
+    input.write_all(bytes)?;
     input.rewind()?;
     let mut command = Command::new("/proc/self/exe");
     command.args(subcommand).stdin(input);
@@ -53,10 +58,16 @@ fn command(subcommand: &[&str], plan: &Plan, options: &impl Serialize) -> io::Re
 /// In a child process: the plan and the options that its parent has handed over. The parent has checked them, and the user has agreed
 /// to the commands in the plan.
 pub(crate) fn receive_plan<T: DeserializeOwned>() -> Result<(Plan, T)> {
-    let (plan, options): (SavedPlan, T) =
-        serde_json::from_reader(io::stdin().lock()).context("reading the plan from the parent process")?;
+    let (plan, options): (SavedPlan, T) = receive()?;
     let system = systems::restore(&plan.system)?;
     Ok((plan.with_system(system)?, options))
+}
+
+/// In a child process: what its parent has handed over. The number of system calls does not depend on its size, which would change a run
+/// in virtual time.
+pub(crate) fn receive<T: DeserializeOwned>() -> Result<T> {
+    let read = || Ok::<_, anyhow::Error>(serde_json::from_slice(&std::fs::read("/proc/self/fd/0")?)?);
+    read().context("reading the plan from the parent process")
 }
 
 /// Starts runs, also several at the same time. SIGINT and SIGTERM are passed on to them, and they shut down in order. A second signal

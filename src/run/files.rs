@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use jiff::Timestamp;
 use rashomon_clients::CLIENT_LOG;
-use rashomon_plan::{FinishedRun, Plan};
+use rashomon_plan::{Environment, FinishedRun, Plan};
 use rashomon_report::{ReportInput, Verdict, VerdictFile, render};
 use rashomon_sandbox::Inside;
 
@@ -16,15 +16,16 @@ use crate::results::{RunFolder, write_bytes, write_file, write_json};
 /// How long to retry if the disk is full at the end of a run.
 const FULL_DISK_DEADLINE: Duration = Duration::from_secs(10);
 
-/// Writes the verdict and the report of a real run, and frees disk space.
+/// Writes the plan, the verdict and the report of a real run, and frees disk space.
 pub(super) fn save_real(
     run: &FinishedRun,
     verdict: &VerdictFile,
-    environment_rows: &[(&'static str, String)],
+    environment_rows: &[(&str, String)],
     folder: &RunFolder,
 ) -> Result<()> {
     folder.compress_large_files();
     let saved = retry_write(|| {
+        write_json(&folder.plan(), &run.plan)?;
         write_verdict_and_report(run, verdict, environment_rows, folder)?;
         // The data is only useful if something went wrong.
         let is_data_useless = run.plan.environment.starts_processes() && verdict.verdict == Verdict::Valid;
@@ -68,28 +69,28 @@ pub(super) fn environment_rows(
     cluster: &RunningCluster,
     inside: Option<&Inside>,
     ready_after: Duration,
-) -> Vec<(&'static str, String)> {
+) -> Vec<(String, String)> {
     let cores = std::thread::available_parallelism().map_or_else(|_| "?".into(), |cores| cores.to_string());
     let kernel = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
     let mut rows = vec![("machine", format!("Linux {}, {cores} cores", kernel.trim()))];
-    if let Some(inside) = inside {
+    if let Some(inside) = inside.filter(|_| plan.environment == Environment::Sandbox) {
         let rights = if inside.in_user_namespace { "an ordinary user, in a user namespace" } else { "root" };
         rows.push(("run as", rights.into()));
     }
     rows.extend(cluster.surroundings(plan));
     rows.push(("ready", format!("{} ms after the servers were started", ready_after.as_millis())));
-    rows
+    rows.into_iter().map(|(name, value)| (name.into(), value)).collect()
 }
 
 fn write_verdict_and_report(
     run: &FinishedRun,
     verdict: &VerdictFile,
-    environment_rows: &[(&'static str, String)],
+    environment_rows: &[(&str, String)],
     folder: &RunFolder,
 ) -> Result<()> {
     write_json(&folder.verdict(), verdict)?;
     let plan = &run.plan;
-    let mut rows = plan.rows();
+    let mut rows: Vec<(&str, String)> = plan.rows();
     rows.extend(verdict.system_version.clone().map(|version| ("version", version)));
     rows.extend(verdict.images.iter().map(|(name, digest)| ("image", format!("{name} {digest}"))));
     rows.extend(verdict.client_library.clone().map(|library| ("client library", library)));

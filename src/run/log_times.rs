@@ -14,6 +14,7 @@ use rashomon_command::masked;
 use rashomon_core::{NodeId, Time};
 use rashomon_history::{Recorder, shortened};
 use rashomon_report::{Anomaly, LogLine, OperationRecord};
+use serde::{Deserialize, Serialize};
 use tokio::task::JoinHandle;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -27,7 +28,7 @@ const LINES_OF_NODE_MAX: usize = 5;
 const FARTHEST_NS: u64 = 1_000_000_000;
 
 /// The log of a node, and its sizes over time.
-#[derive(Clone)]
+#[derive(Clone, Serialize, Deserialize)]
 struct Log {
     node: String,
     path: PathBuf,
@@ -35,6 +36,7 @@ struct Log {
 }
 
 /// The logs of all nodes, and their sizes over time.
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct Logs(Vec<Log>);
 
 /// Records the sizes of all logs until it is dropped.
@@ -59,7 +61,7 @@ impl LogWatch {
                     .unwrap_or_else(PoisonError::into_inner)
                     .iter_mut()
                     .for_each(|log| log.poll(&recorder));
-                tokio::time::sleep(POLL_INTERVAL).await;
+                tokio::time::sleep(super::watch_interval(POLL_INTERVAL)).await;
             }
         });
         Self { logs, task }
@@ -80,6 +82,11 @@ impl Drop for LogWatch {
 }
 
 impl Logs {
+    /// The logs have been copied to this folder, which contains the folders of the nodes.
+    pub(super) fn move_to(&mut self, folder: &Path) {
+        self.0.iter_mut().for_each(|log| log.path = folder.join(&log.node).join("node.log"));
+    }
+
     /// The size of a node's log before the teardown, in bytes.
     pub(super) fn size(&self, node: NodeId) -> u64 {
         let log = self.0.iter().find(|log| log.node == node.to_string());

@@ -1,6 +1,6 @@
 //! One run, from top to bottom: set up, run, heal, final reads, tear down, check.
 //!
-//! [`run_in`] defines this order, so that no workload can skip a phase. All faults are healed before anything waits for a
+//! [`observe`] defines this order, so that no workload can skip a phase. All faults are healed before anything waits for a
 //! client. Every phase has a deadline, and a file of its own with the details.
 
 mod catch_up;
@@ -11,6 +11,7 @@ mod files;
 mod final_reads;
 mod invariants;
 mod log_times;
+mod observations;
 mod progress;
 mod recovery;
 mod server_checks;
@@ -23,8 +24,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use jiff::Timestamp;
 use rashomon_clients::{Nodes, Stop, WorkloadRun};
-use rashomon_history::{History, HistoryError, read_history};
-use rashomon_plan::{CheckResult, DamagedNode, FinishedRun, Plan};
+use rashomon_plan::{CheckResult, DamagedNode, Plan};
 use rashomon_report::VerdictFile;
 use rashomon_sandbox::Inside;
 
@@ -34,6 +34,7 @@ use crate::results::{RunFolder, write_json};
 pub(crate) use files::check_and_save_simulated;
 use invariants::Invariants;
 use log_times::LogWatch;
+pub(crate) use observations::{CheckedRun, Observations};
 pub(crate) use progress::Progress;
 use server_checks::Inspection;
 use watch_nodes::Watch;
@@ -62,23 +63,30 @@ pub(crate) async fn run_in(
 ) -> Result<(VerdictFile, Result<()>)> {
     let stop = stop_on_interrupt()?;
     let _running = folder.mark_running();
-    let result = run_through(plan, folder, inside, &stop, &progress).await;
+    let started_at = Timestamp::now();
+    let result = async {
+        write_json(&folder.plan(), plan)?;
+        let observations = observe(plan, folder, inside, &stop, &progress).await?;
+        progress.phase("check");
+        let checked = observations.check(plan, folder, started_at)?;
+        let saved = checked.save(folder);
+        Ok((checked.verdict, saved))
+    }
+    .await;
     progress.finish();
     // This also covers a run that failed early, and the data of servers if it is kept.
     folder.mask_secrets(usize::MAX);
     result
 }
 
-async fn run_through(
+/// All phases but the check. The history and the logs go to the folder.
+pub(crate) async fn observe(
     plan: &Plan,
     folder: &RunFolder,
     inside: Option<&Inside>,
     stop: &Stop,
     progress: &Progress,
-) -> Result<(VerdictFile, Result<()>)> {
-    let started_at = Timestamp::now();
-    write_json(&folder.plan(), plan)?;
-
+) -> Result<Observations> {
     progress.phase("set up");
     let (run, ready_after) = Run::set_up(plan, folder, inside, stop, progress).await?;
     let system_version = run.read_version(folder).await?;
@@ -129,17 +137,10 @@ async fn run_through(
     let exits = cluster.unexpected_exits();
     let recorded = files::retry_write(|| workload.recorder().flush()).context("recording the history");
     let is_interrupted = stop.is_requested();
-    // The history up to an error is checked, too.
     let harness_error = observed.and(inspected).and(stopped).and(recorded).err();
 
-    progress.phase("check");
-    // The verdict and the report quote the history and the logs.
+    // The checks of the servers quote the logs.
     folder.mask_secrets(1);
-    let history = match read_history(&folder.history()) {
-        // The verdict reports why no operation was sent.
-        Err(HistoryError::Empty { .. }) if harness_error.is_some() => History::default(),
-        history => history.context("reading back what was recorded")?,
-    };
     let is_disk_full = server_checks::is_disk_full(folder, &exits, harness_error.as_ref());
     let server_checks = [
         server_checks::check_crashes_and_recovery(plan, &exits, not_recovered.as_ref(), is_interrupted)
@@ -148,7 +149,7 @@ async fn run_through(
         violation.as_ref().map(CheckResult::of_violation),
         server_checks::check_stored_data(plan, folder, &statuses, &damaged),
     ];
-    let run = FinishedRun {
+    Ok(Observations {
         clients: workload.clients(),
         leaders,
         server_checks: server_checks.into_iter().flatten().chain(invariants).collect(),
@@ -164,26 +165,14 @@ async fn run_through(
         bypassed_nodes: workload.traffic.bypassed(),
         damaged_nodes,
         is_untraced: cluster.is_untraced(),
-        ..FinishedRun::new(plan.clone(), history)
-    };
-    let mut verdict = run.verdict().context("checking the history")?.explain(&run, started_at);
-    verdict.log_lines = verdict.anomalies.first().map_or_else(Vec::new, |first| logs.around(first));
-    verdict.system_version = system_version.or(verdict.system_version);
-    let saved = files::save_real(&run, &verdict, &files::environment_rows(plan, &cluster, inside, ready_after), folder);
-    Ok((verdict, saved))
+        logs,
+        system_version,
+        rows: files::environment_rows(plan, &cluster, inside, ready_after),
+    })
 }
 
-/// A run of real servers, with its verdict.
-pub(crate) struct CheckedRun {
-    pub(crate) run: FinishedRun,
-    pub(crate) verdict: VerdictFile,
-    /// Details of the environment, for the report.
-    pub(crate) rows: Vec<(String, String)>,
-}
-
-impl CheckedRun {
-    /// Writes the plan, the verdict and the report, and frees disk space.
-    pub(crate) fn save(&self, folder: &RunFolder) -> Result<()> {
-        files::save_real(&self.run, &self.verdict, &[], folder)
-    }
+/// The time between two polls of the nodes that only serve reports and faults. In virtual time, polls would cost more than the requests
+/// of the clients.
+fn watch_interval(in_real_time: Duration) -> Duration {
+    in_real_time * if rashomon_sandbox::is_in_virtual_time() { 5 } else { 1 }
 }

@@ -31,7 +31,9 @@ impl Progress {
         if let Ok(style) = ProgressStyle::with_template("{spinner} {elapsed:>4} {prefix:.bold} {wide_msg}") {
             bar.set_style(style);
         }
-        bar.enable_steady_tick(REFRESH);
+        if !is_quiet {
+            bar.enable_steady_tick(REFRESH);
+        }
         Self { bar, is_quiet, fault: Arc::default() }
     }
 

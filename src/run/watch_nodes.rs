@@ -156,7 +156,7 @@ async fn poll(node: usize, mut probe: Box<dyn HealthProbe>, observed: Arc<Mutex<
             }
             observed.latest[node] = status;
         }
-        tokio::time::sleep(POLL_EVERY).await;
+        tokio::time::sleep(super::watch_interval(POLL_EVERY)).await;
     }
 }
 

@@ -1,15 +1,42 @@
 //! A run of unmodified servers in virtual time.
+//!
+//! ```text
+//! this process          prepares the programs, and checks the history in real time
+//!   └─ supervisor       in a sandbox with private files, on one core
+//!        └─ controller  the clients and the nemesis of a real run
+//!             └─ n1, n2, ...
+//! ```
 
+mod controller;
+mod supervisor;
+
+use std::fs;
 use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail, ensure};
+use jiff::Timestamp;
 use rashomon_core::Time;
 use rashomon_plan::Plan;
 pub(crate) use rashomon_supervisor::{Branch, Message, RunHash, Trace};
+use rashomon_supervisor::{Ending, Options, Report};
 
-use crate::process::ChildRuns;
+use crate::process::{ChildRuns, command_with_input};
 use crate::results::RunFolder;
-use crate::run::CheckedRun;
+use crate::run::{CheckedRun, Observations};
+pub(crate) use controller::control;
+use supervisor::Job;
+pub(crate) use supervisor::supervise;
+
+/// The folder of the run, as its processes see it.
+const RUN_FOLDER: &str = "/tmp/.rashomon/run";
+/// The files with which the other two processes report to this one.
+const REPORT_FILE: &str = ".supervisor";
+const OBSERVATIONS_FILE: &str = ".observations";
+const CONTROLLER_LOG: &str = ".controller";
+/// Each phase has a deadline of its own. This one only ends a run if the harness has a bug.
+const EXTRA_TIME: Duration = Duration::from_secs(2 * 3600);
 
 /// How a plan is simulated. Times are those of the history.
 #[derive(Default)]
@@ -35,6 +62,77 @@ pub(crate) struct VirtualRun {
 
 /// Simulates a [prepared](Plan::prepare) plan in a child process, on one core, and checks it. The history and the logs go to `folder`.
 /// Several threads may call this at the same time.
-pub(crate) fn simulate(_: &ChildRuns, _: &Plan, _: &RunOptions, _: &RunFolder) -> Result<VirtualRun> {
-    bail!("not yet")
+pub(crate) fn simulate(
+    children: &ChildRuns,
+    plan: &Plan,
+    options: &RunOptions,
+    folder: &RunFolder,
+) -> Result<VirtualRun> {
+    let started_at = Timestamp::now();
+    let status =
+        children.run(&mut supervisor_command(plan, options, None, folder)?).context("starting the supervisor")?;
+    ensure!(!children.is_stopped() || status.success(), "the run was stopped");
+    folder.mask_secrets(usize::MAX);
+    let take = |name| {
+        let path = folder.path().join(name);
+        fs::read(&path).and_then(|bytes| fs::remove_file(&path).map(|()| bytes)).unwrap_or_default()
+    };
+    // Messages must name the files that the user has.
+    let text = |name| {
+        String::from_utf8_lossy(&take(name))
+            .replace(RUN_FOLDER, &folder.path().to_string_lossy().replace(['"', '\\'], "?"))
+    };
+    let (observations, log) = (text(OBSERVATIONS_FILE), text(CONTROLLER_LOG));
+    let Some(Report { ending, ended_at, hash, trace, messages, programs }) = Report::from_bytes(&take(REPORT_FILE))
+    else {
+        bail!("the supervisor failed ({status})");
+    };
+    let observations = match ending {
+        Ending::Exited { status: 0 } => {
+            serde_json::from_str(&observations).context("reading the results of the controller")?
+        }
+        Ending::Exited { .. } if !log.is_empty() => bail!("{}", log.trim().trim_start_matches("error: ")),
+        Ending::Exited { .. } => bail!("{ending}"),
+        _ => Observations::of_aborted(format!("{ending}; test it in real time, without --simulate")),
+    };
+    let history = fs::OpenOptions::new()
+        .append(true)
+        .create(true)
+        .open(folder.history())
+        .and_then(|_| fs::read(folder.history()));
+    let hash = hash.with(&history.context("reading back what was recorded")?);
+    let mut checked = observations.check(plan, folder, started_at)?;
+    checked.rows.push(("virtual time".into(), ended_at.to_string()));
+    Ok(VirtualRun { checked, hash, trace, messages, programs, ended_at })
+}
+
+/// Simulates the plan up to this time, lists its stopped processes, and keeps them until Ctrl-C. Returns `false` if the run ends earlier.
+pub(crate) fn stop_at(children: &ChildRuns, plan: &Plan, until: Time, folder: &RunFolder) -> Result<bool> {
+    let mut command = supervisor_command(plan, &RunOptions::default(), Some(until), folder)?;
+    let status = children.run(&mut command).context("starting the supervisor")?;
+    folder.mask_secrets(usize::MAX);
+    [REPORT_FILE, OBSERVATIONS_FILE, CONTROLLER_LOG]
+        .into_iter()
+        .for_each(|name| drop(fs::remove_file(folder.path().join(name))));
+    ensure!(children.is_stopped() || status.success(), "the supervisor failed ({status})");
+    Ok(children.is_stopped())
+}
+
+fn supervisor_command(plan: &Plan, options: &RunOptions, until: Option<Time>, folder: &RunFolder) -> Result<Command> {
+    // This writes the package to the cache, which is read-only for the run.
+    rashomon_description::provide_python_package(&mut Command::new("python3"));
+    let job = Job {
+        plan: serde_json::to_string(&(plan, ()))?,
+        options: Options {
+            branch: options.branch,
+            until,
+            time_limit: Duration::from_millis(plan.time_limit_ms) * 2 + EXTRA_TIME,
+            records_messages: options.keeps_details,
+            ..Options::new(plan.seed)
+        },
+        has_images: !plan.images().is_empty(),
+        keeps_data: options.keeps_details,
+        folder: folder.path().into(),
+    };
+    Ok(command_with_input(&["supervise"], &serde_json::to_vec(&job)?)?)
 }

@@ -36,7 +36,7 @@ pub struct Disk {
 }
 
 /// How a disk misbehaves. By default it works.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Failures {
     /// Each sync takes this much longer.
     pub slow_sync: Duration,
@@ -82,17 +82,20 @@ struct State {
     mount_number: u64,
     /// See [`Disk::stall_next_sync`].
     stall: Option<Duration>,
+    /// See [`Disk::set_time`].
+    virtual_time: Option<Time>,
 }
 
 impl Disk {
-    /// Mounts an empty file system. The bytes of its files are in the new folder `storage`.
+    /// Mounts an empty file system. The bytes of its files are in the new folder `storage`. With a `virtual_time` it reads no
+    /// clock, see [`Self::set_time`].
     ///
     /// # Errors
     /// `/dev/fuse` can't be opened, or this process may not mount. In a user namespace it needs no further rights.
-    pub fn mount(mount_point: &Path, storage: &Path) -> io::Result<Self> {
+    pub fn mount(mount_point: &Path, storage: &Path, virtual_time: Option<Time>) -> io::Result<Self> {
         fs::create_dir(storage)?;
         let folder = Folder(storage.canonicalize()?);
-        let files = FileSystem::new(folder.clone(), time_of(SystemTime::now()));
+        let files = FileSystem::new(folder.clone(), virtual_time.unwrap_or_else(|| time_of(SystemTime::now())));
         let state = State {
             files,
             failures: Failures::default(),
@@ -102,10 +105,18 @@ impl Disk {
             writes: 0,
             mount_number: 0,
             stall: None,
+            virtual_time,
         };
         let shared = Arc::new(Shared { state: Mutex::new(state), power_changed: Condvar::new(), folder });
         session::start(&shared, mount_point)?;
         Ok(Self { shared, mount_point: mount_point.into() })
+    }
+
+    /// Sets the virtual time, since 1970.
+    pub fn set_time(&self, now: Time) {
+        let mut state = self.shared.lock();
+        state.virtual_time = Some(now);
+        state.files.advance(now);
     }
 
     /// Replaces the failures. A sync only fails once more if `sync_error_once` was off in between.
@@ -211,7 +222,9 @@ impl Disk {
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, State> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        state.files.advance(time_of(SystemTime::now()));
+        if state.virtual_time.is_none() {
+            state.files.advance(time_of(SystemTime::now()));
+        }
         state
     }
 }

@@ -131,7 +131,7 @@ impl Filesystem for Requests {
         let inode = Inode(inode.0);
         let modified = modified.map(|time| match time {
             TimeOrNow::SpecificTime(time) => time_of(time),
-            TimeOrNow::Now => time_of(SystemTime::now()),
+            TimeOrNow::Now => self.shared.lock().virtual_time.unwrap_or_else(|| time_of(SystemTime::now())),
         });
         let changed = self.serve(Need::Access, |files| {
             len.map_or(Ok(()), |len| files.set_len(inode, len))?;

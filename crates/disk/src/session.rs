@@ -20,13 +20,16 @@ use crate::{Power, Shared};
 
 /// Mounts the disk. Its threads end when it is unmounted and no longer in use.
 pub(crate) fn start(shared: &Arc<Shared>, mount_point: &Path) -> io::Result<()> {
+    let path = mount_point;
     let (shared, mount_point, (report, result)) = (Arc::clone(shared), mount_point.to_owned(), channel());
     // Sending can't fail: the receiver waits for the result.
     thread::Builder::new().name("disk".into()).spawn(move || match connect(shared, &mount_point) {
         Ok(session) => drop((report.send(Ok(())), session.run())),
         Err(error) => drop(report.send(Err(error))),
     })?;
-    result.recv().map_err(io::Error::other)?
+    result.recv().map_err(io::Error::other)??;
+    // All its threads exist once it responds. In virtual time, they must not take the numbers of other processes later.
+    Ok(nix::sys::statvfs::statvfs(path).map(drop)?)
 }
 
 fn connect(shared: Arc<Shared>, mount_point: &Path) -> io::Result<Session<Requests>> {

@@ -70,7 +70,7 @@ pub struct FinishedRun {
 }
 
 /// A node in which faults have damaged files.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, serde::Serialize, serde::Deserialize)]
 pub struct DamagedNode {
     /// Its number.
     pub node: NodeId,

@@ -47,16 +47,30 @@ pub fn already_inside(in_user_namespace: bool) -> Result<Inside, SandboxError> {
 /// It returns in two processes. Both must end soon, as the result says; neither may continue as if it were the only
 /// one.
 pub fn enter() -> Result<Entered, SandboxError> {
-    enter_with(|| None)
+    enter_with(Tools::find()?, || None)
 }
 
 /// Like [`enter`], but if an ordinary user has subordinate ids, they become the other users of the sandbox.
 pub fn enter_with_subordinate_ids() -> Result<Entered, SandboxError> {
-    enter_with(IdMapper::start)
+    enter_with(Tools::find()?, IdMapper::start)
 }
 
-fn enter_with(mapper: fn() -> Option<IdMapper>) -> Result<Entered, SandboxError> {
-    let tools = Tools::find()?;
+/// Like [`enter`] or [`enter_with_subordinate_ids`], for a process that calls [`rashomon_supervisor::supervise`] instead of building a
+/// sandbox. It needs no other programs.
+pub fn enter_for_supervisor(has_subordinate_ids: bool) -> Result<Entered, SandboxError> {
+    enter_with(Tools::default(), if has_subordinate_ids { IdMapper::start } else { || None })
+}
+
+/// The proof for the first process below the supervisor. Its sandbox is in virtual time.
+///
+/// # Errors
+/// It is another process.
+pub fn inside_virtual_time() -> Result<Inside, SandboxError> {
+    rashomon_supervisor::Control::connect().map_err(crate::virtual_time::failed)?;
+    Ok(Inside { tools: Tools::default(), in_user_namespace: false })
+}
+
+fn enter_with(tools: Tools, mapper: fn() -> Option<IdMapper>) -> Result<Entered, SandboxError> {
     check_single_threaded()?;
     let in_user_namespace = unshare_everything(mapper)?;
     let before = hold_signals().map_err(SandboxError::io("hold signals"))?;

@@ -12,6 +12,8 @@ use crate::{ClockError, IptablesError, SignalError};
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the message of each variant explains it")]
 pub enum SandboxError {
+    #[error("this fault only exists in virtual time: add --simulate")]
+    RealTime,
     #[error("`{program}` is not installed; fix it with: {}", self.fix().unwrap_or_default())]
     MissingProgram { program: &'static str },
     #[error("this user can't make namespaces ({errno}); {}", explain_namespaces())]
@@ -77,6 +79,7 @@ impl SandboxError {
             Self::Program { .. } => Some("sudo modprobe -a bridge veth"),
             Self::Iptables { .. } => Some("sudo modprobe -a nf_tables nft_compat ip_tables iptable_filter"),
             Self::NoFuse { .. } => Some("sudo modprobe fuse && sudo chmod 666 /dev/fuse"),
+            Self::RealTime => None,
             Self::NoPacketQueue { .. } => Some("sudo modprobe -a nfnetlink_queue xt_NFQUEUE"),
             Self::NoProc { .. }
             | Self::NoDisk { .. }

@@ -20,7 +20,7 @@ const QUEUE_CHAIN: &str = "RASHOMON-QUEUE";
 const WITH_CLIENTS: Ipv4Addr = Ipv4Addr::new(255, 255, 254, 255);
 
 /// The paths of the iptables programs.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Iptables {
     /// `iptables-restore`.
     pub(crate) restore: PathBuf,

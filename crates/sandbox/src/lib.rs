@@ -50,21 +50,26 @@ mod processes;
 mod sandbox;
 mod subordinate;
 mod tools;
+mod virtual_time;
 
-pub use clock::{ClockError, WallClock};
+pub use clock::{ClockError, check_clocks};
 pub use container::{
     Container, Layer, Mount, Owner, PinnedPath, User, copy_helper, copy_tree, mount_memory, resolve_in,
 };
-pub use enter::{Entered, Inside, already_inside, enter, enter_with_subordinate_ids};
+pub use enter::{
+    Entered, Inside, already_inside, enter, enter_for_supervisor, enter_with_subordinate_ids, inside_virtual_time,
+};
 pub use error::SandboxError;
 pub use iptables::{IptablesError, client_address_for};
 pub use namespace::NetNamespace;
-pub use node::{Node, NodeCommand, UnexpectedExit, exit_code, last_lines, quote};
-pub use packets::{Disturbance, HostLink};
+pub use node::{Node, NodeCommand, NodeDisk, UnexpectedExit, exit_code, last_lines, quote};
+pub use packets::HostLink;
 pub use partitions::Links;
 pub use processes::{Processes, SignalError};
+pub use rashomon_supervisor::{Breakpoint, Disturbance, Starvation, WallClock};
 pub use sandbox::Sandbox;
 pub use subordinate::{SUBORDINATE_IDS_ADVICE, has_several_users};
+pub use virtual_time::is_in_virtual_time;
 
 #[cfg(test)]
 mod tests;

@@ -24,6 +24,9 @@ struct Socket {
 impl Sandbox {
     /// The addresses on which a node accepts TCP connections.
     pub fn listening(&self, node: NodeId) -> Result<BTreeSet<SocketAddr>, SandboxError> {
+        if let Some(host) = self.node(node)?.namespace().host {
+            return Ok(host.status().listening);
+        }
         let sockets = self.node(node)?.namespace().inside(sockets);
         let sockets = sockets.map_err(SandboxError::io(format!("list the ports of {node}")))?;
         Ok(sockets.into_iter().map(|socket| socket.address).collect())

@@ -5,16 +5,21 @@ use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
 use nix::sched::{CloneFlags, setns, unshare};
+
+use crate::virtual_time::VirtualHost;
 
 /// A network namespace with its own interfaces, addresses, routes and iptables.
 #[derive(Clone, Debug)]
 pub struct NetNamespace {
     fd: Arc<OwnedFd>,
     inode: u64,
+    /// Only in virtual time.
+    pub(crate) host: Option<VirtualHost>,
 }
 
 impl NetNamespace {
@@ -34,8 +39,12 @@ impl NetNamespace {
     /// # Errors
     /// `/proc` is not available.
     pub fn current() -> io::Result<Self> {
-        let file = File::open("/proc/thread-self/ns/net")?;
-        Ok(Self { inode: file.metadata()?.ino(), fd: Arc::new(file.into()) })
+        Self::open("/proc/thread-self/ns/net".as_ref(), None)
+    }
+
+    pub(crate) fn open(path: &Path, host: Option<VirtualHost>) -> io::Result<Self> {
+        let file = File::open(path)?;
+        Ok(Self { inode: file.metadata()?.ino(), fd: Arc::new(file.into()), host })
     }
 
     /// The number that identifies the namespace in `/proc/PID/ns/net`.

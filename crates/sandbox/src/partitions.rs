@@ -6,8 +6,10 @@ use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use rashomon_core::{NodeId, list_nodes};
+use rashomon_supervisor::Control;
 
 use crate::iptables::render_rules;
+use crate::virtual_time::{cut_links, failed};
 use crate::{Sandbox, SandboxError};
 
 /// Links between nodes, each from a sender to a receiver.
@@ -28,6 +30,18 @@ impl Sandbox {
     /// # Errors
     /// [`SandboxError::Rules`]. Rules that were already loaded stay active.
     pub fn drop_packets(&self, links: &Links) -> Result<String, SandboxError> {
+        let drops = |node| {
+            Some(senders(links, node))
+                .filter(|senders| !senders.is_empty())
+                .map(|senders| format!("{node} drops {}", list_nodes(&senders)))
+        };
+        let rules = Vec::from_iter(self.nodes().filter_map(drops));
+        Control::current()
+            .map_or_else(|| self.load_rules(links), |control| control.cut(cut_links(links)).map_err(failed))?;
+        Ok(if rules.is_empty() { "all rules are gone".into() } else { rules.join("; ") })
+    }
+
+    fn load_rules(&self, links: &Links) -> Result<(), SandboxError> {
         let mut partitions = self.partitions.lock().unwrap_or_else(PoisonError::into_inner);
         // A partition must end even if its counters can't be read.
         for (link, packets) in self.counters(&partitions.cut).unwrap_or_default() {
@@ -35,14 +49,10 @@ impl Sandbox {
         }
         partitions.cut.clone_from(links);
         let mut loading = Vec::new();
-        let mut rules = Vec::new();
         for node in self.nodes() {
             let senders = senders(links, node);
             let addresses: Vec<Ipv4Addr> = senders.iter().copied().map(Self::address).collect();
             loading.push((node, self.iptables.load(self.node(node)?.namespace(), &render_rules(&addresses, false))));
-            if !senders.is_empty() {
-                rules.push(format!("{node} drops {}", list_nodes(&senders)));
-            }
         }
         // Wait for all programs before returning the first error, so that none keeps running.
         let loaded: Vec<Result<(), SandboxError>> = loading
@@ -51,12 +61,14 @@ impl Sandbox {
                 loading.and_then(|load| load.finish()).map_err(|error| SandboxError::Rules { node, error })
             })
             .collect();
-        loaded.into_iter().collect::<Result<(), _>>()?;
-        Ok(if rules.is_empty() { "all rules are gone".into() } else { rules.join("; ") })
+        loaded.into_iter().collect()
     }
 
     /// The number of packets that were ever dropped on these links.
     pub fn dropped_packets(&self, links: &Links) -> Result<u64, SandboxError> {
+        if let Some(control) = Control::current() {
+            return control.affected_packets(cut_links(links)).map(|(dropped, _)| dropped).map_err(failed);
+        }
         let partitions = self.partitions.lock().unwrap_or_else(PoisonError::into_inner);
         let earlier: u64 = links.iter().filter_map(|link| partitions.dropped_earlier.get(link)).sum();
         Ok(earlier + self.counters(&(links & &partitions.cut))?.values().sum::<u64>())

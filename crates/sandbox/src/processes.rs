@@ -12,6 +12,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::NetNamespace;
+use crate::virtual_time::VirtualHost;
 
 /// Some processes and all their descendants. The members are looked up for each signal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -21,6 +22,7 @@ pub struct Processes(Roots);
 enum Roots {
     Process(Pid),
     Network { inode: u64, tracer: Option<Pid> },
+    Virtual(VirtualHost),
 }
 
 /// A signal had no effect.
@@ -68,10 +70,10 @@ impl Processes {
     /// thread `tracer` traces: a daemon may leave the namespace after it has opened its port.
     #[must_use]
     pub fn in_network(namespace: &NetNamespace, tracer: Option<Pid>) -> Self {
-        Self(Roots::Network { inode: namespace.inode(), tracer })
+        Self(namespace.host.map_or(Roots::Network { inode: namespace.inode(), tracer }, Roots::Virtual))
     }
 
-    /// The living processes, parents first.
+    /// The living processes, parents first. In virtual time, those of a node are not listed.
     #[must_use]
     pub fn list(self) -> Vec<Pid> {
         self.generations().concat()
@@ -80,7 +82,10 @@ impl Processes {
     /// The number of their threads.
     #[must_use]
     pub fn thread_count(self) -> usize {
-        self.list().into_iter().flat_map(thread_states).count()
+        match self.0 {
+            Roots::Virtual(host) => host.status().threads,
+            _ => self.list().into_iter().flat_map(thread_states).count(),
+        }
     }
 
     /// How long their threads have waited for a processor, in total. Zero if the kernel does not count that.
@@ -100,6 +105,9 @@ impl Processes {
     /// # Errors
     /// [`SignalError`], after ten seconds at the latest. It is no error if there are no processes.
     pub fn kill(self) -> Result<usize, SignalError> {
+        if let Some(count) = self.signal_virtual(Signal::SIGKILL) {
+            return Ok(count);
+        }
         // What does not stop in time is killed anyway.
         let _ = self.stop_within(STOP_BEFORE_KILL);
         let started_at = Instant::now();
@@ -122,7 +130,11 @@ impl Processes {
     /// # Errors
     /// [`SignalError`], after ten seconds at the latest, or if all processes are dead.
     pub fn stop(self) -> Result<(), SignalError> {
-        self.stop_within(DEADLINE)
+        match self.signal_virtual(Signal::SIGSTOP) {
+            Some(0) => Err(SignalError::Dead),
+            Some(_) => Ok(()),
+            None => self.stop_within(DEADLINE),
+        }
     }
 
     fn stop_within(self, deadline: Duration) -> Result<(), SignalError> {
@@ -157,12 +169,22 @@ impl Processes {
     /// # Errors
     /// [`SignalError::Send`]. The other processes get the signal anyway.
     pub fn signal(self, signal: Signal) -> Result<(), SignalError> {
+        self.signal_virtual(signal);
         let results: Vec<_> = self.list().into_iter().rev().map(|process| send(process, signal)).collect();
         results.into_iter().collect()
     }
 
+    /// Returns the number of processes; `None` in real time.
+    fn signal_virtual(self, signal: Signal) -> Option<usize> {
+        let Roots::Virtual(host) = self.0 else { return None };
+        Some(host.control.signal(host.id, signal as i32).unwrap_or(0))
+    }
+
     /// The living processes, by the number of their ancestors among them.
     fn generations(self) -> Vec<Vec<Pid>> {
+        if matches!(self.0, Roots::Virtual(_)) {
+            return Vec::new();
+        }
         // Threads of this process enter the namespaces of nodes now and then.
         let others = numbered(Path::new("/proc")).filter(|process| *process != Pid::this());
         let parents: BTreeMap<Pid, Pid> =
@@ -185,6 +207,7 @@ impl Processes {
     fn is_root(self, process: Pid) -> bool {
         match self.0 {
             Roots::Process(root) => process == root,
+            Roots::Virtual(_) => false,
             Roots::Network { inode, tracer } => {
                 // The first thread may have ended, and then has no namespace.
                 let namespace = threads(process).find_map(|thread| fs::metadata(thread.join("ns/net")).ok());

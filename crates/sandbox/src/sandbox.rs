@@ -12,6 +12,7 @@ use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use rashomon_core::NodeId;
+use rashomon_supervisor::Control;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::identity::add_host_names;
@@ -19,7 +20,7 @@ use super::iptables::Iptables;
 use super::node::Node;
 use super::packets::PacketQueues;
 use super::partitions::Partitions;
-use super::{Inside, NetNamespace, NodeCommand, SandboxError, UnexpectedExit, client_address_for};
+use super::{Inside, NetNamespace, NodeCommand, SandboxError, UnexpectedExit, client_address_for, virtual_time};
 
 /// A sandbox with its hosts, and the processes on them.
 #[derive(Debug)]
@@ -57,19 +58,16 @@ impl Sandbox {
         if nodes == 0 || nodes > MAX_NODES {
             return Err(SandboxError::NodeCount { nodes, max: MAX_NODES });
         }
-        // With a table of connections of its own, listing the ports of a node is far cheaper. Linux has that since 6.1.
-        let _ = fs::write("/proc/sys/net/ipv4/tcp_child_ehash_entries", "4096");
-        let namespaces: Vec<(NodeId, NetNamespace)> = NodeId::all(nodes)
-            .map(|node| Ok((node, NetNamespace::create()?)))
-            .collect::<std::io::Result<_>>()
-            .map_err(SandboxError::io("make a network namespace"))?;
-        connect(&inside.tools.ip, &namespaces)?;
-        let tcp_rto_max_ms = limit_tcp_backoff(&namespaces);
+        let (namespaces, tcp_rto_max_ms) = match Control::current() {
+            Some(control) => (virtual_time::add_nodes(control, nodes)?, Some(TCP_RTO_MAX_MS)),
+            None => {
+                build_network(inside, nodes).map(|namespaces| (namespaces.clone(), limit_tcp_backoff(&namespaces)))?
+            }
+        };
 
         let (exits, exits_out) = unbounded_channel();
         let mut built = BTreeMap::new();
         for (node, namespace) in namespaces {
-            inside.tools.iptables.hook(&namespace).map_err(|error| SandboxError::Iptables { error })?;
             built.insert(node, Node::new(node, folder.join(node.to_string()), namespace, exits.clone())?);
         }
         Self::add_host_names(&Vec::from_iter(NodeId::all(nodes).map(|node| (node, node.to_string()))), folder)?;
@@ -93,6 +91,13 @@ impl Sandbox {
 
     /// Moves the address [`client_address_for`] a node to a host of its own, for client programs that can't choose their address.
     pub fn add_client_host(inside: &Inside, node: NodeId) -> Result<NetNamespace, SandboxError> {
+        if let Some(control) = Control::current() {
+            return virtual_time::add_host(
+                control,
+                &format!("the clients of {node}"),
+                client_address_for(Self::address(node)),
+            );
+        }
         let namespace = NetNamespace::create().map_err(SandboxError::io("make a network namespace"))?;
         let (address, path) = (client_address_for(Self::address(node)), namespace.path());
         let lines = format!(
@@ -187,6 +192,20 @@ impl Drop for Sandbox {
     fn drop(&mut self) {
         self.nodes.values().for_each(|node| drop((node.kill(), node.unmount_disk(), node.reclaim_files())));
     }
+}
+
+fn build_network(inside: &Inside, nodes: u16) -> Result<Vec<(NodeId, NetNamespace)>, SandboxError> {
+    // With a table of connections of its own, listing the ports of a node is far cheaper. Linux has that since 6.1.
+    let _ = fs::write("/proc/sys/net/ipv4/tcp_child_ehash_entries", "4096");
+    let namespaces: Vec<(NodeId, NetNamespace)> = NodeId::all(nodes)
+        .map(|node| Ok((node, NetNamespace::create()?)))
+        .collect::<std::io::Result<_>>()
+        .map_err(SandboxError::io("make a network namespace"))?;
+    connect(&inside.tools.ip, &namespaces)?;
+    for (_, namespace) in &namespaces {
+        inside.tools.iptables.hook(namespace).map_err(|error| SandboxError::Iptables { error })?;
+    }
+    Ok(namespaces)
 }
 
 /// Connects the namespaces by a bridge in the current one: one pair of interfaces per node, `n1` at the bridge and

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use super::SandboxError;
 use crate::iptables::Iptables;
 
-/// Their paths.
-#[derive(Clone, PartialEq, Eq, Debug)]
+/// Their paths. Virtual time needs none, and has the default.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Tools {
     pub(crate) ip: PathBuf,
     pub(crate) iptables: Iptables,

@@ -1,4 +1,35 @@
-//! Runs unmodified programs deterministically.
+//! Runs unmodified Linux programs deterministically: one thread at a time, in virtual time, on a simulated network.
+//!
+//! [`supervise`] starts one program, and follows it and all that it starts with ptrace(2). Linux keeps doing files, memory, signals
+//! and epoll. The supervisor owns waiting, time, randomness and the network. The clock jumps when no thread can run. The same seed
+//! gives the same run, and a [`RunHash`] proves it. It needs x86-64 and Linux 5.12, but no root, KVM or performance counters.
+//!
+//! The first process may ask for more hosts and for faults with [`Control`]. A process moves to a host by entering its network namespace.
+//!
+//! ```no_run
+//! use rashomon_supervisor::{Ending, Options, supervise};
+//!
+//! let report = supervise(std::process::Command::new("sleep").arg("3600"), &Options::new(7))?;
+//! assert_eq!(report.ending, Ending::Exited { status: 0 });
+//! # Ok::<(), rashomon_supervisor::SupervisorError>(())
+//! ```
+//!
+//! `engine/calls/table.rs` lists every system call. Threads only switch at system calls, and computing takes no time. So races on
+//! memory stay hidden, and a thread that spins on memory ends the run.
 
+mod control;
+mod engine;
+mod isolation;
+mod options;
 mod report;
-pub use report::*;
+mod sys;
+mod trace;
+mod wall_clock;
+
+pub use control::{Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, Starvation};
+pub use engine::supervise;
+pub use isolation::{Core, PrivateFiles};
+pub use options::{Branch, Options};
+pub use report::{Ending, Message, Report, SupervisorError};
+pub use trace::{RunHash, Trace};
+pub use wall_clock::WallClock;

@@ -1,18 +1,94 @@
-//! What a run leaves behind. Times count from the origin that the first process has set.
+//! What a run leaves behind. Times count from [`Control::start_clock`](crate::Control::start_clock).
 
 use std::fmt;
+use std::io;
 use std::net::SocketAddr;
+use std::os::unix::process::ExitStatusExt;
+use std::path::PathBuf;
+use std::process::ExitStatus;
 
 use rashomon_core::Time;
 use serde::{Deserialize, Serialize};
 
-/// From this time on, all random choices follow another seed.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Branch {
-    /// Before it, the run is the same as without the branch.
-    pub at: Time,
-    /// The new seed.
-    pub seed: u64,
+use crate::{RunHash, Trace};
+
+/// A finished run.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Report {
+    /// Why it ended.
+    pub ending: Ending,
+    /// When it ended.
+    pub ended_at: Time,
+    /// The same for two runs only if they did the same.
+    pub hash: RunHash,
+    /// It shows where two runs begin to differ.
+    pub trace: Trace,
+    /// In the order in which they were sent; empty without [`Options::records_messages`](crate::Options::records_messages).
+    pub messages: Vec<Message>,
+    /// The programs that were executed, sorted.
+    pub programs: Vec<PathBuf>,
+}
+
+impl Report {
+    /// A compact form for files and pipes.
+    #[must_use]
+    pub fn to_bytes(&self) -> Vec<u8> {
+        // Only a path that is not UTF-8 could fail, and there is none.
+        postcard::to_stdvec(self).unwrap_or_default()
+    }
+
+    /// Reads the result of [`Self::to_bytes`]; `None` if it is incomplete.
+    #[must_use]
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        postcard::from_bytes(bytes).ok()
+    }
+}
+
+/// Why a run ended. Threads are described as in `thread 57 of etcd on n1`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "the variants explain their fields")]
+pub enum Ending {
+    /// The first process has ended with this status, as in waitpid(2).
+    Exited { status: i32 },
+    /// [`Options::until`](crate::Options::until) is reached. Each process has the name of its host and of its program.
+    Stopped { processes: Vec<(i32, String, String)> },
+    /// A thread needs something that is not simulated, such as `the system call msgrcv`.
+    Unsupported { thread: String, what: String },
+    /// A thread has computed for this many seconds without a system call.
+    Spinning { thread: String, seconds: u64 },
+    /// A thread waits in the kernel, in a system call that is passed on.
+    BlockedInKernel { thread: String, call: String },
+    /// All threads wait, and none has a deadline.
+    Deadlock,
+    /// [`Options::time_limit`](crate::Options::time_limit) is reached.
+    TimeLimit,
+    /// A process was killed by one that is not part of the run.
+    KilledFromOutside { thread: String },
+}
+
+impl fmt::Display for Ending {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Exited { status } => write!(f, "the first process ended ({})", ExitStatus::from_raw(*status)),
+            Self::Stopped { .. } => write!(f, "the run was stopped"),
+            Self::Unsupported { thread, what } => {
+                write!(f, "{thread} used {what}, which virtual time does not support")
+            }
+            Self::Spinning { thread, seconds } => write!(
+                f,
+                "{thread} computed for {seconds} s without a system call; if it waits for another thread, it waits forever, because \
+                 threads only switch at system calls"
+            ),
+            Self::BlockedInKernel { thread, call } => {
+                write!(f, "{thread} waits in the system call {call}, which virtual time can't simulate")
+            }
+            Self::Deadlock => write!(f, "all threads wait for each other"),
+            Self::TimeLimit => write!(f, "the limit of virtual time was reached"),
+            Self::KilledFromOutside { thread } => {
+                write!(f, "{thread} was killed from outside; the machine may be out of memory")
+            }
+        }
+    }
 }
 
 /// Bytes that a program has sent to another host with one system call.
@@ -32,24 +108,18 @@ pub struct Message {
     pub start: Vec<u8>,
 }
 
-/// Covers every step of a run, and all bytes that programs wrote or sent. It is shown as 16 hexadecimal digits.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct RunHash(pub u64);
-
-impl fmt::Display for RunHash {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:016x}", self.0)
-    }
+/// A run could not be started.
+#[derive(Debug, thiserror::Error)]
+#[error("can't {doing}: {error}")]
+pub struct SupervisorError {
+    /// What was attempted.
+    pub doing: String,
+    /// The error of the kernel.
+    pub error: io::Error,
 }
 
-/// The steps of a run.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct Trace(Vec<u8>);
-
-impl Trace {
-    /// A sentence about the first step in which the runs differ.
-    #[must_use]
-    pub fn first_difference(&self, other: &Self) -> Option<String> {
-        (self != other).then(String::new)
+impl SupervisorError {
+    pub(crate) fn of<E: Into<io::Error>>(doing: impl Into<String>) -> impl FnOnce(E) -> Self {
+        move |error| Self { doing: doing.into(), error: error.into() }
     }
 }

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
 use rashomon_core::{NodeId, Rng, count, counted, list_nodes};
+use rashomon_disk::Failures;
 use rashomon_disk::model::Loss;
-use rashomon_disk::{Disk, Failures, Power};
 use rashomon_nemesis::faults::disk::{Damage, DamageKind, DiskState};
 use rashomon_nemesis::{InjectError, NoEffect};
-use rashomon_sandbox::{Node, Sandbox, SandboxError};
+use rashomon_sandbox::{Node, NodeDisk, Sandbox, SandboxError};
 
 use super::{Excuse, Faults, SandboxInjector};
 use crate::environment::damage::choose;
@@ -41,7 +41,7 @@ impl Faults {
         self.down.extend(nodes);
         // No node may finish a sync after another one has died.
         for node in nodes {
-            self.sandbox.node(*node)?.disk()?.set_power(Power::Failing);
+            self.sandbox.node(*node)?.disk()?.begin_power_loss();
         }
         let seed = self.rng.next_u64();
         let has_written = |node: NodeId| writes(&self.sandbox, node) > self.writes_before[&node];
@@ -170,5 +170,5 @@ impl Faults {
 
 /// The writes that the disk of a node has ever received.
 pub(super) fn writes(sandbox: &Sandbox, node: NodeId) -> u64 {
-    sandbox.node(node).and_then(Node::disk).map_or(0, Disk::writes)
+    sandbox.node(node).and_then(Node::disk).map_or(0, NodeDisk::writes)
 }

@@ -66,7 +66,9 @@ impl Installer {
         Self { cache }
     }
 
-    pub(crate) fn cache(&self) -> &Path {
+    /// The cache folder.
+    #[must_use]
+    pub fn cache(&self) -> &Path {
         &self.cache
     }
 

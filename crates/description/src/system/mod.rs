@@ -395,7 +395,10 @@ impl FinalReads for DescribedSystem {
 impl Installation for DescribedSystem {
     fn prepare(&self, plan: &Plan) -> Result<(), SystemError> {
         self.description.check_promises(plan.settings.as_map(), plan.workload)?;
-        self.description.build()?;
+        // In virtual time, the process outside has built it, and its files are read-only.
+        if !rashomon_sandbox::is_in_virtual_time() {
+            self.description.build()?;
+        }
         self.find_images(plan)?;
         self.client_tools(plan).map(drop)
     }

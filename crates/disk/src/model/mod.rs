@@ -74,7 +74,7 @@ pub struct Entry {
 }
 
 /// What a power loss has taken back.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Loss {
     /// Bytes that were appended, or that differed from the durable ones.
     pub bytes: u64,

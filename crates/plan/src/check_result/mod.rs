@@ -21,7 +21,7 @@ use property::property;
 use transactions::transactions;
 
 /// The result of one check.
-#[derive(Clone)]
+#[derive(Clone, serde::Serialize, serde::Deserialize)]
 pub struct CheckResult {
     /// The result in one plain sentence.
     pub summary: String,

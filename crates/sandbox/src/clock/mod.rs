@@ -6,7 +6,6 @@
 //! correct time.
 
 mod vdso;
-mod wall_clock;
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -18,9 +17,8 @@ use std::time::{Duration, Instant};
 use nix::unistd::Pid;
 
 use super::processes::{folder, threads};
-use super::{Processes, SignalError};
+use super::{Processes, SignalError, WallClock};
 use vdso::{Mapping, Vdso};
-pub use wall_clock::WallClock;
 
 /// A clock could not be changed.
 #[derive(Debug, thiserror::Error)]
@@ -94,33 +92,31 @@ impl Processes {
         {
             return Ok(None);
         }
-        processes.iter().try_for_each(|(process, _)| clock.set_in(*process))?;
+        processes.iter().try_for_each(|(process, _)| set_clock(clock, *process))?;
         Ok(Some(processes.len()))
     }
 }
 
-impl WallClock {
-    /// Checks that clocks can be changed on this machine.
-    ///
-    /// # Errors
-    /// [`ClockError::Machine`].
-    pub fn check_machine() -> Result<(), ClockError> {
-        Vdso::of_this_machine().map(drop)
-    }
+/// Checks that clocks can be changed on this machine.
+///
+/// # Errors
+/// [`ClockError::Machine`].
+pub fn check_clocks() -> Result<(), ClockError> {
+    Vdso::of_this_machine().map(drop)
+}
 
-    /// Sets the clock of a stopped process, in which no thread is reading the clock.
-    ///
-    /// # Errors
-    /// [`ClockError`].
-    pub fn set_in(&self, process: Pid) -> Result<(), ClockError> {
-        let (vdso, process) = (Vdso::of_this_machine()?, folder(process));
-        let Some(mapping) = Mapping::of(&process) else { return Ok(()) };
-        let write = || {
-            let memory = OpenOptions::new().write(true).open(process.join("mem"))?;
-            vdso.writes(self, &mapping)?.into_iter().try_for_each(|(at, bytes)| memory.write_all_at(&bytes, at))
-        };
-        write().map_err(|error| ClockError::Memory { process: process.clone(), error })
-    }
+/// Sets the clock of a stopped process, in which no thread is reading the clock.
+///
+/// # Errors
+/// [`ClockError`].
+pub(crate) fn set_clock(clock: &WallClock, process: Pid) -> Result<(), ClockError> {
+    let (vdso, process) = (Vdso::of_this_machine()?, folder(process));
+    let Some(mapping) = Mapping::of(&process) else { return Ok(()) };
+    let write = || {
+        let memory = OpenOptions::new().write(true).open(process.join("mem"))?;
+        vdso.writes(clock, &mapping)?.into_iter().try_for_each(|(at, bytes)| memory.write_all_at(&bytes, at))
+    };
+    write().map_err(|error| ClockError::Memory { process: process.clone(), error })
 }
 
 /// Whether a stopped thread is executing the code that must be changed.

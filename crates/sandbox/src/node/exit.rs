@@ -22,10 +22,9 @@ use std::time::Duration;
 use nix::libc::{SIGABRT, SIGBUS, SIGFPE, SIGHUP, SIGILL, SIGINT, SIGKILL, SIGSEGV, SIGSYS, SIGTERM, SIGTRAP};
 use nix::unistd::Pid;
 use rashomon_core::NodeId;
-use rashomon_disk::Disk;
 
 use super::tracer::{Event, Exit, Tracer};
-use super::{Node, NodeCommand, Shared, last_lines};
+use super::{Node, NodeCommand, NodeDisk, Shared, last_lines};
 use crate::listening::listeners;
 
 const POLL_EVERY: Duration = Duration::from_millis(50);
@@ -108,7 +107,7 @@ impl Shared {
             command.client_port.map(|port| listeners(&self.namespace, self.processes(), port)).unwrap_or_default()
         };
         let (mut first_status, mut is_reported) = (ExitStatus::default(), false);
-        let mut on_exit = |Exit { process, status, name }| {
+        let mut on_exit = |Exit { process, status, name, closed_ports }| {
             let is_first = process == tracer.first;
             if is_first {
                 first_status = status;
@@ -120,10 +119,11 @@ impl Shared {
                 return;
             }
             let mut servers = servers();
-            let was_server = servers.remove(&process) && {
-                *servers = find_servers();
-                servers.is_empty()
-            };
+            let was_server = command.client_port.is_some_and(|port| closed_ports.contains(&port))
+                || servers.remove(&process) && {
+                    *servers = find_servers();
+                    servers.is_empty()
+                };
             if !is_first && exit_code(status).is_some_and(|code| command.restart_codes.contains(&code)) {
                 // The first process fails if the exit was not by design after all.
                 self.lock().restarts += 1;
@@ -141,7 +141,7 @@ impl Shared {
             let (_running, ended) = channel::<()>();
             let (servers, find_servers) = (&servers, &find_servers);
             // The server may open its port at any time, and again after a supervisor has restarted it.
-            scope.spawn(move || {
+            let poll = move || {
                 let mut interval = POLL_EVERY;
                 while ended.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
                     let mut servers = servers();
@@ -151,10 +151,11 @@ impl Shared {
                     // Older kernels need milliseconds to list the ports. That would slow down servers that start slowly.
                     interval = if servers.is_empty() { MAX_POLL_INTERVAL.min(interval * 9 / 8) } else { POLL_EVERY };
                 }
-            });
+            };
+            self.namespace.host.is_none().then(|| scope.spawn(poll));
             tracer.run(|event| match event {
                 Event::Executed(process) => self.set_clock_of_new_program(process),
-                Event::SyncsAll => self.disk.get().into_iter().for_each(Disk::sync_all),
+                Event::SyncsAll => self.disk.get().into_iter().for_each(NodeDisk::sync_all),
                 Event::Exited(exit) => on_exit(exit),
             });
         });

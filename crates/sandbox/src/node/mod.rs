@@ -22,10 +22,10 @@ use crate::container::{Layer, reclaim};
 use crate::{NetNamespace, Processes, SUBORDINATE_IDS_ADVICE, SignalError, WallClock, has_several_users, identity};
 use nix::unistd::{Pid, gettid};
 use rashomon_core::NodeId;
-use rashomon_disk::Disk;
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::SandboxError;
+pub use disk::NodeDisk;
 pub use exit::{UnexpectedExit, exit_code};
 use tracer::Tracer;
 
@@ -103,7 +103,7 @@ struct Shared {
     /// The clock of the host on which the processes run. It outlives them.
     clock: Mutex<WallClock>,
     /// Mounted on the data folder, if faults need it.
-    disk: OnceLock<Disk>,
+    disk: OnceLock<NodeDisk>,
     exits: UnboundedSender<UnexpectedExit>,
 }
 
@@ -313,6 +313,10 @@ impl Node {
             return Err(SandboxError::ClockWithoutTrace { node });
         }
         *current = clock;
+        if let Some(host) = self.shared.namespace.host {
+            host.control.set_clock(host.id, clock).map_err(crate::virtual_time::failed)?;
+            return Ok(host.status().processes);
+        }
         // The tracer needs the lock, and the processes need the tracer to stop.
         drop(current);
         let State::Running { is_paused } = self.shared.lock().state else { return Ok(0) };
@@ -382,7 +386,7 @@ impl Shared {
         let clock = self.clock.lock().unwrap_or_else(PoisonError::into_inner);
         if !clock.is_right() {
             // It was possible for the other processes of the node. If it fails now, the process was killed.
-            let _ = clock.set_in(process);
+            let _ = crate::clock::set_clock(&clock, process);
         }
     }
 

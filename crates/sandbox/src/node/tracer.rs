@@ -3,6 +3,7 @@
 //! Only the parent of a process learns how it ended, and wrappers and supervisors don't pass that on. A tracer learns it, too, and
 //! needs no rights. A process only stops briefly for signals, forks, new programs, and if wanted for `sync` and `syncfs`.
 
+use std::collections::BTreeSet;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Command, ExitStatus};
 use std::{fs, io};
@@ -11,6 +12,7 @@ use nix::errno::Errno;
 use nix::libc::{self, c_int, c_long};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use rashomon_supervisor::Control;
 
 /// The processes that the calling thread has started. All calls must come from that thread, and it must start no others.
 pub(super) struct Tracer {
@@ -36,6 +38,8 @@ pub(super) struct Exit {
     pub(super) status: ExitStatus,
     /// The name of its program; empty if it succeeded.
     pub(super) name: String,
+    /// The ports on which nothing listens any more since then; only known in virtual time.
+    pub(super) closed_ports: BTreeSet<u16>,
 }
 
 const OPTIONS: c_int = libc::PTRACE_O_TRACEFORK
@@ -53,6 +57,9 @@ impl Tracer {
         wants_trace: bool,
         reports_syncs: bool,
     ) -> io::Result<Self> {
+        if Control::current().is_some() {
+            return Ok(Self { first: Pid::from_raw(command()?.spawn()?.id().cast_signed()), is_tracing: true });
+        }
         if wants_trace {
             let mut traced = command()?;
             // SAFETY: between fork and exec, the closure only makes system calls, and neither locks nor allocates.
@@ -79,6 +86,20 @@ impl Tracer {
 
     /// Lets the processes run, and reports what happens until all have ended. Traced processes may wait for `report`.
     pub(super) fn run(&self, mut report: impl FnMut(Event)) {
+        if let Some(control) = Control::current() {
+            while let Ok(Some(rashomon_supervisor::Exit { process, status, name, closed_ports })) =
+                control.next_exit(self.first.as_raw())
+            {
+                report(Event::Exited(Exit {
+                    process: Pid::from_raw(process),
+                    status: ExitStatus::from_raw(status),
+                    name,
+                    closed_ports,
+                }));
+            }
+            let _ = wait(self.first, 0);
+            return;
+        }
         if self.is_tracing {
             report(Event::Executed(self.first));
         }
@@ -88,7 +109,12 @@ impl Tracer {
             let Ok(Some(status)) = wait(process, libc::WNOHANG) else { continue };
             if !libc::WIFSTOPPED(status) {
                 if let Some(name) = name {
-                    report(Event::Exited(Exit { process, status: ExitStatus::from_raw(status), name }));
+                    report(Event::Exited(Exit {
+                        process,
+                        status: ExitStatus::from_raw(status),
+                        name,
+                        closed_ports: BTreeSet::new(),
+                    }));
                 }
                 continue;
             }

@@ -13,10 +13,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 use rashomon_core::{NodeId, Rng};
+use rashomon_supervisor::Control;
 
 use crate::iptables::render_queue_rules;
 use crate::sandbox::MAX_NODES;
-use crate::{NetNamespace, Sandbox, SandboxError};
+use crate::{Disturbance, NetNamespace, Sandbox, SandboxError};
 use nfqueue::{NfQueue, Packet};
 use raw::RawSocket;
 
@@ -27,21 +28,6 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A sender and a receiver. `None` stands for all clients.
 pub type HostLink = (Option<NodeId>, Option<NodeId>);
-
-/// What happens to the packets of a link. By default nothing.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Disturbance {
-    /// The minimum and the maximum delay in microseconds. If they differ, packets are reordered.
-    pub delay_us: (u32, u32),
-    /// Lost packets per 1,000.
-    pub loss_per_mille: u16,
-    /// Duplicated packets per 1,000.
-    pub duplicate_per_mille: u16,
-    /// Packets per 1,000 whose TCP connection is reset.
-    pub reset_per_mille: u16,
-    /// The bandwidth in kbit/s; 0 = unlimited.
-    pub kbit_per_s: u32,
-}
 
 /// By receiver: its namespace, and its links by sender.
 #[derive(Debug)]
@@ -89,6 +75,9 @@ impl Sandbox {
 
     /// Disturbs exactly these links, instead of those of earlier calls. Packets that are delayed already stay so.
     pub fn disturb_packets(&self, disturbances: &BTreeMap<HostLink, Disturbance>) -> Result<(), SandboxError> {
+        if let Some(control) = Control::current() {
+            return self.disturb_virtual(control, disturbances);
+        }
         let not_started = || SandboxError::NoPacketQueue { error: io::Error::other("the queues were not started") };
         let mut loading = Vec::new();
         for (receiver, (namespace, links)) in &self.packet_queues.get().ok_or_else(not_started)?.0 {
@@ -113,6 +102,11 @@ impl Sandbox {
 
     /// The number of packets on this link that were ever delayed, lost, duplicated or reset.
     pub fn disturbed_packets(&self, (sender, receiver): HostLink) -> u64 {
+        if let Some(control) = Control::current() {
+            return control
+                .affected_packets(self.address_links((sender, receiver)))
+                .map_or(0, |(_, disturbed)| disturbed);
+        }
         let links = self.packet_queues.get().and_then(|queues| queues.0.get(&receiver));
         links.and_then(|(_, links)| Some(lock(links).get(&sender)?.disturbed)).unwrap_or(0)
     }

@@ -3,16 +3,18 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The wall clock of a node, relative to the clock of the machine.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct WallClock {
     /// The machine time at which the clock was [`Self::ahead_ns`] ahead, in nanoseconds since 1970.
-    pub(super) since_ns: i64,
-    pub(super) ahead_ns: i64,
+    pub since_ns: i64,
+    /// It is negative if the clock is behind.
+    pub ahead_ns: i64,
     /// The microseconds that the clock gains or loses per second.
-    pub(super) rate_ppm: i32,
+    pub rate_ppm: i32,
     /// The clock is this much further ahead while the machine time has the bit `strobe_bit`.
-    pub(super) strobe_ns: i64,
-    pub(super) strobe_bit: i64,
+    pub strobe_ns: i64,
+    /// A power of two, or 0.
+    pub strobe_bit: i64,
 }
 
 impl WallClock {
@@ -40,6 +42,11 @@ impl WallClock {
     pub fn with_strobe(self, ahead_ms: i32, every_ms: u32) -> Self {
         let strobe_bit = (i64::from(every_ms) * 1_500_000).checked_ilog2().map_or(0, |bit| 1 << bit);
         Self { strobe_ns: i64::from(ahead_ms) * 1_000_000, strobe_bit, ..self }
+    }
+
+    /// How far the clock is ahead at this machine time.
+    pub(crate) fn ahead_at(self, machine_ns: i64) -> i64 {
+        self.at(machine_ns).ahead_ns + if machine_ns & self.strobe_bit == 0 { 0 } else { self.strobe_ns }
     }
 
     /// The same clock with another reference time.

@@ -1,0 +1,241 @@
+//! How the first process of a run asks the supervisor for hosts and faults. Each request is one system call.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use rashomon_core::Rng;
+use rashomon_disk::model::Loss;
+use rashomon_disk::{Disk, Failures};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::{WallClock, sys};
+
+const MAX_RESPONSE_BYTES: usize = 1 << 16;
+
+/// A host: addresses, a clock, and the processes in one network namespace.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct HostId(pub(crate) u16);
+
+impl HostId {
+    /// The host of the first process.
+    pub const FIRST: Self = Self(0);
+}
+
+/// The address of a sender, and that of a receiver.
+pub type Link = (Ipv4Addr, Ipv4Addr);
+
+/// What happens to the packets of a link. By default nothing.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Disturbance {
+    /// The minimum and the maximum delay in microseconds. If they differ, packets are reordered.
+    pub delay_us: (u32, u32),
+    /// Lost packets per 1,000.
+    pub loss_per_mille: u16,
+    /// Duplicated packets per 1,000.
+    pub duplicate_per_mille: u16,
+    /// Packets per 1,000 whose TCP connection is reset.
+    pub reset_per_mille: u16,
+    /// The bandwidth in kbit/s; 0 = unlimited.
+    pub kbit_per_s: u32,
+}
+
+/// Holds back single threads of a host, while its other threads continue.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Starvation {
+    /// The system calls per 1,000 that are delayed.
+    pub per_mille: u16,
+    /// Each delay is a random time up to this.
+    pub max_delay: Duration,
+}
+
+/// A time at which a host is paused, so that a fault can hit it there.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Breakpoint {
+    /// A thread has begun a sync, and its writes are not durable yet.
+    BeforeSync,
+    /// A sync has finished, and the host has not told anyone yet.
+    AfterSync,
+    /// The host has sent three messages within a millisecond.
+    AfterBurst,
+    /// The host has sent a message to the [first host](HostId::FIRST).
+    AfterResponse,
+}
+
+/// The state of a host, and its counters since the start of the run.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct HostStatus {
+    /// The number of living processes.
+    pub processes: usize,
+    /// The number of their threads.
+    pub threads: usize,
+    /// The addresses on which they accept TCP connections.
+    pub listening: BTreeSet<SocketAddr>,
+    /// How often [`Starvation`] has delayed a thread.
+    pub starved: u64,
+    /// Whether the last [`Breakpoint`] was reached.
+    pub is_at_breakpoint: bool,
+    /// The writes that its disk has received.
+    pub disk_writes: u64,
+    /// The requests that failures of its disk have delayed or rejected.
+    pub affected_requests: u64,
+}
+
+/// The end of a process.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Exit {
+    /// Its number.
+    pub process: i32,
+    /// As in waitpid(2).
+    pub status: i32,
+    /// The name of its program.
+    pub name: String,
+    /// The TCP ports on which it accepted connections from other hosts, and on which nothing does any more.
+    pub closed_ports: BTreeSet<u16>,
+}
+
+/// The methods of a [`Disk`] that change it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "the disk explains them")]
+pub enum DiskRequest {
+    SetFailures(Failures),
+    SyncAll,
+    LoseUnsynced { tear_seed: Option<u64> },
+    ClearWriteErrors,
+    Unmount,
+}
+
+impl DiskRequest {
+    /// Only [`Self::LoseUnsynced`] loses anything.
+    pub fn apply(self, disk: &Disk) -> io::Result<Loss> {
+        match self {
+            Self::SetFailures(failures) => disk.set_failures(failures),
+            Self::SyncAll => disk.sync_all(),
+            Self::LoseUnsynced { tear_seed } => return disk.lose_unsynced(tear_seed.map(Rng::from_seed).as_mut()),
+            Self::ClearWriteErrors => disk.clear_write_errors(),
+            Self::Unmount => disk.unmount()?,
+        }
+        Ok(Loss::default())
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Request {
+    Hello,
+    StartClock,
+    AddHost(String),
+    AssignAddress(HostId, Ipv4Addr),
+    Status(HostId),
+    NextExit(i32),
+    Signal(HostId, i32),
+    SetClock(HostId, WallClock),
+    Starve(HostId, Option<Starvation>),
+    SetBreakpoint(HostId, Option<Breakpoint>),
+    MountDisk(HostId, PathBuf, PathBuf),
+    Disk(HostId, DiskRequest),
+    Cut(BTreeSet<Link>),
+    Disturb(BTreeMap<Link, Disturbance>),
+    AffectedPackets(BTreeSet<Link>),
+}
+
+/// Proof that this is the first process of a supervised run. The errors of its methods are those of the kernel in the supervisor.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Control(());
+
+static CONNECTED: OnceLock<Control> = OnceLock::new();
+
+impl Control {
+    /// Fails if this process is not the first one of a supervised run.
+    pub fn connect() -> io::Result<Self> {
+        Self(()).request::<()>(&Request::Hello)?;
+        Ok(*CONNECTED.get_or_init(|| Self(())))
+    }
+
+    /// The result of an earlier [`connect`](Self::connect).
+    #[must_use]
+    pub fn current() -> Option<Self> {
+        CONNECTED.get().copied()
+    }
+
+    /// Makes now the time zero of the options and of the report. Without a connection it is the start of the run.
+    pub fn start_clock(self) -> io::Result<()> {
+        self.request(&Request::StartClock)
+    }
+
+    /// Returns the host, and the path of its network namespace for `setns`. The name is for messages.
+    pub fn add_host(self, name: &str) -> io::Result<(HostId, PathBuf)> {
+        self.request(&Request::AddHost(name.into()))
+    }
+
+    /// Adds an address to a host, or moves it there. Connections come from the first address of their host.
+    pub fn assign_address(self, host: HostId, address: Ipv4Addr) -> io::Result<()> {
+        self.request(&Request::AssignAddress(host, address))
+    }
+
+    /// See [`HostStatus`].
+    pub fn status(self, host: HostId) -> io::Result<HostStatus> {
+        self.request(&Request::Status(host))
+    }
+
+    /// Waits until this child or one of its descendants has ended; `None` if all have been reported.
+    pub fn next_exit(self, child: i32) -> io::Result<Option<Exit>> {
+        self.request(&Request::NextExit(child))
+    }
+
+    /// Signals all processes of a host at the same instant, and returns their number. After SIGKILL they are dead. SIGSTOP and
+    /// SIGCONT pause and resume the host, and no process notices them.
+    pub fn signal(self, host: HostId, signal: i32) -> io::Result<usize> {
+        self.request(&Request::Signal(host, signal))
+    }
+
+    /// Sets the wall clock of a host, relative to that of the first one.
+    pub fn set_clock(self, host: HostId, clock: WallClock) -> io::Result<()> {
+        self.request(&Request::SetClock(host, clock))
+    }
+
+    /// Begins or ends a [`Starvation`].
+    pub fn starve(self, host: HostId, starvation: Option<Starvation>) -> io::Result<()> {
+        self.request(&Request::Starve(host, starvation))
+    }
+
+    /// Pauses the host the next time that it gets there, for 250 ms or until the next call.
+    pub fn set_breakpoint(self, host: HostId, breakpoint: Option<Breakpoint>) -> io::Result<()> {
+        self.request(&Request::SetBreakpoint(host, breakpoint))
+    }
+
+    /// See [`Disk::mount`]. The disk belongs to the supervisor, and uses virtual time.
+    pub fn mount_disk(self, host: HostId, mount_point: PathBuf, storage: PathBuf) -> io::Result<()> {
+        self.request(&Request::MountDisk(host, mount_point, storage))
+    }
+
+    /// See [`DiskRequest::apply`].
+    pub fn disk(self, host: HostId, request: DiskRequest) -> io::Result<Loss> {
+        self.request(&Request::Disk(host, request))
+    }
+
+    /// Drops the packets on exactly these links. TCP sends them again later.
+    pub fn cut(self, links: BTreeSet<Link>) -> io::Result<()> {
+        self.request(&Request::Cut(links))
+    }
+
+    /// Disturbs exactly these links.
+    pub fn disturb(self, links: BTreeMap<Link, Disturbance>) -> io::Result<()> {
+        self.request(&Request::Disturb(links))
+    }
+
+    /// How many packets on these links were ever dropped by a cut, and how many were disturbed.
+    pub fn affected_packets(self, links: BTreeSet<Link>) -> io::Result<(u64, u64)> {
+        self.request(&Request::AffectedPackets(links))
+    }
+
+    fn request<T: DeserializeOwned>(self, request: &Request) -> io::Result<T> {
+        let (request, mut response) =
+            (postcard::to_stdvec(request).map_err(io::Error::other)?, vec![0; MAX_RESPONSE_BYTES]);
+        sys::call_supervisor(&request, &mut response)?;
+        postcard::from_bytes::<Result<T, String>>(&response).map_err(io::Error::other)?.map_err(io::Error::other)
+    }
+}

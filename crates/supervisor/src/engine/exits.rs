@@ -1,0 +1,104 @@
+//! The end of threads and processes. The kernel ends them concurrently, so nothing else runs until it is done.
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use rashomon_core::Time;
+
+use super::{Supervisor, Thread};
+use crate::sys::{self, Tracee};
+use crate::{Ending, Exit, HostId};
+
+impl Supervisor {
+    /// One after the other, so that their files are closed in the same order each time.
+    pub(super) fn kill_processes(&mut self, processes: Vec<Pid>) {
+        for process in processes {
+            // It may have died with its parent.
+            if self.processes.contains_key(&process) && kill(process, Signal::SIGKILL).is_ok() {
+                self.handle_exits();
+            }
+        }
+    }
+
+    /// Waits for all threads that are being killed, and removes those that have ended. No thread may be running.
+    pub(super) fn handle_exits(&mut self) {
+        // A process may kill others as it ends.
+        while let Some(dying) = self.threads.keys().find(|id| !self.unhandled.contains_key(id) && self.is_dying(**id)) {
+            while !self.unhandled.contains_key(dying) {
+                match sys::wait(None, 0) {
+                    Ok((id, status)) => drop(self.unhandled.insert(id, status)),
+                    Err(Errno::EINTR) => {}
+                    Err(_) => drop(self.unhandled.insert(*dying, libc::SIGKILL)),
+                }
+            }
+        }
+        // These are orphans that had ended before their parent.
+        while sys::wait(None, libc::WNOHANG).is_ok_and(|(id, _)| id.as_raw() != 0) {}
+        for (id, status) in std::mem::take(&mut self.unhandled) {
+            let Some(Thread { process, host, .. }) = self.remove_thread(id) else { continue };
+            self.wake_shared_futexes(host);
+            if id == process {
+                self.remove_process(id, host, status);
+            } else {
+                // The first thread may wait until it is the last one.
+                self.wake_all(|call, wait| call.thread == process && wait.is_for_exit);
+            }
+        }
+    }
+
+    /// The kernel denies requests for a thread that has left its stop.
+    fn is_dying(&self, id: Pid) -> bool {
+        Tracee(id).event_message().is_err()
+    }
+
+    /// A thread has executed a program. It is now the only one, and has the number of its process.
+    pub(super) fn replace_threads(&mut self, id: Pid, process: Pid) {
+        let host = self.threads[&id].host;
+        for other in
+            Vec::from_iter(self.threads.iter().filter(|(_, thread)| thread.process == process).map(|(id, _)| *id))
+        {
+            self.remove_thread(other);
+            self.unhandled.remove(&other);
+        }
+        self.threads.insert(process, Thread { may_have_signals: true, ..Thread::new(process, host) });
+        self.release_vfork_parent(process);
+    }
+
+    fn remove_thread(&mut self, id: Pid) -> Option<Thread> {
+        self.schedule(id, Time::MAX);
+        self.polling.remove(&id);
+        self.futexes.retain(|waiter| waiter.thread != id);
+        self.threads.remove(&id)
+    }
+
+    fn release_vfork_parent(&mut self, child: Pid) {
+        if let Some(parent) = self.processes.get_mut(&child).and_then(|child| child.vfork_parent.take()) {
+            self.schedule(parent, self.clock.now());
+        }
+    }
+
+    fn remove_process(&mut self, id: Pid, host: HostId, status: i32) {
+        self.release_vfork_parent(id);
+        let Some(mut process) = self.processes.remove(&id) else { return };
+        self.timers.retain(|(owner, _), _| *owner != id);
+        if id == self.first {
+            return self.end(Ending::Exited { status });
+        }
+        self.network.handle_closed_sockets();
+        let listening = self.network.listening(host);
+        process.ports.retain(|port| listening.iter().all(|address| address.port() != *port));
+        let exit = Exit { process: id.as_raw(), status, name: process.name, closed_ports: process.ports };
+        self.exits.entry(process.ancestor).or_default().push_back(exit);
+        // Its parent gets SIGCHLD, or else a process that adopts orphans. Its children may have asked for a signal, too.
+        let is_orphan = !self.processes.contains_key(&process.parent);
+        let is_related = |other: &Pid| {
+            let other = &self.processes[other];
+            other.parent == id || is_orphan && other.ancestor == process.ancestor
+        };
+        for other in Vec::from_iter(self.processes.keys().copied().filter(is_related).chain([process.parent])) {
+            self.notify_process(other);
+        }
+        self.wake_all(|_, wait| wait.is_for_exit);
+    }
+}

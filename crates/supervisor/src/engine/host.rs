@@ -1,0 +1,120 @@
+//! A host: a network namespace that identifies its processes, and the faults that it has.
+
+use std::fs::File;
+use std::io;
+use std::net::Ipv4Addr;
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixListener};
+use std::time::Duration;
+
+use nix::libc;
+use nix::sched::{CloneFlags, unshare};
+use nix::sys::socket::{AddressFamily, SockFlag, SockType, socket};
+use nix::unistd::Pid;
+use rashomon_core::Time;
+use rashomon_disk::Disk;
+
+use super::Supervisor;
+use super::clock::after;
+use crate::{Breakpoint, HostId, Starvation, WallClock, sys};
+
+/// The abstract name of [`Host::listener`].
+pub(super) const LISTENER_NAME: &[u8] = b"rashomon-supervisor";
+const BREAKPOINT_PAUSE: Duration = Duration::from_millis(250);
+const BURST_MESSAGES: usize = 3;
+const BURST_DURATION: Duration = Duration::from_millis(1);
+
+pub(super) struct Host {
+    pub(super) namespace: File,
+    /// Each simulated socket is a Unix socket that is connected to this one.
+    pub(super) listener: UnixListener,
+    /// A real IPv4 socket, for requests about network interfaces.
+    pub(super) interfaces: OwnedFd,
+    pub(super) clock: WallClock,
+    pub(super) is_paused: bool,
+    pub(super) starvation: Option<Starvation>,
+    pub(super) starved: u64,
+    pub(super) breakpoint: Option<Breakpoint>,
+    /// When the pause at the last breakpoint ends, if it was reached.
+    pub(super) continues_at: Option<Time>,
+    /// When it sent its last messages, the oldest first.
+    pub(super) sent_at: [Time; BURST_MESSAGES],
+    pub(super) disk: Option<Disk>,
+    /// What a fault adds to each sync. The disk itself must not wait in real time.
+    pub(super) slow_sync: Duration,
+    pub(super) slow_syncs: u64,
+}
+
+impl Host {
+    /// Leaves this thread in the new namespace.
+    pub(super) fn create() -> io::Result<Self> {
+        unshare(CloneFlags::CLONE_NEWNET)?;
+        let host = Self {
+            namespace: File::open("/proc/thread-self/ns/net")?,
+            listener: UnixListener::bind_addr(&SocketAddr::from_abstract_name(LISTENER_NAME)?)?,
+            interfaces: socket(AddressFamily::Inet, SockType::Datagram, SockFlag::SOCK_CLOEXEC, None)?,
+            clock: WallClock::default(),
+            is_paused: false,
+            starvation: None,
+            starved: 0,
+            breakpoint: None,
+            continues_at: None,
+            sent_at: [Time::ZERO; BURST_MESSAGES],
+            disk: None,
+            slow_sync: Duration::ZERO,
+            slow_syncs: 0,
+        };
+        host.configure("lo", libc::SIOCSIFFLAGS as u16, &libc::IFF_UP.to_le_bytes())?;
+        Ok(host)
+    }
+
+    /// Lets programs find the address if they list the interfaces. No packet reaches the kernel.
+    pub(super) fn show_address(&self, address: Ipv4Addr) -> nix::Result<()> {
+        self.configure("lo:0", libc::SIOCSIFADDR as u16, &[[libc::AF_INET as u8, 0, 0, 0], address.octets()].concat())
+    }
+
+    fn configure(&self, interface: &str, request: u16, value: &[u8]) -> nix::Result<()> {
+        let mut data = [0; 40];
+        data[..interface.len()].copy_from_slice(interface.as_bytes());
+        data[libc::IFNAMSIZ..][..value.len()].copy_from_slice(value);
+        sys::interface_request(self.interfaces.as_fd(), request, &mut data)
+    }
+
+    /// Pauses the host if a fault waits for this.
+    pub(super) fn reach(&mut self, breakpoint: Breakpoint, now: Time) {
+        if self.breakpoint.take_if(|wanted| *wanted == breakpoint).is_some() {
+            self.continues_at = Some(after(now, BREAKPOINT_PAUSE));
+        }
+    }
+
+    /// It has sent a message to another host.
+    pub(super) fn note_message(&mut self, receiver: HostId, now: Time) {
+        self.sent_at.rotate_left(1);
+        self.sent_at[BURST_MESSAGES - 1] = now;
+        if receiver == HostId::FIRST {
+            self.reach(Breakpoint::AfterResponse, now);
+        } else if now < after(self.sent_at[0], BURST_DURATION) {
+            self.reach(Breakpoint::AfterBurst, now);
+        }
+    }
+}
+
+impl Supervisor {
+    pub(super) fn host(&self, host: HostId) -> &Host {
+        &self.hosts[usize::from(host.0)]
+    }
+
+    pub(super) fn host_mut(&mut self, host: HostId) -> &mut Host {
+        &mut self.hosts[usize::from(host.0)]
+    }
+
+    /// A process is on the host of its first thread.
+    pub(super) fn processes_on(&self, host: HostId) -> Vec<Pid> {
+        self.processes
+            .keys()
+            .copied()
+            .filter(|id| self.threads.get(id).is_some_and(|first| first.host == host))
+            .collect()
+    }
+}

@@ -1,0 +1,58 @@
+//! The random choices for hosts. Each host and purpose has its own stream, so that a fault at one changes little at the others.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rashomon_core::Rng;
+
+use crate::HostId;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum Purpose {
+    /// The bytes that programs get.
+    Entropy,
+    Scheduling,
+    Disk,
+}
+
+pub(super) struct Random {
+    seed: u64,
+    streams: BTreeMap<(HostId, Purpose), Rng>,
+    /// The longest time that a woken thread needs until it runs.
+    pub(super) max_wake_up: Duration,
+    /// The system calls per 1,000 before which a thread lets others run.
+    pub(super) switch_per_mille: u32,
+    /// The longest time that a sync takes on a working disk.
+    pub(super) max_sync: Duration,
+}
+
+impl Random {
+    /// Each seed is another kind of machine: some bugs need slow disks, and others fast ones.
+    pub(super) fn new(seed: u64) -> Self {
+        let mut rng = Rng::stream(seed, "machine");
+        Self {
+            seed,
+            streams: BTreeMap::new(),
+            max_wake_up: Duration::from_micros(rng.pick(&[10, 40, 150])),
+            switch_per_mille: rng.pick(&[5, 30, 150]),
+            max_sync: Duration::from_micros(rng.pick(&[300, 2000, 8000])),
+        }
+    }
+
+    pub(super) fn of(&mut self, host: HostId, purpose: Purpose) -> &mut Rng {
+        self.streams
+            .entry((host, purpose))
+            .or_insert_with(|| Rng::stream(self.seed, &format!("{purpose:?} {}", host.0)))
+    }
+
+    /// Between a tenth of `max` and `max`.
+    pub(super) fn duration(&mut self, host: HostId, purpose: Purpose, max: Duration) -> Duration {
+        let max = max.as_nanos().try_into().unwrap_or(u64::MAX / 2);
+        Duration::from_nanos(self.of(host, purpose).between(max / 10, max))
+    }
+
+    pub(super) fn bytes(&mut self, host: HostId, len: usize) -> Vec<u8> {
+        let rng = self.of(host, Purpose::Entropy);
+        std::iter::repeat_with(|| rng.next_u64().to_le_bytes()).flatten().take(len).collect()
+    }
+}

@@ -1,0 +1,41 @@
+//! What determines a run, besides its programs and files.
+
+use std::time::Duration;
+
+use rashomon_core::Time;
+use serde::{Deserialize, Serialize};
+
+/// The options of [`supervise`](crate::supervise). Points in time count from [`Control::start_clock`](crate::Control::start_clock).
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Options {
+    /// It determines latencies, the order of threads, and the random bytes that programs get.
+    pub seed: u64,
+    /// Other random choices from some time on.
+    pub branch: Option<Branch>,
+    /// Ends the run at this time, and leaves its processes stopped and untraced.
+    pub until: Option<Time>,
+    /// The virtual time after which the run ends in any case.
+    pub time_limit: Duration,
+    /// The processor time that a thread may use between two system calls.
+    pub spin_limit: Duration,
+    /// Whether to record [messages](crate::Report::messages). It does not change the run.
+    pub records_messages: bool,
+}
+
+impl Options {
+    /// A run of at most a day, in which a thread may compute for ten seconds.
+    #[must_use]
+    pub fn new(seed: u64) -> Self {
+        let (time_limit, spin_limit) = (Duration::from_secs(24 * 3600), Duration::from_secs(10));
+        Self { seed, branch: None, until: None, time_limit, spin_limit, records_messages: false }
+    }
+}
+
+/// From this time on, all random choices follow another seed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Branch {
+    /// Before it, the run is the same as without the branch.
+    pub at: Time,
+    /// The new seed.
+    pub seed: u64,
+}

@@ -1,0 +1,110 @@
+//! The proof that two runs are the same, or the first step in which they are not.
+
+use std::fmt;
+
+use rashomon_core::{Time, count};
+use serde::{Deserialize, Serialize};
+
+use crate::engine::call_name;
+
+/// Later steps only change the hash. These need 100 MB.
+const MAX_STEPS: usize = 1 << 22;
+
+/// Covers every step of a run, and the bytes that programs wrote or sent. It is shown as 16 hexadecimal digits, and is not
+/// cryptographic.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct RunHash(pub u64);
+
+impl RunHash {
+    /// The hash that also covers these bytes.
+    #[must_use]
+    pub fn with(self, bytes: &[u8]) -> Self {
+        let (words, rest) = bytes.as_chunks();
+        let words = words.iter().copied().map(u64::from_le_bytes).chain(rest.iter().copied().map(u64::from));
+        words.fold(self.with_word(bytes.len() as u64), Self::with_word)
+    }
+
+    /// Each part can be reversed, so hashes that differ stay different.
+    fn with_word(self, word: u64) -> Self {
+        let product = (self.0 ^ word).wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        Self(product ^ (product >> 29))
+    }
+}
+
+impl fmt::Display for RunHash {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+/// The system calls of a run that the supervisor has handled.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Trace {
+    steps: Vec<Step>,
+    pub(crate) hash: RunHash,
+    /// The names of the hosts, by their number.
+    pub(crate) hosts: Vec<String>,
+    /// The time of the steps from which times are shown.
+    pub(crate) origin: Time,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+struct Step {
+    at: Time,
+    host: u16,
+    thread: i32,
+    call: u16,
+    /// A part of the hash, with the bytes of this call.
+    check: u32,
+}
+
+impl Trace {
+    pub(crate) fn record(&mut self, at: Time, host: u16, thread: i32, call: u64) {
+        self.hash = [at.0, thread.cast_unsigned().into(), call].into_iter().fold(self.hash, RunHash::with_word);
+        if self.steps.len() < MAX_STEPS {
+            self.steps.push(Step { at, host, thread, call: call as u16, check: self.hash.0 as u32 });
+        }
+    }
+
+    /// Adds the output of the last step.
+    pub(crate) fn record_bytes(&mut self, bytes: &[u8]) {
+        self.hash = self.hash.with(bytes);
+        if let Some(step) = self.steps.last_mut() {
+            step.check = self.hash.0 as u32;
+        }
+    }
+
+    /// A compact form for files.
+    #[must_use]
+    pub fn to_bytes(&self) -> Vec<u8> {
+        postcard::to_stdvec(self).unwrap_or_default()
+    }
+
+    /// Reads the result of [`Self::to_bytes`]; `None` if these are other bytes.
+    #[must_use]
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        postcard::from_bytes(bytes).ok()
+    }
+
+    /// A sentence about the first step in which the runs differ.
+    #[must_use]
+    pub fn first_difference(&self, other: &Self) -> Option<String> {
+        let same = self.steps.iter().zip(&other.steps).take_while(|(a, b)| a == b).count();
+        let (number, steps) = (count(same as u64 + 1), (self.steps.get(same), other.steps.get(same)));
+        let (first, second) = (self.describe(steps.0), other.describe(steps.1));
+        match steps {
+            (None, None) => (self.hash != other.hash).then(|| format!("the runs differ at or after step {number}")),
+            (Some(a), Some(b)) if (Step { check: b.check, ..*a }) == *b => {
+                Some(format!("in step {number}, {first} with other bytes"))
+            }
+            _ => Some(format!("in step {number}, {first} in one run, and {second} in the other")),
+        }
+    }
+
+    fn describe(&self, step: Option<&Step>) -> String {
+        let Some(Step { at, host, thread, call, .. }) = step else { return "nothing happens".into() };
+        let host = self.hosts.get(usize::from(*host)).map_or("?", String::as_str);
+        let seconds = at.as_secs_f64() - self.origin.as_secs_f64();
+        format!("thread {thread} on {host} calls {} at {seconds:.6} s", call_name((*call).into()))
+    }
+}
