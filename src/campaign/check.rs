@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
 use rashomon_campaign::{Combination, Problem};
+use rashomon_plan::Environment;
 
 use super::arguments::{arguments, is_file};
 use crate::cli::plan_of;
@@ -17,7 +18,7 @@ pub(crate) fn check(combinations: &mut [Combination], file_folder: &Path) -> Vec
         let options = combination.options.len();
         match try_first(options) {
             Ok(plan) => {
-                let is_random = combination.is_simulated() && !combination.has_option("workload");
+                let is_random = plan.environment == Environment::Simulation && !combination.has_option("workload");
                 combination.workload = (!is_random).then(|| plan.workload.to_string());
                 combination.system_name = is_file(&combination.system).then(|| plan.system.name_with_version());
             }

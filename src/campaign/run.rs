@@ -73,7 +73,7 @@ impl PendingRun<'_> {
         let took = start.elapsed();
 
         let verdict = read_verdict(&folder).ok();
-        let is_idle = combination.is_simulated() && verdict.as_ref().is_some_and(did_nothing);
+        let is_idle = combination.is_simulated() && verdict.as_ref().is_some_and(VerdictFile::shows_too_little);
         let mut result = RunRecord {
             combination: combination.id.clone(),
             version: combination.version.clone(),
@@ -123,10 +123,6 @@ pub(super) fn unrecorded_violations(campaign: &Path, plan: &Plan, records: &Reco
         found.extend(seeds.filter_map(|seed| of_run(combination, seed)));
     }
     found
-}
-
-fn did_nothing(verdict: &VerdictFile) -> bool {
-    verdict.verdict == Verdict::Unknown && verdict.statistics.operations.ok == 0
 }
 
 /// The result of a run that ended with this status, verdict and messages.

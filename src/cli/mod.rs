@@ -23,6 +23,7 @@ mod shrink;
 mod simulated_run;
 mod test;
 mod tries;
+mod virtual_replay;
 mod virtual_run;
 
 use std::process::ExitCode;

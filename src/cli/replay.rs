@@ -14,7 +14,7 @@ use rashomon_plan::{Environment, Finding};
 use crate::cli::foreign_commands::confirm_plan;
 use crate::cli::output::{Output, OutputArgs, print_json};
 use crate::cli::tries::Tries;
-use crate::cli::{Failure, real_run, simulated_run};
+use crate::cli::{Failure, real_run, simulated_run, virtual_replay};
 use crate::plan_file::PlanFile;
 use crate::process::ChildRuns;
 use crate::results::{RunFolder, write_json};
@@ -24,9 +24,10 @@ Examples:
   rashomon replay results/latest
   rashomon replay results/latest --tries 20     how often does the failure come back?
 
-A simulated run is repeated exactly, and the command checks that its history is the same, byte for byte. A run of real servers gets
-the same requests and the same faults at the same times, but their timing differs. So the failure may come back or not: --tries shows
-how often. A failure is the same if the same check finds the same kind of violation.";
+A simulated run is repeated exactly, and the command checks that its history is the same, byte for byte; for real servers in
+virtual time it compares the hash of the run. A run in real time gets the same requests and the same faults at the same times, but
+their timing differs. So the failure may come back or not: --tries shows how often. A failure is the same if the same check finds
+the same kind of violation.";
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
@@ -36,7 +37,7 @@ pub(crate) struct ReplayArgs {
     /// Run the commands of plans and descriptions that are not built in without asking
     #[arg(long)]
     allow_commands: bool,
-    /// Repeat a run of real servers this often, and report how often the same failure comes back
+    /// Repeat a run of real servers this often, and report how often the same failure comes back; in virtual time, the same hash
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     tries: Option<u64>,
     /// Also keep the files of tries that are valid or unknown
@@ -60,7 +61,8 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<ExitCode, Failure> {
     file.plan = with_new_keys(file.plan);
     match (file.plan.environment, args.tries) {
         (Environment::Sandbox | Environment::Hosts, Some(count)) => repeat(&file, count, args),
-        (Environment::Simulation | Environment::VirtualTime, Some(_)) => {
+        (Environment::VirtualTime, Some(count)) => virtual_replay::repeat(&file, count, args.keep_all, &args.output),
+        (Environment::Simulation, Some(_)) => {
             Err(Failure::Input(anyhow!("a simulated run is repeated exactly: leave out --tries")))
         }
         (Environment::Sandbox | Environment::Hosts, None) => {
@@ -69,7 +71,7 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<ExitCode, Failure> {
             }
             real_run::run(&file.plan, &output)
         }
-        (Environment::VirtualTime, None) => super::virtual_run::run(&file.plan, &output),
+        (Environment::VirtualTime, None) => virtual_replay::run(&file, &output),
         (Environment::Simulation, None) => {
             let (verdict, folder) = simulated_run::write_run(&file.plan, &output).map_err(Failure::Internal)?;
             match (file.history(), &folder) {

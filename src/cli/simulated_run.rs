@@ -44,15 +44,28 @@ pub(crate) fn run_many(
     // Report impossible choices before anything runs.
     random_plan(options, first_seed).map_err(|error| Failure::Input(error.into()))?;
     let stop = on_interrupt().map_err(Failure::Internal)?;
-    let bar = progress_bar(swarm.count);
-    let show = |report: &SwarmReport| {
-        bar.set_position(report.runs);
-        bar.set_message(speed(report));
-    };
+    let (bar, show) = progress_bar(swarm.count, speed);
     let report = run_all(options, first_seed, swarm, &stop, show).map_err(Failure::Internal)?;
     bar.finish_and_clear();
-    print_report(options, first_seed, &report);
-    let is_stopped = stop.load(Ordering::Relaxed) && report.done_in_order < swarm.count;
+    print_report(options, first_seed, &report, &speed(&report));
+    let write_first = |seed| {
+        let plan = random_plan(options, seed).context("creating the plan again")?;
+        write_run(&plan, output).and_then(|(_, folder)| folder).map(drop)
+    };
+    conclude(options, first_seed, swarm, &report, stop.load(Ordering::Relaxed), output, write_first)
+}
+
+/// Ends a swarm with its exit code. `show_first` shows the first run that is not valid; without one, the summary is written.
+pub(super) fn conclude(
+    options: &TestOptions,
+    first_seed: u64,
+    swarm: &SwarmOptions,
+    report: &SwarmReport,
+    is_interrupted: bool,
+    output: &Output,
+    show_first: impl FnOnce(u64) -> anyhow::Result<()>,
+) -> Result<ExitCode, Failure> {
+    let is_stopped = is_interrupted && report.done_in_order < swarm.count;
     if is_stopped {
         outln!(
             "stopped; continue with --seed {} --count {}",
@@ -64,10 +77,9 @@ pub(crate) fn run_many(
     let mut files = Ok(());
     if let Some(seed) = first {
         outln!("\nThe first one, seed {seed}:\n");
-        let plan = random_plan(options, *seed).context("creating the plan again").map_err(Failure::Internal)?;
-        files = write_run(&plan, output).and_then(|(_, folder)| folder).map(drop);
+        files = show_first(*seed);
     }
-    let verdict = verdict(options, &report, is_stopped);
+    let verdict = verdict(options, report, is_stopped);
     if first.is_none() {
         let command = options.simulation_command(first_seed) + &format!(" --count {}", swarm.count);
         let summary = json!({ "verdict": verdict, "runs": report.runs, "first_seed": first_seed, "command": command });
@@ -78,7 +90,7 @@ pub(crate) fn run_many(
 }
 
 /// Invalid takes precedence over unknown. The result is also unknown if the runs were stopped, if no operation
-/// succeeded, or if a kind of fault never took effect.
+/// succeeded, if most runs showed too little, or if a kind of fault never took effect.
 fn verdict(options: &TestOptions, report: &SwarmReport, is_stopped: bool) -> Verdict {
     let [acknowledged, ..] = report.coverage.operations();
     let unconfirmed = options
@@ -88,30 +100,45 @@ fn verdict(options: &TestOptions, report: &SwarmReport, is_stopped: bool) -> Ver
         .any(|kind| report.faults.kinds.get(kind).is_none_or(|summary| summary.confirmed == 0));
     if !report.violations.is_empty() {
         Verdict::Invalid
-    } else if is_stopped || !report.unknown.is_empty() || acknowledged == 0 || unconfirmed {
+    } else if is_stopped
+        || !report.unknown.is_empty()
+        || acknowledged == 0
+        || report.idle * 2 > report.runs
+        || unconfirmed
+    {
         Verdict::Unknown
     } else {
         Verdict::Valid
     }
 }
 
-fn progress_bar(count: u64) -> ProgressBar {
+/// A progress bar, and the function that updates it.
+pub(super) fn progress_bar(
+    count: u64,
+    speed: fn(&SwarmReport) -> String,
+) -> (ProgressBar, impl Fn(&SwarmReport) + Sync) {
     let bar = ProgressBar::new(count);
     let style = ProgressStyle::with_template("{bar:30} {human_pos} of {human_len} runs, {msg}, {eta} left");
     bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
     bar.enable_steady_tick(Duration::from_millis(200));
-    bar
+    (bar.clone(), move |report: &SwarmReport| {
+        bar.set_position(report.runs);
+        bar.set_message(speed(report));
+    })
 }
 
-fn print_report(options: &TestOptions, first_seed: u64, report: &SwarmReport) {
+pub(super) fn print_report(options: &TestOptions, first_seed: u64, report: &SwarmReport, speed: &str) {
     let [ok, fail, info] = report.coverage.operations();
-    let valid = report.runs - (report.violations.len() + report.unknown.len()) as u64;
+    let valid = report.runs - report.idle - (report.violations.len() + report.unknown.len()) as u64;
     outln!(
         "{valid} valid, {} invalid, {} unknown of {} runs",
         report.violations.len(),
-        report.unknown.len(),
+        report.unknown.len() as u64 + report.idle,
         report.runs
     );
+    if report.idle > 0 {
+        outln!("idle        {} of them had too few successful operations or no fault that took effect", report.idle);
+    }
     outln!("seeds       from {first_seed}");
     outln!("operations  {ok} ok, {fail} fail, {info} info");
     outln!("faults      {}", report.faults);
@@ -119,7 +146,7 @@ fn print_report(options: &TestOptions, first_seed: u64, report: &SwarmReport) {
     if !missing.is_empty() && report.violations.is_empty() {
         outln!("never seen  {}", missing.join(", "));
     }
-    outln!("speed       {}", speed(report));
+    outln!("speed       {speed}");
     for (seed, finding) in report.violations.iter().take(PRINTED_SEEDS) {
         outln!("seed {seed}: {finding}\n  {}", options.simulation_command(*seed));
     }

@@ -1,5 +1,6 @@
 //! Reads saved plans, and explains why a plan can't be run here.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -19,6 +20,8 @@ use crate::systems;
 #[derive(Clone, Debug)]
 pub(crate) struct PlanFile {
     pub(crate) plan: Plan,
+    /// In virtual time: the hash of each program that the run executed, by file name.
+    pub(crate) binaries: BTreeMap<String, String>,
     path: PathBuf,
 }
 
@@ -48,7 +51,14 @@ impl PlanFile {
         // A replay changes `latest`, so the link is resolved now.
         let path = path.canonicalize().with_context(|| format!("finding {}", path.display()))?;
         let plan = parse(&text).with_context(|| format!("{} is not a plan that can be run", path.display()))?;
-        Ok(Self { plan, path })
+        let binaries = serde_json::from_str::<Value>(&text)?.get("binaries").cloned().map(serde_json::from_value);
+        let binaries = binaries.transpose().with_context(|| format!("reading the binaries in {}", path.display()))?;
+        Ok(Self { plan, binaries: binaries.unwrap_or_default(), path })
+    }
+
+    /// The path of another file of the run that created the plan.
+    pub(crate) fn beside(&self, name: &str) -> PathBuf {
+        self.path.with_file_name(name)
     }
 
     /// The history of the run that created the plan, if it is still beside the plan. It may be compressed.

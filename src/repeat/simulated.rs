@@ -19,7 +19,7 @@ pub(crate) fn find_simulated(
     is_stopped: impl Fn() -> bool + Sync,
 ) -> Result<Option<String>> {
     let options = options(plan);
-    if random_plan(&options, 1).is_err() {
+    if plan.system.simulator().is_none() || random_plan(&options, 1).is_err() {
         return Ok(None);
     }
     let (start, stop) = (Instant::now(), AtomicBool::new(false));

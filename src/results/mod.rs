@@ -46,6 +46,16 @@ impl RunFolder {
         Self::new(out, &group(plan), &format!("{}-tries", plan.seed))
     }
 
+    /// Creates a new folder for one of many runs. `OUT/latest` does not change.
+    pub(crate) fn among_many(out: &Path, plan: &Plan) -> Result<Self> {
+        Self::new(out, &group(plan), &plan.seed.to_string())
+    }
+
+    /// Removes the folder with all its files.
+    pub(crate) fn remove(&self) -> Result<()> {
+        no_links::remove_folder(&self.path).with_context(|| format!("removing {}", self.path.display()))
+    }
+
     /// Creates this folder.
     pub(crate) fn create_at(path: &Path) -> Result<Self> {
         let created = fs::create_dir_all(path).and_then(|()| path.canonicalize());

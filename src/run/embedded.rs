@@ -35,12 +35,19 @@ thread_local! {
 /// there, up to this call, and earlier calls return what they returned before. Do nothing before the call that must not happen twice.
 ///
 /// # Errors
-/// The options can't be combined, this machine can't create a sandbox, or the cluster did not become ready.
+/// The options can't be combined, this machine can't create a sandbox, or the cluster did not become ready. Real servers in
+/// [virtual time](Environment::VirtualTime) need the program `rashomon`.
 pub fn run(options: &TestOptions, seed: u64, out: &Path) -> Result<VerdictFile> {
     if options.environment == Environment::Simulation {
         let plan = random_plan(options, seed)?;
         let (verdict, folder) = check_and_save_simulated(&simulate(&plan)?, || RunFolder::create(out, &plan))?;
         return folder.map(|_| verdict);
+    }
+    if options.environment == Environment::VirtualTime {
+        bail!(
+            "only the program rashomon can run real servers in virtual time: use `{}`",
+            options.simulation_command(seed)
+        );
     }
     let plan = options.plan(seed)?;
     if plan.hosts.is_some() {

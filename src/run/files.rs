@@ -93,6 +93,7 @@ fn write_verdict_and_report(
     rows.extend(verdict.system_version.clone().map(|version| ("version", version)));
     rows.extend(verdict.images.iter().map(|(name, digest)| ("image", format!("{name} {digest}"))));
     rows.extend(verdict.client_library.clone().map(|library| ("client library", library)));
+    rows.extend(verdict.replay.iter().map(|replay| ("hash", replay.to_string())));
     rows.extend_from_slice(environment_rows);
     let mut links = Vec::new();
     let mut link = |label: &str, file: &str| links.extend(folder.stored(file).map(|file| (label.to_owned(), file)));

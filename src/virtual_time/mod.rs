@@ -1,5 +1,7 @@
 //! A run of unmodified servers in virtual time.
 
+pub(crate) mod replay;
+
 use std::path::PathBuf;
 
 use anyhow::{Result, bail};

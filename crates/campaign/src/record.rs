@@ -47,8 +47,8 @@ pub enum RunOutcome {
     Invalid,
     /// The run shows too little.
     Unknown,
-    /// No operation of a simulated run succeeded, because its faults left no server that could respond. One such run says nothing, but it
-    /// does no harm among others.
+    /// Too little happened in a simulated run, for example because its faults left no server that could respond. One such run says
+    /// nothing, but it does no harm among others.
     Idle,
     /// There is no verdict: a server did not start, the disk was full, the run took too long, ...
     Error,

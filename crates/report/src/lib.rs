@@ -37,5 +37,6 @@ pub use terminal::text::{clipped, printable, printable_lines, with_short_values}
 pub use terminal::{TerminalOptions, terminal_summary};
 pub use verdict::{
     Anomaly, CheckerReport, Cycle, CycleEdge, Guard, KnownKind, LogLine, LostWrites, Missing, MissingStatus,
-    OperationRecord, OutcomeKind, RelatedFault, Remark, SCHEMA_VERSION, Verdict, VerdictFile, checked_guarantees,
+    OperationRecord, OutcomeKind, RelatedFault, Remark, Replay, SCHEMA_VERSION, Verdict, VerdictFile,
+    checked_guarantees,
 };

@@ -157,7 +157,13 @@ pub(crate) fn stale_read() -> (VerdictFile, History) {
         }],
         not_tested: Vec::new(),
         log_lines: vec![LogLine { node: "n2".into(), time_ns: Time(36 * MS), text: "lost the leader".into() }],
-        guards: vec![Guard { name: "enough operations succeeded".into(), held: true, detail: "3 of 1".into() }],
+        guards: vec![Guard {
+            name: "enough operations succeeded".into(),
+            held: true,
+            detail: "3 of 1".into(),
+            is_coverage: false,
+        }],
+        replay: None,
         statistics: Statistics::of(
             &history,
             &[

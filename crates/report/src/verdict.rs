@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
+use std::fmt;
 
 use rashomon_core::Time;
 use rashomon_history::{Operation, Outcome, ProcessId};
@@ -59,8 +60,8 @@ impl Verdict {
     }
 }
 
-impl std::fmt::Display for Verdict {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+impl fmt::Display for Verdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }
 }
@@ -129,6 +130,9 @@ pub struct VerdictFile {
     pub started_at: Option<String>,
     /// The shell command that repeats the run.
     pub command: String,
+    /// The hash of a run in virtual time, and whether a second run had the same one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replay: Option<Replay>,
     /// The result of each check.
     pub checkers: Vec<CheckerReport>,
     /// The smallest set of operations found that proves the first violation: those of the first anomaly. Empty if there is none.
@@ -145,6 +149,50 @@ pub struct VerdictFile {
     pub not_tested: Vec<String>,
     /// Counts, rates and latencies.
     pub statistics: Statistics,
+}
+
+impl VerdictFile {
+    /// Whether the run is only `unknown` because too little happened in it. Among many random runs, some are like that.
+    #[must_use]
+    pub fn shows_too_little(&self) -> bool {
+        let is_checked = self.checkers.iter().all(|checker| checker.verdict == Verdict::Valid);
+        self.verdict == Verdict::Unknown
+            && (is_checked || self.statistics.operations.ok == 0)
+            && self.guards.iter().all(|guard| guard.held || guard.is_coverage)
+    }
+}
+
+/// The evidence that a run in virtual time repeats exactly.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Replay {
+    /// Covers every step of the run, and all bytes that programs wrote or sent: 16 hexadecimal digits.
+    pub hash: String,
+    /// The hash of another run of the same plan; `None` if there was only one run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_hash: Option<String>,
+    /// A sentence about the first step in which the two runs differ.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_difference: Option<String>,
+}
+
+impl Replay {
+    /// Whether two runs had the same hash.
+    #[must_use]
+    pub fn is_exact(&self) -> bool {
+        self.other_hash.as_ref() == Some(&self.hash)
+    }
+}
+
+impl fmt::Display for Replay {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.hash)?;
+        match &self.other_hash {
+            None => Ok(()),
+            Some(_) if self.is_exact() => f.write_str(", exactly reproducible: two runs had this hash"),
+            Some(other) => write!(f, ", NOT exactly reproducible: another run had the hash {other}"),
+        }?;
+        self.first_difference.iter().try_for_each(|difference| write!(f, "; {difference}"))
+    }
 }
 
 /// Background that is needed to interpret a verdict, such as a known limitation of the tested protocol. Remarks don't change the
@@ -447,6 +495,9 @@ pub struct Guard {
     pub held: bool,
     /// The numbers behind it: `6 of 6`.
     pub detail: String,
+    /// Whether it only asks that enough has happened. Otherwise its failure means that something went wrong.
+    #[serde(rename = "coverage", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_coverage: bool,
 }
 
 /// A cycle of transactions: each must come before the next one, and the last before the first.

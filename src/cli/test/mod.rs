@@ -30,6 +30,7 @@ Examples:
   rashomon test raft --simulate --count 10000       ten thousand simulated runs, each with its own seed
   rashomon test redis --set appendfsync=no          a real system (`rashomon install` downloads it)
   rashomon test redis --nemesis power,disk          power losses and failing disks
+  rashomon test etcd --simulate --count 1000        a real system in virtual time; failures repeat exactly
   rashomon test etcd@3.6                            a real system in another version
   rashomon test ./my-server.toml                    your own server (`rashomon init` creates such a file)
   rashomon test etcd --hosts a:2379,b:2379,c:2379   servers that you run yourself
@@ -48,7 +49,7 @@ pub(crate) struct TestArgs {
     /// What the clients do (`rashomon list workloads`) [default: the first one of the system]
     #[arg(long, value_name = "NAME")]
     workload: Option<String>,
-    /// Run in the simulation instead of real processes
+    /// Run in virtual time, where the seed repeats a run exactly
     #[arg(long)]
     simulate: bool,
     /// Number of servers, 1 to 9 [default: depends on the system]
@@ -57,7 +58,7 @@ pub(crate) struct TestArgs {
     /// Number of concurrent clients, 1 to 1000 [default: 10; with locks 4]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1000))]
     clients: Option<u16>,
-    /// Total request rate in operations per second; 0 = unlimited [default: 800; with locks 80, with clients of your own 200]
+    /// Total request rate in operations per second; 0 = unlimited [default: 800; with locks 80, with clients of your own 200; real servers with --simulate 50]
     #[arg(long, value_name = "N")]
     rate: Option<u32>,
     /// How long to send requests and inject faults [default: 30s]
@@ -87,7 +88,7 @@ pub(crate) struct TestArgs {
     /// Continue after a simulated run that is not valid, as real runs always do
     #[arg(long)]
     keep_going: bool,
-    /// Number of threads (simulation only) [default: all cores]
+    /// Number of simulated runs at the same time [default: all cores]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     threads: Option<u16>,
     #[command(flatten)]
@@ -141,6 +142,7 @@ pub(crate) fn run(args: &TestArgs) -> Result<ExitCode, Failure> {
         options.check().map_err(input_error)?;
         install::offer(&options.system, &options.programs)?;
     }
+    let swarm = SwarmOptions { count: args.count, keep_going: args.keep_going, threads: args.threads };
     match options.environment {
         Environment::Sandbox | Environment::Hosts if args.threads.is_some() => {
             Err(Failure::Input(anyhow!("--threads only works with --simulate: real runs take turns")))
@@ -149,10 +151,8 @@ pub(crate) fn run(args: &TestArgs) -> Result<ExitCode, Failure> {
             options.check().map_err(input_error)?;
             many::run_each(&options, seed, args.count, &output)
         }
-        Environment::Simulation if args.count > 1 => {
-            let swarm = SwarmOptions { count: args.count, keep_going: args.keep_going, threads: args.threads };
-            simulated_run::run_many(&options, seed, &swarm, &output)
-        }
+        Environment::Simulation if args.count > 1 => simulated_run::run_many(&options, seed, &swarm, &output),
+        Environment::VirtualTime if args.count > 1 => virtual_run::run_many(&options, seed, &swarm, &output),
         _ => run_plan(&plan_for_seed(&options, seed).map_err(input_error)?, &output),
     }
 }
@@ -174,8 +174,8 @@ fn run_plan(plan: &Plan, output: &Output) -> Result<ExitCode, Failure> {
 /// The plan of one run. In the simulation, what the user did not choose is chosen at random.
 pub(super) fn plan_for_seed(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
     match options.environment {
-        Environment::Simulation => random_plan(options, seed),
-        Environment::Sandbox | Environment::Hosts | Environment::VirtualTime => options.plan(seed),
+        Environment::Simulation | Environment::VirtualTime => random_plan(options, seed),
+        Environment::Sandbox | Environment::Hosts => options.plan(seed),
     }
 }
 

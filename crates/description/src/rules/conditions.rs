@@ -94,7 +94,7 @@ fn every_operation_was_sent(definition: &WorkloadDefinition, operations: &[Opera
         }
         names => format!("the generator never returned {names}"),
     };
-    Guard { name: "every operation was sent".into(), held: missing.is_empty(), detail }
+    Guard { name: "every operation was sent".into(), held: missing.is_empty(), detail, is_coverage: true }
 }
 
 fn check_always(rule: &InvariantRule, operations: &[Operation]) -> Option<CheckResult> {
@@ -132,7 +132,12 @@ fn evaluate_guard(rule: &GuardRule, operations: &[Operation]) -> Guard {
         }
     }
     let error = error.filter(|_| met == 0).map_or(String::new(), |error| format!("; {error}"));
-    Guard { name: rule.name.clone(), held: met > 0, detail: format!("{met} of {all} operations{error}") }
+    Guard {
+        name: rule.name.clone(),
+        held: met > 0,
+        detail: format!("{met} of {all} operations{error}"),
+        is_coverage: true,
+    }
 }
 
 #[cfg(test)]

@@ -67,6 +67,9 @@ impl TestOptions {
             (Environment::Simulation, _) if self.faults.needs_real_servers() => impossible(
                 "variants of faults, --fault-when, --fault-overlap, --fault-storms, --schedule and --upgrade-to only work for real servers",
             ),
+            (Environment::VirtualTime, _) if !cfg!(target_arch = "x86_64") => {
+                impossible(format!("{name} can only be simulated on x86-64: leave out --simulate"))
+            }
             (Environment::Hosts, None) => impossible("the environment hosts needs --hosts"),
             (Environment::Sandbox | Environment::Simulation | Environment::VirtualTime, Some(_)) => {
                 impossible(format!("--hosts does not fit the environment {}", self.environment))

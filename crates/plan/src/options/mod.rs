@@ -6,7 +6,7 @@ mod schedule;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use rashomon_nemesis::{ExactFault, FaultKind, Schedule};
+use rashomon_nemesis::{ExactFault, FaultKind, Schedule, ScheduleOptions, Selection};
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
 use crate::text::duration_argument;
@@ -130,6 +130,18 @@ impl TestOptions {
     /// # Errors
     /// The first problem, and what to do about it.
     pub fn plan(&self, seed: u64) -> Result<Plan, PlanError> {
+        self.plan_with(seed, |defaults| defaults)
+    }
+
+    /// Like [`plan`](Self::plan), but `vary` changes the system's defaults for the schedule. The options of the user take precedence.
+    ///
+    /// # Errors
+    /// The first problem, and what to do about it.
+    pub fn plan_with(
+        &self,
+        seed: u64,
+        vary: impl FnOnce(ScheduleOptions) -> ScheduleOptions,
+    ) -> Result<Plan, PlanError> {
         self.check()?;
         let system = self.system.clone();
         let workload = self.workload()?.unwrap_or(system.workloads()[0]);
@@ -168,7 +180,7 @@ impl TestOptions {
             max_keys: None,
             command: None,
         };
-        check::check_plan(self.with_schedule(plan, &sizes)?)
+        check::check_plan(self.with_schedule(plan, &sizes, vary)?)
     }
 
     /// The command that creates the simulated plan of this seed.
@@ -180,12 +192,9 @@ impl TestOptions {
                 command.push_str(&format!(" --{name} {}", quote(&value)));
             }
         };
-        let names = |kinds: &Vec<FaultKind>| match kinds.as_slice() {
-            [] => "none".to_owned(),
-            kinds => kinds.iter().map(ToString::to_string).collect::<Vec<_>>().join(","),
-        };
+        let names = |kinds| Selection { kinds, variants: self.faults.variants.clone() }.to_string();
         option("workload", self.workload.map(|workload| workload.to_string()));
-        option("nemesis", self.nemesis.as_ref().map(names));
+        option("nemesis", self.nemesis.clone().filter(|_| self.faults.schedule_file.is_none()).map(names));
         option("nodes", self.nodes.map(|nodes| nodes.to_string()));
         option("clients", self.clients.map(|clients| clients.to_string()));
         option("rate", self.rate.map(|rate| rate.to_string()));
@@ -193,6 +202,9 @@ impl TestOptions {
         option("operation-deadline", self.operation_deadline_ms.map(duration_argument));
         for (name, value) in self.settings.iter() {
             option("set", Some(format!("{name}={value}")));
+        }
+        for (name, path) in &self.programs {
+            option("binary", Some(format!("{name}={}", path.display())));
         }
         option("consistency", self.consistency.map(|level| level.to_string()));
         option("bug", self.bug.clone());

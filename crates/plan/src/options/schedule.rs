@@ -14,7 +14,12 @@ const FAULTS_IN_DEFAULT_TIME: u64 = 3;
 
 impl TestOptions {
     /// Adds the schedule and the time limit to a plan that has everything else.
-    pub(super) fn with_schedule(&self, plan: Plan, sizes: &Sizes) -> Result<Plan, PlanError> {
+    pub(super) fn with_schedule(
+        &self,
+        plan: Plan,
+        sizes: &Sizes,
+        vary: impl FnOnce(ScheduleOptions) -> ScheduleOptions,
+    ) -> Result<Plan, PlanError> {
         let servers = plan.layout().servers;
         let custom = plan.system.abilities().administration.map(|admin| admin.custom_targets(servers, &plan.settings));
         let options = ScheduleOptions {
@@ -39,7 +44,7 @@ impl TestOptions {
             gap_ms: sizes.fault_gap_ms,
             ..FaultSettings::default()
         };
-        let options = defaults.apply(options);
+        let options = vary(defaults.apply(options));
         let time_limit_ms = self.time_limit_ms.unwrap_or(plan.time_limit_ms.max(self.time_for_all_faults(&options)));
         let options = self.faults.apply(fit_all_kinds(ScheduleOptions { time_limit_ms, ..options }));
         let mut plan = retarget(Plan { schedule: Schedule::random(&options, plan.seed)?, time_limit_ms, ..plan })?;

@@ -24,19 +24,31 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
     if plan.environment == Environment::Simulation {
         // The other guards apply to all runs of a swarm together. The checks of the run cover its recovery.
         let acknowledged = operations.iter().filter(|operation| matches!(operation.outcome, Outcome::Ok(_))).count();
-        return vec![guard("some operations succeeded", acknowledged > 0, format!("{acknowledged} succeeded"))];
+        return vec![coverage(guard(
+            "some operations succeeded",
+            acknowledged > 0,
+            format!("{acknowledged} succeeded"),
+        ))];
     }
     let faults = &fault_intervals(&run.history);
-    let mut guards = vec![not_interrupted(run), enough_acknowledged(plan, operations)];
-    for kind in &plan.nemesis {
+    let mut guards = vec![not_interrupted(run), coverage(enough_acknowledged(plan, operations))];
+    // A random plan has many kinds of faults and little time for each. A swarm checks that each kind took effect in some run.
+    let is_random = plan.environment == Environment::VirtualTime;
+    let has_failed = |kind| faults.iter().any(|fault| fault.known_kind() == Some(kind) && fault.failed.is_some());
+    for kind in plan.nemesis.iter().filter(|kind| !is_random || has_failed(**kind)) {
         guards.extend(took_effect(plan, *kind, faults));
+    }
+    if is_random && !plan.nemesis.is_empty() {
+        let confirmed = faults.iter().filter(|fault| fault.took_effect()).count();
+        let detail = format!("{confirmed} of {}", plan.schedule.entries.len());
+        guards.push(coverage(guard("a fault took effect", confirmed > 0, detail)));
     }
     // Without any such fault, a guard above has failed.
     if faults.iter().any(FaultInterval::took_effect) {
-        guards.push(requests_during_faults(plan, operations, faults));
+        guards.push(coverage(requests_during_faults(plan, operations, faults)));
     }
-    guards.push(every_type_succeeded(operations, plan.system.info().optional_calls));
-    guards.push(writes_succeeded_everywhere(operations));
+    guards.push(coverage(every_type_succeeded(operations, plan.system.info().optional_calls)));
+    guards.push(coverage(writes_succeeded_everywhere(operations)));
     guards.push(valid_responses(operations));
     guards.push(no_unexpected_exits(run));
     guards.push(recovered(run));
@@ -45,7 +57,11 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
 }
 
 pub(super) fn guard(name: &str, held: bool, detail: impl Into<String>) -> Guard {
-    Guard { name: name.into(), held, detail: detail.into() }
+    Guard { name: name.into(), held, detail: detail.into(), is_coverage: false }
+}
+
+fn coverage(guard: Guard) -> Guard {
+    Guard { is_coverage: true, ..guard }
 }
 
 fn not_interrupted(run: &FinishedRun) -> Guard {

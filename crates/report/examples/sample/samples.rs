@@ -177,6 +177,7 @@ fn verdict(statistics: &Statistics, witness: Vec<OperationRecord>) -> VerdictFil
         anomalies,
         not_tested: Vec::new(),
         log_lines: Vec::new(),
+        replay: None,
         guards,
         statistics: statistics.clone(),
     }
@@ -200,7 +201,7 @@ fn anomalies(reason: &str, witness: &[OperationRecord]) -> Vec<Anomaly> {
 fn guards(statistics: &Statistics, enough: bool) -> Vec<Guard> {
     let injected: u64 = statistics.faults.values().map(|faults| faults.injected).sum();
     let confirmed: u64 = statistics.faults.values().map(|faults| faults.confirmed).sum();
-    let guard = |name: &str, held, detail: String| Guard { name: name.into(), held, detail };
+    let guard = |name: &str, held, detail: String| Guard { name: name.into(), held, detail, is_coverage: false };
     vec![
         guard("enough operations succeeded", enough, format!("{} of at least 20", statistics.operations.ok)),
         guard("most faults took effect", confirmed * 10 >= injected * 8, format!("{confirmed} of {injected}")),

@@ -43,6 +43,9 @@ pub fn terminal_summary(file: &VerdictFile, options: &TerminalOptions<'_>) -> St
     }
     summary.guards(file);
     summary.not_tested(file);
+    if let Some(replay) = &file.replay {
+        summary.labelled("hash", &clip(&printable(&replay.to_string()), 1000));
+    }
     summary.line("");
     summary.copyable("run again", &printable(&file.command));
     for (label, path) in options.paths {

@@ -9,4 +9,6 @@ mod runs;
 
 pub use coverage::Coverage;
 pub use random_plan::random_plan;
-pub use runs::{SwarmOptions, SwarmReport, all_cores, on_threads, run_all, seed_of, simulate, simulate_traced};
+pub use runs::{
+    RunResult, SwarmOptions, SwarmReport, all_cores, on_threads, run_all, run_seeds, seed_of, simulate, simulate_traced,
+};

@@ -7,6 +7,7 @@ mod faults;
 mod hardware;
 mod load;
 mod tuning;
+mod virtual_time;
 
 use rashomon_core::Rng;
 use rashomon_nemesis::{FaultKind, Schedule, ScheduleOptions};
@@ -34,6 +35,9 @@ use tuning::random_tuning;
 /// The options conflict.
 pub fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
     options.check()?;
+    if options.environment == Environment::VirtualTime {
+        return virtual_time::random_plan(options, seed);
+    }
     let system = &options.system;
     let Some(simulator) = system.simulator() else {
         return Err(PlanError::Impossible(format!("{} can't be simulated", system.name())));

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use anyhow::{Context, Result};
 use rashomon_nemesis::Summary;
-use rashomon_plan::{Finding, FinishedRun, Plan, RunVerdict, Simulator, TestOptions};
+use rashomon_plan::{Finding, FinishedRun, Plan, Simulator, TestOptions};
 
 use crate::swarm::{Coverage, random_plan};
 
@@ -30,6 +30,8 @@ pub struct SwarmReport {
     pub violations: Vec<(u64, Finding)>,
     /// Inconclusive runs by seed, with the reason.
     pub unknown: Vec<(u64, String)>,
+    /// The number of runs in which too little happened for a verdict.
+    pub idle: u64,
     /// The calls, outcomes and errors that occurred.
     pub coverage: Coverage,
     /// The simulated time of all runs.
@@ -42,15 +44,30 @@ pub struct SwarmReport {
     pub seconds: f64,
 }
 
+/// What one run adds to a swarm.
+#[derive(Default)]
+pub struct RunResult {
+    /// `None` if the run failed before it had a history.
+    pub run: Option<FinishedRun>,
+    /// The first violation, if the run is invalid.
+    pub finding: Option<Finding>,
+    /// Why the run is inconclusive, if it is.
+    pub unknown: Option<String>,
+    /// Whether too little happened for a verdict. That does not end the swarm.
+    pub is_idle: bool,
+}
+
 impl SwarmReport {
-    fn add(&mut self, run: &FinishedRun, verdict: &RunVerdict) {
-        let seed = run.plan.seed;
+    fn add(&mut self, seed: u64, result: RunResult) {
         self.runs += 1;
-        self.virtual_us += run.ended_at.as_micros();
-        self.coverage.add(run);
-        self.faults.add(&run.faults);
-        self.violations.extend(verdict.finding().map(|finding| (seed, finding)));
-        self.unknown.extend(verdict.inconclusive_reason().map(|reason| (seed, reason.to_owned())));
+        self.idle += u64::from(result.is_idle);
+        if let Some(run) = &result.run {
+            self.virtual_us += run.ended_at.as_micros();
+            self.coverage.add(run);
+            self.faults.add(&run.faults);
+        }
+        self.violations.extend(result.finding.map(|finding| (seed, finding)));
+        self.unknown.extend(result.unknown.map(|reason| (seed, reason)));
     }
 }
 
@@ -91,30 +108,51 @@ pub fn run_all(
     stop: &AtomicBool,
     progress: impl Fn(&SwarmReport) + Sync,
 ) -> Result<SwarmReport> {
+    let run = |seed| {
+        if stop.load(Ordering::Relaxed) {
+            return Ok(None);
+        }
+        let run = simulate(&random_plan(options, seed)?)?;
+        let verdict = run.verdict()?;
+        let unknown = verdict.inconclusive_reason().map(Into::into);
+        Ok(Some(RunResult { run: Some(run), finding: verdict.finding(), unknown, is_idle: false }))
+    };
+    run_seeds(first_seed, swarm, run, progress)
+}
+
+/// Like [`run_all`], but `run` makes the run of each seed. It returns `None` if the swarm was stopped.
+///
+/// # Errors
+/// The first error of `run`. It ends the swarm.
+pub fn run_seeds(
+    first_seed: u64,
+    swarm: &SwarmOptions,
+    run: impl Fn(u64) -> Result<Option<RunResult>> + Sync,
+    progress: impl Fn(&SwarmReport) + Sync,
+) -> Result<SwarmReport> {
     let started_at = Instant::now();
     let next = AtomicU64::new(0);
     // Runs from this number on are not needed.
     let end = AtomicU64::new(swarm.count);
     let state = Mutex::new((SwarmReport::default(), InOrder::default()));
     let work = || -> Result<()> {
-        while !stop.load(Ordering::Relaxed) {
+        loop {
             let number = next.fetch_add(1, Ordering::Relaxed);
             if number >= end.load(Ordering::Relaxed) {
                 return Ok(());
             }
-            let run = simulate(&random_plan(options, seed_of(first_seed, number))?)?;
-            let verdict = run.verdict()?;
-            if !verdict.passed_all_checks() && !swarm.keep_going {
+            let seed = seed_of(first_seed, number);
+            let Some(result) = run(seed).inspect_err(|_| end.store(0, Ordering::Relaxed))? else { return Ok(()) };
+            if (result.finding.is_some() || result.unknown.is_some()) && !swarm.keep_going {
                 end.fetch_min(number + 1, Ordering::Relaxed);
             }
             let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
             let (report, in_order) = &mut *state;
-            report.add(&run, &verdict);
+            report.add(seed, result);
             report.done_in_order = in_order.done(number);
             report.seconds = started_at.elapsed().as_secs_f64();
             progress(report);
         }
-        Ok(())
     };
     on_threads(swarm.threads.map_or_else(all_cores, usize::from), work)?;
     let (mut report, _) = state.into_inner().unwrap_or_else(PoisonError::into_inner);

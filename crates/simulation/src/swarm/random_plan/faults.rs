@@ -20,17 +20,21 @@ pub(super) fn random_kinds(
 ) -> Vec<FaultKind> {
     let mut all = limits.faults.clone().unwrap_or_else(|| options.possible_faults(workload));
     all.retain(|kind| !kind.info().is_opt_in);
-    // Few kinds are as likely as many: some bugs need two kinds and no others.
-    let percent = rng.pick(&[25, 25, 50, 75]);
-    let kept: Vec<FaultKind> = match rng.below(20) {
-        0 => Vec::new(),
-        1..=3 => vec![rng.pick(&all)],
-        _ => all.into_iter().filter(|_| rng.chance(percent)).collect(),
-    };
+    let kept = random_subset(&all, rng);
     options
         .nemesis
         .clone()
         .unwrap_or(kept.into_iter().filter(|kind| kind.min_nodes(options.environment) <= nodes).collect())
+}
+
+/// Few kinds are as likely as many: some bugs need two kinds and no others. `all` must not be empty.
+pub(super) fn random_subset(all: &[FaultKind], rng: &mut Rng) -> Vec<FaultKind> {
+    let percent = rng.pick(&[25, 25, 50, 75]);
+    match rng.below(20) {
+        0 => Vec::new(),
+        1..=3 => vec![rng.pick(all)],
+        _ => all.iter().copied().filter(|_| rng.chance(percent)).collect(),
+    }
 }
 
 /// When faults happen, how long they last, and how severe they are.

@@ -1,0 +1,103 @@
+//! Random plans for real servers in virtual time.
+
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
+
+use rashomon_core::Rng;
+use rashomon_nemesis::{Event, FaultKind, NodeGroup, RangeMs, ScheduleOptions, Variant};
+use rashomon_plan::{FaultTarget, FaultTrigger, Plan, PlanError, Sizes, TestOptions};
+
+use super::faults::{random_aim, random_subset};
+
+/// Requests per second. The cost of a run follows its requests, and many cheap runs find more than a few expensive ones.
+const RATE: u32 = 50;
+/// How often faults are chosen again if they conflict with each other or with the options of the user.
+const ATTEMPTS: usize = 500;
+
+pub(super) fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
+    let stream = |label: &str| Rng::stream(seed, &format!("swarm: {label}"));
+    let system = &options.system;
+    let workload = options.workload()?.unwrap_or(system.workloads()[0]);
+    let sizes = system.sizes(workload, &options.settings.complete(system.name(), &system.settings())?);
+    let sized = with_random_size(options, &sizes, &mut stream("size"));
+    let (all, mut rng) = (sized.all_faults()?, stream("faults"));
+    let is_fixed = options.faults.schedule_file.is_some() || options.nemesis.as_ref().unwrap_or(&all).is_empty();
+    let random = (0..if is_fixed { 0 } else { ATTEMPTS }).find_map(|_| {
+        let time_limit_ms = options.time_limit_ms.or(Some(sizes.time_limit_ms));
+        let chosen = with_random_faults(TestOptions { time_limit_ms, ..sized.clone() }, &all, &mut rng);
+        let plan = chosen.plan_with(seed, |defaults| random_aim(random_times(defaults, &mut rng), &mut rng)).ok()?;
+        // No system survives damage on a majority, and other targets or the companions of faults could cause that.
+        let mut lasting = plan.schedule.entries.iter().filter(|entry| entry.fault.is_lasting());
+        let is_fair = lasting.all(|entry| {
+            plan.faults.target == options.faults.target
+                && (!entry.fault.wants_leader() || plan.faults.target == FaultTarget::Leader)
+        });
+        (is_fair && !plan.schedule.entries.is_empty()).then_some(plan)
+    });
+    let plan = random.map_or_else(|| sized.plan(seed), Ok)?;
+    // With few keys, clients conflict more often.
+    let max_keys = stream("keys").pick(&[None, None, Some(1), Some(2)]);
+    Ok(Plan { max_keys, command: Some(options.simulation_command(seed)), ..plan })
+}
+
+fn with_random_size(options: &TestOptions, sizes: &Sizes, rng: &mut Rng) -> TestOptions {
+    // Three nodes have a majority and a minority, too.
+    let nodes = options.nodes.unwrap_or(if sizes.nodes == 5 { sizes.min_nodes.max(3) } else { sizes.nodes });
+    let min_clients = nodes.max(2).min(sizes.clients);
+    let clients = rng.between(min_clients.into(), sizes.clients.into()) as u16;
+    TestOptions {
+        nodes: Some(nodes),
+        clients: options.clients.or(Some(clients)),
+        rate: options.rate.or(Some(if sizes.rate == 0 { RATE } else { sizes.rate.min(RATE) })),
+        ..options.clone()
+    }
+}
+
+/// Chooses the kinds, variants, targets and events that the user has left open.
+fn with_random_faults(mut options: TestOptions, all: &[FaultKind], rng: &mut Rng) -> TestOptions {
+    let are_named = options.nemesis.is_some();
+    let kinds = options.nemesis.get_or_insert_with(|| random_subset(all, rng));
+    let faults = &mut options.faults;
+    for kind in kinds.iter().copied() {
+        if faults.variants.iter().all(|variant| variant.kind != kind) {
+            faults.variants.extend(random_variant(kind, are_named, rng));
+        }
+    }
+    if faults.target == FaultTarget::Any && rng.chance(25) {
+        faults.target = rng.pick(&[&FaultTarget::Leader, &FaultTarget::Group(NodeGroup::All)]).clone();
+    }
+    if faults.when.is_none() && !kinds.is_empty() && rng.chance(50) {
+        let kind = Some(rng.pick(kinds));
+        faults.when = Some(match rng.below(5) {
+            // Other faults must cause the election.
+            0 if kinds.len() > 1 => FaultTrigger { kind, event: Event::LeaderChange },
+            _ => FaultTrigger { kind: kind.filter(|_| rng.chance(50)), event: Event::Sync },
+        });
+    }
+    options
+}
+
+/// One variant of a kind, or `None` for all. Few systems promise to survive damaged files, so those need a user who names the kind.
+fn random_variant(kind: FaultKind, is_named: bool, rng: &mut Rng) -> Option<Variant> {
+    let all = kind.info().variants;
+    // Only damage needs other nodes that still have the data.
+    let harmless = Vec::from_iter(all.iter().filter(|variant| variant.default_from_nodes == 1));
+    if harmless.is_empty() || ((is_named || harmless.len() == all.len()) && rng.chance(50)) {
+        return None;
+    }
+    format!("{kind}:{}", rng.pick(&harmless).name).parse().ok()
+}
+
+/// The default duration of faults is about that of a failover. The faults of a run are much shorter, similar, much longer, or mixed.
+fn random_times(defaults: ScheduleOptions, rng: &mut Rng) -> ScheduleOptions {
+    // In percent of the default: the shortest and the longest fault, and the longest gap.
+    let (shortest, longest, gap) = rng.pick(&[(1, 10, 100), (50, 100, 150), (100, 400, 300), (1, 300, 200)]);
+    let ScheduleOptions { duration_ms, quiet_ms, time_limit_ms, .. } = defaults;
+    let share = |ms: u64, percent: u64| (ms.saturating_mul(percent) / 100).clamp(1, time_limit_ms.max(2) / 2);
+    let gap_ms = share(quiet_ms.max, gap);
+    ScheduleOptions {
+        duration_ms: RangeMs { min: share(duration_ms.max, shortest), max: share(duration_ms.max, longest) },
+        quiet_ms: RangeMs { min: gap_ms / 4, max: gap_ms },
+        lanes: rng.pick(&[1, 1, 1, 2, 2, 3]),
+        ..defaults
+    }
+}
