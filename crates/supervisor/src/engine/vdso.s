@@ -20,10 +20,17 @@ RASHOMON_VDSO:
     .long 1, 5
     .quad 0, 0, 0, 1024, 1024, 4096
     .long 2, 4
-    .quad .Ldynamic - .Lstart, .Ldynamic - .Lstart, .Ldynamic - .Lstart, 96, 96, 8
+    .quad .Ldynamic - .Lstart, .Ldynamic - .Lstart, .Ldynamic - .Lstart, 128, 128, 8
 .Ldynamic:
-    # DT_HASH, DT_STRTAB, DT_SYMTAB, DT_STRSZ, DT_SYMENT, DT_NULL.
-    .quad 4, .Lhash - .Lstart, 5, .Lnames - .Lstart, 6, .Lsymbols - .Lstart, 10, .Lnames_end - .Lnames, 11, 24, 0, 0
+    # DT_HASH, DT_STRTAB, DT_SYMTAB, DT_STRSZ, DT_SYMENT; DT_VERDEF, DT_VERSYM, DT_NULL.
+    .quad 4, .Lhash - .Lstart, 5, .Lnames - .Lstart, 6, .Lsymbols - .Lstart, 10, .Lnames_end - .Lnames, 11, 24
+    .quad 0x6ffffffc, .Lversion - .Lstart, 0x6ffffff0, .Lsymbol_versions - .Lstart, 0, 0
+.Lversion:
+    # The one version, with the hash of its name.
+    .short 1, 0, 2, 1
+    .long 0x3ae75f6, 20, 0, .Lname_version - .Lnames, 0
+.Lsymbol_versions:
+    .short 0, 2, 2, 2
 .Lhash:
     # One bucket, whose chain has all symbols.
     .long 1, 4, 3, 0, 0, 1, 2
@@ -38,6 +45,8 @@ RASHOMON_VDSO:
 .endr
 .Lnames:
     .byte 0
+.Lname_version:
+    .asciz "LINUX_2.6"
 .irp function, clock_gettime, gettimeofday, time
 .Lname_\function:
     .asciz "__vdso_\function"
