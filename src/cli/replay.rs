@@ -23,6 +23,7 @@ const EXAMPLES: &str = "\
 Examples:
   rashomon replay results/latest
   rashomon replay results/latest --tries 20     how often does the failure come back?
+  rashomon replay results/latest --until 12.5s  stop there, for gdb (virtual time only)
 
 A simulated run is repeated exactly, and the command checks that its history is the same, byte for byte; for real servers in
 virtual time it compares the hash of the run. A run in real time gets the same requests and the same faults at the same times, but
@@ -40,6 +41,9 @@ pub(crate) struct ReplayArgs {
     /// Repeat a run of real servers this often, and report how often the same failure comes back; in virtual time, the same hash
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     tries: Option<u64>,
+    /// Stop a run in virtual time at this time of its history, such as 12.5s, and leave its processes for a debugger
+    #[arg(long, value_name = "TIME", value_parser = rashomon_plan::parse_duration, conflicts_with = "tries")]
+    until: Option<std::time::Duration>,
     /// Also keep the files of tries that are valid or unknown
     #[arg(long, requires = "tries")]
     keep_all: bool,
@@ -59,6 +63,9 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<ExitCode, Failure> {
     }
     confirm_plan(&file.plan, args.allow_commands)?;
     file.plan = with_new_keys(file.plan);
+    if let Some(until) = args.until {
+        return virtual_replay::stop_at(&file.plan, until, &args.output);
+    }
     match (file.plan.environment, args.tries) {
         (Environment::Sandbox | Environment::Hosts, Some(count)) => repeat(&file, count, args),
         (Environment::VirtualTime, Some(count)) => virtual_replay::repeat(&file, count, args.keep_all, &args.output),

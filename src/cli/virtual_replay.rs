@@ -1,8 +1,11 @@
 //! `rashomon replay` for real servers in virtual time: runs the plan again, and compares the hashes.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
+use rashomon_core::Time;
+use rashomon_plan::{Environment, Plan};
 use rashomon_report::{Verdict, printable};
 use serde_json::json;
 
@@ -11,8 +14,8 @@ use crate::cli::virtual_run::{finish, prepare, simulate_in};
 use crate::cli::{Failure, exit};
 use crate::plan_file::PlanFile;
 use crate::results::RunFolder;
-use crate::virtual_time::VirtualRun;
 use crate::virtual_time::replay::{Fingerprint, TRACE_FILE, read_trace};
+use crate::virtual_time::{self, VirtualRun};
 
 /// Runs the plan once. If no hash is saved beside it, a failure is repeated as in a new run.
 pub(super) fn run(file: &PlanFile, output: &Output) -> Result<ExitCode, Failure> {
@@ -71,6 +74,21 @@ pub(super) fn repeat(file: &PlanFile, count: u64, keep_all: bool, args: &OutputA
     // Missing tries never give 0.
     let verdict = if equal < count { worst.worse(Verdict::Unknown) } else { worst };
     exit::of_run(verdict, result, args.fail_on_unknown || tries < count)
+}
+
+/// Runs the plan up to this time, and keeps its stopped processes until Ctrl-C.
+pub(super) fn stop_at(plan: &Plan, until: Duration, args: &OutputArgs) -> Result<ExitCode, Failure> {
+    if plan.environment != Environment::VirtualTime {
+        return Err(Failure::Input(anyhow!("--until needs a run of real servers with --simulate")));
+    }
+    let (children, time) = (prepare(plan)?, Time(until.as_nanos().try_into().unwrap_or(u64::MAX)));
+    let folder = RunFolder::of_tries(&args.out, plan).map_err(Failure::Internal)?;
+    if virtual_time::stop_at(&children, plan, time, &folder).map_err(Failure::Internal)? {
+        outln!("the history and the logs up to {time} are in {}", folder.path().display());
+        return Ok(ExitCode::SUCCESS);
+    }
+    folder.remove().map_err(Failure::Internal)?;
+    Err(Failure::Input(anyhow!("the run ends before {time}: use an earlier time for --until")))
 }
 
 /// The hash and the trace of the run that created the plan, if they are still beside it.

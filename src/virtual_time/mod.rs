@@ -92,7 +92,7 @@ pub(crate) fn simulate(
         Ending::Exited { status: 0 } => {
             serde_json::from_str(&observations).context("reading the results of the controller")?
         }
-        Ending::Exited { .. } if !log.is_empty() => bail!("{}", log.trim().trim_start_matches("error: ")),
+        Ending::Exited { .. } if !log.is_empty() => bail!("{}", log.trim().trim_start_matches("rashomon: ")),
         Ending::Exited { .. } => bail!("{ending}"),
         _ => Observations::of_aborted(format!("{ending}; test it in real time, without --simulate")),
     };
@@ -104,6 +104,11 @@ pub(crate) fn simulate(
     let hash = hash.with(&history.context("reading back what was recorded")?);
     let mut checked = observations.check(plan, folder, started_at)?;
     checked.rows.push(("virtual time".into(), ended_at.to_string()));
+    let moved = supervisor::moved_folders();
+    let outside = |path: PathBuf| {
+        moved.iter().find_map(|(real, seen)| Some(real.join(path.strip_prefix(seen).ok()?))).unwrap_or(path)
+    };
+    let programs = programs.into_iter().map(outside).collect();
     Ok(VirtualRun { checked, hash, trace, messages, programs, ended_at })
 }
 

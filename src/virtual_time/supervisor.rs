@@ -80,10 +80,15 @@ fn private_files(plan: &str, current: &Path) -> PrivateFiles {
         env::vars_os().filter(|(name, _)| name != "TMPDIR" && name != "OLDPWD").map(|(_, value)| PathBuf::from(value));
     let paths = variables.chain([current.into(), env::current_exe().unwrap_or_default()]);
     files.keep_named_in(&paths.fold(plan.to_owned(), |text, path| format!("{text}\n{}", path.display())));
-    files.visible.extend(env::var_os("HOME").map(|home| (home.into(), HOME.into())));
-    let cache = rashomon_description::Installer::new().ok().map(|installer| installer.cache().to_owned());
-    files.visible.extend(cache.map(|cache| (cache, Path::new(CACHE).join("rashomon"))));
+    files.visible.extend(moved_folders());
     files
+}
+
+/// The folders of the user, each with the path at which the run sees it.
+pub(super) fn moved_folders() -> Vec<(PathBuf, PathBuf)> {
+    let home = env::var_os("HOME").map(|home| (home.into(), HOME.into()));
+    let cache = rashomon_description::Installer::new().ok().map(|installer| installer.cache().to_owned());
+    home.into_iter().chain(cache.map(|cache| (cache, Path::new(CACHE).join("rashomon")))).collect()
 }
 
 fn path_of(file: &File) -> PathBuf {
