@@ -94,7 +94,7 @@ pub(crate) fn simulate(
         }
         Ending::Exited { .. } if !log.is_empty() => bail!("{}", log.trim().trim_start_matches("rashomon: ")),
         Ending::Exited { .. } => bail!("{ending}"),
-        _ => Observations::of_aborted(format!("{ending}; test it in real time, without --simulate")),
+        _ => Observations::of_aborted(format!("{ending}; leave out --simulate")),
     };
     let history = fs::OpenOptions::new()
         .append(true)

@@ -33,3 +33,6 @@ pub use options::{Branch, Options};
 pub use report::{Ending, Message, Report, SupervisorError};
 pub use trace::{RunHash, Trace};
 pub use wall_clock::WallClock;
+
+#[cfg(test)]
+mod tests;

@@ -16,7 +16,7 @@ pub struct Options {
     pub until: Option<Time>,
     /// The virtual time after which the run ends in any case.
     pub time_limit: Duration,
-    /// The processor time that a thread may use between two system calls.
+    /// The processor time that a thread may use between two system calls, and the real time that it may wait in one.
     pub spin_limit: Duration,
     /// Whether to record [messages](crate::Report::messages). It does not change the run.
     pub records_messages: bool,

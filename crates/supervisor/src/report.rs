@@ -74,11 +74,7 @@ impl fmt::Display for Ending {
             Self::Unsupported { thread, what } => {
                 write!(f, "{thread} used {what}, which virtual time does not support")
             }
-            Self::Spinning { thread, seconds } => write!(
-                f,
-                "{thread} computed for {seconds} s without a system call; if it waits for another thread, it waits forever, because \
-                 threads only switch at system calls"
-            ),
+            Self::Spinning { thread, seconds } => write!(f, "{thread} computed for {seconds} s without a system call"),
             Self::BlockedInKernel { thread, call } => {
                 write!(f, "{thread} waits in the system call {call}, which virtual time can't simulate")
             }

@@ -28,9 +28,10 @@ impl ClientTools {
             return Ok(tools);
         }
         let failed = |problem: String| format!("building the client of {}: {problem}", description.name);
-        let mut hasher = blake3::Hasher::new();
+        let (mut hasher, installer) = (blake3::Hasher::new(), Installer::new()?);
         for word in tools.fill("client_build", &description.client_build)? {
-            hasher.update(word.as_bytes()).update(b"\0");
+            // In virtual time, the cache has another path.
+            hasher.update(word.replace(&*installer.cache().to_string_lossy(), "").as_bytes()).update(b"\0");
             let path = description.resolve(word.clone());
             if path != word {
                 hash_files(Path::new(&path), &mut hasher)
@@ -38,7 +39,7 @@ impl ClientTools {
             }
         }
         let name = format!("{}-{}", description.name, &hasher.finalize().to_hex()[..16]);
-        let folder = Installer::new()?.cache().join("clients").join(name);
+        let folder = installer.cache().join("clients").join(name);
         if !folder.is_dir() {
             tools.build_in(&folder, description).map_err(|error| failed(error.to_string()))?;
         }

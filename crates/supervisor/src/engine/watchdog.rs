@@ -14,8 +14,6 @@ use super::{Supervisor, call_name};
 use crate::{Ending, sys};
 
 const INTERVAL: Duration = Duration::from_millis(250);
-/// A thread that sleeps in this many checks in a row waits for something that can't happen.
-const MAX_SLEEPS: u32 = 20;
 /// The unit of processor time in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
 
@@ -23,6 +21,7 @@ const TICK: Duration = Duration::from_millis(10);
 pub(super) struct Progress {
     first_ticks: u32,
     last_ticks: u32,
+    /// The checks in a row at which the thread was waiting in the kernel.
     sleeps: u32,
 }
 
@@ -49,7 +48,7 @@ impl Supervisor {
         let thread = self.describe(id);
         if TICK * ticks.saturating_sub(progress.first_ticks) >= self.options.spin_limit {
             self.end(Ending::Spinning { thread, seconds: self.options.spin_limit.as_secs() });
-        } else if progress.sleeps < MAX_SLEEPS {
+        } else if INTERVAL * progress.sleeps < self.options.spin_limit {
             return Ok(());
         } else if fields[0] == "Z" {
             self.end(Ending::KilledFromOutside { thread });

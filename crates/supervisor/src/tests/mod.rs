@@ -1,0 +1,98 @@
+//! Each test starts this test binary again in new namespaces, where it supervises a Python program.
+
+use std::fs::{self, File};
+use std::io::Write;
+use std::process::{Command, Output};
+use std::time::Duration;
+
+use rashomon_testing::not_run;
+
+use crate::{Ending, Options, PrivateFiles, Report, supervise};
+
+const LINUX: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tests/linux.py");
+const DIFFERENCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tests/differences.py");
+/// The seed and the arguments of Python, one on each line.
+const JOB: &str = "SUPERVISED_JOB";
+const REPORT: &str = "SUPERVISED_REPORT";
+
+/// It only does something in a process of [`run`].
+#[test]
+fn supervise_the_job() {
+    let (Ok(job), Some(report)) = (std::env::var(JOB), std::env::var_os(REPORT)) else { return };
+    let (mut report, mut words) = (File::create(report).unwrap(), job.lines());
+    let options =
+        Options { spin_limit: Duration::from_secs(1), ..Options::new(words.next().unwrap().parse().unwrap()) };
+    let mut files = PrivateFiles::default();
+    files.keep_named_in(&job);
+    files.mount().unwrap();
+    let log = File::create("/tmp/log").unwrap();
+    let mut python = Command::new("python3");
+    python
+        .args(["-S", "-B"])
+        .args(words)
+        .stdout(log.try_clone().unwrap())
+        .stderr(log)
+        .env_remove(JOB)
+        .env_remove(REPORT);
+    let bytes = supervise(&mut python, &options).unwrap().to_bytes();
+    std::io::stdout().write_all(&fs::read("/tmp/log").unwrap()).unwrap();
+    report.write_all(&bytes).unwrap();
+}
+
+fn unshare(options: &str, command: impl FnOnce(&mut Command) -> &mut Command) -> Option<Output> {
+    let output = command(Command::new("unshare").args([options, "--mount-proc"])).output().unwrap();
+    if !cfg!(target_arch = "x86_64") || output.stderr.starts_with(b"unshare:") {
+        not_run("the supervisor needs x86-64 and user namespaces");
+        return None;
+    }
+    Some(output)
+}
+
+/// Returns the report, and what the program has printed.
+fn run(seed: u64, arguments: &[&str]) -> Option<(Report, String)> {
+    let output = unshare("-Urpfmi", |command| {
+        command.arg(std::env::current_exe().unwrap()).args(["--exact", "tests::supervise_the_job", "--quiet"]);
+        command.env(JOB, format!("{seed}\n{}", arguments.join("\n"))).env(REPORT, "/dev/stderr")
+    })?;
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{printed}");
+    Some((Report::from_bytes(&output.stderr).unwrap(), printed.split("\ntest result").next().unwrap().into()))
+}
+
+#[test]
+fn programs_get_what_they_get_from_linux() {
+    let Some(real) = unshare("-Urpfmi", |command| command.args(["sh", "-c", "python3 -S -B $0; exit", LINUX])) else {
+        return;
+    };
+    assert!(real.status.success(), "the checks are wrong: {real:?}");
+    let [(first, printed), (second, _)] = [1, 1].map(|seed| run(seed, &[LINUX]).unwrap());
+    assert_eq!(first.ending, Ending::Exited { status: 0 }, "{printed}");
+    assert_eq!(first.trace.first_difference(&second.trace), None);
+}
+
+#[test]
+fn the_seed_determines_all_that_a_program_sees() {
+    let Some((first, printed)) = run(1, &[DIFFERENCES]) else { return };
+    assert_eq!(first.ending, Ending::Exited { status: 0 }, "{printed}");
+    assert!((3600.0..3601.0).contains(&first.ended_at.as_secs_f64()), "{}", first.ended_at);
+    let [(same, printed_again), (other, printed_by_other)] = [1, 2].map(|seed| run(seed, &[DIFFERENCES]).unwrap());
+    assert_eq!((&printed_again, same.hash), (&printed, first.hash));
+    for name in ["order", "random"] {
+        let line = |text: &str| text.lines().find(|line| line.starts_with(name)).map(str::to_owned);
+        assert_ne!(line(&printed), line(&printed_by_other));
+    }
+    assert!(first.trace.first_difference(&other.trace).unwrap().contains("on the first host calls"));
+}
+
+#[test]
+fn what_is_not_simulated_ends_the_run_with_its_name() {
+    for (program, reason) in [
+        ("import ctypes; ctypes.CDLL(None).msgrcv(0, 0, 0, 0, 0)", "used the system call msgrcv"),
+        ("while True: pass", "computed for 1 s without a system call"),
+        ("import os; os.read(os.pipe()[0], 1)", "all threads wait for each other"),
+        ("import os; os.mkfifo('/tmp/fifo'); open('/tmp/fifo')", "waits in the system call openat"),
+    ] {
+        let Some((report, printed)) = run(1, &["-c", program]) else { return };
+        assert!(report.ending.to_string().contains(reason), "{program}: {}: {printed}", report.ending);
+    }
+}
