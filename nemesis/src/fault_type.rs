@@ -95,6 +95,8 @@ pub struct FaultInfo {
     pub min_nodes: u16,
     /// Whether only real servers that a TOML file describes support the fault.
     pub needs_description: bool,
+    /// Whether only real servers in virtual time support the fault.
+    pub needs_virtual_time: bool,
     /// The `--NAME-command` options that the fault needs on hosts of the user; `None` if it is not possible there.
     pub host_commands: Option<&'static [&'static str]>,
     /// Whether the fault is only injected if the user names it: it is not part of `all`, and the swarm does not choose it.
@@ -130,6 +132,7 @@ impl FaultInfo {
         description: "",
         min_nodes: 1,
         needs_description: false,
+        needs_virtual_time: false,
         host_commands: None,
         is_opt_in: false,
         needs_working_cluster: false,
@@ -252,7 +255,9 @@ impl FaultKind {
     /// Whether such servers support the fault. Hosts also need [commands](FaultInfo::host_commands).
     #[must_use]
     pub fn works_in(self, environment: Environment) -> bool {
-        !self.info().needs_description || environment != Environment::Simulation
+        let info = self.info();
+        (!info.needs_description || environment != Environment::Simulation)
+            && (!info.needs_virtual_time || environment == Environment::VirtualTime)
     }
 
     /// All kinds that can be injected into such a cluster.
@@ -294,6 +299,9 @@ pub enum SelectionError {
         /// Where the run happens.
         environment: Environment,
     },
+    /// The fault only exists in virtual time.
+    #[error("the fault {0} only works for real servers with --simulate")]
+    NeedsVirtualTime(FaultKind),
     /// A variant or its value is wrong.
     #[error("{variant}: {problem}")]
     Variant {

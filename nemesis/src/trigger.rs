@@ -24,20 +24,35 @@ pub enum Event {
     LeaderChange,
     /// The node has begun a sync, and waits for it.
     Sync,
+    /// A sync of the node has just ended.
+    AfterSync,
+    /// The node has just sent three messages within a millisecond.
+    AfterBurst,
+    /// The node has just sent bytes to a client.
+    AfterResponse,
 }
 
 /// The text is not an [`Event`].
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("{0:?} is not an event: use log:TEXT, leader-change or sync")]
+#[error("{0:?} is not an event: use log:TEXT, leader-change, sync, after-sync, after-burst or after-response")]
 pub struct UnknownEvent(String);
 
 impl Event {
+    /// Whether only the supervisor of a run in virtual time sees it.
+    #[must_use]
+    pub fn needs_virtual_time(&self) -> bool {
+        matches!(self, Self::AfterSync | Self::AfterBurst | Self::AfterResponse)
+    }
+
     /// Completes "when n2 ...".
     pub(crate) fn describe(&self) -> String {
         match self {
             Self::Log(text) => format!("logged {text:?}"),
             Self::LeaderChange => "became the leader".into(),
             Self::Sync => "waited for a sync".into(),
+            Self::AfterSync => "had just finished a sync".into(),
+            Self::AfterBurst => "had just sent a burst of messages".into(),
+            Self::AfterResponse => "had just responded to a client".into(),
         }
     }
 }
@@ -49,6 +64,9 @@ impl FromStr for Event {
         match (text, text.strip_prefix("log:")) {
             ("leader-change", _) => Ok(Self::LeaderChange),
             ("sync", _) => Ok(Self::Sync),
+            ("after-sync", _) => Ok(Self::AfterSync),
+            ("after-burst", _) => Ok(Self::AfterBurst),
+            ("after-response", _) => Ok(Self::AfterResponse),
             (_, Some(logged)) if !logged.is_empty() => Ok(Self::Log(logged.into())),
             _ => Err(UnknownEvent(text.into())),
         }
@@ -61,6 +79,9 @@ impl fmt::Display for Event {
             Self::Log(text) => write!(f, "log:{text}"),
             Self::LeaderChange => f.write_str("leader-change"),
             Self::Sync => f.write_str("sync"),
+            Self::AfterSync => f.write_str("after-sync"),
+            Self::AfterBurst => f.write_str("after-burst"),
+            Self::AfterResponse => f.write_str("after-response"),
         }
     }
 }

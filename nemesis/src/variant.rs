@@ -103,7 +103,10 @@ impl Selection {
         }
         let kinds = &whole | &variants.iter().map(|variant| variant.kind).collect();
         if let Some(kind) = kinds.iter().find(|kind| !kind.works_in(environment)) {
-            return Err(SelectionError::Unsupported { kind: *kind, environment });
+            return Err(match kind.info().needs_virtual_time {
+                true => SelectionError::NeedsVirtualTime(*kind),
+                false => SelectionError::Unsupported { kind: *kind, environment },
+            });
         }
         if let Some(variant) = variants.iter().find(|variant| whole.contains(&variant.kind)) {
             return Err(variant.error(format!("{} already includes it; name only one of them", variant.kind)));

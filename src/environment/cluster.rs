@@ -170,7 +170,8 @@ impl RunningCluster {
         self.node(node).map(Node::tolerated_log).unwrap_or_default()
     }
 
-    fn node(&self, node: NodeId) -> Option<&Node> {
+    /// A node that the harness has started.
+    pub(crate) fn node(&self, node: NodeId) -> Option<&Node> {
         let Servers::Started { sandbox, .. } = &self.servers else { return None };
         sandbox.node(node).ok()
     }

@@ -200,6 +200,12 @@ fn check_faults(plan: &Plan) -> Result<()> {
             !needs_real_servers || plan.environment != Environment::Simulation,
             "fault {number} only works for real servers"
         );
+        let needs_virtual_time =
+            kind.info().needs_virtual_time || entry.when.as_ref().is_some_and(|when| when.event.needs_virtual_time());
+        ensure!(
+            !needs_virtual_time || plan.environment == Environment::VirtualTime,
+            "fault {number} only works in virtual time"
+        );
         if let Some(node) =
             entry.fault.targets(None, plan.nodes).nodes.into_iter().find(|node| node.0 == 0 || node.0 > plan.nodes)
         {

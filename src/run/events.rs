@@ -4,9 +4,10 @@ use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::time::Duration;
 
-use rashomon_core::NodeId;
+use rashomon_core::{Environment, NodeId};
 use rashomon_disk::Disk;
 use rashomon_nemesis::{Event, EventPoll, Targets};
+use rashomon_sandbox::{Breakpoint, Node};
 
 use super::Run;
 
@@ -16,9 +17,12 @@ const STALL: Duration = Duration::from_millis(250);
 const MAX_BYTES_PER_POLL: u64 = 1 << 20;
 
 impl Run<'_> {
-    /// See [`Nemesis::run`](rashomon_nemesis::Nemesis::run). Only a sync must happen at one of the targets.
+    /// See [`Nemesis::run`](rashomon_nemesis::Nemesis::run). Lines in logs and new leaders count at any node, other events only at
+    /// the targets.
     pub(super) fn watch_for(&self, event: &Event, targets: Option<Targets>) -> EventPoll<'_> {
         let servers = NodeId::all(self.plan.layout().servers);
+        let nodes = NodeId::all(self.plan.layout().servers)
+            .filter(|node| targets.as_ref().is_none_or(|targets| targets.nodes.contains(node)));
         match event {
             Event::LeaderChange => {
                 let mut last = self.leader().or_else(|| self.watch.leaders().last()?.node.parse().ok());
@@ -36,12 +40,23 @@ impl Run<'_> {
                 let (mut logs, text) = (Vec::from_iter(servers.filter_map(open)), text.clone());
                 Box::new(move || logs.iter_mut().find_map(|log| log.finds(&text).then_some(log.node)))
             }
+            Event::AfterSync => self.watch_for_breakpoint(Breakpoint::AfterSync, nodes),
+            Event::AfterBurst => self.watch_for_breakpoint(Breakpoint::AfterBurst, nodes),
+            Event::AfterResponse => self.watch_for_breakpoint(Breakpoint::AfterResponse, nodes),
+            Event::Sync if self.plan.environment == Environment::VirtualTime => {
+                self.watch_for_breakpoint(Breakpoint::BeforeSync, nodes)
+            }
             Event::Sync => {
-                let nodes = servers.filter(|node| targets.as_ref().is_none_or(|targets| targets.nodes.contains(node)));
                 let stalls = Vec::from_iter(nodes.filter_map(|node| Some(Stall::new(node, self.cluster.disk(node)?))));
                 Box::new(move || stalls.iter().find(|stall| stall.disk.has_stalled()).map(|stall| stall.node))
             }
         }
+    }
+
+    fn watch_for_breakpoint(&self, breakpoint: Breakpoint, nodes: impl Iterator<Item = NodeId>) -> EventPoll<'_> {
+        let set = |node: &&Node| node.set_breakpoint(Some(breakpoint)).is_ok();
+        let nodes = Vec::from_iter(nodes.filter_map(|node| self.cluster.node(node)).filter(set).map(WithBreakpoint));
+        Box::new(move || nodes.iter().find(|node| node.0.is_at_breakpoint()).map(|node| node.0.id()))
     }
 
     pub(super) fn leader(&self) -> Option<NodeId> {
@@ -63,6 +78,16 @@ impl LogSearch {
         let is_found = String::from_utf8_lossy(&self.end).contains(text);
         self.end.drain(..self.end.len().saturating_sub(text.len()));
         is_found
+    }
+}
+
+/// Removes the breakpoint of a node when it is dropped.
+struct WithBreakpoint<'a>(&'a Node);
+
+impl Drop for WithBreakpoint<'_> {
+    fn drop(&mut self) {
+        // The node also goes on by itself.
+        let _ = self.0.set_breakpoint(None);
     }
 }
 

@@ -18,7 +18,7 @@ use crate::process::ChildRuns;
 use crate::results::{RunFolder, no_links, write_bytes, write_json};
 
 /// The file with the steps of a run that is not valid.
-pub(crate) const TRACE_FILE: &str = "trace.json.gz";
+pub(crate) const TRACE_FILE: &str = "trace.bin.gz";
 /// The folder below that of a run with the files of a second run that had another hash.
 const REPETITION: &str = "repetition";
 /// Traces may come from others.
@@ -86,7 +86,7 @@ impl VirtualRun {
             return Ok(());
         }
         let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
-        packed.write_all(&serde_json::to_vec(&self.trace)?)?;
+        packed.write_all(&self.trace.to_bytes())?;
         write_bytes(&folder.path().join(TRACE_FILE), &packed.finish()?)
     }
 
@@ -105,9 +105,9 @@ impl VirtualRun {
 /// Reads a [`TRACE_FILE`].
 pub(crate) fn read_trace(path: &Path) -> Result<Trace> {
     let read = || -> Result<Trace> {
-        let mut json = Vec::new();
-        GzDecoder::new(no_links::open_file(path)?).take(MAX_TRACE_BYTES).read_to_end(&mut json)?;
-        Ok(serde_json::from_slice(&json)?)
+        let mut bytes = Vec::new();
+        GzDecoder::new(no_links::open_file(path)?).take(MAX_TRACE_BYTES).read_to_end(&mut bytes)?;
+        Trace::from_bytes(&bytes).context("it is damaged, or from another version; remove it")
     };
     read().with_context(|| format!("reading the trace {}", path.display()))
 }

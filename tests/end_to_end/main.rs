@@ -57,4 +57,5 @@ mod simulation;
 mod stop;
 mod unprivileged;
 mod values;
+mod virtual_swarm;
 mod zookeeper;

@@ -4,3 +4,4 @@ mod detection;
 mod full_service;
 mod random_plans;
 mod scripts;
+mod virtual_time;

@@ -14,6 +14,7 @@ pub mod packet;
 pub mod partition;
 pub mod pause;
 pub mod power;
+pub mod starve;
 pub mod stop;
 pub mod upgrade;
 pub mod wipe;
@@ -29,6 +30,7 @@ use crate::{Clients, FaultInfo, FaultType, Grudge, Links};
 use clock::{ClockSkew, Strobe};
 use disk::{Damage, DiskState};
 use packet::LinkDisturbance;
+use starve::Starvation;
 
 /// Derives [`Fault`] and [`FaultKind`] from one list of types.
 macro_rules! faults {
@@ -92,6 +94,7 @@ faults! {
     wipe::Wipe,
     upgrade::Upgrade,
     custom::Custom,
+    starve::Starve,
 }
 
 /// A command for the environment that runs the cluster. Faults start and end with them.
@@ -167,6 +170,8 @@ pub enum FaultCommand {
     AddMember(NodeId),
     /// Pause exactly these clients from now on.
     PauseClients(Clients),
+    /// Starve the threads of exactly these nodes from now on.
+    Starve(BTreeMap<NodeId, Starvation>),
 }
 
 impl fmt::Display for FaultCommand {
@@ -210,6 +215,9 @@ impl fmt::Display for FaultCommand {
             Self::AddMember(node) => write!(f, "add {node}"),
             Self::PauseClients(clients) if clients.0.is_empty() => f.write_str("resume all clients"),
             Self::PauseClients(clients) => write!(f, "pause {clients}"),
+            Self::Starve(nodes) => {
+                list(f, "threads", nodes.iter().map(|(node, delay)| format!("of {node} wait {delay}")))
+            }
         }
     }
 }

@@ -212,8 +212,9 @@ struct Generators {
 
 impl Generators {
     fn new(options: &ScheduleOptions, dealt: &[FaultKind], seed: u64, rng: &mut Rng) -> Self {
-        // Even a kind that the schedule lacks uses random numbers, unless it is opt-in.
-        let kinds = FaultKind::ALL.into_iter().filter(|kind| !kind.info().is_opt_in || options.kinds.contains(kind));
+        // Even a kind that the schedule lacks uses random numbers, unless it is opt-in or needs virtual time.
+        let is_common = |kind: &FaultKind| !kind.info().is_opt_in && !kind.info().needs_virtual_time;
+        let kinds = FaultKind::ALL.into_iter().filter(|kind| is_common(kind) || options.kinds.contains(kind));
         let count = |kind: FaultKind| dealt.iter().filter(|other| **other == kind).count();
         let before_leader = kinds.clone().map(|kind| (kind, rng.below(count(kind).clamp(1, 2)))).collect();
         let minority = NodeSelector::random(NodeGroup::Minority, options.nodes, &mut Rng::stream(seed, "minority"));

@@ -13,7 +13,7 @@ fn default_options(nodes: u16) -> ScheduleOptions {
 }
 
 fn default_kinds() -> Vec<FaultKind> {
-    FaultKind::ALL.into_iter().filter(|kind| !kind.info().is_opt_in).collect()
+    FaultKind::ALL.into_iter().filter(|kind| !kind.info().is_opt_in && !kind.info().needs_virtual_time).collect()
 }
 
 /// Short faults of all kinds.

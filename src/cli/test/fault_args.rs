@@ -27,7 +27,7 @@ pub(super) struct FaultArgs {
     /// Time without faults before each fault [default: a quarter to half of --fault-duration if that is given; otherwise 0.7s to 1.5s, or that of the system]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     fault_gap: Option<Duration>,
-    /// Event that each fault waits for: log:TEXT, leader-change or sync; with FAULT= in front, only that kind of fault waits
+    /// Event that each fault waits for: log:TEXT, leader-change, sync, and with --simulate after-sync, after-burst or after-response; with FAULT= in front, only that kind of fault waits
     #[arg(long, value_name = "[FAULT=]EVENT")]
     fault_when: Option<FaultTrigger>,
     /// Maximum number of faults at the same time, 1 to 8 [default: 1]

@@ -11,10 +11,10 @@ use std::time::{Duration, SystemTime};
 use nix::sys::signal::Signal;
 use rashomon_clients::ClientPauses;
 use rashomon_core::{NodeId, Rng, counted, list_nodes};
-use rashomon_nemesis::faults::packet::LinkDisturbance;
+use rashomon_nemesis::faults::{packet::LinkDisturbance, starve};
 use rashomon_nemesis::{Fault, FaultCommand, FaultInjector, FaultKind, InjectError, Links, NoEffect, Targets};
 use rashomon_plan::Membership;
-use rashomon_sandbox::{Disturbance, HostLink, Node, Sandbox, SandboxError, WallClock};
+use rashomon_sandbox::{Disturbance, HostLink, Node, Sandbox, SandboxError, Starvation, WallClock};
 
 use super::administrator::Administrator;
 use super::damage::DamagedFile;
@@ -108,6 +108,9 @@ impl FaultInjector for SandboxInjector {
             FaultKind::Packet => {
                 Some(targets.links.0.iter().map(|link| self.sandbox.disturbed_packets(host_link(*link))).sum())
             }
+            FaultKind::Starve => {
+                targets.nodes.iter().map(|node| Some(self.sandbox.node(*node).ok()?.starved_threads())).sum()
+            }
             _ if fault.needs_disk() => targets.nodes.iter().map(requests).sum(),
             _ => None,
         }
@@ -153,6 +156,7 @@ impl Faults {
                 self.sandbox.disturb_packets(&of_hosts.collect())?;
                 return Ok(format!("disturbed: {}", Links(links.keys().copied().collect())));
             }
+            FaultCommand::Starve(nodes) => self.starve(nodes)?,
             FaultCommand::Disks(disks) => {
                 self.disturb_disks(disks)?;
                 return Ok(if disks.is_empty() {
@@ -229,6 +233,14 @@ impl Faults {
             node.resume().or_else(|error| if node.is_running() { Err(error) } else { Ok(()) })
         })?;
         Ok(format!("{} {} running again", list_nodes(nodes), are(nodes)))
+    }
+
+    fn starve(&self, nodes: &BTreeMap<NodeId, starve::Starvation>) -> Result<(), SandboxError> {
+        let of_sandbox = |&starve::Starvation { per_mille, max_delay_us }| Starvation {
+            per_mille,
+            max_delay: Duration::from_micros(max_delay_us.into()),
+        };
+        self.sandbox.nodes().try_for_each(|node| self.sandbox.node(node)?.starve(nodes.get(&node).map(of_sandbox)))
     }
 
     /// Returns the number of processes whose clock has changed.

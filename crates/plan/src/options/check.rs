@@ -233,6 +233,11 @@ pub(super) fn check_plan(plan: Plan) -> Result<Plan, PlanError> {
     {
         return impossible(format!("{option}: {name} does not say which node leads; add `leader` to its description"));
     }
+    if let Some(event) =
+        events().find(|event| event.needs_virtual_time() && plan.environment != Environment::VirtualTime)
+    {
+        return impossible(format!("the event {event} only works with --simulate"));
+    }
     if plan.hosts.is_some() && events().any(|event| *event != Event::LeaderChange) {
         return impossible("the events log and sync only work for servers that Rashomon starts");
     }

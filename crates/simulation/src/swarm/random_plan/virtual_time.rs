@@ -70,7 +70,10 @@ fn with_random_faults(mut options: TestOptions, all: &[FaultKind], rng: &mut Rng
         faults.when = Some(match rng.below(5) {
             // Other faults must cause the election.
             0 if kinds.len() > 1 => FaultTrigger { kind, event: Event::LeaderChange },
-            _ => FaultTrigger { kind: kind.filter(|_| rng.chance(50)), event: Event::Sync },
+            _ => {
+                let event = rng.pick(&[&Event::Sync, &Event::AfterSync, &Event::AfterBurst, &Event::AfterResponse]);
+                FaultTrigger { kind: kind.filter(|_| rng.chance(50)), event: event.clone() }
+            }
         });
     }
     options

@@ -1,0 +1,74 @@
+//! Swarms and exact replay of real servers in virtual time.
+
+use std::fs;
+use std::process::Command;
+
+use crate::rashomon::{BINARY, Run, can_install, has, has_fuse, read_json, split};
+
+/// Short and cheap runs.
+const SMALL: &str = "--simulate --time-limit 4s --clients 2 --workload set";
+
+fn can_simulate_redis() -> bool {
+    cfg!(target_arch = "x86_64") && can_install("redis")
+}
+
+#[test]
+fn a_failure_of_a_swarm_repeats_exactly_and_a_changed_run_is_noticed() {
+    if !can_simulate_redis() || !has_fuse() {
+        return;
+    }
+    let swarm = Run::of(&format!(
+        "redis --set appendfsync=no --nemesis power:unsynced {SMALL} --seed 1 --count 20 --threads 1"
+    ));
+    swarm
+        .output
+        .expect_printed(1, &["1 of 1 failures had the same hash", ", exactly reproducible", "runs/min", "CPU s"]);
+    let (verdict, mut plan) = (swarm.verdict(), swarm.plan());
+    let hash = verdict["replay"]["hash"].as_str().unwrap();
+    assert!(swarm.read("report.html").contains(hash));
+    assert!(plan["binaries"]["redis-server"].is_string() && plan["binaries"]["rashomon"].is_string(), "{plan}");
+
+    let again = Run::of(verdict["command"].as_str().unwrap().strip_prefix("rashomon test ").unwrap());
+    assert_eq!(again.verdict()["replay"]["hash"], hash);
+    let tries = swarm.replay(&["--tries", "2"]);
+    tries.output.expect_printed(1, &[&format!("2 of 2 tries had the hash {hash}; 2 were invalid")]);
+    assert!(!tries.output.stderr.contains("warning"), "{}", tries.output);
+
+    (plan["rate"], plan["binaries"]["redis-server"]) = (49.into(), "another".into());
+    fs::write(swarm.folder().join("plan.json"), plan.to_string()).unwrap();
+    let changed = swarm.replay(&[]);
+    assert!(changed.output.stdout.contains("NOT exactly reproducible"), "{}", changed.output);
+    assert!(changed.output.stderr.contains("the run may differ: redis-server\n"), "{}", changed.output);
+    assert!(changed.verdict()["replay"]["first_difference"].is_string());
+}
+
+#[test]
+fn a_valid_swarm_keeps_only_its_summary() {
+    if can_simulate_redis() {
+        let swarm = Run::of(&format!(
+            "redis --nemesis kill,starve --fault-when kill=after-response {SMALL} --seed 1 --count 2"
+        ));
+        swarm.output.expect_printed(0, &["2 valid, 0 invalid, 0 unknown"]);
+        assert_eq!(read_json(&swarm.folder().join("runs.json"))["runs"], 2);
+        assert_eq!(fs::read_dir(swarm.folder().join("../../redis-set")).unwrap().count(), 0);
+    }
+}
+
+#[test]
+fn without_fuse_the_error_names_the_other_faults() {
+    if can_simulate_redis() && has(&["unshare"]) {
+        let mut command = Command::new("unshare");
+        command.args([
+            "--map-root-user",
+            "--mount",
+            "sh",
+            "-c",
+            r#"mount -t tmpfs none /dev; exec "$@""#,
+            "sh",
+            BINARY,
+            "test",
+        ]);
+        let run = Run::by(command, &split("redis --simulate --seed 1 --count 50"));
+        run.output.expect_error(255, &["chmod 666 /dev/fuse", "--nemesis kill,pause,packet,clock,starve"]);
+    }
+}
