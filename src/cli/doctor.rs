@@ -6,7 +6,7 @@ use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -21,6 +21,7 @@ use rashomon_sandbox::{
     Entered, Inside, Node, NodeCommand, SUBORDINATE_IDS_ADVICE, Sandbox, SandboxError, enter_with_subordinate_ids,
     has_several_users,
 };
+use rashomon_supervisor::{Ending, Options, supervise};
 
 use super::Failure;
 use crate::environment::SandboxInjector;
@@ -39,8 +40,9 @@ pub(crate) fn command() -> Result<ExitCode, Failure> {
     let folder = std::env::temp_dir().join(format!("rashomon-doctor-{}", std::process::id()));
     match enter_with_subordinate_ids() {
         Ok(Entered::Inside(inside)) => {
+            let virtual_time = virtual_time();
             let mut findings = try_sandbox(&inside, &folder);
-            findings.push(images());
+            findings.extend([images(), virtual_time]);
             let is_ok = findings.iter().all(|finding| finding.state != State::Missing);
             findings.iter().for_each(|finding| outln!("{finding}"));
             Ok(ExitCode::from(if is_ok { 0 } else { MISSING }))
@@ -132,6 +134,22 @@ fn images() -> Finding {
     } else {
         Finding::note("images", format!("containers can't switch users or change owners: {SUBORDINATE_IDS_ADVICE}"))
     }
+}
+
+/// Must be called in a sandbox, while this process has no children.
+fn virtual_time() -> Finding {
+    let start = Instant::now();
+    // The supervisor moves its thread to another network namespace.
+    let sleep = || supervise(Command::new("sleep").arg("3600"), &Options::new(0)).map(|report| report.ending);
+    let problem = match std::thread::spawn(sleep).join() {
+        Ok(Ok(Ending::Exited { status: 0 })) => {
+            return Finding::ok("simulate", format!("`sleep 3600` took {:.0?} in virtual time", start.elapsed()));
+        }
+        Ok(Ok(ending)) => ending.to_string(),
+        Ok(Err(error)) => error.to_string(),
+        Err(_) => "the supervisor crashed".into(),
+    };
+    Finding::note("simulate", format!("real servers can't run in virtual time: {problem}"))
 }
 
 fn machine() -> Finding {

@@ -96,11 +96,13 @@ fn random_times(defaults: ScheduleOptions, rng: &mut Rng) -> ScheduleOptions {
     let (shortest, longest, gap) = rng.pick(&[(1, 10, 100), (50, 100, 150), (100, 400, 300), (1, 300, 200)]);
     let ScheduleOptions { duration_ms, quiet_ms, time_limit_ms, .. } = defaults;
     let share = |ms: u64, percent: u64| (ms.saturating_mul(percent) / 100).clamp(1, time_limit_ms.max(2) / 2);
-    let gap_ms = share(quiet_ms.max, gap);
+    // Each lane has longer gaps if there are several: clients learn nothing from a cluster that is always down.
+    let lanes = rng.pick(&[1, 1, 1, 2, 2, 3]);
+    let gap_ms = share(quiet_ms.max, gap * u64::from(lanes));
     ScheduleOptions {
         duration_ms: RangeMs { min: share(duration_ms.max, shortest), max: share(duration_ms.max, longest) },
         quiet_ms: RangeMs { min: gap_ms / 4, max: gap_ms },
-        lanes: rng.pick(&[1, 1, 1, 2, 2, 3]),
+        lanes,
         ..defaults
     }
 }
