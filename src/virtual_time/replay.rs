@@ -17,8 +17,8 @@ use super::{RunOptions, Trace, VirtualRun, simulate};
 use crate::process::ChildRuns;
 use crate::results::{RunFolder, no_links, write_bytes, write_json};
 
-/// The file with the steps of a run that is not valid.
-pub(crate) const TRACE_FILE: &str = "trace.bin.gz";
+/// The file with the steps of a run.
+pub(crate) const TRACE_FILE: &str = "trace.gz";
 /// The folder below that of a run with the files of a second run that had another hash.
 const REPETITION: &str = "repetition";
 /// Traces may come from others.
@@ -82,9 +82,6 @@ impl VirtualRun {
         self.checked.verdict.replay.get_or_insert(Replay { hash, other_hash: None, first_difference: None });
         self.checked.save(folder)?;
         write_json(&folder.plan(), &PlanWithBinaries { plan: &self.checked.run.plan, binaries: self.binaries() })?;
-        if self.checked.verdict.verdict == Verdict::Valid {
-            return Ok(());
-        }
         let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
         packed.write_all(&self.trace.to_bytes())?;
         write_bytes(&folder.path().join(TRACE_FILE), &packed.finish()?)
@@ -107,7 +104,7 @@ pub(crate) fn read_trace(path: &Path) -> Result<Trace> {
     let read = || -> Result<Trace> {
         let mut bytes = Vec::new();
         GzDecoder::new(no_links::open_file(path)?).take(MAX_TRACE_BYTES).read_to_end(&mut bytes)?;
-        Trace::from_bytes(&bytes).context("it is damaged, or from another version; remove it")
+        Trace::from_bytes(&bytes).context("it is incomplete, or of another version")
     };
     read().with_context(|| format!("reading the trace {}", path.display()))
 }
