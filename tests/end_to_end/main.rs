@@ -58,4 +58,5 @@ mod stop;
 mod unprivileged;
 mod values;
 mod virtual_swarm;
+mod virtual_time;
 mod zookeeper;

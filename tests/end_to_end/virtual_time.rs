@@ -1,0 +1,137 @@
+//! Unmodified servers below the supervisor. The effects are checked in histories and logs.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::os::unix::fs::PermissionsExt;
+use std::process::{Command, Stdio};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use tempfile::TempDir;
+
+use crate::rashomon::{BINARY, Run, can_install, has, has_fuse, rashomon, split};
+use crate::unprivileged::OrdinaryUser;
+
+const SHORT_FAULTS: &str = "--simulate --seed 1 --clients 2 --fault-gap 500ms --fault-duration 500ms";
+
+fn can_simulate(system: &str) -> bool {
+    cfg!(target_arch = "x86_64") && can_install(system)
+}
+
+/// A folder that all users can read, with a server that first runs this line of Python.
+fn server_with(line: &str) -> (TempDir, String) {
+    let folder = tempfile::tempdir().unwrap();
+    fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
+    let server = fs::read_to_string("tests/end_to_end/odd_server.py").unwrap();
+    fs::write(folder.path().join("odd_server.py"), format!("{line}\n{server}")).unwrap();
+    let description = folder.path().join("odd.toml");
+    fs::copy("tests/end_to_end/odd_server.toml", &description).unwrap();
+    (folder, format!("{} --nemesis kill --time-limit 2s {SHORT_FAULTS}", description.display()))
+}
+
+#[test]
+fn a_member_of_etcd_that_is_cut_off_returns_old_values_in_the_same_way_twice() {
+    if can_simulate("etcd") {
+        let faults = "--nemesis partition --fault-target any --fault-gap 500ms --fault-duration 3s";
+        let run = Run::of(&format!("etcd --set reads=serializable --simulate --seed 1 --time-limit 4s {faults}"));
+        run.expect_verdict("invalid", 1);
+        assert_eq!(run.verdict()["replay"]["other_hash"], run.verdict()["replay"]["hash"]);
+        assert!(run.read("nodes/n1/node.log").contains("2027-01-15T08:00:0"));
+    }
+}
+
+#[test]
+fn the_processes_of_postgres_recover_from_a_kill() {
+    if can_simulate("postgres") {
+        let run = Run::of(&format!("postgres --nemesis kill --nodes 1 --time-limit 2s {SHORT_FAULTS}"));
+        assert_ne!(run.verdict()["verdict"], "invalid", "{}", run.output);
+        let log = run.read("nodes/n1/node.log");
+        let (_, after_kill) = log.split_once("automatic recovery in progress").expect("a recovery");
+        assert!(after_kill.contains("ready to accept connections"), "{log}");
+    }
+}
+
+#[test]
+fn faults_delay_responses_by_their_amount() {
+    if !can_simulate("redis") || !has_fuse() {
+        return;
+    }
+    for (fault, milliseconds) in
+        [("none", 0..40), ("packet:delay=100ms", 90..500), ("disk:slow-sync=200ms", 200..450), ("pause", 400..550)]
+    {
+        let timing = if fault == "none" { "--simulate --seed 1" } else { SHORT_FAULTS };
+        let run = Run::of(&format!("redis --nemesis {fault} --time-limit 2s {timing}"));
+        let history = rashomon::history::read_history(&run.folder().join("history.jsonl")).unwrap();
+        let latencies =
+            history.operations().iter().filter_map(|operation| Some(operation.completed?.0 - operation.invoked.0));
+        let longest = latencies.max().unwrap() / 1_000_000;
+        assert!(milliseconds.contains(&longest), "{fault}: {longest} ms\n{}", run.output);
+    }
+}
+
+#[test]
+fn a_server_sees_its_clock_jump() {
+    if cfg!(target_arch = "x86_64") && has(&["python3"]) {
+        let watch = "import threading as h, time as t; h.Thread(target=lambda: [t.sleep(0.1) or print('offset', round(t.time() - t.monotonic()), flush=True) for _ in range(99)]).start()";
+        let (_folder, arguments) = server_with(watch);
+        let log = Run::of(&arguments.replace("kill", "clock:jump=60s")).read("nodes/n1/node.log");
+        let offsets = Vec::from_iter(log.lines().filter_map(|line| line.strip_prefix("offset ")?.parse::<i64>().ok()));
+        assert!(offsets.iter().any(|offset| (offset - offsets[0]).abs() == 60), "{log}");
+    }
+}
+
+#[test]
+fn the_hash_does_not_depend_on_the_user_the_cores_or_the_folder() {
+    let Some(user) =
+        (cfg!(target_arch = "x86_64") && has(&["taskset", "/usr/bin/python3"])).then(OrdinaryUser::new).flatten()
+    else {
+        return;
+    };
+    let (_folder, arguments) = server_with("");
+    let (mut on_one_core, mut of_user) = (Command::new("taskset"), user.rashomon());
+    on_one_core.args(["1", BINARY, "test"]).env("PATH", "/usr/bin:/bin");
+    of_user.arg("test").env("HOME", "/var/empty");
+    let [first, second] = [on_one_core, of_user].map(|command| Run::by(command, &split(&arguments)));
+    assert_eq!(first.verdict()["replay"]["hash"], second.verdict()["replay"]["hash"]);
+    assert!(first.history() == second.history() && first.history().contains("\"ok\""));
+}
+
+#[test]
+fn an_unsupported_system_call_makes_the_run_unknown() {
+    if cfg!(target_arch = "x86_64") && has(&["python3"]) {
+        let (_folder, arguments) =
+            server_with("import ctypes, threading; threading.Timer(1, ctypes.CDLL(None).msgrcv).start()");
+        let run = Run::of(&arguments.replace("--nemesis kill", "--nemesis pause"));
+        run.expect_verdict("unknown", 2);
+        assert!(
+            run.verdict()["summary"].as_str().unwrap().contains("on n1 used the system call msgrcv"),
+            "{}",
+            run.output
+        );
+    }
+}
+
+#[test]
+fn a_replay_stops_at_a_time_and_leaves_the_processes_for_a_debugger() {
+    if !can_simulate("redis") {
+        return;
+    }
+    let run = Run::of("redis --simulate --seed 1 --nemesis none --time-limit 2s");
+    run.replay(&["--until", "1h"]).output.expect_error(254, &["the run ends before"]);
+    let (out, folder) = (tempfile::tempdir().unwrap(), run.folder());
+    let mut replay =
+        rashomon(&["replay", folder.to_str().unwrap(), "--until", "1s", "--out", out.path().to_str().unwrap()]);
+    let mut replay = replay.stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(replay.stdout.take().unwrap()).lines().map(Result::unwrap);
+    let server = lines.find(|line| line.contains("redis-server")).unwrap();
+    let process = format!("/proc/{}", server.split(' ').next().unwrap());
+    while !fs::read_to_string(format!("{process}/status")).unwrap().contains("T (stopped)") {
+        std::thread::yield_now();
+    }
+    assert!(fs::read_to_string(format!("{process}/status")).unwrap().contains("TracerPid:\t0\n"));
+    let so_far = fs::read_to_string(format!("{process}/root/tmp/.rashomon/run/history.jsonl")).unwrap();
+    assert!(run.history().starts_with(&so_far) && (30..70).contains(&(so_far.len() * 100 / run.history().len())));
+    kill(Pid::from_raw(replay.id().cast_signed()), Signal::SIGINT).unwrap();
+    assert!(lines.last().unwrap().contains("up to 1.000 s") && replay.wait().unwrap().success());
+    assert!(!fs::exists(process).unwrap());
+}
