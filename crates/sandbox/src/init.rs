@@ -2,6 +2,7 @@
 
 use std::io;
 
+use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
@@ -36,6 +37,10 @@ fn reap(controller: Pid) -> io::Result<Option<u8>> {
         match waitpid(None, Some(WaitPidFlag::WNOHANG))? {
             WaitStatus::Exited(pid, code) if pid == controller => {
                 return Ok(Some(u8::try_from(code).unwrap_or(KILLED)));
+            }
+            // The user has asked for that.
+            WaitStatus::Signaled(pid, Signal::SIGINT | Signal::SIGTERM, _) if pid == controller => {
+                return Ok(Some(KILLED));
             }
             WaitStatus::Signaled(pid, signal, _) if pid == controller => {
                 print_message(format_args!("the controller was killed by {signal}; nothing of the sandbox is left"));

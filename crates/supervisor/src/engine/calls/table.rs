@@ -83,7 +83,7 @@ table! {
         create_timer: timer_create 222;
         set_timer: timer_settime 223, timer_gettime 224, timerfd_settime 286, timerfd_gettime 287;
         delete_timer: timer_delete 226;
-        succeed: timer_getoverrun 225, sched_setaffinity 203;
+        succeed: timer_getoverrun 225, sched_setaffinity 203, sched_setscheduler 144, sched_setattr 314, setpriority 141;
         create_timer_file: timerfd_create 283;
         send_signal: kill 62, tkill 200, tgkill 234, rt_sigqueueinfo 129, rt_tgsigqueueinfo 297, pidfd_send_signal 424;
         suspend: pause 34, rt_sigsuspend 130;
@@ -115,7 +115,7 @@ table! {
             ptrace 101, settimeofday 164, clock_settime 227, adjtimex 159, clock_adjtime 305, reboot 169, swapon 167,
             swapoff 168, acct 163, syslog 103, vhangup 153, iopl 172, ioperm 173, init_module 175, finit_module 313,
             delete_module 176, kexec_load 246, kexec_file_load 320, quotactl 179, quotactl_fd 443, fanotify_init 300,
-            fanotify_mark 301, sched_setscheduler 144, sched_setattr 314;
+            fanotify_mark 301;
     }
     unsupported {
         msgsnd 69, msgrcv 70, mq_timedsend 242, mq_timedreceive 243, mq_notify 244,
@@ -130,7 +130,7 @@ table! {
         getgid 104, setuid 105, setgid 106, geteuid 107, getegid 108, setpgid 109, getppid 110, getpgrp 111, setsid 112,
         setreuid 113, setregid 114, getgroups 115, setgroups 116, setresuid 117, getresuid 118, setresgid 119, getresgid 120,
         getpgid 121, setfsuid 122, setfsgid 123, getsid 124, capget 125, capset 126, rt_sigpending 127, sigaltstack 131,
-        utime 132, mknod 133, personality 135, ustat 136, sysfs 139, getpriority 140, setpriority 141, sched_setparam 142,
+        utime 132, mknod 133, personality 135, ustat 136, sysfs 139, getpriority 140, sched_setparam 142,
         sched_getparam 143, sched_getscheduler 145, sched_get_priority_max 146, sched_get_priority_min 147,
         sched_rr_get_interval 148, mlock 149, munlock 150, mlockall 151, munlockall 152, modify_ldt 154, pivot_root 155,
         prctl 157, arch_prctl 158, setrlimit 160, chroot 161, mount 165, umount2 166, sethostname 170, setdomainname 171,
