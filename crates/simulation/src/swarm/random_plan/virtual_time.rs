@@ -2,8 +2,11 @@
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
-use rashomon_core::Rng;
-use rashomon_nemesis::{Event, FaultKind, NodeGroup, RangeMs, ScheduleOptions, Variant};
+use rashomon_core::{NodeId, Rng};
+use rashomon_nemesis::faults::disk::{Disk, DiskFailure};
+use rashomon_nemesis::{
+    Event, Fault, FaultKind, NodeGroup, NodeSelector, RangeMs, ScheduleOptions, ScheduledFault, Variant,
+};
 use rashomon_plan::{FaultTarget, FaultTrigger, Plan, PlanError, Sizes, TestOptions};
 
 use super::faults::{random_aim, random_subset};
@@ -33,10 +36,23 @@ pub(super) fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, Plan
         });
         (is_fair && !plan.schedule.entries.is_empty()).then_some(plan)
     });
-    let plan = random.map_or_else(|| sized.plan(seed), Ok)?;
+    let mut plan = random.map_or_else(|| sized.plan(seed), Ok)?;
+    let may_add_faults = options.nemesis.is_none() && options.faults.is_default() && all.contains(&FaultKind::Disk);
+    if may_add_faults && plan.nemesis.contains(&FaultKind::Power) && rng.chance(50) {
+        add_slow_disks(&mut plan, &mut rng);
+    }
     // With few keys, clients conflict more often.
     let max_keys = stream("keys").pick(&[None, None, Some(1), Some(2)]);
     Ok(Plan { max_keys, command: Some(options.simulation_command(seed)), ..plan })
+}
+
+/// Makes all syncs of the run slow. On a fast disk, a power loss rarely hits while a sync is in progress.
+fn add_slow_disks(plan: &mut Plan, rng: &mut Rng) {
+    let nodes = NodeSelector { group: NodeGroup::All, nodes: NodeId::all(plan.layout().servers).collect() };
+    let fault = Fault::Disk(Disk { nodes, failure: DiskFailure::SlowSync { us: rng.pick(&[10_000, 30_000]) } });
+    plan.schedule.entries.insert(0, ScheduledFault::new(0, plan.time_limit_ms, fault));
+    plan.nemesis = FaultKind::ALL.into_iter().filter(|kind| plan.schedule.kinds().contains(kind)).collect();
+    plan.faults.variants.extend("disk:slow-sync".parse().ok().filter(|slow| !plan.faults.variants.contains(slow)));
 }
 
 fn with_random_size(options: &TestOptions, sizes: &Sizes, rng: &mut Rng) -> TestOptions {
