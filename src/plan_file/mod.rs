@@ -148,7 +148,12 @@ fn check_numbers(plan: &Plan) -> Result<()> {
 
 /// Checks a script. It may have no clients: some failures need none.
 fn check_script(plan: &Plan, script: &Script) -> Result<()> {
-    ensure!(plan.environment == Environment::Simulation, "only simulated runs can follow a script");
+    let clients = script.clients.len();
+    ensure!(
+        plan.environment == Environment::Simulation || clients == usize::from(plan.clients) && clients <= 1000,
+        "it has {} clients, and its script has {clients}: they must be equal, and at most 1000",
+        plan.clients
+    );
     let client_nodes = plan.layout().client_nodes;
     let serves_clients = |number: u16| client_nodes.contains(&NodeId(number));
     let count = client_nodes.len();
@@ -160,7 +165,7 @@ fn check_script(plan: &Plan, script: &Script) -> Result<()> {
         );
     }
     for operation in &script.operations {
-        let (client, clients) = (operation.client, script.clients.len());
+        let client = operation.client;
         ensure!(
             usize::from(client) < clients,
             "an operation uses client {client}, but there are only {clients} clients"

@@ -25,7 +25,7 @@ impl Run<'_> {
             return Ok(());
         }
         let mut readers = self.readers()?;
-        let reads = self.workload.generate(|generator| generator.final_reads())?.into_iter();
+        let reads = self.workload.planned_final_reads(None)?.into_iter();
         let reads = reads.filter(|read| read.only_reads() && plan.system.abilities().final_reads.supports(read));
         let mut pending: Vec<(Call, Vec<Returned>)> = reads.map(|read| (read, Vec::new())).collect();
         let (deadline, mut changed_at) = (Instant::now() + plan.system.info().ready_deadline, Instant::now());

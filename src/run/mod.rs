@@ -150,6 +150,7 @@ async fn run_through(
     ];
     let run = FinishedRun {
         clients: workload.clients(),
+        clients_started_at: workload.started_at(),
         leaders,
         server_checks: server_checks.into_iter().flatten().chain(invariants).collect(),
         violated_at: violation.map(|violation| violation.at),

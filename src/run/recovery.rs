@@ -185,10 +185,12 @@ impl<'a> Recovery<'a> {
             write: Response::None("not ready".into()),
         };
         let probes: Vec<Probe> = run.readers()?.into_iter().map(probe).collect();
+        let has_written = |probe: &Probe| run.workload.traffic.of(&probe.client.assigned_node()).has_written;
         Ok(Self {
             run,
             deadline,
-            needs_write: probes.iter().any(|probe| run.workload.traffic.of(&probe.client.assigned_node()).has_written),
+            // A script lists all writes of its run. The generator would repeat their values.
+            needs_write: run.plan.script.is_none() && probes.iter().any(has_written),
             probes,
             register: None,
             unreturned: Vec::new(),
@@ -347,7 +349,8 @@ impl<'a> Recovery<'a> {
                 ..problem
             });
         }
-        if let Some(probe) = self.probes.iter().find(|probe| probe.write.is_none() && traffic(probe).has_written) {
+        let has_stopped_writing = |probe: &&Probe| probe.write.is_none() && traffic(probe).has_written;
+        if let Some(probe) = self.probes.iter().find(has_stopped_writing).filter(|_| self.needs_write) {
             let problem = format!("{} no longer accepts writes", probe.client.assigned_node());
             return Some(doubt(problem, errors(|probe| &probe.write) + hint));
         }

@@ -129,6 +129,10 @@ impl RunClient {
         self.client.is_broken()
     }
 
+    pub(crate) fn node_id(&self) -> NodeId {
+        NodeId(self.assigned_node as u16 + 1)
+    }
+
     /// The name of the node that the client uses.
     pub fn assigned_node(&self) -> String {
         node_name(self.assigned_node)

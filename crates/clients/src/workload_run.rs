@@ -2,12 +2,13 @@
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
+use rashomon_core::{NodeId, Time};
 use rashomon_history::{Call, Outcome, ProcessId, Recorder, Value};
-use rashomon_plan::Plan;
+use rashomon_plan::{FinalRead, Plan};
 use rashomon_workloads::{Generator, Pace, Role};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -21,6 +22,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(5);
 const MAX_RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// The number of invalid responses after which a final read is not repeated.
 const INVALID_RESPONSES_MAX: u32 = 5;
+/// Timers round up to whole milliseconds, and the times of a script were recorded after such a timer.
+const TIMER_ROUNDING_US: u64 = 999;
 
 /// The state that all clients of a run share.
 pub struct WorkloadRun {
@@ -31,6 +34,9 @@ pub struct WorkloadRun {
     operation_deadline: Duration,
     /// Reads the complete state of a node at the end, to compare the nodes, whatever the workload.
     copy_read: Option<Call>,
+    /// The final reads, if the plan has a script.
+    scripted_reads: Option<Vec<FinalRead>>,
+    started_at: OnceLock<Time>,
     /// For the progress bar.
     pub counts: Counts,
     /// Shows whether a fault takes effect.
@@ -64,7 +70,7 @@ impl Counts {
 }
 
 impl WorkloadRun {
-    /// Takes operations from the generator of the plan, and writes them to `recorder`.
+    /// Takes operations from the script or the generator of the plan, and writes them to `recorder`.
     pub fn new(plan: &Plan, recorder: Arc<Recorder>) -> Self {
         Self {
             recorder,
@@ -72,6 +78,8 @@ impl WorkloadRun {
             clients: Mutex::new((0..plan.clients.into()).collect()),
             operation_deadline: Duration::from_millis(plan.operation_deadline_ms),
             copy_read: plan.system.abilities().final_reads.copy_read(plan),
+            scripted_reads: plan.script.as_ref().map(|script| script.final_reads.clone()),
+            started_at: OnceLock::new(),
             counts: Counts::default(),
             traffic: Traffic::default(),
             acknowledged: Acknowledged::default(),
@@ -88,22 +96,44 @@ impl WorkloadRun {
         stop: &Stop,
     ) -> Result<()> {
         let mut tasks = JoinSet::new();
+        self.started_at.get_or_init(|| self.recorder.now());
+        let start = Instant::now();
         for (number, client) in clients.into_iter().enumerate() {
-            let pace = Pace::new(plan.seed, number as u64, plan.clients.into(), plan.rate.into());
-            let role = plan.role_of(number);
-            let timeout = plan.timeout(role);
-            let client_loop = ClientLoop {
-                process: ProcessId(number as u64),
-                client,
-                number,
-                role,
-                pace,
-                timeout,
-                ended: ended.clone(),
+            let (role, process) = (plan.role_of(number), ProcessId(number as u64));
+            let (calls, timeout) = match &plan.script {
+                Some(script) => {
+                    let own = script.operations.iter().filter(|operation| usize::from(operation.client) == number);
+                    let due = |at_us: u64| start + Duration::from_micros(at_us.saturating_sub(TIMER_ROUNDING_US));
+                    let calls = own.map(|operation| (due(operation.at_us), operation.call.clone()));
+                    (Calls::Scripted(calls.collect()), Duration::from_millis(script.clients[number].timeout_ms))
+                }
+                None => {
+                    let mut pace = Box::new(Pace::new(plan.seed, number as u64, plan.clients.into(), plan.rate.into()));
+                    let due = start + Duration::from_micros(pace.next_gap_us());
+                    (Calls::Generated { role, pace, due }, plan.timeout(role))
+                }
             };
+            let client_loop = ClientLoop { process, client, number, calls, timeout, ended: ended.clone() };
             tasks.spawn(client_loop.run(Arc::clone(self), stop.clone()));
         }
         join_all(tasks).await
+    }
+
+    /// When the clients started, in the time of the history; zero before that.
+    pub fn started_at(&self) -> Time {
+        self.started_at.get().copied().unwrap_or_default()
+    }
+
+    /// The final reads at this node, or those at any node, each once. Only in a script do they differ between nodes.
+    pub fn planned_final_reads(&self, node: Option<NodeId>) -> Result<Vec<Call>> {
+        let Some(scripted) = &self.scripted_reads else { return self.generate(|generator| generator.final_reads()) };
+        let mut reads = Vec::new();
+        for read in scripted.iter().filter(|read| node.is_none_or(|node| node.0 == read.node)) {
+            if !reads.contains(&read.call) {
+                reads.push(read.call.clone());
+            }
+        }
+        Ok(reads)
     }
 
     /// Sends the final reads to each node. Each read is repeated until it succeeds or `deadline` has passed. Returns
@@ -114,15 +144,17 @@ impl WorkloadRun {
         deadline: Instant,
         is_wanted: impl Fn(&Call) -> bool,
     ) -> Result<(u64, u64)> {
-        let mut reads = self.generate(|generator| generator.final_reads())?;
-        reads.extend(self.copy_read.clone());
-        reads.retain(is_wanted);
-        let reads = Arc::new(reads);
-        let wanted = (reads.len() * clients.len()) as u64;
-        let completed = Arc::new(AtomicU64::new(0));
+        let (mut wanted, completed) = (0, Arc::new(AtomicU64::new(0)));
         let mut tasks = JoinSet::new();
+        let all_reads = self.planned_final_reads(None)?;
         for mut client in clients {
-            let (workload, reads, completed) = (Arc::clone(self), Arc::clone(&reads), Arc::clone(&completed));
+            let is_scripted = self.scripted_reads.is_some();
+            let mut reads =
+                if is_scripted { self.planned_final_reads(Some(client.node_id()))? } else { all_reads.clone() };
+            reads.extend(self.copy_read.clone());
+            reads.retain(&is_wanted);
+            wanted += reads.len() as u64;
+            let (workload, completed) = (Arc::clone(self), Arc::clone(&completed));
             tasks.spawn(async move {
                 let mut process = workload.process_of_new_client();
                 // Calls with an effect, such as a drain or a poll, keep their position.
@@ -269,37 +301,53 @@ struct ClientLoop {
     process: ProcessId,
     client: RunClient,
     number: usize,
-    role: Role,
-    pace: Pace,
+    calls: Calls,
     timeout: Duration,
     ended: watch::Receiver<bool>,
 }
 
+/// What a client sends, and when.
+enum Calls {
+    /// The calls of the generator. `due` is the time of the next one.
+    Generated { role: Role, pace: Box<Pace>, due: Instant },
+    /// The remaining calls of a script.
+    Scripted(VecDeque<(Instant, Call)>),
+}
+
 impl ClientLoop {
     async fn run(mut self, workload: Arc<WorkloadRun>, stop: Stop) -> Result<()> {
-        let mut next_call = Instant::now() + Duration::from_micros(self.pace.next_gap_us());
         loop {
-            if next_call > Instant::now() {
+            let next_call = match &self.calls {
+                Calls::Generated { due, .. } => Some(*due),
+                Calls::Scripted(calls) => calls.front().map(|(due, _)| *due),
+            };
+            if next_call.is_none_or(|due| due > Instant::now()) {
                 tokio::select! {
                     () = stop.requested() => return Ok(()),
                     // If the sender is gone, the run is over as well.
                     _ = self.ended.wait_for(|ended| *ended) => return Ok(()),
-                    () = sleep_until(next_call) => {}
+                    // After its script, a client keeps its connection, as it did in the recorded run.
+                    () = sleep_until(next_call.unwrap_or_else(Instant::now)), if next_call.is_some() => {}
                 }
             }
             if stop.is_requested() || *self.ended.borrow() {
                 return Ok(());
             }
             self.client.pass().await;
-            let call = workload.generate(|generator| generator.next_call(self.number, self.role))?;
+            let call = match &mut self.calls {
+                Calls::Generated { role, .. } => workload.generate(|generator| generator.next_call(self.number, *role))?,
+                Calls::Scripted(calls) => calls.pop_front().context("a script has no next call")?.1,
+            };
             let outcome = workload.operation(&mut self.process, &mut self.client, &call, self.timeout, false).await?;
-            workload.generate(|generator| generator.observe(self.number, &call, &outcome))?;
-            // A delayed client does not catch up: bursts of requests would hide the effect of a fault on latency.
-            let mut gap = Duration::from_micros(self.pace.next_gap_us());
-            if gap.is_zero() && matches!(outcome, Outcome::Fail(_)) {
-                gap = RETRY_PAUSE;
+            if let Calls::Generated { pace, due, .. } = &mut self.calls {
+                workload.generate(|generator| generator.observe(self.number, &call, &outcome))?;
+                // A delayed client does not catch up: bursts of requests would hide the effect of a fault on latency.
+                let mut gap = Duration::from_micros(pace.next_gap_us());
+                if gap.is_zero() && matches!(outcome, Outcome::Fail(_)) {
+                    gap = RETRY_PAUSE;
+                }
+                *due = Instant::now().max(*due + gap);
             }
-            next_call = Instant::now().max(next_call + gap);
         }
     }
 }

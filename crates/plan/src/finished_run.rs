@@ -20,6 +20,8 @@ pub struct FinishedRun {
     pub history: History,
     /// By process: the number of its client.
     pub clients: Vec<u64>,
+    /// When the clients and the schedule of faults started.
+    pub clients_started_at: Time,
     /// The leaders, by time.
     pub leaders: Vec<Leadership>,
     /// The results of the checks that watch the servers instead of the history: invariants, liveness, crashes, logs, stored data.
@@ -55,8 +57,6 @@ pub struct FinishedRun {
     /// The first wrong request or response. It only counts if the run shows no other violation, since the harm to a client is
     /// easier to understand.
     pub wrong_exchange: Option<Violation>,
-    /// The virtual time at which the clients started.
-    pub clients_started_at: Time,
     /// The virtual time at which the run ended.
     pub ended_at: Time,
     /// The final reads that the workload makes at each node, even if the run ended before them.

@@ -69,7 +69,7 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     pub faults: FaultSettings,
     /// Which fault is injected when.
     pub schedule: Schedule,
-    /// Individual operations instead of the random ones of the workload; only in the simulation.
+    /// Individual operations instead of the random ones of the workload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script: Option<Script>,
     /// The settings of the simulation; only in the simulation.
@@ -193,7 +193,8 @@ impl Plan {
     #[must_use]
     pub fn assigned_node(&self, client: usize) -> NodeId {
         let client_nodes = self.layout().client_nodes;
-        client_nodes[client % client_nodes.len()]
+        let scripted = self.script.as_ref().and_then(|script| script.clients.get(client));
+        scripted.map_or(client_nodes[client % client_nodes.len()], |client| NodeId(client.assigned_node))
     }
 
     /// The role of the client with this number.

@@ -32,7 +32,7 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
         guards.extend(took_effect(plan, *kind, faults));
     }
     // Without any such fault, a guard above has failed.
-    if faults.iter().any(FaultInterval::took_effect) {
+    if plan.script.is_none() && faults.iter().any(FaultInterval::took_effect) {
         guards.push(requests_during_faults(plan, operations, faults));
     }
     guards.push(every_type_succeeded(operations, plan.system.info().optional_calls));
@@ -60,6 +60,9 @@ fn not_interrupted(run: &FinishedRun) -> Guard {
 /// The minimum number of operations that must succeed.
 #[must_use]
 pub fn min_successes(plan: &Plan) -> u64 {
+    if let Some(script) = &plan.script {
+        return u64::from(!script.operations.is_empty());
+    }
     let requests = u64::from(plan.rate) * plan.time_limit_ms / 1000;
     (requests * MIN_ACKNOWLEDGED_PERCENT / 100).max(MIN_ACKNOWLEDGED)
 }
@@ -161,6 +164,7 @@ fn no_unexpected_exits(run: &FinishedRun) -> Guard {
 
 fn recovered(run: &FinishedRun) -> Guard {
     let detail = match run.recovered_after_ms {
+        Some(ms) if run.plan.script.is_some() => format!("it served reads {ms} ms after the last fault ended"),
         Some(ms) => format!("it accepted a write and returned it {ms} ms after the last fault ended"),
         None => run.recovery_error.clone().unwrap_or_else(|| "the run ended before".into()),
     };
@@ -171,7 +175,7 @@ fn final_reads_succeeded(run: &FinishedRun) -> Guard {
     let (succeeded, wanted) = run.final_reads;
     let stuck = if succeeded < wanted { stuck_read(run.operations()) } else { None };
     let detail = format!("{succeeded} of {wanted}{}", stuck.unwrap_or_default());
-    guard("all final reads succeeded", succeeded == wanted && wanted > 0, detail)
+    guard("all final reads succeeded", succeeded == wanted && (wanted > 0 || run.plan.script.is_some()), detail)
 }
 
 /// Names the last final read that never succeeded at its node, and its error.
