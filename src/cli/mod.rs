@@ -62,6 +62,8 @@ enum Command {
     Replay(replay::ReplayArgs),
     /// Find the smallest run that fails in the same way
     Shrink(shrink::ShrinkArgs),
+    /// Find the time at which a run in virtual time went wrong
+    Bisect(shrink::BisectArgs),
     /// Compare systems, or runs: verdict, availability, throughput, latency
     Compare(compare::CompareArgs),
     /// Run a matrix of tests from a TOML file, for nightly CI
@@ -113,6 +115,7 @@ pub fn main() -> ExitCode {
         Command::Clean(args) => clean::run(&args),
         Command::Detect(args) => detect::run(&args),
         Command::Shrink(args) => shrink::run(&args),
+        Command::Bisect(args) => shrink::run_bisect(&args),
         Command::List(args) => Ok(list::run(&args)),
         Command::Doctor => doctor::command(),
         Command::Install(args) => install::run(&args),

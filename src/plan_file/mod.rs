@@ -76,10 +76,15 @@ pub(crate) fn parse(text: &str) -> Result<Plan> {
     let system = systems::restore(value.get("system").unwrap_or(&Value::Null))?;
     let saved: SavedPlan = serde_json::from_value(value).context("it is incomplete")?;
     let plan = saved.with_system(system)?;
-    check_system(&plan)?;
-    check_numbers(&plan)?;
-    check_faults(&plan)?;
+    check(&plan)?;
     Ok(plan)
+}
+
+/// Fails if the parts of a plan do not fit together.
+pub(crate) fn check(plan: &Plan) -> Result<()> {
+    check_system(plan)?;
+    check_numbers(plan)?;
+    check_faults(plan)
 }
 
 fn check_version(plan: &Value) -> Result<()> {

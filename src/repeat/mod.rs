@@ -18,7 +18,7 @@ use crate::process::{ChildRuns, run_command};
 use crate::results::{RunFolder, read_verdict};
 
 pub(crate) use rate::Rate;
-pub(crate) use shrink::{Search, shrink, size};
+pub(crate) use shrink::{Reducer, Search, reduce_load, shrink, size};
 pub(crate) use simulated::find_simulated;
 
 const SUMMARY_CHARS: usize = 200;

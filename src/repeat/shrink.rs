@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use rashomon_core::NodeId;
 use rashomon_history::read_history;
 use rashomon_nemesis::{Schedule, ScheduledFault};
-use rashomon_plan::{Finding, Plan};
+use rashomon_plan::{Environment, Finding, Plan};
 use rashomon_report::describe::{counted, duration};
 use rashomon_simulation::shrink::{FirstFailing, ddmin, moved, renumber_paused, until, without_node};
 
@@ -21,7 +21,7 @@ use crate::process::ChildRuns;
 const FAILURES: u64 = 3;
 /// The time between the start of the clients and the first fault.
 const FIRST_FAULT_MS: u64 = 500;
-/// The lowest request rate that is tried.
+/// The lowest request rate that is tried in real time.
 const MIN_RATE: u64 = 50;
 /// A number is only replaced by a smaller one if that removes at least a fifth. Runs take seconds.
 const MIN_GAIN: u64 = 5;
@@ -103,8 +103,10 @@ impl<'a> Search<'a> {
         self.target = self.target.take().or_else(|| Finding::first_of(verdict));
         self.target.as_ref().is_some_and(|target| target.is_in(verdict))
     }
+}
 
-    /// Replaces the plan by a smaller one if that fails as often as the original.
+impl Reducer for Search<'_> {
+    /// Accepts a plan that fails as often as the original.
     fn replace(&mut self, plan: &mut Plan, smaller: Plan) -> bool {
         let smaller = Plan { nemesis: smaller.schedule.kinds().into_iter().collect(), ..smaller };
         let mut comparison = Comparison::with(self.original);
@@ -129,9 +131,15 @@ impl<'a> Search<'a> {
         }
         false
     }
+}
+
+/// Decides whether a smaller plan still shows the failure.
+pub(crate) trait Reducer {
+    /// Replaces the plan by the smaller one if it does, and returns whether it did.
+    fn replace(&mut self, plan: &mut Plan, smaller: Plan) -> bool;
 
     /// Replaces a number of the plan by a smaller one, by bisection.
-    fn bisect(&mut self, plan: &mut Plan, mut min: u64, mut now: u64, with: impl Fn(&Plan, u64) -> Plan) {
+    fn bisect(&mut self, plan: &mut Plan, mut min: u64, mut now: u64, with: &dyn Fn(&Plan, u64) -> Plan) {
         while min < now {
             let middle = min.midpoint(now);
             if (now - middle) * MIN_GAIN < now {
@@ -172,7 +180,9 @@ fn violated_after_ms(repeated: &Repeated) -> Option<u64> {
 pub(crate) fn shrink(mut plan: Plan, search: &mut Search<'_>) -> Result<Plan> {
     loop {
         let before = plan.clone();
-        STEPS.iter().for_each(|step| step(&mut plan, search));
+        // Shorter runs first: they make all others cheaper.
+        [end_after_violation, shorter, faults, earlier_faults].iter().for_each(|step| step(&mut plan, search));
+        reduce_load(&mut plan, search);
         if let Some(problem) = search.problem.take() {
             return Err(problem);
         }
@@ -182,9 +192,14 @@ pub(crate) fn shrink(mut plan: Plan, search: &mut Search<'_>) -> Result<Plan> {
     }
 }
 
-/// Shorter runs first: they make all others cheaper.
-const STEPS: [fn(&mut Plan, &mut Search<'_>); 9] =
-    [end_after_violation, shorter, faults, earlier_faults, nodes, clients, keys, settings, rate];
+/// Removes nodes and settings. Without a script, it also removes clients and keys, and lowers the rate.
+pub(crate) fn reduce_load(plan: &mut Plan, search: &mut dyn Reducer) {
+    nodes(plan, search);
+    if plan.script.is_none() {
+        [clients, keys, rate].iter().for_each(|step| step(plan, search));
+    }
+    settings(plan, search);
+}
 
 fn end_after_violation(plan: &mut Plan, search: &mut Search<'_>) {
     let end_ms = search.violated_after_ms.saturating_add(1000);
@@ -195,7 +210,7 @@ fn end_after_violation(plan: &mut Plan, search: &mut Search<'_>) {
 
 fn shorter(plan: &mut Plan, search: &mut Search<'_>) {
     let seconds = plan.time_limit_ms.div_ceil(1000);
-    search.bisect(plan, 1, seconds, |plan, seconds| until(plan, seconds * 1000));
+    search.bisect(plan, 1, seconds, &|plan, seconds| until(plan, seconds * 1000));
 }
 
 /// Shrinks the list of faults of a plan.
@@ -227,7 +242,7 @@ fn earlier_faults(plan: &mut Plan, search: &mut Search<'_>) {
     }
 }
 
-fn nodes(plan: &mut Plan, search: &mut Search<'_>) {
+fn nodes(plan: &mut Plan, search: &mut dyn Reducer) {
     if plan.hosts.is_some() {
         return;
     }
@@ -240,7 +255,7 @@ fn nodes(plan: &mut Plan, search: &mut Search<'_>) {
         return;
     }
     let min_nodes = for_faults.max(plan.layout().min_nodes).max(2 * damaged + 1);
-    search.bisect(plan, min_nodes.into(), plan.nodes.into(), |plan, nodes| {
+    search.bisect(plan, min_nodes.into(), plan.nodes.into(), &|plan, nodes| {
         let mut smaller = plan.clone();
         while u64::from(smaller.nodes) > nodes {
             let layout = smaller.layout();
@@ -251,21 +266,21 @@ fn nodes(plan: &mut Plan, search: &mut Search<'_>) {
     });
 }
 
-fn clients(plan: &mut Plan, search: &mut Search<'_>) {
-    search.bisect(plan, 1, plan.clients.into(), |plan, clients| {
+fn clients(plan: &mut Plan, search: &mut dyn Reducer) {
+    search.bisect(plan, 1, plan.clients.into(), &|plan, clients| {
         let mut smaller = Plan { clients: clients as u16, ..plan.clone() };
         renumber_paused(&mut smaller, |client| (u64::from(client) < clients).then_some(client));
         smaller
     });
 }
 
-fn keys(plan: &mut Plan, search: &mut Search<'_>) {
+fn keys(plan: &mut Plan, search: &mut dyn Reducer) {
     let now = plan.max_keys.unwrap_or(u16::MAX);
     (1..now.min(3)).any(|max| search.replace(plan, Plan { max_keys: Some(max), ..plan.clone() }));
 }
 
 /// Tries the default of each setting. The settings that remain are needed for the failure.
-fn settings(plan: &mut Plan, search: &mut Search<'_>) {
+fn settings(plan: &mut Plan, search: &mut dyn Reducer) {
     for setting in plan.system.settings() {
         if plan.settings.get(&setting.name).is_some_and(|value| value != setting.default) {
             let settings = plan.settings.clone().with(&setting.name, &setting.default);
@@ -274,8 +289,9 @@ fn settings(plan: &mut Plan, search: &mut Search<'_>) {
     }
 }
 
-fn rate(plan: &mut Plan, search: &mut Search<'_>) {
-    search.bisect(plan, MIN_RATE, plan.rate.into(), |plan, rate| Plan { rate: rate as u32, ..plan.clone() });
+fn rate(plan: &mut Plan, search: &mut dyn Reducer) {
+    let min = if plan.environment == Environment::VirtualTime { 1 } else { MIN_RATE };
+    search.bisect(plan, min, plan.rate.into(), &|plan, rate| Plan { rate: rate as u32, ..plan.clone() });
 }
 
 /// The size of a plan in a few words.
@@ -286,8 +302,10 @@ pub(crate) fn size(plan: &Plan) -> String {
         counted(plan.schedule.entries.len(), "fault"),
         duration(plan.time_limit_ms * 1_000_000),
     ];
-    parts.extend(plan.max_keys.map(|max| counted(max.into(), "key")));
-    parts.extend((plan.rate > 0).then(|| format!("{} requests/s", plan.rate)));
+    if plan.script.is_none() {
+        parts.extend(plan.max_keys.map(|max| counted(max.into(), "key")));
+        parts.extend((plan.rate > 0).then(|| format!("{} requests/s", plan.rate)));
+    }
     parts.extend(plan.changed_settings().into_iter().map(|(name, value)| format!("{name}={value}")));
     parts.join(", ")
 }

@@ -35,7 +35,7 @@ struct Log {
 }
 
 /// The logs of all nodes, and their sizes over time.
-pub(super) struct Logs(Vec<Log>);
+pub(crate) struct Logs(Vec<Log>);
 
 /// Records the sizes of all logs until it is dropped.
 pub(super) struct LogWatch {
@@ -101,10 +101,15 @@ impl Logs {
         let faults = anomaly.faults.iter().flat_map(|fault| [Some(fault.from_ns), fault.to_ns]);
         let intervals: Vec<(Time, Time)> =
             operations.iter().map(during).chain(faults.flatten().map(|time| (time, time))).collect();
+        self.closest(&intervals, |node| nodes.contains(node))
+    }
+
+    /// The lines of the wanted nodes that are closest to any of these periods, in order of time.
+    pub(crate) fn closest(&self, intervals: &[(Time, Time)], is_wanted: impl Fn(&str) -> bool) -> Vec<LogLine> {
         let mut lines: Vec<(u64, LogLine)> = Vec::new();
-        for log in self.0.iter().filter(|log| nodes.contains(log.node.as_str())) {
+        for log in self.0.iter().filter(|log| is_wanted(&log.node)) {
             // A log that can't be read explains nothing.
-            lines.extend(log.around(&intervals).unwrap_or_default());
+            lines.extend(log.around(intervals).unwrap_or_default());
         }
         lines.sort_by_key(|(distance, _)| *distance);
         lines.truncate(LINES_MAX);

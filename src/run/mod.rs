@@ -180,6 +180,7 @@ pub(crate) struct CheckedRun {
     pub(crate) verdict: VerdictFile,
     /// Details of the environment, for the report.
     pub(crate) rows: Vec<(String, String)>,
+    pub(crate) logs: log_times::Logs,
 }
 
 impl CheckedRun {

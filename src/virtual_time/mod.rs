@@ -1,5 +1,10 @@
 //! A run of unmodified servers in virtual time.
 
+pub(crate) mod bisect;
+mod messages;
+pub(crate) mod shrink;
+pub(crate) mod variations;
+
 use std::path::PathBuf;
 
 use anyhow::{Result, bail};

@@ -335,7 +335,9 @@ impl ClientLoop {
             }
             self.client.pass().await;
             let call = match &mut self.calls {
-                Calls::Generated { role, .. } => workload.generate(|generator| generator.next_call(self.number, *role))?,
+                Calls::Generated { role, .. } => {
+                    workload.generate(|generator| generator.next_call(self.number, *role))?
+                }
                 Calls::Scripted(calls) => calls.pop_front().context("a script has no next call")?.1,
             };
             let outcome = workload.operation(&mut self.process, &mut self.client, &call, self.timeout, false).await?;

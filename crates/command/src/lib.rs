@@ -24,4 +24,4 @@ pub use environment::{clean_environment, named_variables, remove_own_secrets};
 pub use guard::Guard;
 pub use limited::{LimitError, with_limits};
 pub use run::{Finished, RunError, run, run_watched};
-pub use secrets::{OWN_SECRETS, Secrets, masked};
+pub use secrets::{OWN_SECRETS, Secrets, masked, masked_start};

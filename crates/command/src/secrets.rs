@@ -40,6 +40,12 @@ pub fn masked(text: &str) -> Cow<'_, str> {
     Secrets::of_process().mask(text)
 }
 
+/// Like [`masked`], for a text that was cut off, maybe in the middle of a secret.
+#[must_use]
+pub fn masked_start(text: &str) -> String {
+    Secrets::of_process().mask_start(text)
+}
+
 impl Secrets {
     /// The secrets in the environment of this process.
     #[must_use]
@@ -73,6 +79,13 @@ impl Secrets {
             true => text.replace(form, &"*".repeat(form.len())).into(),
             false => text,
         })
+    }
+
+    fn mask_start(&self, text: &str) -> String {
+        let text = self.mask(text);
+        let starts_secret = |at: &usize| self.forms.iter().any(|form| form.starts_with(&text[*at..]));
+        let cut = text.char_indices().map(|(at, _)| at).find(starts_secret).unwrap_or(text.len());
+        format!("{}{}", &text[..cut], "*".repeat(text.len() - cut))
     }
 
     /// Whether there are no secrets.
@@ -147,6 +160,7 @@ mod tests {
         ]);
         let masked = secrets.mask("hunter2 ghp_abc me:pass-1@db memory-only postgres 1000000");
         assert_eq!(masked, "******* ******* me:******@db memory-only postgres 1000000");
+        assert_eq!(secrets.mask_start("AUTH hunter2 ghp_a"), "AUTH ******* *****");
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Space-time diagrams of messages, after Lamport's *Time, Clocks, and the Ordering of Events* (1978).
 
 use rashomon_core::Time;
+use rashomon_history::{FaultPhase, History};
 use serde::{Deserialize, Serialize};
 
 use crate::verdict::OutcomeKind;
@@ -110,4 +111,21 @@ pub enum MarkKind {
     Commit,
     /// An invariant is violated.
     Violation,
+    /// Messages are left out from here on.
+    Omission,
+}
+
+/// The begins and ends of all faults.
+#[must_use]
+pub fn fault_marks(history: &History) -> Vec<Mark> {
+    let ends = history.nemesis().filter_map(|event| {
+        let label = match event.phase {
+            FaultPhase::Begin => format!("{}: {}", event.f, event.detail),
+            FaultPhase::End => format!("{} ends", event.f),
+            FaultPhase::Confirmed | FaultPhase::Failed => return None,
+        };
+        let (at, detail) = (event.time, event.detail.clone());
+        Some(Mark { lane: None, at, kind: MarkKind::Fault, label, detail })
+    });
+    ends.collect()
 }

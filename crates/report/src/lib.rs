@@ -36,6 +36,7 @@ pub use statistics::{Leadership, Statistics};
 pub use terminal::text::{clipped, printable, printable_lines, with_short_values};
 pub use terminal::{TerminalOptions, terminal_summary};
 pub use verdict::{
-    Anomaly, CheckerReport, Cycle, CycleEdge, Guard, KnownKind, LogLine, LostWrites, Missing, MissingStatus,
-    OperationRecord, OutcomeKind, RelatedFault, Remark, SCHEMA_VERSION, Verdict, VerdictFile, checked_guarantees,
+    Anomaly, Bisection, BranchPoint, CheckerReport, Cycle, CycleEdge, Guard, KnownKind, LogLine, LostWrites, Missing,
+    MissingStatus, OperationRecord, OutcomeKind, RelatedFault, Remark, SCHEMA_VERSION, Verdict, VerdictFile,
+    checked_guarantees,
 };

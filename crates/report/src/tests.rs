@@ -157,6 +157,7 @@ pub(crate) fn stale_read() -> (VerdictFile, History) {
         }],
         not_tested: Vec::new(),
         log_lines: vec![LogLine { node: "n2".into(), time_ns: Time(36 * MS), text: "lost the leader".into() }],
+        bisection: None,
         guards: vec![Guard { name: "enough operations succeeded".into(), held: true, detail: "3 of 1".into() }],
         statistics: Statistics::of(
             &history,

@@ -56,6 +56,7 @@ fn long_runs_have_small_reports() {
         anomalies: Vec::new(),
         not_tested: Vec::new(),
         log_lines: Vec::new(),
+        bisection: None,
         guards: Vec::new(),
         statistics: Statistics::of(&history, &[]),
     };

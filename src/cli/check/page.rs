@@ -33,6 +33,7 @@ pub(super) fn page(file: &str, history: &History, operations: &[Operation], chec
         anomalies,
         not_tested: Vec::new(),
         log_lines: Vec::new(),
+        bisection: None,
         guards: Vec::new(),
         statistics: Statistics::of_operations(history, operations, &[]),
     };

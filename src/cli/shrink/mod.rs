@@ -1,6 +1,7 @@
 //! `rashomon shrink`: finds the smallest plan that still fails in the same way.
 
 mod real;
+mod virtual_time;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -10,7 +11,7 @@ use anyhow::Context;
 use clap::Args;
 use indicatif::ProgressBar;
 use rashomon_plan::{Environment, parse_duration};
-use rashomon_report::{TerminalOptions, terminal_summary};
+use rashomon_report::{TerminalOptions, VerdictFile, terminal_summary};
 use rashomon_simulation::shrink::{ShrinkOptions, Shrunk, shrink};
 use rashomon_simulation::swarm::{all_cores, simulate_traced};
 
@@ -18,9 +19,11 @@ use crate::cli::Failure;
 use crate::cli::foreign_commands::confirm_plan;
 use crate::cli::output::{columns, has_colors};
 use crate::plan_file::PlanFile;
+use crate::process::ChildRuns;
 use crate::process::interrupt::on_interrupt;
-use crate::results::RunFolder;
+use crate::results::{RunFolder, no_links};
 use crate::run::check_and_save_simulated;
+pub(crate) use virtual_time::{BisectArgs, run_bisect};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -30,7 +33,7 @@ Examples:
 Operations, clients, faults, nodes and network delays that the violation does not need are removed, and times are shortened. The
 same check must still find the same kind of violation. A smaller run is a different run, so other seeds are tried, too.
 
-Runs of real servers are repeated, since a failure may come back only sometimes. A smaller run is accepted if it fails about as often as
+Runs of real servers in real time are repeated, since a failure may come back only sometimes. A smaller run is accepted if it fails about as often as
 the original one. If the system can run in the simulation, a simulated run that fails in the same way is searched for, too.";
 
 /// The default time limits.
@@ -42,13 +45,13 @@ const REAL_TIME: Duration = Duration::from_secs(600);
 pub(crate) struct ShrinkArgs {
     /// Folder of a run that failed, or its plan.json
     run: PathBuf,
-    /// Time limit [default: 60s; with real servers 10m]
+    /// Time limit [default: 10m; for servers without I/O in the simulation 60s]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     time_budget: Option<Duration>,
     /// Run the commands of plans and descriptions that are not built in without asking
     #[arg(long)]
     allow_commands: bool,
-    /// Number of threads (simulation only) [default: all cores]
+    /// Number of threads (only for runs with --simulate) [default: all cores]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     threads: Option<u16>,
 }
@@ -56,6 +59,9 @@ pub(crate) struct ShrinkArgs {
 /// Shrinks the run, and writes the result to a folder beside it.
 pub(crate) fn run(args: &ShrinkArgs) -> Result<ExitCode, Failure> {
     let file = PlanFile::read(&args.run).map_err(Failure::Input)?;
+    if file.plan.environment == Environment::VirtualTime {
+        return virtual_time::run_shrink(args, &file.plan);
+    }
     if file.plan.environment != Environment::Simulation {
         confirm_plan(&file.plan, args.allow_commands)?;
         return real::run(&args.run, &file, args.time_budget.unwrap_or(REAL_TIME));
@@ -80,16 +86,28 @@ fn write(run: &Path, shrunk: Shrunk) -> anyhow::Result<()> {
     plan.command = Some(format!("rashomon replay {folder_text}"));
     let run = simulate_traced(&plan).context("running the shrunk plan")?;
     let (verdict, folder) = check_and_save_simulated(&run, || Ok(folder))?;
-    let folder = folder?;
-    let report = folder.report().display().to_string();
-    let options = TerminalOptions {
-        color: has_colors(),
-        columns: columns(),
-        paths: &[("report", &report), ("folder", &folder_text)],
-    };
-    out!("{}", terminal_summary(&verdict, &options));
+    print_summary(&verdict, &folder?);
     outln!("\nshrunk      {finding} ({runs} runs)");
     outln!("  from      {from}");
     outln!("  to        {to}");
     Ok(())
+}
+
+fn print_summary(verdict: &VerdictFile, folder: &RunFolder) {
+    let (report, folder) = (folder.report().display().to_string(), folder.path().display().to_string());
+    let options =
+        TerminalOptions { color: has_colors(), columns: columns(), paths: &[("report", &report), ("folder", &folder)] };
+    out!("{}", terminal_summary(verdict, &options));
+}
+
+/// Does the work in a new folder `RUN-<suffix>`. The folder is removed if the work fails.
+fn in_folder_beside(
+    run: &Path,
+    suffix: &str,
+    work: impl FnOnce(&ChildRuns, &RunFolder) -> Result<(), Failure>,
+) -> Result<ExitCode, Failure> {
+    let children = ChildRuns::new().map_err(Failure::Internal)?;
+    let folder = RunFolder::create_next_to(run, suffix).map_err(Failure::Internal)?;
+    work(&children, &folder).inspect_err(|_| drop(no_links::remove_folder(folder.path())))?;
+    Ok(ExitCode::SUCCESS)
 }

@@ -9,6 +9,7 @@ use anyhow::{Context, Result, anyhow};
 use rashomon_plan::{Finding, Plan, quote};
 use rashomon_report::Verdict;
 
+use super::in_folder_beside;
 use crate::cli::Failure;
 use crate::cli::tries::{Tries, TryResults};
 use crate::plan_file::PlanFile;
@@ -39,19 +40,9 @@ pub(super) fn run(run: &Path, file: &PlanFile, budget: Duration) -> Result<ExitC
         return Err(Failure::Input(anyhow!("the run is {verdict}: there is nothing to shrink")));
     }
     let target = verdict.as_ref().and_then(Finding::first_of);
-    let children = ChildRuns::new().map_err(Failure::Internal)?;
-    let folder = RunFolder::create_next_to(run, "shrunk").map_err(Failure::Internal)?;
-    match find(file, target, budget, &children, &folder) {
-        Ok(shrunk) => {
-            print(&file.plan, &shrunk);
-            Ok(ExitCode::SUCCESS)
-        }
-        Err(failure) => {
-            // Nothing useful is in it.
-            let _ = fs::remove_dir_all(folder.path());
-            Err(failure)
-        }
-    }
+    in_folder_beside(run, "shrunk", |children, folder| {
+        find(file, target, budget, children, folder).map(|shrunk| print(&file.plan, &shrunk))
+    })
 }
 
 fn find(

@@ -41,6 +41,7 @@ impl RunVerdict {
             checkers: [checkers, idle_checks].concat(),
             anomalies,
             log_lines: Vec::new(),
+            bisection: None,
             guards,
             not_tested: not_tested(run),
             statistics,

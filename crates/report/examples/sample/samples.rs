@@ -177,6 +177,7 @@ fn verdict(statistics: &Statistics, witness: Vec<OperationRecord>) -> VerdictFil
         anomalies,
         not_tested: Vec::new(),
         log_lines: Vec::new(),
+        bisection: None,
         guards,
         statistics: statistics.clone(),
     }

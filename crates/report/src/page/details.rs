@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::Page;
 use crate::describe::{bytes, clip, count, counted};
 use crate::html::{command, verdict_class};
-use crate::verdict::{Guard, Verdict};
+use crate::verdict::{Guard, LogLine, Verdict};
 
 impl Page<'_> {
     /// A section that opens with a click. Its heading says the most important.
@@ -25,15 +25,21 @@ impl Page<'_> {
             @if !lines.is_empty() {
                 section id="logs" aria-labelledby="logs-title" {
                     h2 id="logs-title" { "Server logs at that time" }
-                    div.scroll tabindex="0" role="group" aria-label="Lines of the server logs" {
-                        table.logs {
-                            tbody {
-                                @for line in lines {
-                                    tr {
-                                        td.number { (self.time_link(line.time_ns)) } td.word { (clip(&line.node, 40)) }
-                                        td.text { code { (clip(&line.text, 400)) } }
-                                    }
-                                }
+                    (self.log_table(lines))
+                }
+            }
+        }
+    }
+
+    pub(super) fn log_table(&self, lines: &[LogLine]) -> Markup {
+        html! {
+            div.scroll tabindex="0" role="group" aria-label="Lines of the server logs" {
+                table.logs {
+                    tbody {
+                        @for line in lines {
+                            tr {
+                                td.number { (self.time_link(line.time_ns)) } td.word { (clip(&line.node, 40)) }
+                                td.text { code { (clip(&line.text, 400)) } }
                             }
                         }
                     }

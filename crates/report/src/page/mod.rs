@@ -1,6 +1,7 @@
 //! The HTML report of a run: one file that needs no others.
 
 mod anomalies;
+mod bisection;
 mod cycle;
 mod details;
 mod faults;
@@ -87,6 +88,7 @@ impl Page<'_> {
         html! {
             (self.header())
             main {
+                (self.bisection())
                 // The timeline shows a proof that consists of operations, but not a crash.
                 @if self.input.verdict.witness.is_empty() { (self.anomalies()) (self.timeline()) } @else { (self.timeline()) (self.anomalies()) }
                 (self.server_logs())

@@ -1,9 +1,9 @@
 //! Records the messages of a simulated run and the events of the servers, for the diagram in the report.
 
 use rashomon_core::{NodeId, Time};
-use rashomon_history::{FaultPhase, History, Outcome};
+use rashomon_history::{History, Outcome};
 use rashomon_report::OutcomeKind;
-use rashomon_report::lamport::{Lamport, Lane, Mark, MarkKind, Message as Arrow, Span, SpanKind};
+use rashomon_report::lamport::{Lamport, Lane, Mark, MarkKind, Message as Arrow, Span, SpanKind, fault_marks};
 use rashomon_server::{Server, Status};
 
 use crate::system::SimulatedSystem;
@@ -187,17 +187,4 @@ fn operation_spans(history: &History, lane_of: impl Fn(u64) -> usize) -> Vec<Spa
         }
     };
     history.operations().iter().map(span).collect()
-}
-
-fn fault_marks(history: &History) -> Vec<Mark> {
-    let ends = history.nemesis().filter_map(|event| {
-        let label = match event.phase {
-            FaultPhase::Begin => format!("{}: {}", event.f, event.detail),
-            FaultPhase::End => format!("{} ends", event.f),
-            FaultPhase::Confirmed | FaultPhase::Failed => return None,
-        };
-        let (at, detail) = (event.time, event.detail.clone());
-        Some(Mark { lane: None, at, kind: MarkKind::Fault, label, detail })
-    });
-    ends.collect()
 }

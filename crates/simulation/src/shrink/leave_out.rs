@@ -90,7 +90,7 @@ pub(super) fn keys(plan: &mut Plan, search: &Search<'_>) {
 }
 
 /// Removes steps of transactions.
-pub(super) fn steps(plan: &mut Plan, search: &Search<'_>) {
+pub fn steps(plan: &mut Plan, search: &Search<'_>) {
     let original = script(plan).operations;
     let steps_of = |(index, operation): (usize, &ScriptedOperation)| {
         (0..calls::steps(&operation.call)).map(move |step| (index, step))
@@ -107,7 +107,7 @@ pub(super) fn steps(plan: &mut Plan, search: &Search<'_>) {
 }
 
 /// Removes final reads.
-pub(super) fn final_reads(plan: &mut Plan, search: &Search<'_>) {
+pub fn final_reads(plan: &mut Plan, search: &Search<'_>) {
     let reads = script(plan).final_reads;
     part(plan, search, reads, |plan, reads| scripted(plan, |script| script.final_reads = reads));
 }
@@ -163,6 +163,17 @@ pub(super) fn clients(plan: &mut Plan, search: &Search<'_>) {
     });
 }
 
+/// Removes the clients without operations, all in one attempt.
+pub fn idle_clients(plan: &mut Plan, search: &Search<'_>) {
+    let Script { clients, operations, .. } = script(plan);
+    let busy = Vec::from_iter(operations.iter().map(|operation| operation.client).collect::<BTreeSet<u16>>());
+    if busy.len() < clients.len() {
+        let kept = busy.iter().map(|number| clients[usize::from(*number)]).collect();
+        let smaller = with_clients(plan, kept, |client| u16::try_from(busy.binary_search(&client).ok()?).ok());
+        *plan = search.any_seed(&smaller).unwrap_or_else(|| plan.clone());
+    }
+}
+
 /// Replaces two clients by one. With a shorter timeout it gets sooner to the operations of the other.
 pub(super) fn joined_clients(plan: &mut Plan, search: &Search<'_>) {
     loop {
@@ -192,7 +203,7 @@ pub(super) fn joined_clients(plan: &mut Plan, search: &Search<'_>) {
 }
 
 /// Removes faults.
-pub(super) fn faults(plan: &mut Plan, search: &Search<'_>) {
+pub fn faults(plan: &mut Plan, search: &Search<'_>) {
     let faults = plan.schedule.entries.clone();
     part(plan, search, faults, |plan, entries| Plan { schedule: Schedule { entries }, ..plan.clone() });
     let simulation = plan.simulation.clone().unwrap_or_default();
@@ -203,7 +214,7 @@ pub(super) fn faults(plan: &mut Plan, search: &Search<'_>) {
 }
 
 /// Removes operations.
-pub(super) fn operations(plan: &mut Plan, search: &Search<'_>) {
+pub fn operations(plan: &mut Plan, search: &Search<'_>) {
     let operations = script(plan).operations;
     part(plan, search, operations, |plan, operations| scripted(plan, |script| script.operations = operations));
 }

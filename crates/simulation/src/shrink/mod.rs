@@ -7,8 +7,9 @@
 
 mod calls;
 mod ddmin;
-mod leave_out;
+pub mod leave_out;
 mod record;
+mod runner;
 mod search;
 mod simplify;
 mod smaller_plan;
@@ -23,11 +24,13 @@ use anyhow::{Result, bail};
 use crate::swarm::simulate;
 use rashomon_plan::{Finding, Plan};
 use rashomon_report::describe::counted;
-use search::Search;
+use runner::SimulationRunner;
 
 pub use ddmin::{FirstFailing, ddmin};
-pub use record::script_of;
+pub use record::{script_of, script_with};
+pub use search::{Runner, Search};
 pub use smaller_plan::{moved, renumber_paused, until, without_node};
+pub use times::shorten_gaps;
 
 /// How often the number of seeds is increased while the run is not small.
 const MAX_EFFORT_INCREASES: u32 = 3;
@@ -115,20 +118,21 @@ pub fn shrink(plan: &Plan, options: &ShrinkOptions<'_>, mut progress: impl FnMut
         bail!("the check of the run was inconclusive, so there is nothing to shrink: {reason}");
     }
     let Some(finding) = verdict.finding() else { bail!("the run is valid: there is nothing to shrink") };
-    let mut search = Search::new(plan, finding.clone(), options.stop, deadline, options.threads);
+    let runner = SimulationRunner::new(plan, finding.clone(), options.stop, deadline);
+    let mut search = Search::new(&runner, options.threads);
     let recorded = record::script_of(&run)?;
     let from = Size::of(&recorded);
     let Some(mut plan) = search.any_seed(&recorded) else {
-        bail!("the failure did not happen again with the recorded operations and {} seeds", search.runs());
+        bail!("the failure did not happen again with the recorded operations and {} seeds", runner.runs());
     };
     let mut rounds_left = MAX_EFFORT_INCREASES;
     loop {
         let before = Size::of(&plan);
         for step in STEPS {
             step(&mut plan, &search);
-            progress(Size::of(&plan), search.runs());
+            progress(Size::of(&plan), runner.runs());
         }
-        if search.is_over() {
+        if runner.is_over() {
             break;
         }
         if Size::of(&plan) == before {
@@ -140,7 +144,7 @@ pub fn shrink(plan: &Plan, options: &ShrinkOptions<'_>, mut progress: impl FnMut
             rounds_left -= 1;
         }
     }
-    Ok(Shrunk { to: Size::of(&plan), plan, finding, from, runs: search.runs() })
+    Ok(Shrunk { to: Size::of(&plan), plan, finding, from, runs: runner.runs() })
 }
 
 /// Each step leaves a failing plan, which is rarely larger in any way.
@@ -163,7 +167,7 @@ const STEPS: [fn(&mut Plan, &Search<'_>); 19] = [
     leave_out::joined_clients,
     record::use_actual_start_times,
     leave_out::nodes,
-    times::gaps,
+    |plan, search| shorten_gaps(plan, search, times::SHORT_MS),
 ];
 
 #[cfg(test)]

@@ -62,7 +62,7 @@ pub fn without_node(plan: &Plan, gone: NodeId) -> Plan {
     let client_nodes = u16::try_from(plan.layout().client_nodes.len()).unwrap_or(plan.nodes);
     let rename = |assigned_node: u16| match assigned_node {
         assigned_node if assigned_node > gone.0 => assigned_node - 1,
-        assigned_node if assigned_node == gone.0 => 1 + assigned_node % (client_nodes - 1),
+        assigned_node if assigned_node == gone.0 => 1 + assigned_node % (client_nodes - 1).max(1),
         assigned_node => assigned_node,
     };
     let mut smaller = scripted(plan, |script| {

@@ -7,7 +7,7 @@ use crate::shrink::smaller_plan::moved;
 use rashomon_plan::Plan;
 
 /// Gaps below this length are not shortened.
-const SHORT_MS: u64 = 10;
+pub(super) const SHORT_MS: u64 = 10;
 
 /// Compresses the run to half of its time, to a quarter, and so on.
 pub(super) fn scale(plan: &mut Plan, search: &Search<'_>) {
@@ -28,12 +28,12 @@ fn event_times_ms(plan: &Plan) -> Vec<u64> {
     times.into_iter().collect()
 }
 
-/// Shortens each gap without events: first the whole gap, then half of it.
-pub(super) fn gaps(plan: &mut Plan, search: &Search<'_>) {
+/// Shortens each gap without events that is longer than `min_ms`: first the whole gap, then half of it.
+pub fn shorten_gaps(plan: &mut Plan, search: &Search<'_>, min_ms: u64) {
     loop {
         let times = event_times_ms(plan);
         let gaps: Vec<(u64, u64)> = times.windows(2).map(|pair| (pair[0], pair[1])).collect();
-        let long = gaps.into_iter().filter(|(from, to)| to - from > SHORT_MS);
+        let long = gaps.into_iter().filter(|(from, to)| to - from > min_ms);
         let shorter: Vec<(u64, u64)> =
             long.flat_map(|(from, to)| [(to, to - from - 1), (to, (to - from) / 2)]).collect();
         // Everything from `from` on happens earlier by this amount.

@@ -39,6 +39,7 @@ pub(super) fn mark_class(kind: MarkKind) -> &'static str {
         MarkKind::Start => "start",
         MarkKind::Commit => "commit",
         MarkKind::Violation => "violation",
+        MarkKind::Omission => "omission",
     }
 }
 
@@ -51,6 +52,7 @@ pub(super) fn symbol(kind: MarkKind, x: f64, y: f64) -> Markup {
         MarkKind::Crash => shape("M -5 -5 L 5 5 M 5 -5 L -5 5"),
         MarkKind::Start => shape("M -5 -4 L 5 -4 L 0 6 Z"),
         MarkKind::Commit => html! { circle cx=(px(x)) cy=(px(y)) r="3.5" {} },
+        MarkKind::Omission => html! {},
         MarkKind::Violation => shape("M -7 -7 H 7 V 7 H -7 Z"),
     }
 }
