@@ -130,3 +130,13 @@ fn readable(bytes: &[u8], is_cut: bool) -> String {
     chars.dedup_by(|next, last| next == last && !next.is_ascii_graphic());
     chars.into_iter().collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn untrusted_bytes_become_printable() {
+        assert_eq!(readable(b"*2\r\n$3\r\nGET\r\n\x1b[2J\x00\xff\xe2\x80\xaeend", false), "*2 $3 GET ·[2J·end");
+    }
+}

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::rashomon::{CommandOutput, Run, can_build_sandboxes, read_json, run_rashomon, violation};
+use crate::rashomon::{CommandOutput, Run, can_build_sandboxes, can_install, read_json, run_rashomon, violation};
 
 /// The first failing run of a swarm of short runs of Raft with this bug, and the folder of the shrunk run.
 fn shrunk(bug: &str) -> (Run, CommandOutput, PathBuf) {
@@ -161,4 +161,28 @@ fn the_settings_that_a_failure_needs_remain() {
     let (output, plan) = shrink_real_run(&run);
     assert_eq!(plan["settings"]["bug"], "stale-reads", "{}", output.stderr);
     assert!(!output.stdout.contains("simulated"), "{}", output.stdout);
+}
+
+#[test]
+fn a_write_that_redis_loses_in_virtual_time_shrinks_to_a_few_operations_and_is_bisected_to_the_kill() {
+    if !can_install("redis") {
+        return;
+    }
+    let run = Run::of(
+        "redis --simulate --set appendonly=no --workload set --nemesis kill --rate 20 --time-limit 4s --seed 1",
+    );
+    run.expect_verdict("invalid", 1);
+    let output = run_rashomon(&["shrink", run.folder().to_str().unwrap(), "--threads", "1"]);
+    output.expect_printed(0, &["It repeats exactly"]);
+    let folder = PathBuf::from(format!("{}-shrunk", run.folder().display()));
+    expect_small(&run, &output, &folder);
+    assert_eq!(length(&read_json(&folder.join("plan.json"))["schedule"]), 1, "{output}");
+
+    // The command fails if a branch has another past than the run.
+    run_rashomon(&["bisect", folder.to_str().unwrap(), "--tries", "2"]).expect_printed(0, &["bisected"]);
+    let folder = PathBuf::from(format!("{}-bisected", folder.display()));
+    let verdict = read_json(&folder.join("verdict.json"));
+    let last = verdict["bisection"]["points"].as_array().unwrap().last().unwrap();
+    assert_eq!((&last["failed"], &last["runs"]), (&json!(2), &json!(2)), "{verdict}");
+    assert!(fs::read_to_string(folder.join("report.html")).unwrap().contains("When did it go wrong?"));
 }
