@@ -49,7 +49,11 @@ pub(super) fn diagram(checked: &CheckedRun, messages: &[Message]) -> Option<Lamp
     if events.is_empty() {
         events.push(run.violated_at.unwrap_or(messages.last()?.sent_at));
     }
-    let shown = closest(&messages, &events);
+    let around = |event: &Time| {
+        let next = messages.partition_point(|message| message.sent_at < *event);
+        next.saturating_sub(MESSAGES_PER_EVENT / 4)..messages.len().min(next + MESSAGES_PER_EVENT * 3 / 4)
+    };
+    let shown = Vec::from_iter(events.iter().flat_map(around).collect::<BTreeSet<usize>>());
     let times = || shown.iter().map(|index| messages[*index].sent_at).chain(events.iter().copied());
     let window = times().min()?..=times().max()?;
 
@@ -89,15 +93,6 @@ fn operation_spans(anomaly: &Anomaly) -> Vec<Span> {
         detail: format!("process {}", operation.process.0),
     });
     spans.collect()
-}
-
-/// The indexes of the messages just before and after each event, in order.
-fn closest(messages: &[&Message], events: &[Time]) -> Vec<usize> {
-    let around = |event: &Time| {
-        let next = messages.partition_point(|message| message.sent_at < *event);
-        next.saturating_sub(MESSAGES_PER_EVENT / 4)..messages.len().min(next + MESSAGES_PER_EVENT * 3 / 4)
-    };
-    Vec::from_iter(events.iter().flat_map(around).collect::<BTreeSet<usize>>())
 }
 
 fn arrow(message: &Message, from: usize, to: usize) -> lamport::Message {

@@ -5,6 +5,7 @@ use rashomon_core::NodeId;
 use rashomon_history::Operation;
 
 use crate::shrink::search::Search;
+use crate::shrink::smaller_plan;
 use crate::swarm::simulate;
 use rashomon_plan::{FinalRead, FinishedRun, Plan, Script, ScriptedClient, ScriptedOperation};
 
@@ -13,48 +14,29 @@ use rashomon_plan::{FinalRead, FinishedRun, Plan, Script, ScriptedClient, Script
 /// # Errors
 /// An operation without a client, or too many clients for a script, which are bugs of Rashomon.
 pub fn script_of(run: &FinishedRun) -> Result<Plan> {
-    let final_reads = match &run.plan.script {
-        Some(script) => script.final_reads.clone(),
-        None => final_reads(&run.plan, run),
-    };
-    with_script(run, run.operations().iter().filter(|operation| !operation.is_final), final_reads)
+    let final_reads = run.plan.script.as_ref().map_or_else(|| final_reads(&run.plan, run), |it| it.final_reads.clone());
+    Ok(smaller_plan::scripted(&script_with(run, |_| true)?, |script| script.final_reads = final_reads))
 }
 
-/// The plan of a run of real servers with only some of its operations and final reads. The writes that tested the recovery are left out.
+/// The plan with some of the operations and final reads that took place. The writes that tested the recovery are left out.
 ///
 /// # Errors
 /// As for [`script_of`].
 pub fn script_with(run: &FinishedRun, is_kept: impl Fn(&Operation) -> bool) -> Result<Plan> {
-    let kept = || run.operations().iter().filter(|operation| is_kept(operation));
-    let mut final_reads = Vec::new();
-    for node in run.plan.layout().client_nodes {
-        let name = node.to_string();
-        for operation in kept().filter(|operation| operation.is_final && operation.node.as_deref() == Some(&name)) {
-            let read = FinalRead { node: node.0, call: operation.call.clone() };
-            if !final_reads.contains(&read) {
-                final_reads.push(read);
-            }
+    let plan = &run.plan;
+    let generated = || (0..plan.clients).map(|number| client(plan, number)).collect();
+    let clients = plan.script.as_ref().map_or_else(generated, |script| script.clients.clone());
+    let mut script = Script { clients, ..Script::default() };
+    for operation in run.operations().iter().filter(|operation| is_kept(operation)) {
+        let node =
+            NodeId::all(plan.nodes).find(|node| operation.is_final && operation.node == Some(node.to_string().into()));
+        match node.map(|node| FinalRead { node: node.0, call: operation.call.clone() }) {
+            Some(read) => script.final_reads.extend((!script.final_reads.contains(&read)).then_some(read)),
+            None => script.operations.push(scripted(operation, run)?),
         }
     }
-    let is_of_workload =
-        |operation: &&Operation| client_of(operation, run).is_some_and(|client| client < run.plan.clients);
-    with_script(run, kept().filter(is_of_workload), final_reads)
-}
-
-fn with_script<'a>(
-    run: &FinishedRun,
-    operations: impl Iterator<Item = &'a Operation>,
-    final_reads: Vec<FinalRead>,
-) -> Result<Plan> {
-    let plan = &run.plan;
-    let script = Script {
-        clients: match &plan.script {
-            Some(script) => script.clients.clone(),
-            None => (0..plan.clients).map(|number| client(plan, number)).collect(),
-        },
-        operations: operations.map(|operation| scripted(operation, run)).collect::<Result<_>>()?,
-        final_reads,
-    };
+    script.operations.retain(|operation| usize::from(operation.client) < script.clients.len());
+    script.final_reads.sort_by_key(|read| read.node);
     let clients = u16::try_from(script.clients.len()).context("counting the clients of a script")?;
     Ok(Plan { clients, script: Some(script), ..plan.clone() })
 }
@@ -80,12 +62,10 @@ fn client(plan: &Plan, number: u16) -> ScriptedClient {
     }
 }
 
-fn client_of(operation: &Operation, run: &FinishedRun) -> Option<u16> {
-    u16::try_from(*run.clients.get(usize::try_from(operation.process.0).ok()?)?).ok()
-}
-
 fn scripted(operation: &Operation, run: &FinishedRun) -> Result<ScriptedOperation> {
-    let client = client_of(operation, run).context("finding whose an operation is")?;
+    let index = usize::try_from(operation.process.0).ok();
+    let client = index.and_then(|index| run.clients.get(index)).copied();
+    let client = client.and_then(|client| u16::try_from(client).ok()).context("finding whose an operation is")?;
     let at_us = (operation.invoked.0 / 1000).saturating_sub(run.clients_started_at.as_micros());
     Ok(ScriptedOperation { client, at_us, call: operation.call.clone() })
 }
