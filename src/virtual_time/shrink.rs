@@ -63,7 +63,14 @@ pub(crate) fn shrink(original: CheckedRun, variations: &Variations<'_>) -> Plan 
                 plan = smaller;
             }
         }
-        SCRIPT_STEPS.iter().for_each(|step| step(&mut plan, &search));
+        let mut shown = before.clone();
+        for step in SCRIPT_STEPS {
+            if let Some(checked) = shrinker.failure(&plan).filter(|_| plan != shown) {
+                errln!("still fails with {}", describe(&checked.run));
+                shown = plan.clone();
+            }
+            step(&mut plan, &search);
+        }
         reduce_load(&mut plan, &mut search);
         let operations = shrinker.failure(&plan).map_or(0, |checked| checked.run.operations().len());
         if operations <= MAX_OPERATIONS && plan.schedule.entries.len() <= MAX_FAULTS {
@@ -138,7 +145,6 @@ impl Runner for Shrinker<'_> {
         let is_failure =
             |checked: &CheckedRun| !checked.run.is_interrupted && self.variations.target.is_in(&checked.verdict);
         let failure = run.map(|run| run.checked).filter(is_failure).map(Arc::new);
-        failure.iter().for_each(|checked| errln!("fails with {}", describe(&checked.run)));
         self.results().entry(key).or_insert(failure).is_some()
     }
 
