@@ -19,7 +19,7 @@ use crate::repeat::Rate;
 use crate::run::CheckedRun;
 
 /// The search ends when the rise is known this exactly. The times of log lines are not more exact.
-const RESOLUTION_US: u64 = 20_000;
+const RESOLUTION_US: u64 = 50_000;
 /// Branches last this much longer than the run needed for its violation. With much more time, any of them could fail anew.
 const MARGIN_MS: u64 = 1_000;
 /// A time after the end of every run.
