@@ -10,6 +10,7 @@
 pub(crate) mod bisect;
 mod controller;
 mod messages;
+pub(crate) mod replay;
 pub(crate) mod shrink;
 mod supervisor;
 pub(crate) mod variations;

@@ -57,6 +57,7 @@ fn long_runs_have_small_reports() {
         not_tested: Vec::new(),
         log_lines: Vec::new(),
         bisection: None,
+        replay: None,
         guards: Vec::new(),
         statistics: Statistics::of(&history, &[]),
     };

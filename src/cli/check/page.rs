@@ -34,6 +34,7 @@ pub(super) fn page(file: &str, history: &History, operations: &[Operation], chec
         not_tested: Vec::new(),
         log_lines: Vec::new(),
         bisection: None,
+        replay: None,
         guards: Vec::new(),
         statistics: Statistics::of_operations(history, operations, &[]),
     };

@@ -42,6 +42,7 @@ impl RunVerdict {
             anomalies,
             log_lines: Vec::new(),
             bisection: None,
+            replay: None,
             guards,
             not_tested: not_tested(run),
             statistics,
