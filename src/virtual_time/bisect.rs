@@ -11,7 +11,7 @@ use rashomon_nemesis::ScheduledFault;
 use rashomon_plan::{FaultSettings, Plan, TestOptions};
 use rashomon_report::statistics::{FaultInterval, fault_intervals};
 use rashomon_report::{Bisection, BranchPoint};
-use rashomon_simulation::swarm::on_threads;
+use rashomon_simulation::swarm::{on_threads, random_plan};
 
 use super::Branch;
 use super::variations::{Variations, last_event, plan_ms};
@@ -117,8 +117,8 @@ fn random_faults(plan: &Plan, seed: u64) -> Result<Vec<ScheduledFault>> {
         ..TestOptions::new(plan.system.clone())
     };
     // A shrunk plan may be too short for its options.
-    let fitting = TestOptions { time_limit_ms: Some(plan.time_limit_ms), ..options.clone() }.plan(seed);
-    Ok(fitting.or_else(|_| options.plan(seed))?.schedule.entries)
+    let fitting = random_plan(&TestOptions { time_limit_ms: Some(plan.time_limit_ms), ..options.clone() }, seed);
+    Ok(fitting.or_else(|_| random_plan(&options, seed))?.schedule.entries)
 }
 
 fn pooled(points: &[BranchPoint]) -> Rate {

@@ -57,8 +57,6 @@ pub(crate) struct VirtualRun {
     pub(crate) checked: CheckedRun,
     pub(crate) hash: RunHash,
     pub(crate) trace: Trace,
-    /// Only with [`RunOptions::keeps_details`].
-    pub(crate) messages: Vec<Message>,
     /// The programs that were executed.
     pub(crate) programs: Vec<PathBuf>,
     /// When the run ended.
@@ -109,7 +107,7 @@ pub(crate) fn simulate(
     let mut checked = observations.check(plan, folder, started_at)?;
     checked.run.lamport = messages::diagram(&checked, &messages);
     checked.rows.push(("virtual time".into(), ended_at.to_string()));
-    Ok(VirtualRun { checked, hash, trace, messages, programs, ended_at })
+    Ok(VirtualRun { checked, hash, trace, programs, ended_at })
 }
 
 /// Simulates the plan up to this time, lists its stopped processes, and keeps them until Ctrl-C. Returns `false` if the run ends earlier.

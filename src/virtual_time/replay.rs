@@ -65,12 +65,12 @@ impl VirtualRun {
         if children.is_stopped() {
             return second.remove();
         }
-        let VirtualRun { hash, trace, messages, .. } = again?;
+        let VirtualRun { hash, trace, checked, .. } = again?;
         self.checked.verdict.replay = Some(self.compare(&Fingerprint { hash: hash.to_string(), trace: Some(trace) }));
         if hash != self.hash {
             return second.forget_data();
         }
-        self.messages = messages;
+        self.checked.run.lamport = checked.run.lamport;
         no_links::remove_folder(&folder.nodes())?;
         fs::rename(second.nodes(), folder.nodes()).context("keeping the data of the servers")?;
         second.remove()

@@ -16,16 +16,14 @@ use crate::cli::Failure;
 use crate::cli::foreign_commands::confirm_plan;
 use crate::plan_file::PlanFile;
 use crate::results::{no_links, write_json};
-use crate::run::CheckedRun;
 use crate::virtual_time::bisect::bisect;
 use crate::virtual_time::shrink::{describe, shrink};
 use crate::virtual_time::variations::Variations;
-use crate::virtual_time::{RunOptions, simulate};
+use crate::virtual_time::{RunOptions, VirtualRun, simulate};
 
 const BISECT_HELP: &str = "\
 The run is repeated up to some time. It then continues with other latencies, thread schedules and faults. The report plots the share of
 these runs that fail in the same way, and shows the faults and the server logs at the time at which it rises.";
-const WITH_DETAILS: RunOptions = RunOptions { branch: None, keeps_details: true };
 
 #[derive(Args)]
 #[command(after_help = BISECT_HELP)]
@@ -46,9 +44,9 @@ pub(crate) fn run_bisect(args: &BisectArgs) -> Result<ExitCode, Failure> {
         )));
     }
     vary(&args.search, &plan, "bisected", |mut original, variations| {
-        let bisection = bisect(&original, variations, args.tries.into())?;
+        let bisection = bisect(&original.checked, variations, args.tries.into())?;
         print_result("bisected", &printable(&bisection.summary), variations);
-        original.verdict.bisection = Some(bisection);
+        original.checked.verdict.bisection = Some(bisection);
         original.save(variations.folder)?;
         outln!("report      {}", variations.folder.report().display());
         Ok(())
@@ -58,29 +56,25 @@ pub(crate) fn run_bisect(args: &BisectArgs) -> Result<ExitCode, Failure> {
 /// Shrinks the run, and writes the smallest one to a folder beside it.
 pub(super) fn run_shrink(args: &ShrinkArgs, plan: &Plan) -> Result<ExitCode, Failure> {
     vary(args, plan, "shrunk", |original, variations| {
-        let (Variations { children, target, folder, .. }, from) = (variations, describe(&original.run));
+        let (Variations { children, target, folder, .. }, from) = (variations, describe(&original.checked.run));
         no_links::remove_folder(&folder.nodes()).and(no_links::remove_file(&folder.history()))?;
         let command = Some(format!("rashomon replay {}", quote(&folder.path().to_string_lossy())));
-        let plan = Plan { command, ..shrink(original, variations) };
+        let plan = Plan { command, ..shrink(original.checked, variations) };
         write_json(&folder.plan(), &plan)?;
         if children.is_stopped() {
             outln!("stopped; the smallest run so far: {}", plan.command());
             return Ok(());
         }
-        let first = simulate(children, &plan, &WITH_DETAILS, folder).context("running the shrunk plan")?;
-        let second = variations.run(&plan, None).context("repeating the shrunk plan")?;
-        ensure!(target.is_in(&first.checked.verdict), "the shrunk plan did not fail again: it does not repeat exactly");
-        first.checked.save(folder)?;
-        print_summary(&first.checked.verdict, folder);
-        let repetition = match first.hash == second.hash {
-            true => format!("It repeats exactly: two runs had the hash {}.", first.hash),
-            false => format!(
-                "It does not repeat exactly. {}",
-                first.trace.first_difference(&second.trace).unwrap_or_default()
-            ),
-        };
-        let to = describe(&first.checked.run);
-        print_result("\nshrunk  ", &format!("from      {from}\n  to        {to}\n  {repetition}"), variations);
+        let run = simulate(children, &plan, &RunOptions::default(), folder).context("running the shrunk plan")?;
+        ensure!(target.is_in(&run.checked.verdict), "the shrunk plan did not fail again: it does not repeat exactly");
+        let mut run = run.repeat_if_invalid(children, &plan, folder);
+        run.save(folder)?;
+        print_summary(&run.checked.verdict, folder);
+        print_result(
+            "\nshrunk  ",
+            &format!("from      {from}\n  to        {}", describe(&run.checked.run)),
+            variations,
+        );
         Ok(())
     })
 }
@@ -90,15 +84,16 @@ fn vary(
     args: &ShrinkArgs,
     plan: &Plan,
     suffix: &str,
-    work: impl FnOnce(CheckedRun, &Variations<'_>) -> Result<()>,
+    work: impl FnOnce(VirtualRun, &Variations<'_>) -> Result<()>,
 ) -> Result<ExitCode, Failure> {
     confirm_plan(plan, args.allow_commands)?;
     plan.prepare().map_err(|error| Failure::Internal(system_error(&error)))?;
     in_folder_beside(&args.run, suffix, |children, folder| {
         let start = Instant::now();
-        let original = simulate(children, plan, &WITH_DETAILS, folder).map_err(Failure::Internal)?.checked;
-        let no_violation = || anyhow!("the run is {}: use a run that is invalid", original.verdict.verdict);
-        let target = Finding::first_of(&original.verdict).ok_or_else(no_violation).map_err(Failure::Input)?;
+        let details = RunOptions { keeps_details: true, ..RunOptions::default() };
+        let original = simulate(children, plan, &details, folder).map_err(Failure::Internal)?;
+        let no_violation = || anyhow!("the run is {}: use a run that is invalid", original.checked.verdict.verdict);
+        let target = Finding::first_of(&original.checked.verdict).ok_or_else(no_violation).map_err(Failure::Input)?;
         // The last variation and the result need time, too.
         let deadline = start + args.time_budget.unwrap_or(REAL_TIME).saturating_sub(2 * start.elapsed());
         let threads = args.threads.map_or_else(all_cores, usize::from);
