@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use rashomon_clients::{ClientPauses, RunClient};
-use rashomon_nemesis::Nemesis;
-use rashomon_plan::Plan;
+use rashomon_nemesis::{Nemesis, Schedule, ScheduledFault};
+use rashomon_plan::{Environment, Plan};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -18,6 +18,8 @@ use super::{POLL_INTERVAL, Run};
 const LONGEST_EXTENSION: Duration = Duration::from_secs(30);
 /// How soon a server that refuses a damaged file gets it back.
 const REPAIR_INTERVAL: Duration = Duration::from_millis(200);
+/// A time of a schedule after the end of every run.
+pub(crate) const NEVER_MS: u64 = 30 * 24 * 3_600_000;
 
 impl Run<'_> {
     /// Runs the clients while the nemesis follows its schedule. When this returns, all faults are healed, whatever the
@@ -29,11 +31,9 @@ impl Run<'_> {
         let injector = cluster.injector(plan, pauses.clone())?;
         let servers = plan.layout().servers;
         let (observed_plan, observed) = (Plan::clone(plan), Arc::clone(workload));
-        let nemesis = Nemesis::new(plan.schedule.clone(), servers, injector, workload.recorder()).with_observer(
-            Box::new(move |active, since| {
-                observed.traffic.effect(&observed_plan, active.fault.kind(), &active.targets, since)
-            }),
-        );
+        let nemesis = Nemesis::new(schedule(plan), servers, injector, workload.recorder()).with_observer(Box::new(
+            move |active, since| observed.traffic.effect(&observed_plan, active.fault.kind(), &active.targets, since),
+        ));
         let mut current = nemesis.current();
         let show = async {
             while current.changed().await.is_ok() {
@@ -94,6 +94,13 @@ impl Run<'_> {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
+}
+
+/// In virtual time, the nemesis always waits for one more fault. Otherwise a branch with further faults would have another past.
+fn schedule(plan: &Plan) -> Schedule {
+    let last = plan.schedule.entries.last().filter(|_| plan.environment == Environment::VirtualTime);
+    let never = last.map(|last| ScheduledFault::new(NEVER_MS, 0, last.fault.clone()));
+    Schedule { entries: plan.schedule.entries.iter().cloned().chain(never).collect() }
 }
 
 /// Lets every client that the user wrote make one call, which is not recorded. Programs take time to start. That time

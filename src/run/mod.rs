@@ -31,6 +31,7 @@ use rashomon_sandbox::Inside;
 use crate::environment::RunningCluster;
 use crate::process::interrupt::stop_on_interrupt;
 use crate::results::{RunFolder, write_json};
+pub(crate) use faults::NEVER_MS;
 pub(crate) use files::check_and_save_simulated;
 use invariants::Invariants;
 use log_times::LogWatch;

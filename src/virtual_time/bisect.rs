@@ -16,14 +16,12 @@ use rashomon_simulation::swarm::{on_threads, random_plan};
 use super::Branch;
 use super::variations::{Variations, last_event, plan_ms};
 use crate::repeat::Rate;
-use crate::run::CheckedRun;
+use crate::run::{CheckedRun, NEVER_MS};
 
 /// The search ends when the rise is known this exactly. The times of log lines are not more exact.
 const RESOLUTION_US: u64 = 50_000;
 /// Branches last this much longer than the run needed for its violation. With much more time, any of them could fail anew.
 const MARGIN_MS: u64 = 1_000;
-/// A time after the end of every run.
-const NEVER_MS: u64 = 24 * 3_600_000;
 
 /// Runs `tries` branches at the start and at the violation, and then between the two times with the clearest rise.
 pub(crate) fn bisect(original: &CheckedRun, variations: &Variations<'_>, tries: u64) -> Result<Bisection> {
@@ -43,8 +41,10 @@ pub(crate) fn bisect(original: &CheckedRun, variations: &Variations<'_>, tries: 
                 let branch =
                     Branch { at: time_ns, seed: Rng::stream(time_ns.0, &format!("branch {number}")).next_u64() };
                 let has_failed = run_branch(original, variations, branch, time_limit_ms);
-                if !variations.children.is_stopped() {
-                    failed.fetch_add(has_failed?.into(), Ordering::Relaxed);
+                if !variations.children.is_stopped()
+                    && let Some(has_failed) = has_failed?
+                {
+                    failed.fetch_add(has_failed.into(), Ordering::Relaxed);
                     runs.fetch_add(1, Ordering::Relaxed);
                 }
             }
@@ -52,32 +52,38 @@ pub(crate) fn bisect(original: &CheckedRun, variations: &Variations<'_>, tries: 
         })?;
         let point = BranchPoint { time_ns, failed: failed.into_inner(), runs: runs.into_inner() };
         if point.runs == 0 {
+            if !variations.is_over() {
+                errln!("no branch at {time_ns} had the same history up to that time, so the search ends here");
+            }
             break;
         }
         errln!("from {time_ns} on: {} of {} runs fail", point.failed, point.runs);
         points.insert(points.partition_point(|other| other.time_ns < time_ns), point);
     }
-    ensure!(points.len() >= 2, "the time was over before two points were measured: use a longer --time-budget");
+    ensure!(
+        points.len() >= 2,
+        "too few branches count: use a longer --time-budget, and check the run with `rashomon replay`"
+    );
     let rise = clearest_rise(&points).filter(|index| is_significant(points.split_at(*index)));
     let rise_ns = rise.map(|index| (points[index - 1].time_ns, points[index].time_ns));
     let log_lines = original.logs.closest(rise_ns.as_slice(), |_| true);
     Ok(Bisection { summary: summary(&points, rise, &run.history), points, rise_ns, log_lines })
 }
 
-/// Whether the branch fails like the original.
-fn run_branch(original: &CheckedRun, variations: &Variations<'_>, branch: Branch, time_limit_ms: u64) -> Result<bool> {
+/// Whether the branch fails like the original; `None` if its history differs before its time.
+fn run_branch(
+    original: &CheckedRun,
+    variations: &Variations<'_>,
+    branch: Branch,
+    time_limit_ms: u64,
+) -> Result<Option<bool>> {
     let plan = with_other_faults(original, branch, time_limit_ms)?;
     let checked = variations.run(&plan, Some(branch))?.checked;
     let past = |history: &History| {
         let events = history.events().iter().filter(|event| event.time() < branch.at).count();
         Vec::from_iter(history.to_jsonl().split(|byte| *byte == b'\n').take(events).map(<[u8]>::to_vec))
     };
-    ensure!(
-        past(&checked.run.history) == past(&original.run.history),
-        "a branch at {} has another history before that time: the run does not repeat exactly, as `rashomon replay` may show",
-        branch.at
-    );
-    Ok(variations.target.is_in(&checked.verdict))
+    Ok((past(&checked.run.history) == past(&original.run.history)).then(|| variations.target.is_in(&checked.verdict)))
 }
 
 /// The plan with other random faults in place of those that begin after the branch.
