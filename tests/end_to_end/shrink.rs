@@ -173,16 +173,16 @@ fn a_write_that_redis_loses_in_virtual_time_shrinks_to_a_few_operations_and_is_b
     );
     run.expect_verdict("invalid", 1);
     let output = run_rashomon(&["shrink", run.folder().to_str().unwrap(), "--threads", "1"]);
-    output.expect_printed(0, &["It repeats exactly"]);
+    output.expect_printed(0, &["exactly reproducible"]);
     let folder = PathBuf::from(format!("{}-shrunk", run.folder().display()));
     expect_small(&run, &output, &folder);
     assert_eq!(length(&read_json(&folder.join("plan.json"))["schedule"]), 1, "{output}");
 
-    // The command fails if a branch has another past than the run.
-    run_rashomon(&["bisect", folder.to_str().unwrap(), "--tries", "2"]).expect_printed(0, &["bisected"]);
+    // Only branches with the past of the run count.
+    run_rashomon(&["bisect", folder.to_str().unwrap(), "--tries", "4"]).expect_printed(0, &["kill #0 began"]);
     let folder = PathBuf::from(format!("{}-bisected", folder.display()));
     let verdict = read_json(&folder.join("verdict.json"));
     let last = verdict["bisection"]["points"].as_array().unwrap().last().unwrap();
-    assert_eq!((&last["failed"], &last["runs"]), (&json!(2), &json!(2)), "{verdict}");
+    assert_eq!((&last["failed"], &last["runs"]), (&json!(4), &json!(4)), "{verdict}");
     assert!(fs::read_to_string(folder.join("report.html")).unwrap().contains("When did it go wrong?"));
 }
