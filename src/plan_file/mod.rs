@@ -86,10 +86,15 @@ pub(crate) fn parse(text: &str) -> Result<Plan> {
     let system = systems::restore(value.get("system").unwrap_or(&Value::Null))?;
     let saved: SavedPlan = serde_json::from_value(value).context("it is incomplete")?;
     let plan = saved.with_system(system)?;
-    check_system(&plan)?;
-    check_numbers(&plan)?;
-    check_faults(&plan)?;
+    check(&plan)?;
     Ok(plan)
+}
+
+/// Fails if the parts of a plan do not fit together.
+pub(crate) fn check(plan: &Plan) -> Result<()> {
+    check_system(plan)?;
+    check_numbers(plan)?;
+    check_faults(plan)
 }
 
 fn check_version(plan: &Value) -> Result<()> {
@@ -158,7 +163,12 @@ fn check_numbers(plan: &Plan) -> Result<()> {
 
 /// Checks a script. It may have no clients: some failures need none.
 fn check_script(plan: &Plan, script: &Script) -> Result<()> {
-    ensure!(plan.environment == Environment::Simulation, "only simulated runs can follow a script");
+    let clients = script.clients.len();
+    ensure!(
+        plan.environment == Environment::Simulation || clients == usize::from(plan.clients) && clients <= 1000,
+        "it has {} clients, and its script has {clients}: they must be equal, and at most 1000",
+        plan.clients
+    );
     let client_nodes = plan.layout().client_nodes;
     let serves_clients = |number: u16| client_nodes.contains(&NodeId(number));
     let count = client_nodes.len();
@@ -170,7 +180,7 @@ fn check_script(plan: &Plan, script: &Script) -> Result<()> {
         );
     }
     for operation in &script.operations {
-        let (client, clients) = (operation.client, script.clients.len());
+        let client = operation.client;
         ensure!(
             usize::from(client) < clients,
             "an operation uses client {client}, but there are only {clients} clients"

@@ -18,6 +18,7 @@ use crate::results::RunFolder;
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Observations {
     pub(super) clients: Vec<u64>,
+    pub(super) clients_started_at: Time,
     pub(super) leaders: Vec<Leadership>,
     pub(super) server_checks: Vec<CheckResult>,
     pub(super) violated_at: Option<Time>,
@@ -44,6 +45,7 @@ pub(crate) struct CheckedRun {
     pub(crate) verdict: VerdictFile,
     /// Details of the environment, for the report.
     pub(crate) rows: Vec<(String, String)>,
+    pub(crate) logs: Logs,
 }
 
 impl Observations {
@@ -61,6 +63,7 @@ impl Observations {
         };
         let run = FinishedRun {
             clients: self.clients,
+            clients_started_at: self.clients_started_at,
             leaders: self.leaders,
             server_checks: self.server_checks,
             violated_at: self.violated_at,
@@ -81,7 +84,7 @@ impl Observations {
         self.logs.move_to(&folder.nodes());
         verdict.log_lines = verdict.anomalies.first().map_or_else(Vec::new, |first| self.logs.around(first));
         verdict.system_version = self.system_version.or(verdict.system_version);
-        Ok(CheckedRun { run, verdict, rows: self.rows })
+        Ok(CheckedRun { run, verdict, rows: self.rows, logs: self.logs })
     }
 }
 

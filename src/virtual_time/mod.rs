@@ -7,9 +7,13 @@
 //!             └─ n1, n2, ...
 //! ```
 
+pub(crate) mod bisect;
 mod controller;
+mod messages;
 pub(crate) mod replay;
+pub(crate) mod shrink;
 mod supervisor;
+pub(crate) mod variations;
 
 use std::fs;
 use std::path::PathBuf;
@@ -53,8 +57,6 @@ pub(crate) struct VirtualRun {
     pub(crate) checked: CheckedRun,
     pub(crate) hash: RunHash,
     pub(crate) trace: Trace,
-    /// Only with [`RunOptions::keeps_details`].
-    pub(crate) messages: Vec<Message>,
     /// The programs that were executed.
     pub(crate) programs: Vec<PathBuf>,
     /// When the run ended.
@@ -103,13 +105,14 @@ pub(crate) fn simulate(
         .and_then(|_| fs::read(folder.history()));
     let hash = hash.with(&history.context("reading back what was recorded")?);
     let mut checked = observations.check(plan, folder, started_at)?;
+    checked.run.lamport = messages::diagram(&checked, &messages);
     checked.rows.push(("virtual time".into(), ended_at.to_string()));
     let moved = supervisor::moved_folders();
     let outside = |path: PathBuf| {
         moved.iter().find_map(|(real, seen)| Some(real.join(path.strip_prefix(seen).ok()?))).unwrap_or(path)
     };
     let programs = programs.into_iter().map(outside).collect();
-    Ok(VirtualRun { checked, hash, trace, messages, programs, ended_at })
+    Ok(VirtualRun { checked, hash, trace, programs, ended_at })
 }
 
 /// Simulates the plan up to this time, lists its stopped processes, and keeps them until Ctrl-C. Returns `false` if the run ends earlier.

@@ -5,6 +5,7 @@ use rashomon_core::NodeId;
 use rashomon_history::Operation;
 
 use crate::shrink::search::Search;
+use crate::shrink::smaller_plan;
 use crate::swarm::simulate;
 use rashomon_plan::{FinalRead, FinishedRun, Plan, Script, ScriptedClient, ScriptedOperation};
 
@@ -13,19 +14,29 @@ use rashomon_plan::{FinalRead, FinishedRun, Plan, Script, ScriptedClient, Script
 /// # Errors
 /// An operation without a client, or too many clients for a script, which are bugs of Rashomon.
 pub fn script_of(run: &FinishedRun) -> Result<Plan> {
-    let (plan, operations) = (&run.plan, run.operations());
-    let non_final = operations.iter().filter(|operation| !operation.is_final);
-    let script = Script {
-        clients: match &plan.script {
-            Some(script) => script.clients.clone(),
-            None => (0..plan.clients).map(|number| client(plan, number)).collect(),
-        },
-        operations: non_final.map(|operation| scripted(operation, run)).collect::<Result<_>>()?,
-        final_reads: match &plan.script {
-            Some(script) => script.final_reads.clone(),
-            None => final_reads(plan, run),
-        },
-    };
+    let final_reads = run.plan.script.as_ref().map_or_else(|| final_reads(&run.plan, run), |it| it.final_reads.clone());
+    Ok(smaller_plan::scripted(&script_with(run, |_| true)?, |script| script.final_reads = final_reads))
+}
+
+/// The plan with some of the operations and final reads that took place. The writes that tested the recovery are left out.
+///
+/// # Errors
+/// As for [`script_of`].
+pub fn script_with(run: &FinishedRun, is_kept: impl Fn(&Operation) -> bool) -> Result<Plan> {
+    let plan = &run.plan;
+    let generated = || (0..plan.clients).map(|number| client(plan, number)).collect();
+    let clients = plan.script.as_ref().map_or_else(generated, |script| script.clients.clone());
+    let mut script = Script { clients, ..Script::default() };
+    for operation in run.operations().iter().filter(|operation| is_kept(operation)) {
+        let node =
+            NodeId::all(plan.nodes).find(|node| operation.is_final && operation.node == Some(node.to_string().into()));
+        match node.map(|node| FinalRead { node: node.0, call: operation.call.clone() }) {
+            Some(read) => script.final_reads.extend((!script.final_reads.contains(&read)).then_some(read)),
+            None => script.operations.push(scripted(operation, run)?),
+        }
+    }
+    script.operations.retain(|operation| usize::from(operation.client) < script.clients.len());
+    script.final_reads.sort_by_key(|read| read.node);
     let clients = u16::try_from(script.clients.len()).context("counting the clients of a script")?;
     Ok(Plan { clients, script: Some(script), ..plan.clone() })
 }
