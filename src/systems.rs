@@ -29,7 +29,7 @@ const FOLDERS: &[BuiltInFolder] = include!(concat!(env!("OUT_DIR"), "/folders.rs
 /// All built-in systems, our own first.
 pub(crate) fn built_in() -> Vec<SystemRef> {
     let described = CATALOG.built_in().into_iter().map(SystemRef::new);
-    own().into_iter().chain(described).collect()
+    own().into_iter().chain(described).chain([rashomon_maelstrom::system()]).collect()
 }
 
 /// The system with this name, or the one that a TOML file describes.
@@ -61,7 +61,7 @@ pub fn find(argument: &str) -> Result<SystemRef> {
 pub(crate) fn restore(saved: &Value) -> Result<SystemRef> {
     match saved {
         Value::String(name) => {
-            let known = own().into_iter().find(|system| system.name() == name);
+            let known = own().into_iter().chain([rashomon_maelstrom::system()]).find(|system| system.name() == name);
             known.ok_or_else(|| anyhow!("unknown system {name:?}"))
         }
         described => Ok(SystemRef::new(CATALOG.restore(described)?)),

@@ -12,6 +12,7 @@ mod foreign_commands;
 mod init;
 mod install;
 mod list;
+mod maelstrom;
 mod many;
 pub(crate) mod named;
 mod node;
@@ -56,6 +57,8 @@ enum Command {
     Test(Box<test::TestArgs>),
     /// Create a small server, a client and their description, as a start for testing your own
     Init(init::InitArgs),
+    /// Test a program that speaks the protocol of Maelstrom, with Maelstrom's options
+    Maelstrom(Box<maelstrom::MaelstromArgs>),
     /// Check recorded histories
     Check(check::CheckArgs),
     /// Repeat a run from its plan
@@ -105,6 +108,7 @@ pub fn main() -> ExitCode {
     let result = match cli.command {
         Command::Test(args) => test::run(&args),
         Command::Init(args) => init::run(&args),
+        Command::Maelstrom(args) => maelstrom::run(*args),
         Command::Replay(args) => replay::run(&args),
         Command::Check(args) => check::run(&args),
         Command::Compare(args) => compare::run(&args),

@@ -31,6 +31,12 @@ enum NodeSystem {
         /// A JSON file: a list of processes
         file: PathBuf,
     },
+    /// One node of `rashomon maelstrom` (used by the sandbox)
+    #[command(hide = true)]
+    Maelstrom {
+        /// The node, as JSON
+        config: String,
+    },
     /// Run a program in the container of a node (used by the sandbox)
     #[command(hide = true)]
     Container {
@@ -54,6 +60,10 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode, Failure> {
             Err(error @ NodeError::Settings(_)) => Err(Failure::Input(error.into())),
             Err(error) => Err(Failure::Internal(error.into())),
         },
+        NodeSystem::Maelstrom { config } => {
+            rashomon_maelstrom::run_node(&config).map_err(|error| Failure::Internal(anyhow!("{error}")))?;
+            Ok(ExitCode::SUCCESS)
+        }
         NodeSystem::Container { file, command } => {
             let error = exec_in_container(&file, &command);
             let is_lasting = matches!(error, rashomon_sandbox::SandboxError::NotRunnable { .. });

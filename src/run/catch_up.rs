@@ -20,6 +20,10 @@ impl Run<'_> {
     /// nothing changes any more.
     pub(super) async fn let_replicas_catch_up(&self) -> Result<()> {
         let plan = self.plan;
+        if let Some(time) = plan.system.abilities().final_reads.settle_time(plan) {
+            sleep(time).await;
+            return Ok(());
+        }
         // The reads of our own systems are never stale.
         if plan.system.simulator().is_some() || !plan.workload.may_read_from_replicas() {
             return Ok(());

@@ -1,5 +1,6 @@
 //! The interface of a workload.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 use std::sync::LazyLock;
@@ -93,6 +94,9 @@ pub trait Generator: Send {
 
     /// The calls for each node after all faults have ended.
     fn final_reads(&self) -> Vec<Call>;
+
+    /// Learns the settings of the system, which may have options for its own workloads. Called before all other methods.
+    fn configure(&mut self, _settings: &BTreeMap<String, String>) {}
 
     /// Uses at most this many keys at a time, if the workload allows it. Must be called before the first call.
     fn limit_keys(&mut self, _max: usize) {}

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use rashomon_core::NodeId;
 use rashomon_history::{Call, Returned};
@@ -158,6 +159,11 @@ pub trait FinalReads {
 
     /// How to find work that final reads must wait for, such as undecided transactions.
     fn unfinished_work(&self) -> Option<UnfinishedWork> {
+        None
+    }
+
+    /// A fixed time for which replicas may catch up before the final reads. By default they are read until they agree.
+    fn settle_time(&self, _plan: &Plan) -> Option<Duration> {
         None
     }
 

@@ -177,6 +177,7 @@ impl Plan {
     #[must_use]
     pub fn generator(&self) -> Box<dyn Generator> {
         let mut generator = self.workload.generator(self.seed);
+        generator.configure(self.settings.as_map());
         if let Some(max) = self.max_keys {
             generator.limit_keys(max.into());
         }

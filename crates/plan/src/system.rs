@@ -79,6 +79,8 @@ pub struct SystemInfo<'a> {
     pub may_hide_responder: bool,
     /// Whether clients can log in and use TLS on hosts of the user: [`ClientConfig::access`]. False by default.
     pub supports_access: bool,
+    /// Whether nodes are expected to talk to each other, so that partitions that drop nothing make a run `unknown`. True by default.
+    pub nodes_need_peers: bool,
 }
 
 impl Default for SystemInfo<'_> {
@@ -93,6 +95,7 @@ impl Default for SystemInfo<'_> {
             client_source: ClientSource::Any,
             may_hide_responder: true,
             supports_access: false,
+            nodes_need_peers: true,
         }
     }
 }

@@ -52,7 +52,7 @@ pub(crate) struct TestArgs {
     #[arg(long)]
     simulate: bool,
     /// Number of servers, 1 to 9 [default: depends on the system]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=9))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=100))]
     nodes: Option<u16>,
     /// Number of concurrent clients, 1 to 1000 [default: 10; with locks 4]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1000))]
@@ -155,6 +155,13 @@ pub(crate) fn run(args: &TestArgs) -> Result<ExitCode, Failure> {
         }
         _ => run_plan(&plan_for_seed(&options, seed).map_err(input_error)?, &output),
     }
+}
+
+/// Runs `rashomon test` with these arguments.
+pub(super) fn run_with(arguments: &[String], output: OutputArgs) -> Result<ExitCode, Failure> {
+    let matches = command().no_binary_name(true).try_get_matches_from(arguments);
+    let args = matches.and_then(|matches| TestArgs::from_arg_matches(&matches));
+    run(&TestArgs { output, ..args.map_err(|error| Failure::Input(error.into()))? })
 }
 
 /// Runs the plan that the parent process has handed over.

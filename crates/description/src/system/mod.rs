@@ -216,6 +216,7 @@ impl System for DescribedSystem {
                 (true, (false, false)) => &["cas", "keep-alive", "subscribe"],
             },
             client_source: if *protocol == Protocol::Process { ClientSource::Namespace } else { ClientSource::Address },
+            nodes_need_peers: true,
             may_hide_responder: *protocol != Protocol::Http,
             supports_access: !has_custom_clients,
         }

@@ -38,6 +38,10 @@ impl TestOptions {
         let name = self.system.name();
         self.settings.check(name, &self.system.settings())?;
         let workload = self.workload()?.unwrap_or(self.system.workloads()[0]);
+        let max = self.system.sizes(workload, &self.settings).max_nodes.max(9);
+        if let Some(nodes) = self.nodes.filter(|nodes| *nodes > max) {
+            return impossible(format!("--nodes is {nodes}: use 1 to {max}"));
+        }
         self.check_times(workload)?;
         self.check_environment()?;
         self.check_programs()?;

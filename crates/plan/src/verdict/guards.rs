@@ -105,7 +105,7 @@ fn took_effect(plan: &Plan, kind: FaultKind, faults: &[FaultInterval]) -> Option
             guard(&name, false, format!("{counts}; {}: {}", of_kind[0].name(), of_kind[0].end_detail))
         }
         // Nodes need not talk to each other. The verdict lists partitions as not tested.
-        None if faults.iter().any(FaultInterval::took_effect) => return None,
+        None if faults.iter().any(FaultInterval::took_effect) || !plan.system.info().nodes_need_peers => return None,
         None => guard(
             &name,
             false,

@@ -1,0 +1,194 @@
+//! `rashomon maelstrom`: the options of Maelstrom, translated to those of `rashomon test maelstrom`.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::{Context, Result, bail, ensure};
+use clap::Args;
+use rashomon_checker::transactions::Consistency;
+use rashomon_core::NodeId;
+use rashomon_report::printable;
+
+use super::output::OutputArgs;
+use super::{Failure, test};
+
+const EXAMPLES: &str = "\
+Examples:
+  rashomon maelstrom -w echo --bin ./node --node-count 1 --time-limit 10
+  rashomon maelstrom test -w broadcast --bin ./node --node-count 5 --rate 10 --nemesis partition
+  rashomon maelstrom -w lin-kv --bin ./raft --concurrency 2n --rate 30 --nemesis partition --test-count 100
+
+The nodes run in virtual time: the same seed gives the same run. `rashomon replay` and `rashomon shrink` work as for other runs.";
+
+const DEFAULT_NODES: u16 = 5;
+const TRANSACTIONS: &[&str] = &["txn-list-append", "txn-rw-register"];
+const WITH_KEYS: &[&str] = &["txn-list-append", "txn-rw-register", "kafka"];
+
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct MaelstromArgs {
+    /// Arguments of the program. The word `test` may come first, as in Maelstrom
+    #[arg(value_name = "ARGUMENT")]
+    words: Vec<String>,
+    /// Program that runs one node
+    #[arg(long, value_name = "FILE")]
+    bin: PathBuf,
+    /// What the clients do: echo, unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv, kafka, txn-list-append or txn-rw-register
+    #[arg(long, short, value_name = "NAME", default_value = "lin-kv")]
+    workload: String,
+    /// Number of nodes, 1 to 100, named from n0 [default: five, named from n1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=100))]
+    node_count: Option<u16>,
+    /// Number of clients; 2n means two for each node
+    #[arg(long, value_name = "N", default_value = "1n")]
+    concurrency: String,
+    /// Total request rate in operations per second
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
+    rate: u32,
+    /// How long to send requests and inject faults
+    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..))]
+    time_limit: u32,
+    /// Faults to inject, separated by commas: partition, kill, pause, clock
+    #[arg(long, value_name = "FAULTS", default_value = "none")]
+    nemesis: String,
+    /// Duration of each fault, and of the time before it; less if the run is too short [default: 10]
+    #[arg(long, value_name = "SECONDS", requires = "nemesis")]
+    nemesis_interval: Option<f64>,
+    /// Mean latency of messages between servers [default: 0]
+    #[arg(long, value_name = "MILLISECONDS")]
+    latency: Option<u32>,
+    /// Distribution of the latency: constant, uniform or exponential [default: constant]
+    #[arg(long, value_name = "NAME")]
+    latency_dist: Option<String>,
+    /// Neighbors of each node in broadcast: grid, line, total, tree2, tree3 or tree4 [default: grid]
+    #[arg(long, value_name = "NAME")]
+    topology: Option<String>,
+    /// Share of the requests that must succeed: 0 to 1, or total [default: not checked]
+    #[arg(long, value_name = "SHARE", value_parser = parse_availability)]
+    availability: Option<String>,
+    /// Levels that transactions must have, separated by commas [default: strict-serializable]
+    #[arg(long, value_name = "LEVELS", value_delimiter = ',')]
+    consistency_models: Vec<Consistency>,
+    /// Number of keys in use at a time, in transactions and kafka [default: 10]
+    #[arg(long, value_name = "N")]
+    key_count: Option<u16>,
+    /// Maximum number of steps of a transaction [default: 4]
+    #[arg(long, value_name = "N")]
+    max_txn_length: Option<u16>,
+    /// Number of writes after which a key is replaced, in transactions and kafka [default: 16]
+    #[arg(long, value_name = "N")]
+    max_writes_per_key: Option<u16>,
+    /// Write each message that a node sends to its log
+    #[arg(long)]
+    log_net_send: bool,
+    /// Write each message that a node receives to its log
+    #[arg(long)]
+    log_net_recv: bool,
+    /// Print the logs of the nodes after the run
+    #[arg(long, conflicts_with = "test_count")]
+    log_stderr: bool,
+    /// Number of runs, with consecutive seeds
+    #[arg(long, visible_alias = "count", value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
+    test_count: u64,
+    /// Random seed [default: random]
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
+    /// Run in real time, as Maelstrom does
+    #[arg(long)]
+    real_time: bool,
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+fn parse_availability(text: &str) -> Result<String, &'static str> {
+    let is_valid = text == "total" || text.parse().is_ok_and(|share: f64| (0.0..=1.0).contains(&share));
+    is_valid.then(|| text.into()).ok_or("use total, or a number from 0 to 1")
+}
+
+pub(crate) fn run(args: MaelstromArgs) -> Result<ExitCode, Failure> {
+    let arguments = args.test_arguments().map_err(Failure::Input)?;
+    let (nodes, process) = (args.output.out.join("latest/nodes"), std::process::id());
+    let code = test::run_with(&arguments, args.output)?;
+    // A run in real time returns in two processes.
+    if args.log_stderr && std::process::id() == process {
+        for node in NodeId::all(args.node_count.unwrap_or(DEFAULT_NODES)) {
+            let path = nodes.join(node.to_string()).join("node.log");
+            let log = std::fs::read(&path)
+                .with_context(|| format!("reading {}", path.display()))
+                .map_err(Failure::Internal)?;
+            String::from_utf8_lossy(&log).lines().for_each(|line| errln!("{node}: {}", printable(line)));
+        }
+    }
+    Ok(code)
+}
+
+impl MaelstromArgs {
+    fn test_arguments(&self) -> Result<Vec<String>> {
+        let program = std::path::absolute(&self.bin).ok().filter(|path| path.is_file());
+        let program = program.with_context(|| format!("--bin: there is no file {}", self.bin.display()))?;
+        let nodes = self.node_count.unwrap_or(DEFAULT_NODES);
+        let mut arguments = vec![
+            "maelstrom".to_owned(),
+            format!("--binary=node={}", program.display()),
+            format!("--workload={}", self.workload),
+            format!("--nodes={nodes}"),
+            format!("--clients={}", self.clients(nodes)?),
+            format!("--rate={}", self.rate),
+            format!("--time-limit={}s", self.time_limit),
+            format!("--nemesis={}", self.nemesis),
+            format!("--count={}", self.test_count),
+        ];
+        arguments.extend((!self.real_time).then(|| "--simulate".into()));
+        arguments.extend(self.seed.map(|seed| format!("--seed={seed}")));
+        arguments.extend(self.consistency()?.map(|level| format!("--consistency={}", level.name())));
+        for (name, value, workloads) in self.settings()? {
+            let Some(value) = value else { continue };
+            let is_used = workloads.is_empty() || workloads.contains(&self.workload.as_str());
+            ensure!(is_used, "--{} only works with the workload {}", name.replace('_', "-"), workloads.join(" or "));
+            arguments.push(format!("--set={name}={value}"));
+        }
+        Ok(arguments)
+    }
+
+    /// The name and the value of each setting, and the workloads that use it if not all do.
+    fn settings(&self) -> Result<[(&str, Option<String>, &[&str]); 12]> {
+        let words = self.words.strip_prefix(&["test".to_owned()]).unwrap_or(&self.words);
+        let text = |number: Option<u16>| number.map(|number| number.to_string());
+        Ok([
+            ("args", Some(serde_json::to_string(words)?), &[]),
+            ("first_node", self.node_count.map(|_| "n0".into()), &[]),
+            ("availability", self.availability.clone(), &[]),
+            ("latency", self.latency.map(|ms| ms.to_string()), &[]),
+            ("latency_dist", self.latency_dist.clone(), &[]),
+            ("topology", self.topology.clone(), &["broadcast"]),
+            ("nemesis_interval", self.nemesis_interval.map(|seconds| format!("{:.0}ms", seconds * 1000.0)), &[]),
+            ("key_count", text(self.key_count), WITH_KEYS),
+            ("max_txn_length", text(self.max_txn_length), TRANSACTIONS),
+            ("max_writes_per_key", text(self.max_writes_per_key), WITH_KEYS),
+            ("log_net_send", Some(self.log_net_send.to_string()), &[]),
+            ("log_net_recv", Some(self.log_net_recv.to_string()), &[]),
+        ])
+    }
+
+    fn clients(&self, nodes: u16) -> Result<u16> {
+        let text = &self.concurrency;
+        let (number, factor) = text.strip_suffix('n').map_or((text.as_str(), 1), |number| (number, nodes));
+        let clients = number.parse::<u16>().ok().and_then(|number| number.checked_mul(factor));
+        let clients = clients.filter(|clients| (1..=1000).contains(clients));
+        clients.with_context(|| format!("--concurrency can't be {text:?}: use 1 to 1000 clients, such as 10 or 2n"))
+    }
+
+    /// The level that implies all others.
+    fn consistency(&self) -> Result<Option<Consistency>> {
+        let levels = &self.consistency_models;
+        match levels.iter().find(|level| levels.iter().all(|other| level.implies(*other))) {
+            None if !levels.is_empty() => {
+                bail!("--consistency-models: no level implies all others; test one at a time")
+            }
+            Some(_) if !TRANSACTIONS.contains(&self.workload.as_str()) => {
+                bail!("--consistency-models only works with the workload {}", TRANSACTIONS.join(" or "))
+            }
+            strongest => Ok(strongest.copied()),
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! Starts the program of a node, and connects its standard input and output to the network.
+
+use std::collections::VecDeque;
+use std::io::{self, ErrorKind, Read, Write};
+use std::os::fd::AsFd;
+use std::path::PathBuf;
+use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
+
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::poll::PollFlags;
+use rashomon_history::shortened;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+
+use crate::network::{Network, NetworkConfig};
+use crate::services;
+use crate::wire::Message;
+
+/// The sender of `init` and `topology`. The other clients have higher numbers.
+const SETUP_CLIENT: &str = "c0";
+const MAX_LINE_BYTES: usize = 64 << 20;
+const MAX_QUOTED_CHARS: usize = 120;
+
+/// The argument of `rashomon node maelstrom`, as JSON.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct NodeConfig {
+    pub(crate) network: NetworkConfig,
+    /// `None` on the node of the services.
+    pub(crate) program: Option<Program>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Program {
+    pub(crate) path: PathBuf,
+    pub(crate) args: Vec<String>,
+    /// The name of the node in messages.
+    pub(crate) name: String,
+    /// The requests that it must answer, one after the other, before it gets those of clients.
+    pub(crate) setup: VecDeque<Json>,
+}
+
+/// Why a node has ended. The first line of each text is short, because a verdict quotes the end of the log.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the texts explain the variants")]
+pub enum BridgeError {
+    #[error("reading the config of the node: {0}")]
+    Config(serde_json::Error),
+    #[error("starting {0}: {1}\nA script needs a first line such as `#!/usr/bin/env python3`, and its interpreter.")]
+    Start(PathBuf, io::Error),
+    #[error(
+        "the program printed a line that is not a message: {line}\nThe problem: {problem}. Print logs to standard error."
+    )]
+    BadLine { line: String, problem: String },
+    #[error("the program sent a message to {0:?}, which is not a node, a client or a service")]
+    UnknownDestination(String),
+    #[error("the program answered `{request}` with {response}\nIt must send `{request}_ok`.")]
+    Setup { request: String, response: String },
+    #[error("the program ended ({0}). It must run until it is killed.")]
+    Ended(ExitStatus),
+    #[error("passing on messages: {0}")]
+    Io(#[from] io::Error),
+}
+
+/// Runs one node until it is killed.
+///
+/// # Errors
+/// The program has ended, or has violated the protocol.
+pub fn run_node(config: &str) -> Result<(), BridgeError> {
+    let NodeConfig { network, program } = serde_json::from_str(config).map_err(BridgeError::Config)?;
+    let seed = network.seed;
+    let network = Network::open(network)?;
+    let Some(program) = program else { return Ok(services::serve(network, seed)?) };
+    let mut bridge = Bridge::start(network, program)?;
+    loop {
+        bridge.step()?;
+    }
+}
+
+struct Bridge {
+    network: Network,
+    program: Program,
+    child: Child,
+    stdin: ChildStdin,
+    stdout: ChildStdout,
+    /// What did not fit into the pipe yet. A blocking write could wait for a program that waits for the bridge.
+    input: VecDeque<u8>,
+    /// The beginning of the next line.
+    output: Vec<u8>,
+    buffer: Vec<u8>,
+}
+
+impl Bridge {
+    fn start(network: Network, program: Program) -> Result<Self, BridgeError> {
+        let started =
+            Command::new(&program.path).args(&program.args).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+        let mut child = started.map_err(|error| BridgeError::Start(program.path.clone(), error))?;
+        let (stdin, stdout) = child.stdin.take().zip(child.stdout.take()).expect("both are pipes");
+        fcntl(&stdin, FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).map_err(io::Error::from)?;
+        let (input, output, buffer) = (VecDeque::new(), Vec::new(), vec![0; 1 << 16]);
+        let mut bridge = Self { network, program, child, stdin, stdout, input, output, buffer };
+        bridge.continue_setup();
+        Ok(bridge)
+    }
+
+    fn continue_setup(&mut self) {
+        let Some(request) = self.program.setup.front() else {
+            self.network.is_ready = true;
+            return;
+        };
+        let (name, kind) = (&self.program.name, &request["type"]);
+        eprintln!("rashomon: waiting for {name} to answer {kind} with one line on standard output, and to flush it");
+        self.input.extend(Message::new(SETUP_CLIENT, name, request).to_line().as_bytes());
+    }
+
+    fn step(&mut self) -> Result<(), BridgeError> {
+        let files = [(self.stdout.as_fd(), PollFlags::POLLIN), (self.stdin.as_fd(), PollFlags::POLLOUT)];
+        let (message, has_output) = self.network.wait(&files[..1 + usize::from(self.has_input())])?;
+        if let Some(message) = message.filter(|message| self.network.is_ready || !message.involves_client()) {
+            self.input.extend(message.to_line().as_bytes());
+        }
+        if has_output {
+            self.read_output()?;
+        }
+        if self.has_input() {
+            match self.stdin.write(self.input.as_slices().0) {
+                Ok(written) => drop(self.input.drain(..written)),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+                Err(_) => return Err(BridgeError::Ended(self.child.wait()?)),
+            }
+        }
+        Ok(())
+    }
+
+    fn has_input(&self) -> bool {
+        self.network.is_complete && !self.input.is_empty()
+    }
+
+    fn read_output(&mut self) -> Result<(), BridgeError> {
+        let length = self.stdout.read(&mut self.buffer)?;
+        if length == 0 {
+            return Err(BridgeError::Ended(self.child.wait()?));
+        }
+        let mut messages = Vec::new();
+        for part in self.buffer[..length].split_inclusive(|byte| *byte == b'\n') {
+            self.output.extend(part);
+            if part.ends_with(b"\n") || self.output.len() > MAX_LINE_BYTES {
+                messages.push(parse(&std::mem::take(&mut self.output))?);
+            }
+        }
+        messages.into_iter().try_for_each(|message| self.route(message))
+    }
+
+    fn route(&mut self, mut message: Message) -> Result<(), BridgeError> {
+        // Some programs answer `init` before they know their name.
+        if message.source().is_empty() {
+            message.src = Some(self.program.name.clone());
+        }
+        if message.dest != SETUP_CLIENT {
+            let destination = message.dest.clone();
+            return self.network.send(message).then_some(()).ok_or(BridgeError::UnknownDestination(destination));
+        }
+        let response = message.parse_body();
+        let Some(request) = self.program.setup.front() else { return Ok(()) };
+        if response["in_reply_to"] == request["msg_id"] {
+            let request = request["type"].as_str().unwrap_or_default().to_owned();
+            if response["type"] != format!("{request}_ok") {
+                return Err(BridgeError::Setup { request, response: shortened(response, MAX_QUOTED_CHARS) });
+            }
+            self.program.setup.pop_front();
+            self.continue_setup();
+        } else {
+            eprintln!("rashomon: ignored a message to {SETUP_CLIENT} whose in_reply_to is not {}", request["msg_id"]);
+        }
+        Ok(())
+    }
+}
+
+fn parse(line: &[u8]) -> Result<Message, BridgeError> {
+    let problem = match serde_json::from_slice::<Message>(line) {
+        Ok(message) if message.body.get().starts_with('{') => return Ok(message),
+        Ok(_) => "`body` is not an object".into(),
+        Err(error) => error.to_string(),
+    };
+    let line = format!("{:?}", String::from_utf8_lossy(line).trim_end());
+    Err(BridgeError::BadLine { line: shortened(line, MAX_QUOTED_CHARS), problem })
+}

@@ -1,0 +1,25 @@
+//! Programs that speak the protocol of Maelstrom, as a system under test.
+//!
+//! Such a program reads messages from standard input and writes messages to standard output, one JSON object per line. On each node, a
+//! bridge ([`run_node`]) starts the program and carries its messages over UDP, so that partitions drop them. One more node, which
+//! no fault hits, runs the services such as `lin-kv`.
+//!
+//! ```
+//! let system = rashomon_maelstrom::system();
+//! assert!(system.workloads().iter().any(|workload| workload.name() == "broadcast"));
+//! ```
+
+mod bridge;
+mod calls;
+mod client;
+mod generators;
+mod network;
+mod results;
+mod services;
+mod system;
+mod topology;
+mod wire;
+mod workloads;
+
+pub use bridge::{BridgeError, run_node};
+pub use system::system;

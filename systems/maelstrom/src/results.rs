@@ -1,0 +1,100 @@
+//! What Maelstrom checks and reports besides the models: echoes, availability, messages per operation, stable latencies.
+
+use rashomon_checker::Options;
+use rashomon_core::{count, duration};
+use rashomon_history::{Call, Operation, Returned, Value};
+use rashomon_nemesis::FaultKind;
+use rashomon_plan::{CheckResult, ClientConfig, FinishedRun, Guarantees, Invariant, Plan, Rules, SystemError};
+use rashomon_report::{Guard, Remark, VerdictFile};
+use rashomon_workloads::ModelReport;
+
+use crate::system::{Maelstrom, availability, has_node_zero};
+use crate::workloads::{Kind, is_message_count};
+
+impl Rules for Maelstrom {
+    fn invariants(&self, _plan: &Plan, _config: &ClientConfig) -> Result<Vec<Invariant>, SystemError> {
+        Ok(Vec::new())
+    }
+
+    fn has_invariants(&self, _plan: &Plan) -> bool {
+        false
+    }
+
+    fn check_operations(&self, plan: &Plan, operations: &[Operation]) -> Vec<CheckResult> {
+        let requests = Vec::from_iter(operations.iter().filter(|operation| !is_message_count(&operation.call)));
+        let echoes = (Kind::of(plan.workload) == Kind::Echo).then(|| check_echoes(&requests));
+        let available = availability(&plan.settings).ok().flatten().map(|min| check_availability(&requests, min));
+        echoes.into_iter().chain(available).collect()
+    }
+
+    fn guards(&self, _plan: &Plan, _operations: &[Operation]) -> Vec<Guard> {
+        Vec::new()
+    }
+}
+
+fn check_echoes(requests: &[&Operation]) -> CheckResult {
+    let wrong = requests.iter().find_map(|operation| match (&operation.call, operation.outcome.returned()?) {
+        (Call::Custom(echo), Returned::Value(value)) if echo.arguments.first() == Some(value) => None,
+        (call, returned) => Some(("a node returned another text".into(), format!("`{call}` returned {returned}."))),
+    });
+    result("echo", "each response compared with its request", wrong, "all echoes were right".into())
+}
+
+fn check_availability(requests: &[&Operation], min_share: f64) -> CheckResult {
+    let failed = Vec::from_iter(requests.iter().filter(|operation| operation.outcome.returned().is_none()));
+    let (succeeded, all) = ((requests.len() - failed.len()) as u64, requests.len() as u64);
+    let detail = format!("{} of {} requests succeeded", count(succeeded), count(all));
+    let violation = failed.first().filter(|_| (succeeded as f64) < min_share * all as f64).map(|first| {
+        let (call, at, error) = (&first.call, first.invoked, first.outcome.reason().unwrap_or_default());
+        let explanation =
+            format!("--availability requires a share of {min_share}. `{call}` at {at} failed first: {error}.");
+        (format!("only {detail}"), explanation)
+    });
+    result("availability", "share of successful requests", violation, detail)
+}
+
+fn result(name: &str, method: &str, violation: Option<(String, String)>, detail: String) -> CheckResult {
+    CheckResult::of_findings(name, method, name, violation.into_iter().collect())
+        .unwrap_or_else(|| CheckResult::of_invariant(name, method, Ok(detail)))
+}
+
+impl Guarantees for Maelstrom {
+    fn remarks(&self, run: &FinishedRun, _verdict: &VerdictFile) -> Vec<Remark> {
+        let last = run.plan.layout().servers;
+        let zero = if has_node_zero(&run.plan) {
+            format!("n{last} is the node that messages call n0, and ")
+        } else {
+            String::new()
+        };
+        let names = format!("In these results, {zero}n{} runs the services.", last + 1);
+        let lines =
+            Vec::from_iter([messages_per_operation(run), stable_latencies(run), Some(names)].into_iter().flatten());
+        vec![Remark { title: "Maelstrom".into(), text: lines.join("\n"), source: None }]
+    }
+}
+
+/// `None` if a node has not reported all its messages. A kill resets its count.
+fn messages_per_operation(run: &FinishedRun) -> Option<String> {
+    let (counts, requests): (Vec<_>, Vec<_>) =
+        run.operations().iter().partition(|operation| is_message_count(&operation.call));
+    let counts = Vec::from_iter(counts.iter().filter_map(|operation| match operation.outcome.returned()? {
+        Returned::Value(Value::Int(messages)) => u64::try_from(*messages).ok(),
+        _ => None,
+    }));
+    let is_complete =
+        counts.len() == usize::from(run.plan.layout().servers) && !run.plan.nemesis.contains(&FaultKind::Kill);
+    let messages: u64 = counts.iter().sum();
+    let per_operation = messages as f64 / requests.len().max(1) as f64;
+    is_complete
+        .then(|| format!("Messages between servers: {per_operation:.2} per operation, {} in all.", count(messages)))
+}
+
+/// How long after its acknowledgement reads still missed an element.
+fn stable_latencies(run: &FinishedRun) -> Option<String> {
+    matches!(Kind::of(run.plan.workload), Kind::Broadcast | Kind::Set).then_some(())?;
+    let checks = run.plan.workload.check(&run.plan.guarantees(), run.operations(), &Options::default()).ok()?;
+    let ModelReport::Property(report) = &checks.first()?.result else { return None };
+    let stable = report.statistics.latencies_ns.get("stable")?;
+    let [median, p95, p99, max] = [stable.p50, stable.p95, stable.p99, stable.max].map(duration);
+    Some(format!("Stable latencies: median {median}, p95 {p95}, p99 {p99}, max {max}."))
+}
