@@ -53,10 +53,10 @@ pub(crate) struct MaelstromArgs {
     nemesis: String,
     /// Duration of each fault, and of the time before it; less if the run is too short [default: 10]
     #[arg(long, value_name = "SECONDS", requires = "nemesis")]
-    nemesis_interval: Option<f64>,
+    nemesis_interval: Option<u16>,
     /// Mean latency of messages between servers [default: 0]
     #[arg(long, value_name = "MILLISECONDS")]
-    latency: Option<u32>,
+    latency: Option<u16>,
     /// Distribution of the latency: constant, uniform or exponential [default: constant]
     #[arg(long, value_name = "NAME")]
     latency_dist: Option<String>,
@@ -158,10 +158,10 @@ impl MaelstromArgs {
             ("args", Some(serde_json::to_string(words)?), &[]),
             ("first_node", self.node_count.map(|_| "n0".into()), &[]),
             ("availability", self.availability.clone(), &[]),
-            ("latency", self.latency.map(|ms| ms.to_string()), &[]),
+            ("latency", text(self.latency), &[]),
             ("latency_dist", self.latency_dist.clone(), &[]),
             ("topology", self.topology.clone(), &["broadcast"]),
-            ("nemesis_interval", self.nemesis_interval.map(|seconds| format!("{:.0}ms", seconds * 1000.0)), &[]),
+            ("nemesis_interval", text(self.nemesis_interval), &[]),
             ("key_count", text(self.key_count), WITH_KEYS),
             ("max_txn_length", text(self.max_txn_length), TRANSACTIONS),
             ("max_writes_per_key", text(self.max_writes_per_key), WITH_KEYS),

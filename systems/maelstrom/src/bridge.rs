@@ -9,11 +9,11 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::PollFlags;
 use rashomon_history::shortened;
-use serde::{Deserialize, Serialize};
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 
-use crate::network::{Network, NetworkConfig};
+use crate::network::{Network, NodeConfig};
 use crate::services;
+use crate::topology::neighbors;
 use crate::wire::Message;
 
 /// The sender of `init` and `topology`. The other clients have higher numbers.
@@ -21,30 +21,12 @@ const SETUP_CLIENT: &str = "c0";
 const MAX_LINE_BYTES: usize = 64 << 20;
 const MAX_QUOTED_CHARS: usize = 120;
 
-/// The argument of `rashomon node maelstrom`, as JSON.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct NodeConfig {
-    pub(crate) network: NetworkConfig,
-    /// `None` on the node of the services.
-    pub(crate) program: Option<Program>,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Program {
-    pub(crate) path: PathBuf,
-    pub(crate) args: Vec<String>,
-    /// The name of the node in messages.
-    pub(crate) name: String,
-    /// The requests that it must answer, one after the other, before it gets those of clients.
-    pub(crate) setup: VecDeque<Json>,
-}
-
 /// Why a node has ended. The first line of each text is short, because a verdict quotes the end of the log.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the texts explain the variants")]
 pub enum BridgeError {
     #[error("reading the config of the node: {0}")]
-    Config(serde_json::Error),
+    Config(#[from] serde_json::Error),
     #[error("starting {0}: {1}\nA script needs a first line such as `#!/usr/bin/env python3`, and its interpreter.")]
     Start(PathBuf, io::Error),
     #[error(
@@ -66,11 +48,11 @@ pub enum BridgeError {
 /// # Errors
 /// The program has ended, or has violated the protocol.
 pub fn run_node(config: &str) -> Result<(), BridgeError> {
-    let NodeConfig { network, program } = serde_json::from_str(config).map_err(BridgeError::Config)?;
-    let seed = network.seed;
-    let network = Network::open(network)?;
-    let Some(program) = program else { return Ok(services::serve(network, seed)?) };
-    let mut bridge = Bridge::start(network, program)?;
+    let network = Network::open(serde_json::from_str(config)?)?;
+    let Some((name, _)) = network.config.nodes.iter().find(|node| node.1 == network.config.ip).cloned() else {
+        return Ok(services::serve(network)?);
+    };
+    let mut bridge = Bridge::start(network, name)?;
     loop {
         bridge.step()?;
     }
@@ -78,7 +60,10 @@ pub fn run_node(config: &str) -> Result<(), BridgeError> {
 
 struct Bridge {
     network: Network,
-    program: Program,
+    /// The name of the node in messages.
+    name: String,
+    /// The requests that the program must answer, one after the other, before it gets those of clients.
+    setup: VecDeque<Json>,
     child: Child,
     stdin: ChildStdin,
     stdout: ChildStdout,
@@ -90,24 +75,29 @@ struct Bridge {
 }
 
 impl Bridge {
-    fn start(network: Network, program: Program) -> Result<Self, BridgeError> {
-        let started =
-            Command::new(&program.path).args(&program.args).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
-        let mut child = started.map_err(|error| BridgeError::Start(program.path.clone(), error))?;
+    fn start(network: Network, name: String) -> Result<Self, BridgeError> {
+        let NodeConfig { nodes, settings, program, needs_topology, .. } = &network.config;
+        let nodes = Vec::from_iter(nodes.iter().map(|(name, _)| name.as_str()));
+        let mut setup = VecDeque::from([json!({"type": "init", "msg_id": 1, "node_id": name, "node_ids": nodes})]);
+        let topology = neighbors(settings.get("topology").unwrap_or_default(), &nodes);
+        setup.extend(needs_topology.then(|| json!({"type": "topology", "msg_id": 2, "topology": topology})));
+        let args: Vec<String> = serde_json::from_str(settings.get("args").unwrap_or("[]"))?;
+        let started = Command::new(program).args(args).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+        let mut child = started.map_err(|error| BridgeError::Start(program.clone(), error))?;
         let (stdin, stdout) = child.stdin.take().zip(child.stdout.take()).expect("both are pipes");
         fcntl(&stdin, FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).map_err(io::Error::from)?;
         let (input, output, buffer) = (VecDeque::new(), Vec::new(), vec![0; 1 << 16]);
-        let mut bridge = Self { network, program, child, stdin, stdout, input, output, buffer };
+        let mut bridge = Self { network, name, setup, child, stdin, stdout, input, output, buffer };
         bridge.continue_setup();
         Ok(bridge)
     }
 
     fn continue_setup(&mut self) {
-        let Some(request) = self.program.setup.front() else {
+        let Some(request) = self.setup.front() else {
             self.network.is_ready = true;
             return;
         };
-        let (name, kind) = (&self.program.name, &request["type"]);
+        let (name, kind) = (&self.name, &request["type"]);
         eprintln!("rashomon: waiting for {name} to answer {kind} with one line on standard output, and to flush it");
         self.input.extend(Message::new(SETUP_CLIENT, name, request).to_line().as_bytes());
     }
@@ -153,20 +143,20 @@ impl Bridge {
     fn route(&mut self, mut message: Message) -> Result<(), BridgeError> {
         // Some programs answer `init` before they know their name.
         if message.source().is_empty() {
-            message.src = Some(self.program.name.clone());
+            message.src = Some(self.name.clone());
         }
         if message.dest != SETUP_CLIENT {
             let destination = message.dest.clone();
             return self.network.send(message).then_some(()).ok_or(BridgeError::UnknownDestination(destination));
         }
         let response = message.parse_body();
-        let Some(request) = self.program.setup.front() else { return Ok(()) };
+        let Some(request) = self.setup.front() else { return Ok(()) };
         if response["in_reply_to"] == request["msg_id"] {
             let request = request["type"].as_str().unwrap_or_default().to_owned();
             if response["type"] != format!("{request}_ok") {
                 return Err(BridgeError::Setup { request, response: shortened(response, MAX_QUOTED_CHARS) });
             }
-            self.program.setup.pop_front();
+            self.setup.pop_front();
             self.continue_setup();
         } else {
             eprintln!("rashomon: ignored a message to {SETUP_CLIENT} whose in_reply_to is not {}", request["msg_id"]);

@@ -196,6 +196,8 @@ fn completed_steps(ops: &[MicroOp], steps: Vec<[Json; 3]>, has_lists: bool) -> O
             Json::Array(list) if has_lists => ReadValue::List(values(list)),
             Json::Null => ReadValue::Value(Value::Nil),
             _ if has_lists => return None,
+            // Many programs return 0 for a key without a value, and Maelstrom accepts that. No client writes 0.
+            value if value == 0 => ReadValue::Value(Value::Nil),
             value => ReadValue::Value(Value::from_json(value)),
         };
         (json!([f, key, null]) == step(op)).then(|| MicroOp::Read { key: own_key.clone(), observed: Some(observed) })

@@ -104,7 +104,7 @@ fn key(number: usize) -> Key {
 
 impl Generator for CallGenerator {
     fn configure(&mut self, settings: &BTreeMap<String, String>) {
-        let number = |name| settings.get(name).and_then(|value| value.parse().ok()).unwrap_or(1_u16);
+        let number = |name| settings.get(name).and_then(|value| value.parse().ok()).unwrap_or(u16::MAX);
         self.next_key = number("key_count").into();
         self.open_keys = (0..self.next_key).map(|key| (key, 0)).collect();
         self.max_txn_length = number("max_txn_length").into();

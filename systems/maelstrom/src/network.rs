@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::fd::{AsFd, BorrowedFd};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::socket::{setsockopt, sockopt};
 use rashomon_core::Rng;
+use rashomon_plan::Settings;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -18,28 +20,21 @@ use crate::wire::{Assembler, BRIDGE, FIRST_CLIENT_PORT, MAX_DATAGRAM_BYTES, Mess
 /// Without a fault, no message may be lost. The kernel limits this to `net.core.rmem_max`.
 const RECEIVE_BUFFER_BYTES: usize = 16 << 20;
 
+/// The argument of `rashomon node maelstrom`, as JSON.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct NetworkConfig {
+pub(crate) struct NodeConfig {
     pub(crate) ip: IpAddr,
-    /// The addresses of nodes and services, by their names in messages.
-    pub(crate) addresses: BTreeMap<String, IpAddr>,
+    /// The name in messages and the address of each node, in the order of `node_ids`.
+    pub(crate) nodes: Vec<(String, IpAddr)>,
+    pub(crate) services: IpAddr,
     pub(crate) seed: u64,
-    pub(crate) mean_latency_ms: u32,
-    pub(crate) distribution: Distribution,
-    pub(crate) logs_sent: bool,
-    pub(crate) logs_received: bool,
-}
-
-#[derive(Clone, Copy, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Distribution {
-    Constant,
-    Uniform,
-    Exponential,
+    pub(crate) settings: Settings,
+    pub(crate) program: PathBuf,
+    pub(crate) needs_topology: bool,
 }
 
 pub(crate) struct Network {
-    config: NetworkConfig,
+    pub(crate) config: NodeConfig,
     socket: UdpSocket,
     buffer: Vec<u8>,
     assembler: Assembler,
@@ -58,7 +53,7 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    pub(crate) fn open(config: NetworkConfig) -> io::Result<Self> {
+    pub(crate) fn open(config: NodeConfig) -> io::Result<Self> {
         let socket = UdpSocket::bind((config.ip, NODE_PORT))?;
         setsockopt(&socket, sockopt::RcvBuf, &RECEIVE_BUFFER_BYTES)?;
         Ok(Self {
@@ -79,20 +74,20 @@ impl Network {
     /// Sends a message after its latency. Returns false if its destination does not exist.
     pub(crate) fn send(&mut self, message: Message) -> bool {
         let Some(address) = self.address(&message.dest) else { return false };
-        if self.config.logs_sent && message.source() != BRIDGE {
+        if self.config.settings.is_on("log_net_send") && message.source() != BRIDGE {
             log("sent", &message);
         }
         self.last_number = self.last_number.wrapping_add(1);
         self.server_messages += u64::from(!message.involves_client());
-        if message.involves_client() || self.config.mean_latency_ms == 0 {
+        let mean_us = u64::from(self.config.settings.parsed::<u32>("latency").unwrap_or(0)) * 1000;
+        if message.involves_client() || mean_us == 0 {
             self.transmit(address, &message, self.last_number);
             return true;
         }
-        let mean_us = u64::from(self.config.mean_latency_ms) * 1000;
-        let latency = Duration::from_micros(match self.config.distribution {
-            Distribution::Constant => mean_us,
-            Distribution::Uniform => self.rng.between(0, 2 * mean_us),
-            Distribution::Exponential => self.rng.exponential(mean_us),
+        let latency = Duration::from_micros(match self.config.settings.get("latency_dist") {
+            Some("uniform") => self.rng.between(0, 2 * mean_us),
+            Some("exponential") => self.rng.exponential(mean_us),
+            _ => mean_us,
         });
         self.delayed.insert((Instant::now() + latency, self.last_number), (address, message));
         true
@@ -130,7 +125,7 @@ impl Network {
         self.last_number = self.last_number.wrapping_add(1);
         message.id = self.last_number.into();
         self.server_messages += u64::from(SERVICES.contains(&message.source()));
-        if self.config.logs_received {
+        if self.config.settings.is_on("log_net_recv") {
             log("received", &message);
         }
         Ok(Some(message))
@@ -139,7 +134,8 @@ impl Network {
     fn address(&self, name: &str) -> Option<SocketAddr> {
         match name.strip_prefix('c') {
             Some(number) => Some((self.controller?, FIRST_CLIENT_PORT.checked_add(number.parse().ok()?)?).into()),
-            None => Some((*self.config.addresses.get(name)?, NODE_PORT).into()),
+            None if SERVICES.contains(&name) => Some((self.config.services, NODE_PORT).into()),
+            None => Some((self.config.nodes.iter().find(|node| node.0 == name)?.1, NODE_PORT).into()),
         }
     }
 

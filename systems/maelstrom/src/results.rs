@@ -4,11 +4,13 @@ use rashomon_checker::Options;
 use rashomon_core::{count, duration};
 use rashomon_history::{Call, Operation, Returned, Value};
 use rashomon_nemesis::FaultKind;
-use rashomon_plan::{CheckResult, ClientConfig, FinishedRun, Guarantees, Invariant, Plan, Rules, SystemError};
+use rashomon_plan::{
+    CheckResult, ClientConfig, FinishedRun, Guarantees, Invariant, Plan, Rules, Settings, SystemError,
+};
 use rashomon_report::{Guard, Remark, VerdictFile};
 use rashomon_workloads::ModelReport;
 
-use crate::system::{Maelstrom, availability, has_node_zero};
+use crate::system::{Maelstrom, has_node_zero};
 use crate::workloads::{Kind, is_message_count};
 
 impl Rules for Maelstrom {
@@ -23,7 +25,8 @@ impl Rules for Maelstrom {
     fn check_operations(&self, plan: &Plan, operations: &[Operation]) -> Vec<CheckResult> {
         let requests = Vec::from_iter(operations.iter().filter(|operation| !is_message_count(&operation.call)));
         let echoes = (Kind::of(plan.workload) == Kind::Echo).then(|| check_echoes(&requests));
-        let available = availability(&plan.settings).ok().flatten().map(|min| check_availability(&requests, min));
+        let min_share = min_availability(&plan.settings).ok().filter(|share| *share > 0.0);
+        let available = min_share.map(|min_share| check_availability(&requests, min_share));
         echoes.into_iter().chain(available).collect()
     }
 
@@ -38,6 +41,12 @@ fn check_echoes(requests: &[&Operation]) -> CheckResult {
         (call, returned) => Some(("a node returned another text".into(), format!("`{call}` returned {returned}."))),
     });
     result("echo", "each response compared with its request", wrong, "all echoes were right".into())
+}
+
+/// The share of requests that must succeed.
+pub(crate) fn min_availability(settings: &Settings) -> Result<f64, &'static str> {
+    let share = if settings.get("availability") == Some("total") { Some(1.0) } else { settings.parsed("availability") };
+    share.filter(|share| (0.0..=1.0).contains(share)).ok_or("the availability must be total, or a number from 0 to 1")
 }
 
 fn check_availability(requests: &[&Operation], min_share: f64) -> CheckResult {

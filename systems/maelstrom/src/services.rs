@@ -10,98 +10,55 @@ use crate::calls::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, PRECONDITION_FAILED};
 use crate::network::Network;
 
 pub(crate) const SERVICES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
-/// How many changes `seq-kv` may be behind.
+/// How many changes a client of `seq-kv` or a replica of `lww-kv` may be behind.
 const MAX_LAG: u64 = 31;
 
 /// Answers requests until the process is killed.
-pub(crate) fn serve(mut network: Network, seed: u64) -> io::Result<()> {
-    let (mut services, mut rng) = (Services::default(), Rng::stream(seed, "services"));
+pub(crate) fn serve(mut network: Network) -> io::Result<()> {
+    let (mut services, mut rng) = (BTreeMap::<String, Service>::new(), Rng::stream(network.config.seed, "services"));
     network.is_ready = true;
     loop {
         let (Some(message), _) = network.wait(&[])? else { continue };
-        let request = message.parse_body();
-        let response = services.handle(&message.dest, message.source(), &request, &mut rng);
+        let (service, request) = (services.entry(message.dest.clone()).or_default(), message.parse_body());
+        let response = service.handle(&message.dest, message.source(), &request, &mut rng);
         network.send(message.reply(&request["msg_id"], response));
     }
 }
 
-/// Keys are JSON texts.
+/// A sequence of changes, through which each reader moves forward at its own pace.
 #[derive(Default)]
-struct Services {
-    linearizable: BTreeMap<String, Json>,
-    sequential: Sequential,
-    replicas: [Replica; 2],
-    next_timestamp: u64,
-}
-
-/// A store in which each client moves forward through the states at its own pace.
-#[derive(Default)]
-struct Sequential {
-    /// The values that clients may still see, each with the number of its change, the oldest first.
+struct Service {
+    /// By key, as JSON: the values that readers may still see, each with the number of its change, the oldest first.
     values: BTreeMap<String, VecDeque<(u64, Json)>>,
     last_change: u64,
-    /// By client: the last change that it has seen.
+    /// By client or replica: the last change that it has seen.
     positions: BTreeMap<String, u64>,
 }
 
-/// A replica of `lww-kv`, with a Lamport clock.
-#[derive(Default)]
-struct Replica {
-    values: BTreeMap<String, (u64, Json)>,
-    clock: u64,
-}
-
-impl Services {
-    fn handle(&mut self, service: &str, client: &str, request: &Json, rng: &mut Rng) -> Json {
-        let key = request["key"].to_string();
-        match service {
-            "lin-kv" => {
-                let (response, written) = execute(request, self.linearizable.get(&key));
-                self.linearizable.extend(written.map(|value| (key, value.clone())));
-                response
-            }
-            "seq-kv" => self.sequential.handle(client, key, request, rng),
-            "lww-kv" => self.handle_eventually(key, request, rng),
+impl Service {
+    fn handle(&mut self, name: &str, client: &str, request: &Json, rng: &mut Rng) -> Json {
+        let (reader, lag) = match name {
+            "lin-kv" => (client, 0),
+            "seq-kv" => (client, MAX_LAG),
+            "lww-kv" => (rng.pick(&["first replica", "second replica"]), MAX_LAG),
             _ if request["type"] == "ts" => {
-                self.next_timestamp += 1;
-                json!({"type": "ts_ok", "ts": self.next_timestamp - 1})
+                self.last_change += 1;
+                return json!({"type": "ts_ok", "ts": self.last_change - 1});
             }
-            _ => error(NOT_SUPPORTED, "the type must be ts"),
-        }
-    }
-
-    /// Copies the key between two random replicas, and then uses a random replica.
-    fn handle_eventually(&mut self, key: String, request: &Json, rng: &mut Rng) -> Json {
-        let [source, target, used] = [(); 3].map(|()| rng.below(self.replicas.len()));
-        if let Some((time, value)) = self.replicas[source].values.get(&key).cloned() {
-            let target = &mut self.replicas[target];
-            target.clock = target.clock.max(time);
-            // On a tie, the first replica wins. Otherwise the replicas would never agree.
-            if target.values.get(&key).is_none_or(|(own, _)| *own < time || *own == time && source == 0) {
-                target.values.insert(key.clone(), (time, value));
-            }
-        }
-        let replica = &mut self.replicas[used];
-        let (response, written) = execute(request, replica.values.get(&key).map(|(_, value)| value));
-        replica.clock += u64::from(written.is_some());
-        replica.values.extend(written.map(|value| (key, (replica.clock, value.clone()))));
-        response
-    }
-}
-
-impl Sequential {
-    /// A request that changes nothing in some state that the client may see takes effect there. Others use the last state.
-    fn handle(&mut self, client: &str, key: String, request: &Json, rng: &mut Rng) -> Json {
-        let oldest = self.last_change.saturating_sub(MAX_LAG);
-        let position = self.positions.entry(client.into()).or_default();
+            _ => return error(NOT_SUPPORTED, "the type must be ts"),
+        };
+        let (oldest, position) =
+            (self.last_change.saturating_sub(lag), self.positions.entry(reader.into()).or_default());
         *position = rng.between(oldest.max(*position), self.last_change);
-        let values = self.values.entry(key).or_default();
+        let values = self.values.entry(request["key"].to_string()).or_default();
         let visible = values.iter().rfind(|(change, _)| change <= position).map(|(_, value)| value);
         let (response, written) = execute(request, visible);
-        if written.is_none() || written == visible {
-            return response;
-        }
-        let (response, written) = execute(request, values.back().map(|(_, value)| value));
+        // A request that changes nothing may take effect in the past. Only `lww-kv` bases a change on an old value.
+        let (response, written) = match written {
+            Some(_) if name == "lww-kv" => (response, written),
+            Some(_) if written != visible => execute(request, values.back().map(|(_, value)| value)),
+            Some(_) | None => return response,
+        };
         self.last_change += 1;
         *position = self.last_change;
         values.extend(written.map(|value| (self.last_change, value.clone())));
@@ -138,7 +95,7 @@ mod tests {
 
     /// One client writes 1 to 200, and another one reads after each write, and 50 times at the end.
     fn reads_of_another_client(service: &str) -> Vec<u64> {
-        let (mut services, mut rng) = (Services::default(), Rng::from_seed(1));
+        let (mut services, mut rng) = (Service::default(), Rng::from_seed(1));
         let read = |value: u64| {
             if value <= 200 {
                 services.handle(service, "n1", &json!({"type": "write", "key": "x", "value": value}), &mut rng);
@@ -154,12 +111,12 @@ mod tests {
         let [linearizable, sequential, eventual] = ["lin-kv", "seq-kv", "lww-kv"].map(reads_of_another_client);
         assert_eq!(linearizable[..200], Vec::from_iter(1..=200));
         assert!(sequential.is_sorted() && sequential != linearizable && sequential[249] == 200);
-        assert!(!eventual.is_sorted() && eventual[230..].iter().all(|value| *value == eventual[249]));
+        assert!(!eventual.is_sorted() && eventual[230..] == [200; 20]);
     }
 
     #[test]
     fn a_client_of_seq_kv_sees_all_changes_before_its_own_write() {
-        let (mut services, mut rng) = (Services::default(), Rng::from_seed(1));
+        let (mut services, mut rng) = (Service::default(), Rng::from_seed(1));
         let mut request = |client, request: Json| services.handle("seq-kv", client, &request, &mut rng);
         for value in 0..100 {
             let cas = json!({"type": "cas", "key": 1, "from": value - 1, "to": value, "create_if_not_exists": true});

@@ -1,7 +1,6 @@
 //! The system under test: its settings, its nodes and its clients.
 
-use std::collections::VecDeque;
-use std::path::Path;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use nix::unistd::{AccessFlags, access};
@@ -14,15 +13,12 @@ use rashomon_plan::{
 };
 use rashomon_sandbox::NodeCommand;
 use rashomon_workloads::WorkloadRef;
-use serde::de::DeserializeOwned;
-use serde_json::json;
 
-use crate::bridge::{NodeConfig, Program};
 use crate::calls::NodeClient;
 use crate::client::{Connection, Probe};
-use crate::network::NetworkConfig;
-use crate::services::SERVICES;
-use crate::topology::Topology;
+use crate::network::NodeConfig;
+use crate::results::min_availability;
+use crate::topology::TOPOLOGIES;
 use crate::wire::NODE_PORT;
 use crate::workloads::{self, Kind};
 
@@ -52,35 +48,10 @@ fn name(plan: &Plan, node: NodeId) -> String {
     if has_node_zero(plan) && node.0 == plan.nodes - 1 { "n0".into() } else { node.to_string() }
 }
 
-/// The share of requests that must succeed.
-pub(crate) fn availability(settings: &Settings) -> Result<Option<f64>, SystemError> {
-    match (settings.get("availability"), settings.parsed("availability")) {
-        (None | Some("none"), _) => Ok(None),
-        (Some("total"), _) => Ok(Some(1.0)),
-        (_, Some(share @ 0.0..=1.0)) => Ok(Some(share)),
-        (Some(other), _) => {
-            Err(format!("the availability can't be {other:?}: use total, or a number from 0 to 1").into())
-        }
-    }
-}
-
-fn choice<T: DeserializeOwned>(settings: &Settings, name: &str) -> Result<T, SystemError> {
-    Ok(serde_json::from_value(settings.get(name).into())?)
-}
-
-fn program(plan: &Plan, node: NodeId) -> Result<Program, SystemError> {
-    let path = plan.programs.get(PROGRAM).ok_or("there is no program to test: use `rashomon maelstrom --bin PATH`")?;
-    let args = serde_json::from_str(plan.settings.get("args").unwrap_or("[]"));
-    let first = u16::from(!has_node_zero(plan));
-    let nodes = Vec::from_iter((first..first + plan.nodes - 1).map(|number| format!("n{number}")));
-    let name = name(plan, node);
-    let mut setup = VecDeque::from([json!({"type": "init", "msg_id": 1, "node_id": name, "node_ids": nodes})]);
-    if Kind::of(plan.workload) == Kind::Broadcast {
-        let neighbors = choice::<Topology>(&plan.settings, "topology")?.neighbors(&nodes);
-        setup.push_back(json!({"type": "topology", "msg_id": 2, "topology": neighbors}));
-    }
-    let args = args.map_err(|error| format!("the setting args must be a JSON list of texts: {error}"))?;
-    Ok(Program { path: std::path::absolute(path)?, args, name, setup })
+fn program(plan: &Plan) -> Result<PathBuf, SystemError> {
+    Ok(std::path::absolute(
+        plan.programs.get(PROGRAM).ok_or("there is no program: use `rashomon maelstrom --bin FILE`")?,
+    )?)
 }
 
 impl System for Maelstrom {
@@ -94,18 +65,12 @@ impl System for Maelstrom {
 
     fn start(&self, &Cluster { plan, hosts, .. }: &Cluster<'_>, host: &Host) -> Result<NodeCommand, SystemError> {
         let (services, nodes) = hosts.split_last().ok_or("there are no nodes")?;
-        let nodes = nodes.iter().map(|other| (name(plan, other.node), other.ip));
-        let network = NetworkConfig {
-            ip: host.ip,
-            addresses: nodes.chain(SERVICES.map(|service| (service.into(), services.ip))).collect(),
-            seed: plan.seed,
-            mean_latency_ms: plan.settings.parsed("latency").unwrap_or(u32::MAX),
-            distribution: choice(&plan.settings, "latency_dist")?,
-            logs_sent: plan.settings.is_on("log_net_send"),
-            logs_received: plan.settings.is_on("log_net_recv"),
-        };
-        let program = (host != services).then(|| program(plan, host.node)).transpose()?;
-        let config = serde_json::to_string(&NodeConfig { network, program })?;
+        let mut nodes = Vec::from_iter(nodes.iter().map(|other| (name(plan, other.node), other.ip)));
+        nodes.rotate_right(has_node_zero(plan).into());
+        let (ip, services, seed, settings) = (host.ip, services.ip, plan.seed, plan.settings.clone());
+        let (program, needs_topology) = (program(plan)?, Kind::of(plan.workload) == Kind::Broadcast);
+        let config =
+            serde_json::to_string(&NodeConfig { ip, nodes, services, seed, settings, program, needs_topology })?;
         Ok(NodeCommand {
             program: "/proc/self/exe".into(),
             args: vec!["node".into(), "maelstrom".into(), config.into()],
@@ -149,30 +114,30 @@ impl System for Maelstrom {
 
 impl Configuration for Maelstrom {
     fn settings(&self) -> Vec<Setting> {
-        use SettingKind::{Duration, Integer, Number, Switch, Text, Word};
+        use SettingKind::{Integer, Number, Switch, Text, Word};
         vec![
             Setting::new("args", Text, "[]", "arguments of the program, as a JSON list"),
-            Setting::choice("first_node", &["n1", "n0"], "the name of the first node in messages"),
-            Setting::new("availability", Word, "none", "share of the requests that must succeed: 0 to 1, or total"),
+            Setting::choice("first_node", &["n1", "n0"], "name of the first node in messages"),
+            Setting::new(
+                "nemesis_interval",
+                Number,
+                10,
+                "duration of each fault and of the time before it, in seconds",
+            ),
             Setting::new("latency", Integer, 0, "mean latency between servers, in milliseconds"),
             Setting::choice("latency_dist", &["constant", "uniform", "exponential"], "distribution of the latency"),
-            Setting::choice(
-                "topology",
-                &["grid", "line", "total", "tree", "tree2", "tree3", "tree4"],
-                "neighbors in broadcast",
-            ),
-            Setting::new("nemesis_interval", Duration, "10s", "duration of each fault, and of the time before it"),
-            Setting::new("key_count", Number, 10, "keys in use at a time, in transactions and kafka"),
+            Setting::choice("topology", &TOPOLOGIES, "neighbors of each node in broadcast"),
+            Setting::new("availability", Word, 0, "share of the requests that must succeed: 0 to 1, or total"),
+            Setting::new("key_count", Number, 10, "number of keys in use at a time, in transactions and kafka"),
             Setting::new("max_txn_length", Number, 4, "maximum number of steps of a transaction"),
             Setting::new("max_writes_per_key", Number, 16, "writes until a key is replaced, in transactions and kafka"),
-            Setting::new("log_net_send", Switch, false, "write sent messages to the log of the node"),
-            Setting::new("log_net_recv", Switch, false, "write received messages to the log of the node"),
+            Setting::new("log_net_send", Switch, false, "write each message that a node sends to its log"),
+            Setting::new("log_net_recv", Switch, false, "write each message that a node receives to its log"),
         ]
     }
 
     fn sizes(&self, workload: WorkloadRef, settings: &Settings) -> Sizes {
-        let interval = settings.get("nemesis_interval").and_then(|text| rashomon_plan::parse_duration(text).ok());
-        let interval_ms = interval.and_then(|interval| u64::try_from(interval.as_millis()).ok());
+        let interval_ms = settings.parsed::<u32>("nemesis_interval").map(|seconds| u64::from(seconds) * 1000);
         let latency_ms = u64::from(settings.parsed::<u32>("latency").unwrap_or(0));
         Sizes {
             max_nodes: 100,
@@ -219,12 +184,10 @@ impl FinalReads for Maelstrom {
 
 impl Installation for Maelstrom {
     fn prepare(&self, plan: &Plan) -> Result<(), SystemError> {
-        availability(&plan.settings)?;
-        let path = program(plan, NodeId(1))?.path;
-        let is_runnable = Path::is_file(&path) && access(&path, AccessFlags::X_OK).is_ok();
-        is_runnable
-            .then_some(())
-            .ok_or_else(|| format!("{} is not an executable file: try `chmod +x`", path.display()).into())
+        let path = program(plan)?;
+        min_availability(&plan.settings)?;
+        Ok(access(&path, AccessFlags::X_OK)
+            .map_err(|error| format!("running {}: {}; try `chmod +x`", path.display(), error.desc()))?)
     }
 
     fn replaceable_programs(&self) -> &[String] {

@@ -2,37 +2,24 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
+/// The default is first.
+pub(crate) const TOPOLOGIES: [&str; 7] = ["grid", "line", "total", "tree", "tree2", "tree3", "tree4"];
 
-#[derive(Clone, Copy, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Topology {
-    Grid,
-    Line,
-    Total,
-    #[serde(alias = "tree")]
-    Tree2,
-    Tree3,
-    Tree4,
-}
-
-impl Topology {
-    pub(crate) fn neighbors(self, nodes: &[String]) -> BTreeMap<&str, Vec<&str>> {
-        let side = (1..).find(|side| side * side >= nodes.len()).unwrap_or(1);
-        let are_linked = |low: usize, high: usize| match self {
-            Self::Grid => high - low == side || high - low == 1 && !high.is_multiple_of(side),
-            Self::Line => high - low == 1,
-            Self::Total => true,
-            Self::Tree2 => (high - 1) / 2 == low,
-            Self::Tree3 => (high - 1) / 3 == low,
-            Self::Tree4 => (high - 1) / 4 == low,
-        };
-        let neighbors = |one: usize| {
-            let others = (0..nodes.len()).filter(|&other| other != one && are_linked(one.min(other), one.max(other)));
-            (nodes[one].as_str(), others.map(|other| nodes[other].as_str()).collect())
-        };
-        (0..nodes.len()).map(neighbors).collect()
-    }
+pub(crate) fn neighbors<'a>(topology: &str, nodes: &[&'a str]) -> BTreeMap<&'a str, Vec<&'a str>> {
+    let side = (1..).find(|side| side * side >= nodes.len()).unwrap_or(1);
+    let are_linked = |low: usize, high: usize| match topology {
+        "line" => high - low == 1,
+        "total" => true,
+        "tree" | "tree2" => (high - 1) / 2 == low,
+        "tree3" => (high - 1) / 3 == low,
+        "tree4" => (high - 1) / 4 == low,
+        _ => high - low == side || high - low == 1 && !high.is_multiple_of(side),
+    };
+    let neighbors = |one: usize| {
+        let others = (0..nodes.len()).filter(|&other| other != one && are_linked(one.min(other), one.max(other)));
+        (nodes[one], others.map(|other| nodes[other]).collect())
+    };
+    (0..nodes.len()).map(neighbors).collect()
 }
 
 #[cfg(test)]
@@ -41,10 +28,10 @@ mod tests {
 
     #[test]
     fn five_nodes_have_the_neighbors_that_maelstrom_gives_them() {
-        let nodes = Vec::from_iter((0..5).map(|number| number.to_string()));
-        let links = |topology: Topology| Vec::from_iter(topology.neighbors(&nodes).values().map(|all| all.concat()));
-        assert_eq!(links(Topology::Grid), ["13", "024", "1", "04", "13"]);
-        assert_eq!(links(Topology::Line), ["1", "02", "13", "24", "3"]);
-        assert_eq!(links(Topology::Tree3), ["123", "04", "0", "0", "1"]);
+        let nodes = ["0", "1", "2", "3", "4"];
+        let links = |topology| Vec::from_iter(neighbors(topology, &nodes).values().map(|all| all.concat()));
+        assert_eq!(links("grid"), ["13", "024", "1", "04", "13"]);
+        assert_eq!(links("line"), ["1", "02", "13", "24", "3"]);
+        assert_eq!(links("tree3"), ["123", "04", "0", "0", "1"]);
     }
 }

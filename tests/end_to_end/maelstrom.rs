@@ -1,0 +1,89 @@
+//! `rashomon maelstrom`, with the node in `examples/maelstrom`.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use crate::rashomon::{Run, can_build_sandboxes, has, rashomon, split};
+
+const NODE: &str = "examples/maelstrom/node.py";
+
+fn maelstrom(program: &str, options: &str) -> Run {
+    Run::by(rashomon(&["maelstrom", "test", "--bin", program, "--seed", "1"]), &split(options))
+}
+
+fn can_run() -> bool {
+    can_build_sandboxes() && has(&["python3"])
+}
+
+#[test]
+fn partitions_drop_messages_so_only_a_broadcast_that_retries_is_valid() {
+    if !can_run() {
+        return;
+    }
+    let options =
+        "-w broadcast --node-count 3 --time-limit 10 --rate 10 --nemesis partition --topology line --latency 50";
+    let run = maelstrom(NODE, options);
+    run.output.expect_printed(0, &["Messages between servers: ", "Stable latencies: median "]);
+
+    let run = maelstrom(NODE, &format!("{options} forgetful"));
+    run.output.expect_printed(1, &["acknowledged elements were lost"]);
+    assert_eq!(run.replay(&["--allow-commands"]).history(), run.history());
+}
+
+#[test]
+fn the_service_lin_kv_is_linearizable_and_seq_kv_is_not() {
+    if !can_run() {
+        return;
+    }
+    let options = "-w lin-kv --node-count 2 --time-limit 5 --rate 20";
+    maelstrom(NODE, options).output.expect_printed(0, &["Messages between servers: 2."]);
+    maelstrom(NODE, &format!("{options} seq-kv")).output.expect_printed(1, &["stale read"]);
+}
+
+#[test]
+fn requests_to_a_dead_node_violate_total_availability() {
+    if can_run() {
+        let run =
+            maelstrom(NODE, "-w lin-kv --node-count 1 --time-limit 10 --rate 20 --nemesis kill --availability total");
+        run.expect_verdict("invalid", 1);
+        assert_eq!(run.checker("availability")["verdict"], "invalid");
+        assert_eq!(run.checker("register")["verdict"], "valid");
+    }
+}
+
+#[test]
+fn a_program_that_violates_the_protocol_gets_an_explanation() {
+    if !can_build_sandboxes() {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let init = r#"read line; echo '{"dest":"c0","body":{"type":"init_ok","in_reply_to":1}}'; read line"#;
+    let cases = [
+        ("echo hello; read line", "printed a line that is not a message: \"hello\""),
+        (r#"echo '{"dest":"n7","body":{}}'; read line"#, "sent a message to \"n7\""),
+        ("echo out of luck >&2; exit 3", "out of luck"),
+    ];
+    for (number, (action, message)) in cases.into_iter().enumerate() {
+        let program = folder.path().join(number.to_string());
+        fs::write(&program, format!("#!/bin/sh\n{init}\n{action}\n")).unwrap();
+        fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+        let run = maelstrom(program.to_str().unwrap(), "-w echo --node-count 1 --time-limit 1");
+        run.expect_verdict("invalid", 1);
+        assert!(run.checker("crash")["reason"].as_str().unwrap().contains(message), "{}", run.output);
+    }
+}
+
+#[test]
+fn an_option_without_an_effect_is_an_error() {
+    for (options, message) in [
+        ("-w echo --topology line", "--topology only works with the workload broadcast"),
+        ("-w echo --consistency-models serializable", "only works with the workload txn-list-append"),
+        ("-w txn-list-append --consistency-models serializable,strong-read-committed", "test one at a time"),
+        ("-w gossip", "gossip"),
+        ("--concurrency 2x", "such as 10 or 2n"),
+        ("--nemesis power", "use partition, kill, pause"),
+        ("--leave-db-running", "unexpected argument"),
+    ] {
+        maelstrom(NODE, options).output.expect_error(254, &[message]);
+    }
+}
