@@ -31,7 +31,7 @@ fn unknown_names_list_the_known_ones() {
 
 #[test]
 fn numbers_out_of_range_name_the_range() {
-    rejected("--nodes 0", &["0", "1..=9"]);
+    rejected("--nodes 0", &["0", "use 1 to 9"]);
     rejected("--nodes many", &["many"]);
     rejected("--nodes 1 --nemesis partition", &["partition needs at least two nodes"]);
     rejected("--time-limit soon", &["soon", "30s"]);

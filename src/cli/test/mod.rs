@@ -52,7 +52,7 @@ pub(crate) struct TestArgs {
     #[arg(long)]
     simulate: bool,
     /// Number of servers, 1 to 9 [default: depends on the system]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=100))]
+    #[arg(long, value_name = "N")]
     nodes: Option<u16>,
     /// Number of concurrent clients, 1 to 1000 [default: 10; with locks 4]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1000))]

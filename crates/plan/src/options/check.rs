@@ -39,7 +39,7 @@ impl TestOptions {
         self.settings.check(name, &self.system.settings())?;
         let workload = self.workload()?.unwrap_or(self.system.workloads()[0]);
         let max = self.system.sizes(workload, &self.settings).max_nodes.max(9);
-        if let Some(nodes) = self.nodes.filter(|nodes| *nodes > max) {
+        if let Some(nodes) = self.nodes.filter(|nodes| !(1..=max).contains(nodes)) {
             return impossible(format!("--nodes is {nodes}: use 1 to {max}"));
         }
         self.check_times(workload)?;
