@@ -24,6 +24,9 @@ const DEFAULT_NODES: u16 = 5;
 const TRANSACTIONS: &[&str] = &["txn-list-append", "txn-rw-register"];
 const WITH_KEYS: &[&str] = &["txn-list-append", "txn-rw-register", "kafka"];
 
+/// The name and the value of a setting, and the workloads that use it if not all do.
+type ChosenSetting = (&'static str, Option<String>, &'static [&'static str]);
+
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct MaelstromArgs {
@@ -150,8 +153,7 @@ impl MaelstromArgs {
         Ok(arguments)
     }
 
-    /// The name and the value of each setting, and the workloads that use it if not all do.
-    fn settings(&self) -> Result<[(&str, Option<String>, &[&str]); 12]> {
+    fn settings(&self) -> Result<[ChosenSetting; 12]> {
         let words = self.words.strip_prefix(&["test".to_owned()]).unwrap_or(&self.words);
         let text = |number: Option<u16>| number.map(|number| number.to_string());
         Ok([

@@ -19,6 +19,9 @@ pub(crate) const PRECONDITION_FAILED: i64 = 22;
 const DEFINITE_ERRORS: [i64; 9] = [1, NOT_SUPPORTED, 11, 12, 14, KEY_DOES_NOT_EXIST, 21, PRECONDITION_FAILED, 30];
 const MAX_QUOTED_CHARS: usize = 200;
 
+/// Offsets and values. Go writes an empty list as `null`.
+type PolledLog = Option<Vec<(u64, Json)>>;
+
 pub(crate) struct NodeClient {
     pub(crate) connection: Connection,
     /// The name of the node in messages.
@@ -107,7 +110,7 @@ impl NodeClient {
     /// Polls once, and moves the positions behind the records.
     async fn poll(&mut self, positions: &mut BTreeMap<Key, u64>, deadline: Instant) -> Result<Vec<Record>, Outcome> {
         let response = self.request(json!({"type": "poll", "offsets": positions}), deadline).await?.successful()?;
-        let logs: Option<BTreeMap<Key, Option<Vec<(u64, Json)>>>> = response.field("msgs")?;
+        let logs: Option<BTreeMap<Key, PolledLog>> = response.field("msgs")?;
         let mut records = Vec::new();
         for (key, log) in logs.unwrap_or_default() {
             for (offset, value) in log.unwrap_or_default() {
