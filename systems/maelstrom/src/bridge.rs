@@ -11,7 +11,7 @@ use nix::poll::PollFlags;
 use rashomon_history::shortened;
 use serde_json::{Value as Json, json};
 
-use crate::network::{Network, NodeConfig};
+use crate::network::{Network, NodeConfig, log};
 use crate::services;
 use crate::topology::neighbors;
 use crate::wire::Message;
@@ -98,7 +98,7 @@ impl Bridge {
             return;
         };
         let (name, kind) = (&self.name, &request["type"]);
-        eprintln!("rashomon: waiting for {name} to answer {kind} with one line on standard output, and to flush it");
+        log(format_args!("waiting for {name} to answer {kind} with one line on standard output, and to flush it"));
         self.input.extend(Message::new(SETUP_CLIENT, name, request).to_line().as_bytes());
     }
 
@@ -159,7 +159,7 @@ impl Bridge {
             self.setup.pop_front();
             self.continue_setup();
         } else {
-            eprintln!("rashomon: ignored a message to {SETUP_CLIENT} whose in_reply_to is not {}", request["msg_id"]);
+            log(format_args!("ignored a message to {SETUP_CLIENT} whose in_reply_to is not {}", request["msg_id"]));
         }
         Ok(())
     }

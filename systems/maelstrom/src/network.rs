@@ -75,7 +75,7 @@ impl Network {
     pub(crate) fn send(&mut self, message: Message) -> bool {
         let Some(address) = self.address(&message.dest) else { return false };
         if self.config.settings.is_on("log_net_send") && message.source() != BRIDGE {
-            log("sent", &message);
+            log(format_args!("sent {}", message.to_line().trim_end()));
         }
         self.last_number = self.last_number.wrapping_add(1);
         self.server_messages += u64::from(!message.involves_client());
@@ -126,7 +126,7 @@ impl Network {
         message.id = self.last_number.into();
         self.server_messages += u64::from(SERVICES.contains(&message.source()));
         if self.config.settings.is_on("log_net_recv") {
-            log("received", &message);
+            log(format_args!("received {}", message.to_line().trim_end()));
         }
         Ok(Some(message))
     }
@@ -148,7 +148,7 @@ impl Network {
 }
 
 /// One write, so that the program's own lines don't interrupt it.
-fn log(action: &str, message: &Message) {
-    let line = format!("rashomon: {action} {}", message.to_line());
+pub(crate) fn log(text: std::fmt::Arguments<'_>) {
+    let line = format!("rashomon: {text}\n");
     eprint!("{line}");
 }
