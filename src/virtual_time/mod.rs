@@ -8,6 +8,7 @@
 //! ```
 
 mod controller;
+pub(crate) mod replay;
 mod supervisor;
 
 use std::fs;
