@@ -157,7 +157,7 @@ impl MaelstromArgs {
         let words = self.words.strip_prefix(&["test".to_owned()]).unwrap_or(&self.words);
         let text = |number: Option<u16>| number.map(|number| number.to_string());
         Ok([
-            ("args", Some(serde_json::to_string(words)?), &[]),
+            ("args", Some(serde_json::to_string(words)?).filter(|_| !words.is_empty()), &[]),
             ("first_node", self.node_count.map(|_| "n0".into()), &[]),
             ("availability", self.availability.clone(), &[]),
             ("latency", text(self.latency), &[]),
@@ -167,8 +167,8 @@ impl MaelstromArgs {
             ("key_count", text(self.key_count), WITH_KEYS),
             ("max_txn_length", text(self.max_txn_length), TRANSACTIONS),
             ("max_writes_per_key", text(self.max_writes_per_key), WITH_KEYS),
-            ("log_net_send", Some(self.log_net_send.to_string()), &[]),
-            ("log_net_recv", Some(self.log_net_recv.to_string()), &[]),
+            ("log_net_send", self.log_net_send.then(|| "true".into()), &[]),
+            ("log_net_recv", self.log_net_recv.then(|| "true".into()), &[]),
         ])
     }
 

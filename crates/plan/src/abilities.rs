@@ -112,6 +112,11 @@ pub trait Configuration {
         faults
     }
 
+    /// Whether runs in virtual time also choose sizes, times and events of faults at random, instead of using the defaults.
+    fn varies_defaults(&self) -> bool {
+        true
+    }
+
     /// Whether clients repeat a request at other nodes until it is answered. Such clients always wait for the whole deadline.
     fn clients_retry(&self, _settings: &Settings) -> bool {
         false

@@ -159,6 +159,11 @@ impl Configuration for Maelstrom {
     fn faults(&self, _workload: WorkloadRef, _environment: Environment) -> Vec<FaultKind> {
         vec![FaultKind::Partition, FaultKind::Kill, FaultKind::Pause, FaultKind::Clock]
     }
+
+    /// The defaults are those of Maelstrom, and exercises rely on them.
+    fn varies_defaults(&self) -> bool {
+        false
+    }
 }
 
 impl Health for Maelstrom {

@@ -16,6 +16,9 @@ const ATTEMPTS: usize = 500;
 pub(super) fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
     let stream = |label: &str| Rng::stream(seed, &format!("swarm: {label}"));
     let system = &options.system;
+    if !system.abilities().configuration.varies_defaults() {
+        return Ok(Plan { command: Some(options.simulation_command(seed)), ..options.plan(seed)? });
+    }
     let workload = options.workload()?.unwrap_or(system.workloads()[0]);
     let sizes = system.sizes(workload, &options.settings.complete(system.name(), &system.settings())?);
     let sized = with_random_size(options, &sizes, &mut stream("size"));
