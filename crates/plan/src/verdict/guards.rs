@@ -33,7 +33,8 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
     let faults = &fault_intervals(&run.history);
     let mut guards = vec![not_interrupted(run), coverage(enough_acknowledged(plan, operations))];
     // A random plan has many kinds of faults and little time for each. A swarm checks that each kind took effect in some run.
-    let is_random = plan.environment == Environment::VirtualTime;
+    let is_random =
+        plan.environment == Environment::VirtualTime && plan.system.abilities().configuration.varies_defaults();
     let has_failed = |kind| faults.iter().any(|fault| fault.known_kind() == Some(kind) && fault.failed.is_some());
     for kind in plan.nemesis.iter().filter(|kind| !is_random || has_failed(**kind)) {
         guards.extend(took_effect(plan, *kind, faults));
