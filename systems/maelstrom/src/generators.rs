@@ -146,7 +146,9 @@ impl Generator for CallGenerator {
             }
             Kind::Kafka => {
                 let poll = |keys: &[Key]| [Call::Assign { keys: keys.into() }, Call::Poll { keys: keys.into() }];
-                Vec::from_iter((0..self.next_key).map(key)).chunks(LOGS_PER_FINAL_POLL).flat_map(poll).collect()
+                // Some programs reject a poll of a log that does not exist.
+                let written = (0..self.next_key).filter(|number| !self.open_keys.contains(&(*number, 0)));
+                Vec::from_iter(written.map(key)).chunks(LOGS_PER_FINAL_POLL).flat_map(poll).collect()
             }
             _ => Vec::new(),
         }

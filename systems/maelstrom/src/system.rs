@@ -182,7 +182,8 @@ impl FinalReads for Maelstrom {
     }
 
     fn settle_time(&self, plan: &Plan) -> Option<Duration> {
-        let is_eventual = Kind::of(plan.workload) != Kind::LinKv && !plan.generator().final_reads().is_empty();
+        use Kind::{Broadcast, Counter, GrowingCounter, Kafka, Set};
+        let is_eventual = matches!(Kind::of(plan.workload), Broadcast | Set | GrowingCounter | Counter | Kafka);
         Some(if is_eventual { SETTLE_TIME } else { Duration::ZERO })
     }
 }
