@@ -33,7 +33,8 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
     let faults = &fault_intervals(&run.history);
     let mut guards = vec![not_interrupted(run), coverage(enough_acknowledged(plan, operations))];
     // A random plan has many kinds of faults and little time for each. A swarm checks that each kind took effect in some run.
-    let is_random = plan.environment == Environment::VirtualTime;
+    let is_random =
+        plan.environment == Environment::VirtualTime && plan.system.abilities().configuration.varies_defaults();
     let has_failed = |kind| faults.iter().any(|fault| fault.known_kind() == Some(kind) && fault.failed.is_some());
     for kind in plan.nemesis.iter().filter(|kind| !is_random || has_failed(**kind)) {
         guards.extend(took_effect(plan, *kind, faults));
@@ -124,7 +125,7 @@ fn took_effect(plan: &Plan, kind: FaultKind, faults: &[FaultInterval]) -> Option
             guard(&name, false, format!("{counts}; {}: {}", of_kind[0].name(), of_kind[0].end_detail))
         }
         // Nodes need not talk to each other. The verdict lists partitions as not tested.
-        None if faults.iter().any(FaultInterval::took_effect) => return None,
+        None if faults.iter().any(FaultInterval::took_effect) || !plan.system.info().nodes_need_peers => return None,
         None => guard(
             &name,
             false,
