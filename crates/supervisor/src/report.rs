@@ -56,6 +56,9 @@ pub enum Ending {
     Unsupported { thread: String, what: String },
     /// A thread has computed for this many seconds without a system call.
     Spinning { thread: String, seconds: u64 },
+    /// The processes have computed for this many seconds, far longer than the virtual time so far. The thread is the first one of the
+    /// busiest process.
+    Overloaded { thread: String, seconds: u64 },
     /// A thread waits in the kernel, in a system call that is passed on.
     BlockedInKernel { thread: String, call: String },
     /// All threads wait, and none has a deadline.
@@ -75,6 +78,9 @@ impl fmt::Display for Ending {
                 write!(f, "{thread} used {what}, which virtual time does not support")
             }
             Self::Spinning { thread, seconds } => write!(f, "{thread} computed for {seconds} s without a system call"),
+            Self::Overloaded { thread, seconds } => {
+                write!(f, "{thread} never rests: time has hardly passed in {seconds} CPU s")
+            }
             Self::BlockedInKernel { thread, call } => {
                 write!(f, "{thread} waits in the system call {call}, which virtual time can't simulate")
             }

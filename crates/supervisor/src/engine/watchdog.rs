@@ -1,4 +1,4 @@
-//! Ends the run if the thread that runs never stops. It counts processor time, so a busy machine makes no difference.
+//! Ends the run if the thread that runs never stops, or if time hardly passes. It counts processor time, so a busy machine makes no difference.
 
 use std::fs;
 use std::time::Duration;
@@ -10,10 +10,15 @@ use nix::sys::timer::{Expiration, Timer, TimerSetTimeFlags};
 use nix::time::ClockId;
 use nix::unistd::{Pid, gettid};
 
+use super::clock::START;
 use super::{Supervisor, call_name};
 use crate::{Ending, sys};
 
 const INTERVAL: Duration = Duration::from_millis(250);
+/// All processes together may compute for this many [spin limits](crate::Options::spin_limit), and then this much longer than
+/// virtual time passes.
+const START_LIMITS: u32 = 12;
+const MAX_SLOWDOWN: u32 = 10;
 /// The unit of processor time in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
 
@@ -37,20 +42,18 @@ pub(super) fn start() -> Result<Timer> {
 impl Supervisor {
     /// Fails if it has ended the run.
     pub(super) fn check_progress(&mut self, id: Pid, progress: &mut Option<Progress>) -> Result<()> {
-        let stat = fs::read(format!("/proc/{id}/task/{id}/stat")).unwrap_or_default();
-        let stat = String::from_utf8_lossy(&stat);
-        let fields = Vec::from_iter(stat.rsplit(')').next().unwrap_or_default().split_ascii_whitespace());
-        let ticks: u32 = fields.iter().skip(11).take(2).filter_map(|ticks| ticks.parse::<u32>().ok()).sum();
+        let (state, ticks) = state_and_ticks(&format!("/proc/{id}/task/{id}/stat"));
         let progress = progress.get_or_insert(Progress { first_ticks: ticks, last_ticks: ticks, sleeps: 0 });
-        let is_idle =
-            std::mem::replace(&mut progress.last_ticks, ticks) == ticks && matches!(fields.first(), Some(&("S" | "Z")));
+        let is_idle = std::mem::replace(&mut progress.last_ticks, ticks) == ticks && matches!(state, 'S' | 'Z');
         progress.sleeps = if is_idle { progress.sleeps + 1 } else { 0 };
         let thread = self.describe(id);
         if TICK * ticks.saturating_sub(progress.first_ticks) >= self.options.spin_limit {
             self.end(Ending::Spinning { thread, seconds: self.options.spin_limit.as_secs() });
+        } else if let Some(ending) = self.overload() {
+            self.end(ending);
         } else if INTERVAL * progress.sleeps < self.options.spin_limit {
             return Ok(());
-        } else if fields[0] == "Z" {
+        } else if state == 'Z' {
             self.end(Ending::KilledFromOutside { thread });
         } else {
             let call = fs::read_to_string(format!("/proc/{id}/syscall")).unwrap_or_default();
@@ -60,4 +63,26 @@ impl Supervisor {
         self.kill_processes(Vec::from_iter(self.threads.get(&id).map(|thread| thread.process)));
         Err(Errno::ETIMEDOUT)
     }
+
+    /// Computing takes no time, so a program that is always busy lets almost none pass.
+    fn overload(&self) -> Option<Ending> {
+        let used =
+            Vec::from_iter(self.processes.keys().map(|id| (state_and_ticks(&format!("/proc/{id}/stat")).1, *id)));
+        let total = TICK * used.iter().map(|(ticks, _)| ticks).sum::<u32>();
+        let elapsed = Duration::from_nanos(self.clock.now().0 - START.0);
+        let (_, busiest) = used
+            .into_iter()
+            .max()
+            .filter(|_| total > self.options.spin_limit * START_LIMITS + elapsed * MAX_SLOWDOWN)?;
+        Some(Ending::Overloaded { thread: self.describe(busiest), seconds: total.as_secs() })
+    }
+}
+
+/// The state and the processor time in a file such as `/proc/1/stat`.
+fn state_and_ticks(path: &str) -> (char, u32) {
+    let stat = fs::read(path).unwrap_or_default();
+    let stat = String::from_utf8_lossy(&stat);
+    let fields = stat.rsplit(')').next().unwrap_or_default().trim_start();
+    let ticks = fields.split(' ').skip(11).take(2).filter_map(|ticks| ticks.parse::<u32>().ok());
+    (fields.chars().next().unwrap_or('?'), ticks.sum())
 }

@@ -49,9 +49,9 @@ impl Supervisor {
         };
         let processes = Vec::from_iter(self.processes.keys().copied().filter(is_target));
         if signal == libc::SIGSTOP || signal == libc::SIGCONT {
-            processes.iter().for_each(|id| {
-                drop(self.processes.entry(*id).and_modify(|process| process.is_stopped = signal == libc::SIGSTOP))
-            });
+            for id in &processes {
+                self.processes.entry(*id).and_modify(|process| process.is_stopped = signal == libc::SIGSTOP);
+            }
             self.release_held();
         }
         if signal == libc::SIGSTOP {

@@ -1,6 +1,8 @@
 //! Every system call of Linux on x86-64, and what the supervisor does with it. Calls that are newer than this table fail with ENOSYS,
 //! as on an older kernel.
 
+use std::ops::RangeInclusive;
+
 use nix::errno::Errno;
 use nix::libc::{self, BPF_ABS, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_LD, BPF_RET, BPF_W};
 
@@ -154,17 +156,13 @@ table! {
 
 /// Calls that are only emulated with some values of an argument: the call, the index of the argument, and ranges of values. Each stop
 /// costs about 10 µs.
-const ONLY_WITH: [(u64, u32, &[(u32, u32)]); 4] = [
-    (
-        nr::fcntl,
-        1,
-        &[(libc::F_SETLKW as u32, libc::F_SETLKW as u32), (libc::F_OFD_SETLKW as u32, libc::F_OFD_SETLKW as u32)],
-    ),
+const ONLY_WITH: [(u64, u32, &[RangeInclusive<i32>]); 4] = [
+    (nr::fcntl, 1, &[libc::F_SETLKW..=libc::F_SETLKW, libc::F_OFD_SETLKW..=libc::F_OFD_SETLKW]),
     // SIOCOUTQ, FIONREAD, and the addresses of interfaces.
-    (nr::ioctl, 1, &[(0x5411, 0x5411), (0x541b, 0x541b), (0x8915, 0x891b)]),
+    (nr::ioctl, 1, &[0x5411..=0x5411, 0x541b..=0x541b, 0x8915..=0x891b]),
     // A timeout other than 0.
-    (nr::epoll_wait, 3, &[(1, u32::MAX)]),
-    (nr::epoll_pwait, 3, &[(1, u32::MAX)]),
+    (nr::epoll_wait, 3, &[1..=i32::MAX, i32::MIN..=-1]),
+    (nr::epoll_pwait, 3, &[1..=i32::MAX, i32::MIN..=-1]),
 ];
 const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
 
@@ -186,9 +184,13 @@ pub(in crate::engine) fn seccomp_filter() -> Vec<u64> {
     let mut filter = vec![load(4), jump(BPF_JEQ, AUDIT_ARCH_X86_64, 1, 0), stop, load(0)];
     for (number, index, ranges) in ONLY_WITH {
         filter.extend([jump(BPF_JEQ, number as u32, 0, ranges.len() * 3 + 2), load(16 + 8 * index)]);
-        filter.extend(
-            ranges.iter().flat_map(|(min, max)| [jump(BPF_JGE, *min, 0, 2), jump(libc::BPF_JGT, *max, 1, 0), stop]),
-        );
+        filter.extend(ranges.iter().flat_map(|range| {
+            [
+                jump(BPF_JGE, range.start().cast_unsigned(), 0, 2),
+                jump(libc::BPF_JGT, range.end().cast_unsigned(), 1, 0),
+                stop,
+            ]
+        }));
         filter.push(pass);
     }
     filter.extend(PASSED.iter().flat_map(|number| [jump(BPF_JEQ, *number, 0, 1), pass]));
