@@ -60,7 +60,7 @@ impl TestOptions {
         let name = self.system.name();
         match (self.environment, &self.hosts) {
             (Environment::Simulation, _) if self.system.simulator().is_none() => {
-                impossible(format!("{name} runs as real processes: use the environment virtual-time"))
+                impossible(format!("{name} can't be simulated: it runs as real processes"))
             }
             (Environment::Simulation, _) if !matches!(self.faults.target, FaultTarget::Any | FaultTarget::Leader) => {
                 impossible(format!(
