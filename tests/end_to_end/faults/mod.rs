@@ -53,7 +53,7 @@ fn impossible_faults_are_rejected_before_a_run() {
         ("raft --nemesis wipe", "the fault wipe has no effect on raft"),
         ("raft --nemesis kill --fault-target clients", "the fault kill can't have this target"),
         ("raft --nemesis kill --fault-when pause=sync", "the run has no such fault"),
-        ("raft --fault-when later", "use log:TEXT, leader-change or sync"),
+        ("raft --fault-when later", "use log:TEXT, leader-change, sync, "),
         ("raft --simulate --nemesis disk:full", "only work for real servers"),
         ("redis-sentinel --nemesis membership", "needs a table [membership]"),
         ("postgres --nemesis promot", "did you mean \"promote\"?"),
