@@ -7,13 +7,13 @@ use std::process::{Child, ExitStatus, Stdio};
 use std::thread::sleep;
 use std::time::Duration;
 
+use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use rashomon_sandbox::exit_code;
 use serde::{Deserialize, Serialize};
 
 use crate::description::Restart;
 use crate::template::Command;
 
-const POLL_EVERY: Duration = Duration::from_millis(20);
 /// A process that exits at once must not use a whole processor.
 const RESTART_PAUSE: Duration = Duration::from_millis(500);
 /// How much of the end of the log is searched for the reason of an exit.
@@ -81,7 +81,8 @@ impl Supervisor {
                 sleep(RESTART_PAUSE);
                 *running = start(later)?;
             }
-            sleep(POLL_EVERY);
+            // It leaves the child for `try_wait`. After an interruption, the loop comes back here.
+            let _ = waitid(Id::All, WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT);
         }
     }
 }

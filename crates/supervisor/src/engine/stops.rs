@@ -1,6 +1,7 @@
 //! Runs one thread from one ptrace stop to the next, until it has to wait.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use nix::Result;
 use nix::errno::Errno;
@@ -9,6 +10,7 @@ use nix::unistd::Pid;
 use rashomon_core::Time;
 
 use super::calls::{Action, Call, OnSignal, is_recorded, nr};
+use super::clock::after;
 use super::{Process, Supervisor, Thread};
 use crate::sys::{self, Registers, Tracee};
 use crate::{Ending, HostId};
@@ -18,6 +20,10 @@ const ERESTARTSYS: i64 = 512;
 const CALL_STOP: i32 = libc::SIGTRAP | 0x80;
 /// The length of the instruction `syscall`.
 pub(super) const CALL_BYTES: u64 = 2;
+
+/// A thread that looks for files this often in a row may wait for another one to create them.
+const MAX_UNRECORDED_CALLS: u32 = 2000;
+const FILE_POLL_PAUSE: Duration = Duration::from_millis(50);
 
 /// How a stopped thread continues.
 #[derive(Clone, Copy, Default)]
@@ -50,7 +56,7 @@ impl Supervisor {
 
     /// An error means that the thread has ended, or the run.
     fn run_until_wait(&mut self, mut id: Pid, mut call: Option<Box<Call>>) -> Result<()> {
-        let mut resume = Resume::default();
+        let (mut resume, mut unrecorded_calls) = (Resume::default(), 0);
         loop {
             if let Some(call) = call.take() {
                 let Some(after_call) = self.try_call(call)? else { return Ok(()) };
@@ -65,7 +71,13 @@ impl Supervisor {
             match stop? {
                 (libc::PTRACE_EVENT_SECCOMP, _) => {
                     let new = Box::new(Call::new(id, process, host, Tracee(id).registers()?, self.clock.now()));
-                    if let Some(until) = is_recorded(new.number).then(|| self.preemption(id)).flatten() {
+                    unrecorded_calls = if is_recorded(new.number) { 0 } else { unrecorded_calls + 1 };
+                    let until = match unrecorded_calls {
+                        0 => self.preemption(id),
+                        MAX_UNRECORDED_CALLS => Some(after(self.clock.now(), FILE_POLL_PAUSE)),
+                        _ => None,
+                    };
+                    if let Some(until) = until {
                         self.threads.entry(id).and_modify(|thread| thread.call = Some(new));
                         self.schedule(id, until);
                         return Ok(());

@@ -185,7 +185,11 @@ def check_locks_and_semaphores_wait_for_other_processes():
             assert file.read() == b"done" and os.wait()[0] == child
 
 
-def check_a_loop_on_the_time_ends():
+def check_loops_on_the_time_and_on_files_end():
+    with tempfile.TemporaryDirectory() as folder:
+        later(os.mkdir, folder + "/new")
+        while not os.path.exists(folder + "/new"):
+            pass
     end = time.time() + MOMENT
     while time.time() < end:
         pass

@@ -69,15 +69,16 @@ impl FileNames {
         } else {
             set(status, 0, rustix::fs::makedev(0, number as u32));
         }
-        if device == self.proc
-            || !matches!(word(status, layout.mode) as u32 & libc::S_IFMT, libc::S_IFREG | libc::S_IFDIR | libc::S_IFLNK)
-        {
+        let is_stored = device != self.proc
+            && matches!(word(status, layout.mode) as u32 & libc::S_IFMT, libc::S_IFREG | libc::S_IFDIR | libc::S_IFLNK);
+        if !is_stored {
             let count = self.inodes.len() as u64;
             set(status, layout.inode, *self.inodes.entry(file).or_insert(count + 1));
         }
         let real = self.started_at..(real_seconds() + 1, 0);
         for at in [layout.modified, layout.changed].into_iter().chain(is_extended.then_some(STATX_CREATED)) {
-            if real.contains(&(word(status, at), word(status, at + 8))) {
+            // A socket may have any time.
+            if !is_stored || real.contains(&(word(status, at), word(status, at + 8))) {
                 let time = self.times.entry(file).or_insert(now).0;
                 set(status, at, time / 1_000_000_000);
                 set(status, at + 8, time % 1_000_000_000);
