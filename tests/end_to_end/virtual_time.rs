@@ -80,6 +80,18 @@ fn a_server_sees_its_clock_jump() {
     }
 }
 
+/// PostgreSQL compares the device with that of its last start.
+#[test]
+fn a_disk_keeps_its_device_number_after_a_power_loss() {
+    if cfg!(target_arch = "x86_64") && has(&["python3"]) && has_fuse() {
+        let (_folder, arguments) = server_with("import os; print('device', os.stat('.').st_dev, flush=True)");
+        let log = Run::of(&arguments.replace("--nemesis kill", "--nemesis power")).read("nodes/n1/node.log");
+        let devices = Vec::from_iter(log.lines().filter(|line| line.starts_with("device")));
+        let expected = format!("device {}", nix::sys::stat::makedev(0, (1 << 16) + 1));
+        assert!(devices.len() > 1 && devices.iter().all(|device| *device == expected), "{log}");
+    }
+}
+
 #[test]
 fn the_hash_does_not_depend_on_the_user_the_cores_or_the_folder() {
     let Some(user) =

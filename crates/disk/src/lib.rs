@@ -112,6 +112,11 @@ impl Disk {
         Ok(Self { shared, mount_point: mount_point.into() })
     }
 
+    /// The folder that it covers.
+    pub fn mount_point(&self) -> &Path {
+        &self.mount_point
+    }
+
     /// Sets the virtual time, since 1970.
     pub fn set_time(&self, now: Time) {
         let mut state = self.shared.lock();

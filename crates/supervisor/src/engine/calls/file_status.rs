@@ -1,15 +1,20 @@
 //! Replaces what differs between runs in the status of files: real times, and numbers that the whole machine shares.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use nix::libc;
 use rashomon_core::Time;
 
 use super::{Action, Call, File, Handled, nr};
+use crate::HostId;
 use crate::engine::Supervisor;
 
 type Device = (u32, u32);
+
+/// The device number that programs see for the disk of the first host.
+const FIRST_DISK: u32 = 1 << 16;
 
 /// The offsets of fields, in bytes.
 struct Layout {
@@ -48,6 +53,13 @@ impl FileNames {
         Self { started_at, proc, devices: BTreeMap::new(), inodes: BTreeMap::new(), times: BTreeMap::new() }
     }
 
+    /// The disk of a host has been mounted here. Whether it gets its old device again depends on how fast the kernel has freed that.
+    pub(super) fn note_disk(&mut self, host: HostId, mount_point: &Path) {
+        if let Ok(status) = rustix::fs::stat(mount_point) {
+            self.devices.insert(device_of(status.st_dev), FIRST_DISK + u32::from(host.0));
+        }
+    }
+
     pub(super) fn note_write(&mut self, file: &File, now: Time) {
         self.times.insert((file.device, file.inode), now);
     }
@@ -61,7 +73,10 @@ impl FileNames {
         } else {
             device_of(word(status, 0))
         };
-        let (file, count) = ((device, word(status, layout.inode)), self.devices.len() as u32);
+        let (file, count) = (
+            (device, word(status, layout.inode)),
+            self.devices.values().filter(|number| **number < FIRST_DISK).count() as u32,
+        );
         let number = u64::from(*self.devices.entry(device).or_insert(count + 1));
         if is_extended {
             set(status, STATX_DEVICE, number << 32);

@@ -68,6 +68,7 @@ impl Supervisor {
             }
             Request::MountDisk(host, mount_point, storage) => {
                 let disk = Disk::mount(&mount_point, &storage, Some(self.wall_time(HostId::FIRST)));
+                disk.iter().for_each(|_| self.file_names.note_disk(host, &mount_point));
                 respond(call, disk.map(|disk| self.host_mut(host).disk = Some(disk)))
             }
             Request::Disk(host, request) => respond(call, self.change_disk(host, request)),
@@ -131,7 +132,11 @@ impl Supervisor {
         if let DiskRequest::SetFailures(failures) = &mut request {
             host.slow_sync = std::mem::take(&mut failures.slow_sync);
         }
-        request.apply(host.disk.as_ref().ok_or_else(|| io::Error::other("the host has no disk"))?)
+        let disk = host.disk.as_ref().ok_or_else(|| io::Error::other("the host has no disk"))?;
+        let remounted = matches!(request, DiskRequest::LoseUnsynced { .. }).then(|| disk.mount_point().to_owned());
+        let loss = request.apply(disk)?;
+        remounted.into_iter().for_each(|mount_point| self.file_names.note_disk(id, &mount_point));
+        Ok(loss)
     }
 }
 
