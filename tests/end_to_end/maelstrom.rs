@@ -52,6 +52,24 @@ fn requests_to_a_dead_node_violate_total_availability() {
 }
 
 #[test]
+fn a_request_that_is_open_when_the_run_is_aborted_has_not_failed() {
+    if !can_run() {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let program = folder.path().join("node.py");
+    let abort = r#"#!/usr/bin/env python3
+import ctypes, sys
+sys.stdin = (ctypes.CDLL(None).msgrcv() if number == 20 else line for number, line in enumerate(sys.stdin))
+"#;
+    fs::write(&program, abort.to_owned() + &fs::read_to_string(NODE).unwrap()).unwrap();
+    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+    let run = maelstrom(program.to_str().unwrap(), "-w broadcast --node-count 1 --time-limit 10 --availability total");
+    run.expect_verdict("unknown", 2);
+    assert!(run.verdict()["summary"].as_str().unwrap().contains("msgrcv"), "{}", run.output);
+}
+
+#[test]
 fn a_program_that_violates_the_protocol_gets_an_explanation() {
     if !can_build_sandboxes() {
         return;

@@ -23,7 +23,9 @@ impl Rules for Maelstrom {
     }
 
     fn check_operations(&self, plan: &Plan, operations: &[Operation]) -> Vec<CheckResult> {
-        let requests = Vec::from_iter(operations.iter().filter(|operation| !is_message_count(&operation.call)));
+        // A request without an end has not failed: the run was aborted before its timeout.
+        let is_request = |operation: &&Operation| operation.completed.is_some() && !is_message_count(&operation.call);
+        let requests = Vec::from_iter(operations.iter().filter(is_request));
         let echoes = (Kind::of(plan.workload) == Kind::Echo).then(|| check_echoes(&requests));
         let min_share = min_availability(&plan.settings).ok().filter(|share| *share > 0.0);
         let available = min_share.map(|min_share| check_availability(&requests, min_share));
