@@ -117,6 +117,9 @@ pub struct Statuses {
     /// Nothing is stored under the key. By default 404, for operations that return a value.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub nil: Vec<u16>,
+    /// Like `fail`, from a node that is not the leader. The client then tries the other nodes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub not_leader: Vec<u16>,
 }
 
 #[derive(Deserialize, JsonSchema)]

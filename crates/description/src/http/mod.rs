@@ -124,7 +124,7 @@ impl HttpClient {
         }
     }
 
-    /// Sends the request; to other nodes as well, if one redirects there and the description allows it.
+    /// Sends the request; to other nodes as well, if one redirects there or is not the leader, and the description allows it.
     async fn exchange(
         &self,
         mut ready: PreparedRequest,
@@ -132,16 +132,30 @@ impl HttpClient {
         described: &Request,
         redirects: &mut Redirects,
     ) -> Result<Response, TransportFailure> {
+        let first = self.nodes.iter().position(|node| *node == self.assigned_address).unwrap_or_default();
+        let mut others = (1..self.nodes.len()).map(|step| (first + step) % self.nodes.len());
+        let mut is_searching = false;
         loop {
             let request = self.http.request(ready.method.clone(), ready.url.clone()).headers(ready.headers.clone());
             let request = match ready.body.clone() {
                 Some(body) => request.body(body),
                 None => request,
             };
-            let mut response = request.send().await?;
+            let response = request.send().await.map_err(TransportFailure::from);
+            let listed = response.as_ref().ok().map(|response| response.status().as_u16());
+            let listed = listed.and_then(|status| listed_meaning(status, described, &self.api.status));
+            is_searching = listed == Some(StatusMeaning::NotLeader)
+                || is_searching && matches!(response, Err(TransportFailure::NotSent(_)));
+            if is_searching && let Some(node) = others.next() {
+                // Only URLs without a host refuse these.
+                let _ =
+                    (ready.url.set_ip_host(self.nodes[node].ip()), ready.url.set_port(Some(self.nodes[node].port())));
+                redirects.node = Some(node);
+                continue;
+            }
+            let mut response = response?;
             let status = response.status().as_u16();
             if let Some((node, url)) = self.redirect(&response).filter(|_| redirects.count < REDIRECTS_MAX) {
-                let listed = listed_meaning(status, described, &self.api.status);
                 let changed_nothing = call.only_reads() || listed == Some(StatusMeaning::Fail);
                 // Only these two ask for the same request again. Others may point to the result of a write.
                 let is_passed_on = matches!(status, 307 | 308) && url.origin() != ready.url.origin();

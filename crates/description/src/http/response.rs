@@ -23,6 +23,7 @@ pub(super) enum StatusMeaning {
     Info,
     /// Nothing is stored under the key.
     Nil,
+    NotLeader,
 }
 
 impl Response {
@@ -71,7 +72,7 @@ impl Response {
                 let nil = Map::from_iter([("type".into(), json!("ok")), ("value".into(), Json::Null)]);
                 Outcome::of_completion(nil, call).map_err(invalid)
             }
-            StatusMeaning::Fail => Ok(Outcome::Fail(rejected())),
+            StatusMeaning::Fail | StatusMeaning::NotLeader => Ok(Outcome::Fail(rejected())),
             StatusMeaning::Info => Ok(Outcome::Info(rejected())),
         }
     }
@@ -152,8 +153,9 @@ fn entries_by_key(entries: &[Json], pointers: &(String, String)) -> Result<Map<S
 
 /// The meaning that the description gives to a status code. The lists of the request come first.
 pub(super) fn listed_meaning(status: u16, request: &Request, shared: &Statuses) -> Option<StatusMeaning> {
-    [&request.status, shared].into_iter().find_map(|Statuses { ok, fail, info, nil }| {
+    [&request.status, shared].into_iter().find_map(|Statuses { ok, fail, info, nil, not_leader }| {
         let lists = [
+            (not_leader, StatusMeaning::NotLeader),
             (ok, StatusMeaning::Ok),
             (fail, StatusMeaning::Fail),
             (info, StatusMeaning::Info),

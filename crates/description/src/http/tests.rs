@@ -104,6 +104,21 @@ async fn redirects_are_followed_if_allowed_and_only_within_the_cluster() {
 }
 
 #[tokio::test]
+async fn a_client_looks_for_the_leader_only_after_its_node_has_refused() {
+    let api = API.replace("[http]", "[http]\nstatus = { not_leader = [421] }");
+    let (leader, at_leader) = server(&response("200 OK", "")).await;
+    let (follower, _requests) = server(&response("421 Misdirected", "")).await;
+    let (broken, _requests) = server(&response("500 Error", "")).await;
+    let (closed, _socket) = closed_port();
+    assert!(matches!(call(&api, &[closed, leader], write()).await, Outcome::Fail(_)));
+    assert!(matches!(call(&api, &[follower, follower], write()).await, Outcome::Fail(_)));
+    assert!(matches!(call(&api, &[follower, broken, leader], write()).await, Outcome::Info(_)));
+    assert_eq!(at_leader.len(), 0);
+    let found = call_and_responder(&api, &[follower, closed, leader], write()).await;
+    assert_eq!((found, at_leader.len()), ((Outcome::Ok(Returned::Done), Some(2)), 1));
+}
+
+#[tokio::test]
 async fn a_write_that_may_have_happened_is_not_sent_again() {
     let allowed = API.replace("[http]", "[http]\nredirects = true");
     let (other, mut at_other) = server(&response("200 OK", "{\"value\": 1}")).await;
