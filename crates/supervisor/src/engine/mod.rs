@@ -197,11 +197,13 @@ impl Supervisor {
         self.ending.get_or_insert(ending);
     }
 
-    /// `thread 57 of etcd on n1`.
+    /// `thread 57 of etcd on n1`, or `thread 57 (Writer) of mongod on n1` if it has a name of its own.
     fn describe(&self, id: Pid) -> String {
         let Some(thread) = self.threads.get(&id) else { return format!("thread {id}") };
         let name = self.processes.get(&thread.process).map_or("?", |process| &process.name);
-        format!("thread {id} of {name} on {}", self.trace.hosts[usize::from(thread.host.0)])
+        let own = std::fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
+        let own = if ["", name].contains(&own.trim_end()) { String::new() } else { format!(" ({})", own.trim_end()) };
+        format!("thread {id}{own} of {name} on {}", self.trace.hosts[usize::from(thread.host.0)])
     }
 
     /// A debugger can only attach to a thread that nobody traces.
