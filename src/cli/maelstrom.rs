@@ -93,6 +93,9 @@ pub(crate) struct MaelstromArgs {
     /// Number of runs, with consecutive seeds
     #[arg(long, visible_alias = "count", value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     test_count: u64,
+    /// Number of simulated runs at the same time [default: all cores]
+    #[arg(long, value_name = "N")]
+    threads: Option<u16>,
     /// Random seed [default: random]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
@@ -142,6 +145,7 @@ impl MaelstromArgs {
             format!("--count={}", self.test_count),
         ];
         arguments.extend((!self.real_time).then(|| "--simulate".into()));
+        arguments.extend(self.threads.map(|threads| format!("--threads={threads}")));
         arguments.extend(self.seed.map(|seed| format!("--seed={seed}")));
         arguments.extend(self.consistency()?.map(|level| format!("--consistency={}", level.name())));
         for (name, value, workloads) in self.settings()? {

@@ -50,9 +50,15 @@ impl Message {
         self.source().starts_with('c') || self.dest.starts_with('c')
     }
 
-    /// `null` if the body is nested too deeply.
+    /// `null` if the body is nested too deeply. An `id` with numbers that would be rounded becomes a text.
     pub(crate) fn parse_body(&self) -> Json {
-        serde_json::from_str(self.body.get()).unwrap_or_default()
+        let mut body: Json = serde_json::from_str(self.body.get()).unwrap_or_default();
+        if has_floats(&body["id"])
+            && let Ok(fields) = serde_json::from_str::<BTreeMap<String, &RawValue>>(self.body.get())
+        {
+            body["id"] = fields["id"].get().into();
+        }
+        body
     }
 
     pub(crate) fn to_line(&self) -> String {
@@ -66,6 +72,15 @@ impl Message {
         let count = parts.len() as u32;
         let datagram = |(index, part)| [[number, index, count].map(u32::to_be_bytes).as_flattened(), part].concat();
         (0..).zip(parts).map(datagram).collect()
+    }
+}
+
+/// Integers of more than 64 bits count, too.
+fn has_floats(json: &Json) -> bool {
+    match json {
+        Json::Array(items) => items.iter().any(has_floats),
+        Json::Object(fields) => fields.values().any(has_floats),
+        _ => json.is_f64(),
     }
 }
 
@@ -101,6 +116,15 @@ impl Assembler {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn identifiers_of_128_bits_stay_distinct() {
+        let id = |last: u8| {
+            let line = format!(r#"{{"dest":"c1","body":{{"id":[1, {}]}}}}"#, (1u128 << 100) + u128::from(last));
+            serde_json::from_str::<Message>(&line).unwrap().parse_body()["id"].clone()
+        };
+        assert!(id(1) != id(2) && id(1) == id(1));
+    }
 
     #[test]
     fn a_large_message_arrives_unchanged_in_any_order_but_not_without_a_part() {
