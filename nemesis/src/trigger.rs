@@ -12,6 +12,9 @@ pub struct Trigger {
     pub event: Event,
     /// Whether the fault hits the node of the event instead of its own targets.
     pub hits_source: bool,
+    /// Whether the fault only waits, and does not begin. A run then has the same past as with the fault.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_cancelled: bool,
 }
 
 /// Something that happens at one node.

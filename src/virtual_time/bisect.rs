@@ -99,11 +99,13 @@ fn with_other_faults(original: &CheckedRun, branch: Branch, time_limit_ms: u64) 
     others.retain(|entry| entry.at_ms > now_ms && damaged(entry).is_subset(&may_be_damaged));
     // Slow fault commands delay the schedule.
     let faults = fault_intervals(&original.run.history);
-    let is_later = |number| faults.iter().any(|fault| fault.number == number && fault.started_at > branch.at);
+    let started_at = |number| faults.iter().find(|fault| fault.number == number).map(|fault| fault.started_at);
     for (number, entry) in (0..).zip(&mut plan.schedule.entries) {
-        if entry.at_ms > now_ms || entry.when.is_none() && is_later(number) {
+        if entry.at_ms > now_ms || entry.when.is_none() && started_at(number) > Some(branch.at) {
             // It never begins, but the cluster is still set up for it, and the numbers of the others stay.
             entry.at_ms = NEVER_MS;
+        } else if let Some(trigger) = &mut entry.when {
+            trigger.is_cancelled = started_at(number).is_none_or(|time| time > branch.at);
         }
     }
     plan.schedule.entries.extend(others);

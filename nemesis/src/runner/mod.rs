@@ -22,6 +22,8 @@ const MIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How often the event that a fault waits for is polled.
 const EVENT_POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// The leader is only known from other polls, which are slower.
+const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// If a step ends later than this, the rest of the schedule moves. Otherwise the next faults would be short or empty.
 const MAX_LATENESS: Duration = Duration::from_millis(500);
 
@@ -144,7 +146,9 @@ impl Nemesis {
                 && let Some(trigger) = &entry.when
             {
                 let targets = entry.fault.targets(leader_for(&entry.fault, &leader).await, self.nodes);
-                poll = Some(watch(&trigger.event, (!trigger.hits_source).then_some(targets)));
+                let interval =
+                    if trigger.event == Event::LeaderChange { LEADER_POLL_INTERVAL } else { EVENT_POLL_INTERVAL };
+                poll = Some((watch(&trigger.event, (!trigger.hits_source).then_some(targets)), interval));
             }
             let (origin, next_check) = (started_at + *self.delay.borrow(), self.next_check());
             let next_step = self.executor.next_step_ms().map(|at_ms| origin + Duration::from_millis(at_ms));
@@ -165,6 +169,10 @@ impl Nemesis {
                 }
                 source = next_event(&mut poll) => {
                     let Some(number) = waiting.pop_front() else { continue };
+                    if self.schedule.entry(number).and_then(|entry| entry.when.as_ref()).is_some_and(|when| when.is_cancelled) {
+                        poll = None;
+                        continue;
+                    }
                     self.start(number, Some(source), &leader).await;
                     let at_ms = origin.elapsed().as_millis() as u64 + self.schedule.entry(number).map_or(0, |entry| entry.duration_ms);
                     self.executor.insert(Step { at_ms, kind: StepKind::End, fault: number });
@@ -302,13 +310,13 @@ async fn leader_for<F: Future<Output = Option<NodeId>>>(fault: &Fault, leader: i
 }
 
 /// Never ready without a poll.
-async fn next_event(poll: &mut Option<EventPoll<'_>>) -> NodeId {
-    let Some(poll) = poll else { return std::future::pending().await };
+async fn next_event(poll: &mut Option<(EventPoll<'_>, Duration)>) -> NodeId {
+    let Some((poll, interval)) = poll else { return std::future::pending().await };
     loop {
         if let Some(node) = poll() {
             return node;
         }
-        sleep(EVENT_POLL_INTERVAL).await;
+        sleep(*interval).await;
     }
 }
 

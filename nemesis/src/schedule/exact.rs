@@ -89,10 +89,11 @@ impl Schedule {
             if let Some(node) = named.filter(|node| node.0 > count) {
                 return Err(problem(&format!("it targets {node}, but there are {count} nodes")));
             }
-            let when = exact
-                .when
-                .clone()
-                .map(|event| Trigger { event, hits_source: exact.targets.is_none() && !fault.has_fixed_targets() });
+            let when = exact.when.clone().map(|event| Trigger {
+                event,
+                hits_source: exact.targets.is_none() && !fault.has_fixed_targets(),
+                is_cancelled: false,
+            });
             entries.push(ScheduledFault { when, ..ScheduledFault::new(exact.at_ms, exact.duration_ms, fault) });
         }
         entries.sort_by_key(|entry| entry.at_ms);
