@@ -159,7 +159,11 @@ impl Finding {
     #[must_use]
     pub fn is_in(&self, verdict: &VerdictFile) -> bool {
         let mut found = verdict.checkers.iter().filter(|checker| checker.verdict == Verdict::Invalid);
+        // A server that ends with another signal or status has another bug.
+        let status = self.text.split_once("ended unexpectedly").filter(|_| self.kind == KnownKind::CRASH);
+        let status = status.and_then(|(_, rest)| rest.split_inclusive(')').next());
         found.any(|checker| checker.name == self.check)
+            && status.is_none_or(|status| verdict.anomalies.iter().any(|anomaly| anomaly.summary.contains(status)))
             && (self.kind.is_empty()
                 || verdict.anomalies.iter().any(|anomaly| anomaly.kind == self.kind)
                 || self.kind == KnownKind::LOST_WRITE && has_lost_writes(verdict))
