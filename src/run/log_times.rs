@@ -14,7 +14,9 @@ use rashomon_command::masked;
 use rashomon_core::{NodeId, Time};
 use rashomon_history::{Recorder, shortened};
 use rashomon_report::{Anomaly, LogLine, OperationRecord};
+use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use serde::{Deserialize, Serialize};
+use tokio::net::unix::pipe::Receiver;
 use tokio::task::JoinHandle;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -54,6 +56,7 @@ impl LogWatch {
         };
         let logs = Arc::new(Mutex::new(NodeId::all(nodes).map(log).collect::<Vec<_>>()));
         let (shared_logs, recorder) = (Arc::clone(&logs), Arc::clone(recorder));
+        let mut changes = watch_folders(NodeId::all(nodes).map(|node| folder.join(node.to_string()))).ok();
         let task = tokio::spawn(async move {
             loop {
                 shared_logs
@@ -61,7 +64,11 @@ impl LogWatch {
                     .unwrap_or_else(PoisonError::into_inner)
                     .iter_mut()
                     .for_each(|log| log.poll(&recorder));
-                tokio::time::sleep(super::watch_interval(POLL_INTERVAL)).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
+                // Polls are expensive in virtual time, and most logs are quiet.
+                if let Some(changes) = &mut changes {
+                    let _ = tokio::io::AsyncReadExt::read(changes, &mut [0; 4096]).await;
+                }
             }
         });
         Self { logs, task }
@@ -73,6 +80,15 @@ impl LogWatch {
         logs.iter_mut().for_each(|log| log.poll(recorder));
         Logs(logs)
     }
+}
+
+/// It becomes readable when a file in one of the folders is written.
+fn watch_folders(folders: impl Iterator<Item = PathBuf>) -> io::Result<Receiver> {
+    let events = inotify::init(CreateFlags::NONBLOCK | CreateFlags::CLOEXEC)?;
+    for folder in folders {
+        inotify::add_watch(&events, folder, WatchFlags::MODIFY)?;
+    }
+    Receiver::from_owned_fd_unchecked(events)
 }
 
 impl Drop for LogWatch {

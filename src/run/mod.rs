@@ -172,9 +172,3 @@ pub(crate) async fn observe(
         rows: files::environment_rows(plan, &cluster, inside, ready_after),
     })
 }
-
-/// The time between two polls of the nodes that only serve reports and faults. In virtual time, polls would cost more than the requests
-/// of the clients.
-fn watch_interval(in_real_time: Duration) -> Duration {
-    in_real_time * if rashomon_sandbox::is_in_virtual_time() { 5 } else { 1 }
-}

@@ -10,10 +10,13 @@ use rashomon_core::NodeId;
 use rashomon_history::Recorder;
 use rashomon_plan::{HealthProbe, NodeRole, NodeStatus};
 use rashomon_report::Leadership;
+use rashomon_sandbox::is_in_virtual_time;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 const POLL_EVERY: Duration = Duration::from_millis(50);
+/// In virtual time, polls would otherwise cost more than the requests of the clients.
+const VIRTUAL_POLL_EVERY: Duration = Duration::from_millis(250);
 /// Some probes send requests to several servers.
 const PROBE_DEADLINE: Duration = Duration::from_secs(1);
 
@@ -156,7 +159,7 @@ async fn poll(node: usize, mut probe: Box<dyn HealthProbe>, observed: Arc<Mutex<
             }
             observed.latest[node] = status;
         }
-        tokio::time::sleep(super::watch_interval(POLL_EVERY)).await;
+        tokio::time::sleep(if is_in_virtual_time() { VIRTUAL_POLL_EVERY } else { POLL_EVERY }).await;
     }
 }
 

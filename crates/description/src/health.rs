@@ -10,7 +10,7 @@ use rashomon_core::NodeId;
 use rashomon_plan::{Access, ClientConfig, Future, HealthProbe, NodeRole, NodeStatus, SystemError, http_client};
 use serde_json::Value as Json;
 use tokio::net::TcpStream;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -23,8 +23,8 @@ use crate::template::{Command, Target, fill};
 
 /// The time between two runs of a command.
 const COMMAND_EVERY: Duration = Duration::from_millis(250);
-/// The time between two requests to a URL.
-const URL_EVERY: Duration = Duration::from_millis(50);
+/// How long a poll waits for a new response from a URL, before it uses the last one.
+const URL_WAIT: Duration = Duration::from_millis(20);
 /// The first time limit for a URL or a command. A slow one gets twice as long as it last took.
 const DEADLINE: Duration = Duration::from_secs(5);
 /// How long a program that keeps running may print nothing before it is started again.
@@ -106,17 +106,27 @@ fn parse(response: &str) -> Json {
 struct Poller {
     prepared: Arc<PreparedProbe>,
     http: reqwest::Client,
+    /// A URL is only requested when its response is needed.
+    wanted: Arc<Notify>,
     /// The task and its latest answer, while the node accepts connections.
     running: Option<(JoinHandle<()>, watch::Receiver<Option<Json>>)>,
 }
 
 impl Poller {
     /// The latest answer. The first call starts the polling.
-    fn latest(&mut self) -> Option<Json> {
+    async fn latest(&mut self) -> Option<Json> {
         let (_, latest) = self.running.get_or_insert_with(|| {
             let (sender, latest) = watch::channel(None);
-            (tokio::spawn(poll(Arc::clone(&self.prepared), self.http.clone(), sender)), latest)
+            (
+                tokio::spawn(poll(Arc::clone(&self.prepared), self.http.clone(), Arc::clone(&self.wanted), sender)),
+                latest,
+            )
         });
+        if let PreparedProbe::Url { .. } = *self.prepared {
+            latest.mark_unchanged();
+            self.wanted.notify_one();
+            let _ = timeout(URL_WAIT, latest.changed()).await;
+        }
         latest.borrow().clone()
     }
 
@@ -134,20 +144,28 @@ impl Drop for Poller {
     }
 }
 
-async fn poll(prepared: Arc<PreparedProbe>, http: reqwest::Client, latest: watch::Sender<Option<Json>>) {
+async fn poll(
+    prepared: Arc<PreparedProbe>,
+    http: reqwest::Client,
+    wanted: Arc<Notify>,
+    latest: watch::Sender<Option<Json>>,
+) {
     while let PreparedProbe::Watch { program, start_deadline } = &*prepared {
         let report = |line: &str| drop(latest.send_replace(Some(parse(line)).filter(|response| !response.is_null())));
         program.watch(*start_deadline, WATCH_DEADLINE, report).await;
         latest.send_replace(None);
         sleep(COMMAND_EVERY).await;
     }
-    let interval = if matches!(*prepared, PreparedProbe::Command(_)) { COMMAND_EVERY } else { URL_EVERY };
-    let mut deadline = DEADLINE;
+    let (mut deadline, mut started_at) = (DEADLINE, None);
     loop {
-        let started_at = Instant::now();
+        match (&*prepared, started_at) {
+            (PreparedProbe::Url { .. }, _) => wanted.notified().await,
+            (_, Some(last)) => sleep_until(last + COMMAND_EVERY).await,
+            (_, None) => {}
+        }
+        let started_at = *started_at.insert(Instant::now());
         latest.send_replace(timeout(deadline, prepared.poll(&http, deadline)).await.ok().flatten());
         deadline = DEADLINE.max(started_at.elapsed() * 2);
-        sleep_until(started_at + interval).await;
     }
 }
 
@@ -173,7 +191,7 @@ impl NodeProbe {
         let http = http_client(&Access::default()).build()?;
         let poller = |probe: &Probe| {
             let prepared = Arc::new(PreparedProbe::new(probe, description, tools, config, &values, target)?);
-            Ok::<_, SystemError>(Poller { prepared, http: http.clone(), running: None })
+            Ok::<_, SystemError>(Poller { prepared, http: http.clone(), wanted: Arc::default(), running: None })
         };
         Ok(Self {
             nodes: Arc::clone(&config.nodes),
@@ -197,13 +215,13 @@ impl NodeProbe {
             return None;
         }
         let is_ready = match &mut self.ready {
-            Some(ready) => ready.latest().is_some_and(|response| response != Json::Bool(false)),
+            Some(ready) => ready.latest().await.is_some_and(|response| response != Json::Bool(false)),
             None => true,
         };
         let Some(leader) = &mut self.leader else {
             return Some(NodeStatus { commit_index: 0, role: NodeRole::Standalone, term: 0, leader: None, is_ready });
         };
-        let response = leader.latest().unwrap_or(Json::Null);
+        let response = leader.latest().await.unwrap_or(Json::Null);
         let leader = leader_of(&response, &self.nodes, self.assigned_node);
         if leader != Leader::Node(self.assigned_node) {
             self.leads_since = None;
