@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use rashomon_clients::{CLIENT_LOG, RunClient, Stop, WorkloadRun, health_probes, node_name};
+use rashomon_description::logs::scan;
 use rashomon_history::{ErrorCode, Outcome, Recorder};
 use rashomon_plan::{HealthProbe, Hosts, Plan};
 use rashomon_sandbox::{Inside, last_lines};
@@ -101,7 +102,10 @@ impl<'a> Run<'a> {
             }
             if let Some(death) = self.cluster.unexpected_exits().first() {
                 let hint = job_hint(self.plan, death).map(|hint| format!("\n{hint}")).unwrap_or_default();
-                bail!("a server ended before the cluster was ready: {death}{hint}");
+                // A long stack trace follows the reason of a crash.
+                let errors = scan(&death.log, u64::MAX, &[], self.plan.system.info().fail_on_log).unwrap_or_default();
+                let error = errors.first().map(|error| format!("\nline {} is: {}", error.line, error.text));
+                bail!("a server ended before the cluster was ready: {death}{}{hint}", error.unwrap_or_default());
             }
             if self.stop.is_requested() {
                 bail!("stopped before the cluster was ready");

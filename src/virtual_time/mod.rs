@@ -86,15 +86,19 @@ pub(crate) fn simulate(
             .replace(RUN_FOLDER, &folder.path().to_string_lossy().replace(['"', '\\'], "?"))
     };
     let (observations, log) = (text(OBSERVATIONS_FILE), text(CONTROLLER_LOG));
-    let Some(Report { ending, ended_at, hash, trace, messages, programs }) = Report::from_bytes(&take(REPORT_FILE))
+    let Some(Report { ending, ended_at, hash, trace, messages, programs, rejected }) =
+        Report::from_bytes(&take(REPORT_FILE))
     else {
         bail!("the supervisor failed ({status})");
     };
+    let rejected = Some(rejected.join(", ")).filter(|calls| !calls.is_empty());
+    let hint = rejected.iter().map(|calls| format!("\nthese system calls failed because of virtual time: {calls}"));
+    let hint = String::from_iter(hint);
     let observations = match ending {
         Ending::Exited { status: 0 } => {
             serde_json::from_str(&observations).context("reading the results of the controller")?
         }
-        Ending::Exited { .. } if !log.is_empty() => bail!("{}", log.trim().trim_start_matches("rashomon: ")),
+        Ending::Exited { .. } if !log.is_empty() => bail!("{}{hint}", log.trim().trim_start_matches("rashomon: ")),
         Ending::Exited { .. } => bail!("{ending}"),
         _ => Observations::of_aborted(format!("{ending}; leave out --simulate")),
     };
@@ -107,6 +111,7 @@ pub(crate) fn simulate(
     let mut checked = observations.check(plan, folder, started_at)?;
     checked.run.lamport = messages::diagram(&checked, &messages);
     checked.rows.push(("virtual time".into(), ended_at.to_string()));
+    checked.rows.extend(rejected.map(|calls| ("rejected system calls".into(), calls)));
     let moved = supervisor::moved_folders();
     let outside = |path: PathBuf| {
         moved.iter().find_map(|(real, seen)| Some(real.join(path.strip_prefix(seen).ok()?))).unwrap_or(path)

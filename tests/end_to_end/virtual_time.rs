@@ -92,6 +92,34 @@ fn a_disk_keeps_its_device_number_after_a_power_loss() {
     }
 }
 
+/// Group commit that assumes more loses data.
+#[test]
+fn a_sync_does_not_cover_the_writes_after_its_start() {
+    if cfg!(target_arch = "x86_64") && has(&["python3"]) && has_fuse() {
+        let (folder, arguments) = server_with(
+            "import os, threading as h; f = os.open('f', os.O_CREAT | os.O_RDWR); print('found', os.read(f, 9), flush=True); \
+             h.Timer(0.8, lambda: [os.write(f, b'before'), h.Timer(0.1, os.write, [f, b'during']).start(), os.fsync(f)]).start()",
+        );
+        let fault = |at, name| format!("[[fault]]\nat = '{at}'\nduration = '1s'\nname = '{name}'\ntarget = 'all'\n");
+        let schedule = folder.path().join("schedule.toml");
+        fs::write(&schedule, fault("10ms", "disk:slow-sync=200ms") + &fault("1200ms", "power:unsynced")).unwrap();
+        let description = arguments.split(' ').next().unwrap();
+        let run =
+            Run::of(&format!("{description} --simulate --seed 1 --time-limit 3s --schedule {}", schedule.display()));
+        assert!(run.read("nodes/n1/node.log").contains("found b'before'\n"), "{}", run.read("nodes/n1/node.log"));
+    }
+}
+
+#[test]
+fn a_server_that_dies_at_its_start_is_reported_with_its_crash_and_its_rejected_calls() {
+    if cfg!(target_arch = "x86_64") && has(&["python3"]) {
+        let (_folder, arguments) = server_with(
+            "import ctypes; ctypes.CDLL(None).syscall(425); print('panic: no ring' + 'frame\\n' * 30); exit(2)",
+        );
+        Run::of(&arguments).output.expect_error(255, &["panic: no ring", "io_uring_setup of python"]);
+    }
+}
+
 #[test]
 fn the_hash_does_not_depend_on_the_user_the_cores_or_the_folder() {
     let Some(user) =

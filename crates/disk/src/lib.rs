@@ -23,7 +23,7 @@ use nix::unistd::syncfs;
 use rashomon_core::{Rng, Time};
 
 use folder::Folder;
-use model::{FileSystem, Loss};
+use model::{FileSystem, Loss, PendingSync};
 
 /// The kernel sends 16 writes at a time.
 const MAX_FLUSHES: usize = 256;
@@ -84,6 +84,10 @@ struct State {
     stall: Option<Duration>,
     /// See [`Disk::set_time`].
     virtual_time: Option<Time>,
+    /// See [`Disk::delay_syncs`]: when the next syncs end, and whether there was one.
+    sync_delay: Option<(Time, bool)>,
+    /// The syncs that have been answered, and when they end.
+    delayed_syncs: Vec<(Time, PendingSync)>,
 }
 
 impl Disk {
@@ -106,6 +110,8 @@ impl Disk {
             mount_number: 0,
             stall: None,
             virtual_time,
+            sync_delay: None,
+            delayed_syncs: Vec::new(),
         };
         let shared = Arc::new(Shared { state: Mutex::new(state), power_changed: Condvar::new(), folder });
         session::start(&shared, mount_point)?;
@@ -122,6 +128,19 @@ impl Disk {
         let mut state = self.shared.lock();
         state.virtual_time = Some(now);
         state.files.advance(now);
+        let State { files, delayed_syncs, .. } = &mut *state;
+        delayed_syncs.extract_if(.., |(ends_at, _)| *ends_at <= now).for_each(|(_, sync)| files.finish_sync(sync));
+    }
+
+    /// From now on syncs are answered at once, but only take effect at this [virtual time](Self::set_time). The caller must hold back
+    /// the program until then.
+    pub fn delay_syncs(&self, ends_at: Time) {
+        self.shared.lock().sync_delay = Some((ends_at, false));
+    }
+
+    /// Ends [`Self::delay_syncs`], and returns whether there was a sync meanwhile.
+    pub fn end_sync_delay(&self) -> bool {
+        self.shared.lock().sync_delay.take().is_some_and(|(_, is_used)| is_used)
     }
 
     /// Replaces the failures. A sync only fails once more if `sync_error_once` was off in between.
@@ -178,6 +197,7 @@ impl Disk {
     /// The storage or the mount failed.
     pub fn lose_unsynced(&self, tear: Option<&mut Rng>) -> io::Result<Loss> {
         self.detach()?;
+        self.shared.lock().delayed_syncs.clear();
         let loss = self.shared.lock().files.lose_power(tear)?;
         self.set_power(Power::On);
         session::start(&self.shared, &self.mount_point)?;

@@ -88,8 +88,15 @@ fn sync(shared: &Shared, mount_number: u64, inodes: &[Inode]) -> bool {
     let waited = shared.power_changed.wait_while(shared.lock(), |state| state.power == Power::Failing);
     let mut state = waited.unwrap_or_else(PoisonError::into_inner);
     let is_durable = !fails && state.power == Power::On && state.mount_number == mount_number;
-    if is_durable {
-        syncs.into_iter().for_each(|sync| state.files.finish_sync(sync));
+    let ends_at = state.sync_delay.as_mut().map(|(ends_at, is_used)| {
+        *is_used = true;
+        *ends_at
+    });
+    for sync in syncs.into_iter().filter(|_| is_durable) {
+        match ends_at {
+            Some(ends_at) => state.delayed_syncs.push((ends_at, sync)),
+            None => state.files.finish_sync(sync),
+        }
     }
     is_durable
 }

@@ -27,6 +27,8 @@ pub struct Report {
     pub messages: Vec<Message>,
     /// The programs that were executed, sorted.
     pub programs: Vec<PathBuf>,
+    /// The system calls of other hosts than the first that failed only because of the supervisor, such as `io_uring_setup of node`.
+    pub rejected: Vec<String>,
 }
 
 impl Report {

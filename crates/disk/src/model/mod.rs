@@ -84,7 +84,7 @@ pub struct Loss {
     pub directory_changes: usize,
 }
 
-/// A sync that has begun. Only one may be in progress for each file.
+/// A sync that has begun. When it finishes, so do all others of its file.
 #[derive(Debug)]
 pub struct PendingSync {
     inode: Inode,

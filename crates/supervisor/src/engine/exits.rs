@@ -82,6 +82,7 @@ impl Supervisor {
         self.release_vfork_parent(id);
         let Some(mut process) = self.processes.remove(&id) else { return };
         self.timers.retain(|(owner, _), _| *owner != id);
+        self.completions.retain(|(owner, _), _| *owner != id);
         if id == self.first {
             return self.end(Ending::Exited { status });
         }

@@ -29,7 +29,7 @@ use rashomon_core::Time;
 use crate::sys::{self, Tracee};
 use crate::{Ending, Exit, HostId, Options, Report, SupervisorError, Trace};
 pub(crate) use calls::name as call_name;
-use calls::{Call, FileNames, FutexWaiter, Timer, TimerId, Wait};
+use calls::{Call, Completions, FileNames, FutexWaiter, Timer, TimerId, Wait};
 #[cfg(target_arch = "x86_64")]
 pub(crate) use clock::CLOCK_ADDRESS;
 use clock::{Clock, START, after};
@@ -56,6 +56,8 @@ struct Supervisor {
     /// In the order in which they began to wait.
     futexes: Vec<FutexWaiter>,
     timers: BTreeMap<(Pid, TimerId), Timer>,
+    /// By process and context of Linux AIO.
+    completions: BTreeMap<(Pid, u64), Completions>,
     file_names: FileNames,
     /// By the child of the first process from which they descend.
     exits: BTreeMap<Pid, VecDeque<Exit>>,
@@ -64,6 +66,7 @@ struct Supervisor {
     /// The results of `cpuid` by its two inputs.
     processor: BTreeMap<(u32, u32), [u32; 4]>,
     programs: BTreeSet<PathBuf>,
+    rejected: BTreeSet<String>,
     trace: Trace,
     /// Whether the origin of the trace is final. A process that uses [`Control`](crate::Control) sets it later.
     is_clock_started: bool,
@@ -126,7 +129,8 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
     let doing = format!("start {} with ptrace", command.get_program().display());
     let first = Pid::from_raw(command.spawn().map_err(SupervisorError::of(&doing))?.id().cast_signed());
     let mut trace = Trace::default();
-    (trace.hosts, trace.origin) = (vec!["the first host".into()], START);
+    (trace.hosts, trace.origin) =
+        (vec![nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into()], START);
     let mut supervisor = Supervisor {
         options: *options,
         clock,
@@ -141,11 +145,13 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         held: BTreeSet::new(),
         futexes: Vec::new(),
         timers: BTreeMap::new(),
+        completions: BTreeMap::new(),
         file_names: FileNames::new(),
         exits: BTreeMap::new(),
         unhandled: BTreeMap::new(),
         processor: BTreeMap::new(),
         programs: BTreeSet::new(),
+        rejected: BTreeSet::new(),
         trace,
         is_clock_started: true,
         ending: None,
@@ -236,6 +242,14 @@ impl Supervisor {
             self.hosts.iter().filter_map(|host| host.disk.as_ref()).for_each(|disk| drop(disk.unmount()));
         }
         let programs = self.programs.into_iter().filter(|path| path.to_str().is_some()).collect();
-        Report { ending, ended_at, hash: self.trace.hash, trace: self.trace, messages, programs }
+        Report {
+            ending,
+            ended_at,
+            hash: self.trace.hash,
+            trace: self.trace,
+            messages,
+            programs,
+            rejected: Vec::from_iter(self.rejected),
+        }
     }
 }

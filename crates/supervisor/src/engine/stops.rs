@@ -200,7 +200,7 @@ impl Supervisor {
         if self.unhandled.remove(&id).is_none() {
             self.wait_for_stop(id, false)?;
         }
-        let Thread { mut process, host, .. } = self.threads[&parent];
+        let Thread { mut process, host, may_have_signals, .. } = self.threads[&parent];
         if !std::path::Path::new(&format!("/proc/{process}/task/{id}")).exists() {
             let Process { name, ancestor, ports, signalfd_mask, .. } = &self.processes[&process];
             let child = Process {
@@ -215,6 +215,7 @@ impl Supervisor {
             process = id;
         }
         self.add_thread(id, process, host);
+        self.threads.entry(id).and_modify(|thread| thread.may_have_signals = may_have_signals);
         Ok(is_vfork)
     }
 

@@ -185,6 +185,100 @@ def check_locks_and_semaphores_wait_for_other_processes():
             assert file.read() == b"done" and os.wait()[0] == child
 
 
+def check_a_blocked_call_keeps_its_file():
+    for connect in (connection, socket.socketpair):
+        (old, _peer), (new, peer), results = connect(), connect(), []
+        peer.send(b"new")
+        reader = threading.Thread(target=lambda: results.append(os.read(old.fileno(), 9)))
+        reader.start()
+        while not is_reading(reader, old):
+            time.sleep(MOMENT)
+        copy = old.dup()
+        os.dup2(new.fileno(), old.fileno())
+        copy.shutdown(socket.SHUT_RDWR)
+        reader.join()
+        assert results == [b""]
+
+
+def is_reading(thread, file):
+    with open(f"/proc/self/task/{thread.native_id}/syscall") as call:
+        return call.read().startswith(f"0 {file.fileno():#x} ")
+
+
+def check_sockets_try_again_and_inherit_timeouts():
+    client, listener = socket.socket(), socket.socket()
+    listener.bind(("127.0.0.1", 0))
+    fails(errno.ECONNREFUSED, client.connect, listener.getsockname())
+    listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", 0, 50_000))
+    listener.listen()
+    client.connect(listener.getsockname())
+    server = listener.accept()[0]
+    fails(errno.EAGAIN, server.recv, 1)
+    assert not select.select([client], [], [], 0)[0]
+    later(client.shutdown, socket.SHUT_WR)
+    fails(errno.EPIPE, client.sendall, LARGE * 3)
+
+
+def check_ports_are_shared_until_one_listens():
+    for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
+        first, second = socket.socket(type=kind), socket.socket(type=kind)
+        for one in (first, second):
+            one.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            one.bind(("127.0.0.1", first.getsockname()[1]))
+        if kind == socket.SOCK_STREAM:
+            first.listen()
+            fails(errno.EADDRINUSE, second.listen)
+    sender = socket.socket(type=kind)
+    sender.bind(("127.0.0.1", 0))
+    second.connect(sender.getsockname())
+    sender.sendto(b"x", first.getsockname())
+    assert second.recv(1) == b"x"
+
+
+def check_a_timer_file_lasts_until_its_last_descriptor_is_closed():
+    file, epoll = libc.timerfd_create(time.CLOCK_MONOTONIC, 0), select.epoll()
+    epoll.register(file, select.EPOLLIN)
+    start = lambda: libc.timerfd_settime(file, 0, struct.pack("4l", 0, 5_000_000, 0, 5_000_000), None)
+    assert os.waitpid(in_child(start), 0)[1] == 0 and epoll.poll()
+    os.close(file)
+    assert not epoll.poll(MOMENT * 2)
+
+
+def check_a_new_thread_gets_a_signal_that_is_pending():
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR2])
+    os.kill(os.getpid(), signal.SIGUSR2)
+    later(signal.sigwait, [signal.SIGUSR2]).join()
+
+
+def check_changes_set_the_times_of_files():
+    with tempfile.TemporaryDirectory() as folder:
+        path = folder + "/file"
+        for changed, field, change in [
+            (folder, "st_mtime", lambda: open(path, "a").close()),
+            (path, "st_mtime", lambda: open(path, "w").close()),
+            (path, "st_mtime", lambda: os.utime(os.open(path, os.O_RDONLY))),
+            (path, "st_ctime", lambda: os.chmod(path, 0o600)),
+            (folder, "st_mtime", lambda: os.rename(path, path + "2")),
+        ]:
+            before = getattr(os.stat(changed), field)
+            time.sleep(MOMENT * 2)
+            change()
+            time.sleep(MOMENT * 2)
+            assert before < getattr(os.stat(changed), field) < time.time() - MOMENT
+
+
+def check_asynchronous_writes_complete():
+    context, data, event = ctypes.c_ulong(), ctypes.create_string_buffer(b"data"), ctypes.create_string_buffer(32)
+    assert libc.syscall(206, 1, ctypes.byref(context)) == 0
+    with tempfile.TemporaryFile() as file:
+        done = os.eventfd(0)
+        fields = (7, os.RWF_DSYNC, 1, file.fileno(), ctypes.addressof(data), 4, 2, 1, done)
+        request = ctypes.create_string_buffer(struct.pack("Q4xIH2xIQQq8xII", *fields))
+        later(libc.syscall, 209, context, ctypes.c_long(1), ctypes.byref(ctypes.pointer(request)))
+        assert libc.syscall(208, context, ctypes.c_long(1), ctypes.c_long(1), event, None) == 1
+        assert struct.unpack("Q8xq8x", event) == (7, 4) and os.eventfd_read(done) == 1 and file.read() == b"\0\0data"
+
+
 def check_loops_on_the_time_and_on_files_end():
     with tempfile.TemporaryDirectory() as folder:
         later(os.mkdir, folder + "/new")

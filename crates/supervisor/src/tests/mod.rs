@@ -81,7 +81,7 @@ fn the_seed_determines_all_that_a_program_sees() {
         let line = |text: &str| text.lines().find(|line| line.starts_with(name)).map(str::to_owned);
         assert_ne!(line(&printed), line(&printed_by_other));
     }
-    assert!(first.trace.first_difference(&other.trace).unwrap().contains("on the first host calls"));
+    assert!(first.trace.first_difference(&other.trace).unwrap().contains(" calls "));
 }
 
 #[test]

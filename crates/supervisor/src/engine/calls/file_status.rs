@@ -7,6 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use nix::libc;
 use rashomon_core::Time;
 
+use super::file_times::Change;
 use super::{Action, Call, File, Handled, nr};
 use crate::HostId;
 use crate::engine::Supervisor;
@@ -40,8 +41,8 @@ pub(in crate::engine) struct FileNames {
     devices: BTreeMap<Device, u32>,
     /// For pipes, sockets and `/proc`.
     inodes: BTreeMap<(Device, u64), u64>,
-    /// When a file of this run was last written, or else first seen.
-    times: BTreeMap<(Device, u64), Time>,
+    /// When the content and the status of a file of this run last changed; without a known change, when it was first seen.
+    times: BTreeMap<(Device, u64), [Time; 2]>,
 }
 
 impl FileNames {
@@ -61,7 +62,20 @@ impl FileNames {
     }
 
     pub(super) fn note_write(&mut self, file: &File, now: Time) {
-        self.times.insert((file.device, file.inode), now);
+        self.times.insert((file.device, file.inode), [now; 2]);
+    }
+
+    /// Returns whether the file is new.
+    pub(super) fn note_change(&mut self, path: &Path, change: Change, now: Time) -> bool {
+        let Ok(status) = rustix::fs::stat(path) else { return false };
+        let count = self.times.len();
+        let times = self.times.entry((device_of(status.st_dev), status.st_ino)).or_insert([now; 2]);
+        match change {
+            Change::Content => *times = [now; 2],
+            Change::Status | Change::Name => times[1] = now,
+            Change::Creation => {}
+        }
+        self.times.len() > count
     }
 
     fn replace(&mut self, status: &mut [u8], is_extended: bool, now: Time) {
@@ -94,7 +108,7 @@ impl FileNames {
         for at in [layout.modified, layout.changed].into_iter().chain(is_extended.then_some(STATX_CREATED)) {
             // A socket may have any time.
             if !is_stored || real.contains(&(word(status, at), word(status, at + 8))) {
-                let time = self.times.entry(file).or_insert(now).0;
+                let time = self.times.entry(file).or_insert([now; 2])[usize::from(at == layout.changed)].0;
                 set(status, at, time / 1_000_000_000);
                 set(status, at + 8, time % 1_000_000_000);
             }

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::libc;
+use rashomon_disk::Disk;
 use rustix::fs::OFlags;
 
 use super::{Action, Call, DONE, File, Handled, OnSignal, Wait, errno_of, nr};
-use crate::Breakpoint;
 use crate::engine::Supervisor;
 use crate::engine::clock::{ZERO_TIMEOUT, after};
 use crate::engine::random::Purpose;
+use crate::{Breakpoint, HostId};
 
 /// The supervisor does not see when a lock is released.
 const LOCK_RETRY: Duration = Duration::from_millis(1);
@@ -18,42 +19,50 @@ const MAX_LOCK_RETRY: Duration = Duration::from_millis(50);
 
 impl Supervisor {
     pub(super) fn sync(&mut self, call: &mut Call) -> Handled {
-        if let Some(wait) = self.wait_for_disk(call) {
-            return Ok(Action::Wait(wait));
+        if !matches!(call.number, nr::sync | nr::syncfs) {
+            return self.execute_sync(call, call.number, call.args);
         }
-        if matches!(call.number, nr::sync | nr::syncfs) {
-            self.host(call.host).disk.iter().for_each(rashomon_disk::Disk::sync_all);
-            return DONE;
+        // The real call would wait for the disks of the machine.
+        let action = self.execute_sync(call, nr::getpid, [0; 6])?;
+        if let Action::Wait(_) = action {
+            return Ok(action);
         }
-        self.finish_sync(call)
+        self.host(call.host).disk.iter().for_each(Disk::sync_all);
+        DONE
     }
 
     pub(super) fn write_file(&mut self, call: &mut Call, file: &File) -> Handled {
         self.file_names.note_write(file, self.wall_time(call.host));
-        // The wrapper gives the bits of O_SYNC for both.
-        if !file.flags().intersects(OFlags::DSYNC) {
-            return Ok(Action::Pass);
+        let flags = if call.number == nr::pwritev2 { call.args[5] } else { 0 };
+        if is_synchronous(file, flags) { self.sync(call) } else { Ok(Action::Pass) }
+    }
+
+    /// Makes a system call that syncs, and returns its result after a while. It covers the writes before its start, and these become
+    /// durable at its end.
+    pub(super) fn execute_sync(&mut self, call: &mut Call, number: u64, args: [u64; 6]) -> Handled {
+        let now = self.clock.now();
+        if call.sync.is_none() {
+            self.host_mut(call.host).reach(Breakpoint::BeforeSync, now);
+            if self.paused_until(call.thread).is_some() {
+                return Ok(Action::Wait(Wait::until(now, OnSignal::Continue)));
+            }
+            let (duration, delay) =
+                (self.random.duration(call.host, Purpose::Disk, self.random.max_sync), self.host(call.host).slow_sync);
+            let ends_at = after(self.wall_time(HostId::FIRST), duration + delay);
+            self.host(call.host).disk.iter().for_each(|disk| disk.delay_syncs(ends_at));
+            let (result, host) = (self.execute(call, number, args), self.host_mut(call.host));
+            let is_on_disk = host.disk.as_ref().is_some_and(|disk| disk.end_sync_delay() || number == nr::getpid);
+            host.slow_syncs += u64::from(is_on_disk && !delay.is_zero());
+            call.sync = Some((after(now, duration + delay * u32::from(is_on_disk)), result?));
         }
-        self.wait_for_disk(call).map_or_else(|| self.finish_sync(call), |wait| Ok(Action::Wait(wait)))
-    }
-
-    /// The data only becomes durable at the end of the wait.
-    fn wait_for_disk(&mut self, call: &mut Call) -> Option<Wait> {
-        let now = self.clock.now();
-        let until = *call.ends_at.get_or_insert_with(|| {
-            let duration = self.random.duration(call.host, Purpose::Disk, self.random.max_sync);
-            let host = self.host_mut(call.host);
-            host.reach(Breakpoint::BeforeSync, now);
-            host.slow_syncs += u64::from(!host.slow_sync.is_zero());
-            after(now, duration + host.slow_sync)
-        });
-        (now < until).then(|| Wait::until(until, OnSignal::Continue))
-    }
-
-    fn finish_sync(&mut self, call: &Call) -> Handled {
-        let now = self.clock.now();
+        let (until, result) = call.sync.unwrap_or_default();
+        if now < until {
+            return Ok(Action::Wait(Wait::until(until, OnSignal::Continue)));
+        }
+        call.sync = None;
+        self.host(call.host).disk.iter().for_each(|disk| disk.set_time(self.wall_time(HostId::FIRST)));
         self.host_mut(call.host).reach(Breakpoint::AfterSync, now);
-        Ok(Action::Pass)
+        Ok(Action::Return(result))
     }
 
     /// A hole reads the same, and is far faster than memory that is filled with zeros.
@@ -95,4 +104,10 @@ impl Supervisor {
         let on_signal = if number == nr::semtimedop { OnSignal::Fail } else { OnSignal::Restart };
         Ok(Action::Wait(Wait::until(after(now, pause).min(until), on_signal)))
     }
+}
+
+/// Whether a write with these flags of pwritev2(2) syncs.
+pub(super) fn is_synchronous(file: &File, flags: u64) -> bool {
+    // The wrapper gives the bits of O_SYNC for both.
+    file.flags().intersects(OFlags::DSYNC) || flags as i32 & (libc::RWF_DSYNC | libc::RWF_SYNC) != 0
 }

@@ -1,7 +1,9 @@
 //! The system calls that the supervisor emulates. A handler never waits. It says what the thread waits for, and is called again when
 //! that may have happened.
 
+mod async_io;
 mod file_status;
+mod file_times;
 mod files;
 mod futex;
 mod machine;
@@ -31,6 +33,7 @@ use super::memory::Memory;
 use super::scheduler::poll_now;
 use crate::sys::Registers;
 use crate::{Ending, HostId};
+pub(super) use async_io::Completions;
 pub(super) use file_status::FileNames;
 pub(super) use futex::FutexWaiter;
 pub(crate) use table::name;
@@ -56,8 +59,10 @@ pub(super) struct Call {
     pub(super) is_executed: bool,
     /// The bytes that it has transferred so far.
     pub(super) done: usize,
-    /// When a delay ends that was chosen at random.
-    ends_at: Option<Time>,
+    /// When the sync ends that it has begun, and its result.
+    sync: Option<(Time, i64)>,
+    /// The file for which it waits. Another thread may close the descriptor meanwhile, and use its number again.
+    file: Option<File>,
 }
 
 pub(super) enum Action {
@@ -115,7 +120,8 @@ impl Call {
             has_waited: false,
             is_executed: false,
             done: 0,
-            ends_at: None,
+            sync: None,
+            file: None,
         }
     }
 
@@ -185,6 +191,17 @@ impl Supervisor {
         let (device, special) =
             ((status.stx_dev_major, status.stx_dev_minor), (status.stx_rdev_major, status.stx_rdev_minor));
         Ok(File { fd, kind: u32::from(status.stx_mode) & libc::S_IFMT, device, inode: status.stx_ino, special })
+    }
+
+    /// The file in the first argument, as it was when the call began.
+    fn first_file(&self, call: &mut Call) -> Result<File, Errno> {
+        call.file.take().map_or_else(|| self.file(call, call.int(0)), Ok)
+    }
+
+    /// Whether the kernel would now find another file than [this one](Self::first_file).
+    fn is_replaced(&self, call: &Call, file: &File) -> bool {
+        call.has_waited
+            && !self.file(call, call.int(0)).is_ok_and(|now| (now.device, now.inode) == (file.device, file.inode))
     }
 
     /// Makes the call of the program as it is, so that the handler can change the result.

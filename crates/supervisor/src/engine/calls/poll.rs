@@ -4,6 +4,7 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::time::Duration;
 
 use nix::errno::Errno;
+use nix::libc;
 use nix::poll::{PollFd, PollFlags};
 use rashomon_core::Time;
 
@@ -47,7 +48,13 @@ impl Supervisor {
 
     pub(super) fn select(&mut self, call: &mut Call) -> Handled {
         const EVENTS: [PollFlags; 3] = [PollFlags::POLLIN, PollFlags::POLLOUT, PollFlags::POLLPRI];
-        let (count, timeout) = (usize::try_from(call.int(0)).map_err(|_| Errno::EINVAL)?, call.args[4]);
+        let (mut count, timeout) = (usize::try_from(call.int(0)).map_err(|_| Errno::EINVAL)?, call.args[4]);
+        if count > libc::FD_SETSIZE {
+            // Programs pass their limit of descriptors with a small set. Linux stops at the end of their table.
+            let status = std::fs::read_to_string(format!("/proc/{}/status", call.thread)).unwrap_or_default();
+            let size = status.lines().find_map(|line| line.strip_prefix("FDSize:")?.trim().parse().ok());
+            count = count.min(size.unwrap_or(count));
+        }
         let (unit_ns, mask) = match call.args[5] {
             _ if call.number == nr::select => (1000, 0),
             0 => (1, 0),

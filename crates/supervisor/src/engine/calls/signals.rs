@@ -82,6 +82,8 @@ impl Supervisor {
 
     pub(super) fn wait_for_signal(&mut self, call: &mut Call) -> Handled {
         let ([wanted], until) = (call.memory.words(call.args[0])?, call.deadline(call.args[2], 1)?);
+        // The kernel may have sent one, such as SIGPIPE.
+        self.threads.entry(call.thread).and_modify(|thread| thread.may_have_signals = true);
         match self.signals(call).pending & wanted {
             0 if self.clock.now() >= until => Err(Errno::EAGAIN),
             0 => Ok(Action::Wait(Wait::until(until, OnSignal::Fail))),

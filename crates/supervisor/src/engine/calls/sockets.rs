@@ -6,6 +6,7 @@ use std::os::fd::AsFd;
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::PollFlags;
+use nix::sys::socket::{getsockopt, setsockopt, sockopt};
 
 use super::transfer::is_blocking;
 use super::{Action, Call, DONE, File, Handled, nr};
@@ -28,7 +29,7 @@ impl Supervisor {
         call: &mut Call,
         handle: impl FnOnce(&mut Self, &mut Call, SocketId, File) -> Handled,
     ) -> Handled {
-        let file = self.file(call, call.int(0))?;
+        let file = self.first_file(call)?;
         self.simulated(&file).map_or(Ok(Action::Pass), |id| handle(self, call, id, file))
     }
 
@@ -45,7 +46,7 @@ impl Supervisor {
         self.network.attach(id, doorbell).map(|()| Action::Return(fd))
     }
 
-    fn new_doorbell(&mut self, call: &mut Call, flags: i32) -> Result<(i64, Doorbell), Errno> {
+    pub(super) fn new_doorbell(&mut self, call: &mut Call, flags: i32) -> Result<(i64, Doorbell), Errno> {
         let kind = libc::SOCK_STREAM | flags & FILE_FLAGS;
         let fd = self.execute(call, nr::socket, [libc::AF_UNIX as u64, kind as u64, 0, 0, 0, 0])?;
         let file = if fd < 0 { Err(Errno::from_raw(-fd as i32)) } else { self.file(call, fd as i32) }?;
@@ -70,7 +71,7 @@ impl Supervisor {
     }
 
     pub(super) fn accept(&mut self, call: &mut Call) -> Handled {
-        let file = self.file(call, call.int(0))?;
+        let file = self.first_file(call)?;
         let connection = match self.simulated(&file).map(|id| self.network.accept(id, file.fd.as_fd())) {
             None if file.is_ready(PollFlags::POLLIN) => return Ok(Action::Pass),
             None | Some(Err(Errno::EAGAIN)) => return self.wait_if_blocking(call, file, 0, PollFlags::POLLIN),
@@ -79,6 +80,11 @@ impl Supervisor {
         let flags = if call.number == nr::accept4 { call.int(3) } else { 0 };
         let (fd, doorbell) = self.new_doorbell(call, flags).inspect_err(|_| self.network.close(connection))?;
         self.network.attach(connection, doorbell)?;
+        if self.network.socket(connection).has_timeout {
+            let accepted = self.descriptor(call, fd as i32)?;
+            setsockopt(&accepted, sockopt::ReceiveTimeout, &getsockopt(&file.fd, sockopt::ReceiveTimeout)?)?;
+            setsockopt(&accepted, sockopt::SendTimeout, &getsockopt(&file.fd, sockopt::SendTimeout)?)?;
+        }
         let Socket { peer, is_ipv6, .. } = *self.network.socket(connection);
         call.write_socket_address(call.args[1], call.args[2], peer, is_ipv6).map(|()| Action::Return(fd))
     }
@@ -95,7 +101,7 @@ impl Supervisor {
                 State::Connecting => Errno::EALREADY,
                 State::Connected(_) if call.has_waited => return DONE,
                 State::Connected(_) | State::Listening(_) => return Err(Errno::EISCONN),
-                State::Failed => return Err(socket.error.take().unwrap_or(Errno::ECONNABORTED)),
+                State::Failed => return Err(socket.report_failure(file.fd.as_fd())),
             };
             if in_progress == Errno::EINPROGRESS {
                 this.network.connect(id, file.fd.as_fd(), call.socket_address(call.args[1])?)?;
@@ -132,6 +138,7 @@ impl Supervisor {
         self.with_socket(call, |this, call, id, _| {
             let option = (call.int(1), call.int(2));
             if is_timeout(option) {
+                this.network.socket(id).has_timeout = true;
                 return Ok(Action::Pass);
             }
             if matches!(

@@ -7,6 +7,7 @@ use nix::errno::Errno;
 use nix::libc::{self, BPF_ABS, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_LD, BPF_RET, BPF_W};
 
 use super::{Action, Call, DONE, Handled};
+use crate::HostId;
 use crate::engine::Supervisor;
 
 macro_rules! table {
@@ -20,6 +21,7 @@ macro_rules! table {
         #[expect(non_upper_case_globals, dead_code, reason = "they have the names of the manual, and few are needed elsewhere")]
         pub(in crate::engine) mod nr {
             $($(pub(in crate::engine) const $emulated: u64 = $emulated_number;)+)*
+            $($(pub(in crate::engine) const $rejected: u64 = $rejected_number;)+)*
             $(pub(in crate::engine) const $passed: u64 = $passed_number;)*
         }
 
@@ -42,7 +44,7 @@ macro_rules! table {
                 match call.number {
                     _ if self.is_foreign(call) => self.unsupported(call, "a system call of 32-bit programs"),
                     $($($emulated_number)|+ => self.$handler(call),)*
-                    $($($rejected_number)|+ => Err(Errno::$errno),)*
+                    $($($rejected_number)|+ => self.reject(call, Errno::$errno),)*
                     $($unsupported_number)|* => self.unsupported(call, &format!("the system call {}", name(call.number))),
                     _ => Err(Errno::ENOSYS),
                 }
@@ -62,6 +64,13 @@ table! {
         allocate: fallocate 285;
         lock: flock 73, fcntl 72, semop 65, semtimedop 220;
         file_status: stat 4, lstat 6, fstat 5, newfstatat 262, statx 332;
+        change_file: open 2, openat 257, creat 85, truncate 76, ftruncate 77, utime 132, utimes 235, utimensat 280, futimesat 261,
+            chmod 90, fchmod 91, fchmodat 268, mkdir 83, mkdirat 258, rmdir 84, unlink 87, unlinkat 263, rename 82, renameat 264,
+            renameat2 316;
+        create_context: io_setup 206;
+        destroy_context: io_destroy 207;
+        submit: io_submit 209;
+        collect: io_getevents 208;
         file_system_status: statfs 137, fstatfs 138;
         poll: poll 7, ppoll 271;
         select: select 23, pselect6 270;
@@ -106,13 +115,13 @@ table! {
     // Programs have another way if these fail, or are not allowed to make them in a container either.
     rejected {
         ENOSYS:
-            clone3 435, rseq 334, futex_waitv 449, io_uring_setup 425, io_uring_enter 426, io_uring_register 427, io_setup 206,
-            io_destroy 207, io_getevents 208, io_pgetevents 333, io_submit 209, io_cancel 210, userfaultfd 323,
+            clone3 435, rseq 334, futex_waitv 449, io_uring_setup 425, io_uring_enter 426, io_uring_register 427,
+            io_pgetevents 333, userfaultfd 323,
             perf_event_open 298, bpf 321, uselib 134, _sysctl 156, create_module 174, get_kernel_syms 177, query_module 178,
             nfsservctl 180, getpmsg 181, putpmsg 182, afs_syscall 183, tuxcall 184, security 185, lookup_dcookie 212,
             epoll_ctl_old 214, epoll_wait_old 215, vserver 236;
         EINVAL:
-            splice 275, tee 276, vmsplice 278;
+            splice 275, tee 276, vmsplice 278, io_cancel 210;
         EPERM:
             ptrace 101, settimeofday 164, clock_settime 227, adjtimex 159, clock_adjtime 305, reboot 169, swapon 167,
             swapoff 168, acct 163, syslog 103, vhangup 153, iopl 172, ioperm 173, init_module 175, finit_module 313,
@@ -124,33 +133,30 @@ table! {
     }
     // They don't wait for other threads, and their results only depend on earlier calls and on files.
     passed {
-        open 2, close 3, lseek 8, mmap 9, mprotect 10, munmap 11, brk 12, rt_sigaction 13, rt_sigprocmask 14, rt_sigreturn 15,
-        access 21, pipe 22, mremap 25, mincore 27, madvise 28, shmget 29, shmat 30, shmctl 31, dup 32, dup2 33, getpid 39,
-        socketpair 53, fork 57, vfork 58, uname 63, semget 64, semctl 66, shmdt 67, msgget 68, msgctl 71, truncate 76,
-        ftruncate 77, getdents 78, getcwd 79, chdir 80, fchdir 81, rename 82, mkdir 83, rmdir 84, creat 85, link 86, unlink 87,
-        symlink 88, readlink 89, chmod 90, fchmod 91, chown 92, fchown 93, lchown 94, umask 95, getrlimit 97, getuid 102,
+        close 3, lseek 8, mmap 9, mprotect 10, munmap 11, brk 12, rt_sigaction 13, rt_sigprocmask 14, rt_sigreturn 15, access 21,
+        pipe 22, mremap 25, mincore 27, madvise 28, shmget 29, shmat 30, shmctl 31, dup 32, dup2 33, getpid 39, socketpair 53,
+        fork 57, vfork 58, uname 63, semget 64, semctl 66, shmdt 67, msgget 68, msgctl 71, getdents 78, getcwd 79, chdir 80,
+        fchdir 81, link 86, symlink 88, readlink 89, chown 92, fchown 93, lchown 94, umask 95, getrlimit 97, getuid 102,
         getgid 104, setuid 105, setgid 106, geteuid 107, getegid 108, setpgid 109, getppid 110, getpgrp 111, setsid 112,
         setreuid 113, setregid 114, getgroups 115, setgroups 116, setresuid 117, getresuid 118, setresgid 119, getresgid 120,
         getpgid 121, setfsuid 122, setfsgid 123, getsid 124, capget 125, capset 126, rt_sigpending 127, sigaltstack 131,
-        utime 132, mknod 133, personality 135, ustat 136, sysfs 139, getpriority 140, sched_setparam 142,
-        sched_getparam 143, sched_getscheduler 145, sched_get_priority_max 146, sched_get_priority_min 147,
-        sched_rr_get_interval 148, mlock 149, munlock 150, mlockall 151, munlockall 152, modify_ldt 154, pivot_root 155,
-        prctl 157, arch_prctl 158, setrlimit 160, chroot 161, mount 165, umount2 166, sethostname 170, setdomainname 171,
-        gettid 186, readahead 187, setxattr 188, lsetxattr 189, fsetxattr 190, getxattr 191, lgetxattr 192, fgetxattr 193,
-        listxattr 194, llistxattr 195, flistxattr 196, removexattr 197, lremovexattr 198, fremovexattr 199, set_thread_area 205,
-        get_thread_area 211, epoll_create 213, remap_file_pages 216, getdents64 217, set_tid_address 218, restart_syscall 219,
-        fadvise64 221, clock_getres 229, epoll_ctl 233, utimes 235, mbind 237, set_mempolicy 238, get_mempolicy 239,
-        mq_open 240, mq_unlink 241, mq_getsetattr 245, add_key 248, request_key 249, keyctl 250, ioprio_set 251, ioprio_get 252,
-        inotify_init 253, inotify_add_watch 254, inotify_rm_watch 255, migrate_pages 256, openat 257, mkdirat 258, mknodat 259,
-        fchownat 260, futimesat 261, unlinkat 263, renameat 264, linkat 265, symlinkat 266, readlinkat 267, fchmodat 268,
-        faccessat 269, set_robust_list 273, get_robust_list 274, sync_file_range 277, move_pages 279, utimensat 280,
-        eventfd 284, eventfd2 290, epoll_create1 291, dup3 292, pipe2 293, inotify_init1 294, prlimit64 302,
-        name_to_handle_at 303, open_by_handle_at 304, process_vm_readv 310, process_vm_writev 311, kcmp 312, sched_getattr 315,
-        renameat2 316, seccomp 317, memfd_create 319, membarrier 324, mlock2 325, copy_file_range 326, pkey_mprotect 329,
-        pkey_alloc 330, pkey_free 331, open_tree 428, move_mount 429, fsopen 430, fsconfig 431, fsmount 432, fspick 433,
-        pidfd_open 434, close_range 436, openat2 437, pidfd_getfd 438, faccessat2 439, process_madvise 440, mount_setattr 442,
-        landlock_create_ruleset 444, landlock_add_rule 445, landlock_restrict_self 446, memfd_secret 447, process_mrelease 448,
-        set_mempolicy_home_node 450, fchmodat2 452, mseal 462,
+        mknod 133, personality 135, ustat 136, sysfs 139, getpriority 140, sched_setparam 142, sched_getparam 143,
+        sched_getscheduler 145, sched_get_priority_max 146, sched_get_priority_min 147, sched_rr_get_interval 148, mlock 149,
+        munlock 150, mlockall 151, munlockall 152, modify_ldt 154, pivot_root 155, prctl 157, arch_prctl 158, setrlimit 160,
+        chroot 161, mount 165, umount2 166, sethostname 170, setdomainname 171, gettid 186, readahead 187, setxattr 188,
+        lsetxattr 189, fsetxattr 190, getxattr 191, lgetxattr 192, fgetxattr 193, listxattr 194, llistxattr 195, flistxattr 196,
+        removexattr 197, lremovexattr 198, fremovexattr 199, set_thread_area 205, get_thread_area 211, epoll_create 213,
+        remap_file_pages 216, getdents64 217, set_tid_address 218, restart_syscall 219, fadvise64 221, clock_getres 229,
+        epoll_ctl 233, mbind 237, set_mempolicy 238, get_mempolicy 239, mq_open 240, mq_unlink 241, mq_getsetattr 245,
+        add_key 248, request_key 249, keyctl 250, ioprio_set 251, ioprio_get 252, inotify_init 253, inotify_add_watch 254,
+        inotify_rm_watch 255, migrate_pages 256, mknodat 259, fchownat 260, linkat 265, symlinkat 266, readlinkat 267,
+        faccessat 269, set_robust_list 273, get_robust_list 274, sync_file_range 277, move_pages 279, eventfd 284, eventfd2 290,
+        epoll_create1 291, dup3 292, pipe2 293, inotify_init1 294, prlimit64 302, name_to_handle_at 303, open_by_handle_at 304,
+        process_vm_readv 310, process_vm_writev 311, kcmp 312, sched_getattr 315, seccomp 317, memfd_create 319, membarrier 324,
+        mlock2 325, copy_file_range 326, pkey_mprotect 329, pkey_alloc 330, pkey_free 331, open_tree 428, move_mount 429,
+        fsopen 430, fsconfig 431, fsmount 432, fspick 433, pidfd_open 434, close_range 436, openat2 437, pidfd_getfd 438,
+        faccessat2 439, process_madvise 440, mount_setattr 442, landlock_create_ruleset 444, landlock_add_rule 445,
+        landlock_restrict_self 446, memfd_secret 447, process_mrelease 448, set_mempolicy_home_node 450, fchmodat2 452, mseal 462,
     }
 }
 
@@ -164,11 +170,27 @@ const ONLY_WITH: [(u64, u32, &[RangeInclusive<i32>]); 4] = [
     (nr::epoll_wait, 3, &[1..=i32::MAX, i32::MIN..=-1]),
     (nr::epoll_pwait, 3, &[1..=i32::MAX, i32::MIN..=-1]),
 ];
+/// The same for flags: the call, the index of the argument, and the bits of which one must be set.
+const ONLY_WITH_BITS: [(u64, u32, i32); 2] =
+    [(nr::open, 1, libc::O_CREAT | libc::O_TRUNC), (nr::openat, 2, libc::O_CREAT | libc::O_TRUNC)];
 const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
 
-/// How often programs look for files depends on `PATH` and the like. That must not change a run.
+/// How often programs look for files depends on `PATH` and the like, and their attempts to fill a cache on its owner. That must not
+/// change a run.
 pub(in crate::engine) fn is_recorded(number: u64) -> bool {
-    !matches!(number, nr::stat | nr::lstat | nr::fstat | nr::newfstatat | nr::statx | nr::execve)
+    !matches!(
+        number,
+        nr::stat
+            | nr::lstat
+            | nr::fstat
+            | nr::newfstatat
+            | nr::statx
+            | nr::execve
+            | nr::open
+            | nr::openat
+            | nr::mkdir
+            | nr::mkdirat
+    )
 }
 
 /// The instructions of a seccomp filter that stops a thread at every call that is not passed.
@@ -193,6 +215,10 @@ pub(in crate::engine) fn seccomp_filter() -> Vec<u64> {
         }));
         filter.push(pass);
     }
+    for (number, index, bits) in ONLY_WITH_BITS {
+        let has_bits = jump(libc::BPF_JSET, bits.cast_unsigned(), 0, 1);
+        filter.extend([jump(BPF_JEQ, number as u32, 0, 4), load(16 + 8 * index), has_bits, stop, pass]);
+    }
     filter.extend(PASSED.iter().flat_map(|number| [jump(BPF_JEQ, *number, 0, 1), pass]));
     filter.push(stop);
     filter
@@ -202,6 +228,14 @@ impl Supervisor {
     /// The instruction `syscall` leaves its return address in rcx; `int 0x80` does not.
     fn is_foreign(&self, call: &Call) -> bool {
         call.registers.rcx != call.registers.rip
+    }
+
+    fn reject(&mut self, call: &Call, errno: Errno) -> Handled {
+        // The C library tries these in each process.
+        if !matches!(call.number, nr::clone3 | nr::rseq) && call.host != HostId::FIRST {
+            self.rejected.insert(format!("{} of {}", name(call.number), self.processes[&call.process].name));
+        }
+        Err(errno)
     }
 
     fn pass(&mut self, _: &mut Call) -> Handled {

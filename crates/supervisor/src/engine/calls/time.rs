@@ -1,16 +1,19 @@
 //! Clocks, sleeps and timers.
 
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::AsFd;
 use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::libc;
+use nix::poll::PollFlags;
 use nix::unistd::Pid;
 use rashomon_core::Time;
 
 use super::{Action, Call, DONE, File, Handled, OnSignal, Wait, nr};
 use crate::engine::Supervisor;
 use crate::engine::clock::after;
+use crate::engine::memory::Buffers;
+use crate::engine::network::Doorbell;
 use crate::sys;
 
 /// The monitor thread of Go sleeps for 20 µs at a time, which would take most of the processor time of a run.
@@ -24,7 +27,7 @@ pub(in crate::engine) enum TimerId {
     /// That of alarm(2) and setitimer(2).
     Alarm,
     Posix(i32),
-    /// A timerfd is really an eventfd, which has this id.
+    /// A timerfd. It belongs to the first process, because it lasts until any process closes its last descriptor.
     File(u32),
 }
 
@@ -37,8 +40,13 @@ pub(in crate::engine) struct Timer {
 
 enum Effect {
     Nothing,
-    Signal { signal: i32, thread: Option<Pid>, value: u64 },
-    Count(OwnedFd),
+    Signal {
+        signal: i32,
+        thread: Option<Pid>,
+        value: u64,
+    },
+    /// It makes the timerfd readable. The number is that of the expirations since the last read.
+    Count(Doorbell, u64),
 }
 
 impl Timer {
@@ -144,29 +152,48 @@ impl Supervisor {
     }
 
     pub(super) fn create_timer_file(&mut self, call: &mut Call) -> Handled {
-        let fd = self.execute(call, nr::eventfd2, [0, call.args[1], 0, 0, 0, 0])?;
-        if fd >= 0 {
-            let file = self.descriptor(call, fd as i32)?;
-            self.timers.insert((call.process, timer_of(&file)?), Timer::new(call.int(0), Effect::Count(file)));
-        }
+        self.timers.retain(|_, timer| !matches!(&timer.effect, Effect::Count(doorbell, _) if doorbell.is_closed()));
+        let (fd, doorbell) = self.new_doorbell(call, call.int(1))?;
+        let key = (0..).map(|id| (self.first, TimerId::File(id))).find(|key| !self.timers.contains_key(key));
+        self.timers.insert(key.ok_or(Errno::ENFILE)?, Timer::new(call.int(0), Effect::Count(doorbell, 0)));
         Ok(Action::Return(fd))
     }
 
+    pub(super) fn timer_of(&self, file: &File) -> Option<TimerId> {
+        let has_file =
+            |timer: &Timer| matches!(&timer.effect, Effect::Count(doorbell, _) if doorbell.inode == file.inode);
+        self.timers.iter().find(|(_, timer)| file.kind == libc::S_IFSOCK && has_file(timer)).map(|((_, id), _)| *id)
+    }
+
+    pub(super) fn read_timer(&mut self, call: &mut Call, id: TimerId, file: File, buffers: &Buffers) -> Handled {
+        if buffers.len() < size_of::<u64>() {
+            return Err(Errno::EINVAL);
+        }
+        match self.take_expirations(id, &file) {
+            0 => self.wait_if_blocking(call, file, 0, PollFlags::POLLIN),
+            count => call.memory.scatter(buffers, &count.to_le_bytes()).map(|()| Action::Return(8)),
+        }
+    }
+
+    fn take_expirations(&mut self, id: TimerId, file: &File) -> u64 {
+        let Some(Timer { effect: Effect::Count(_, count @ 1..), .. }) = self.timers.get_mut(&(self.first, id)) else {
+            return 0;
+        };
+        Doorbell::make_unreadable(file.fd.as_fd());
+        std::mem::take(count)
+    }
+
     pub(super) fn set_timer(&mut self, call: &mut Call) -> Handled {
-        let is_file = matches!(call.number, nr::timerfd_settime | nr::timerfd_gettime);
-        let id = if is_file { timer_of(&self.descriptor(call, call.int(0))?)? } else { TimerId::Posix(call.int(0)) };
-        if is_file && !self.timers.contains_key(&(call.process, id)) {
-            return self.unsupported(call, "a timerfd of another process");
+        let mut id = TimerId::Posix(call.int(0));
+        if matches!(call.number, nr::timerfd_settime | nr::timerfd_gettime) {
+            let file = self.first_file(call)?;
+            id = self.timer_of(&file).ok_or(Errno::EINVAL)?;
+            if call.number == nr::timerfd_settime {
+                self.take_expirations(id, &file);
+            }
         }
         if matches!(call.number, nr::timer_gettime | nr::timerfd_gettime) {
             return self.exchange_timer(call, id, [0, call.args[1]], 1, false);
-        }
-        if let Some(file) = self
-            .file(call, call.int(0))
-            .ok()
-            .filter(|file| is_file && File::is_ready(file, nix::poll::PollFlags::POLLIN))
-        {
-            nix::unistd::read(&file.fd, &mut [0; 8])?;
         }
         self.exchange_timer(call, id, [call.args[2], call.args[3]], 1, call.int(1) & libc::TIMER_ABSTIME != 0)
     }
@@ -204,7 +231,8 @@ impl Supervisor {
         new: Option<[Duration; 2]>,
         is_absolute: bool,
     ) -> Result<[u64; 2], Errno> {
-        let (key, now) = ((call.process, id), self.clock.now());
+        let owner = if let TimerId::File(_) = id { self.first } else { call.process };
+        let (key, now) = ((owner, id), self.clock.now());
         if id == TimerId::Alarm {
             let effect = Effect::Signal { signal: libc::SIGALRM, thread: None, value: 0 };
             self.timers.entry(key).or_insert(Timer::new(libc::CLOCK_MONOTONIC, effect));
@@ -232,7 +260,13 @@ impl Supervisor {
             if timer.interval.is_zero() { Time::MAX } else { after(timer.expires_at, timer.interval.max(FIRST_YIELD)) };
         match timer.effect {
             Effect::Nothing => {}
-            Effect::Count(ref file) => drop(nix::unistd::write(file, &1u64.to_le_bytes())),
+            Effect::Count(ref doorbell, _) if doorbell.is_closed() => drop(self.timers.remove(&(process, id))),
+            Effect::Count(ref doorbell, ref mut count) => {
+                if *count == 0 {
+                    doorbell.make_readable();
+                }
+                *count += 1;
+            }
             Effect::Signal { signal, thread, value } => {
                 let number = if let TimerId::Posix(number) = id { number as u64 } else { 0 };
                 // The thread may have ended.
@@ -246,13 +280,4 @@ impl Supervisor {
 
 fn is_wall(clock: i32) -> bool {
     matches!(clock, libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_REALTIME_ALARM | libc::CLOCK_TAI)
-}
-
-fn timer_of(file: &OwnedFd) -> Result<TimerId, Errno> {
-    let details = std::fs::read_to_string(format!("/proc/self/fdinfo/{}", file.as_raw_fd())).unwrap_or_default();
-    details
-        .lines()
-        .find_map(|line| line.strip_prefix("eventfd-id:")?.trim().parse().ok())
-        .map(TimerId::File)
-        .ok_or(Errno::EINVAL)
 }

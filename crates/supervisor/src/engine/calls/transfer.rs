@@ -18,8 +18,6 @@ use crate::engine::memory::{Buffers, MAX_BYTES};
 use crate::engine::network::SocketId;
 use crate::{HostId, sys};
 
-/// How much of a write to a file of the kernel is part of the hash.
-const HASHED_BYTES: usize = 1 << 14;
 /// The size of `struct mmsghdr`, and the offset of its result.
 const MESSAGE_BYTES: u64 = 64;
 const MESSAGE_LEN: u64 = 56;
@@ -59,12 +57,15 @@ impl Transfer {
 
 impl Supervisor {
     pub(super) fn read(&mut self, call: &mut Call) -> Handled {
-        let (file, transfer) = (self.file(call, call.int(0))?, Transfer::of(call)?);
+        let (file, transfer) = (self.first_file(call)?, Transfer::of(call)?);
         if let Some(socket) = self.simulated(&file) {
             return match self.receive(call, socket, &file, &transfer) {
                 Err(Errno::EAGAIN) => self.wait_if_blocking(call, file, transfer.flags, PollFlags::POLLIN),
                 result => result.map(|len| Action::Return(len as i64)),
             };
+        }
+        if let Some(timer) = self.timer_of(&file) {
+            return self.read_timer(call, timer, file, &transfer.buffers);
         }
         match file.kind {
             libc::S_IFREG | libc::S_IFCHR => match self.read_machine_file(call, &file, transfer.buffers.len())? {
@@ -73,6 +74,11 @@ impl Supervisor {
                 }
                 None => Ok(Action::Pass),
             },
+            _ if self.is_replaced(call, &file) && file.is_ready(PollFlags::POLLIN) => {
+                let mut bytes = vec![0; transfer.buffers.len().min(MAX_BYTES)];
+                let len = nix::unistd::read(&file.fd, &mut bytes)?;
+                call.memory.scatter(&transfer.buffers, &bytes[..len]).map(|()| Action::Return(len as i64))
+            }
             _ if !is_blocking(&file, transfer.flags)
                 || transfer.buffers.len() == 0
                 || file.is_ready(PollFlags::POLLIN) =>
@@ -85,18 +91,22 @@ impl Supervisor {
     }
 
     pub(super) fn write(&mut self, call: &mut Call) -> Handled {
-        let (file, transfer) = (self.file(call, call.int(0))?, Transfer::of(call)?);
+        if call.sync.is_some() {
+            return self.sync(call);
+        }
+        let (file, transfer) = (self.first_file(call)?, Transfer::of(call)?);
         let (socket, len) = (self.simulated(&file), transfer.buffers.len());
         if socket.is_none() {
             let is_stored = matches!(file.kind, libc::S_IFREG | libc::S_IFCHR);
             // The first process writes down paths of the machine.
             if !call.has_waited && (call.process != self.first || !is_stored) {
-                self.trace.record_bytes(&call.memory.gather(&transfer.buffers, HASHED_BYTES)?);
+                self.trace.record_bytes(&call.memory.gather(&transfer.buffers, MAX_BYTES)?);
             }
             if is_stored {
                 return self.write_file(call, &file);
             }
-            let is_atomic = len <= libc::PIPE_BUF || transfer.has_control_data || transfer.address.0 != 0;
+            let is_atomic = (len <= libc::PIPE_BUF || transfer.has_control_data || transfer.address.0 != 0)
+                && !self.is_replaced(call, &file);
             if len == 0 || !is_blocking(&file, transfer.flags) || is_atomic && file.is_ready(PollFlags::POLLOUT) {
                 return Ok(Action::Pass);
             }
@@ -113,7 +123,10 @@ impl Supervisor {
             match written {
                 Ok(written) => call.done += written,
                 Err(Errno::EAGAIN) => return self.wait_if_blocking(call, file, transfer.flags, PollFlags::POLLOUT),
-                Err(_) if call.done > 0 => break,
+                Err(errno) if call.done > 0 => {
+                    socket.into_iter().for_each(|id| self.network.socket(id).postpone(errno));
+                    break;
+                }
                 Err(Errno::EPIPE) if transfer.flags & libc::MSG_NOSIGNAL == 0 => {
                     sys::queue_signal(call.process, Some(call.thread), libc::SIGPIPE, libc::SI_QUEUE, [0; 2])?;
                     self.notify(call.thread, Duration::ZERO);
@@ -130,7 +143,7 @@ impl Supervisor {
 
     /// It may return fewer messages than requested; here it is always one.
     pub(super) fn receive_many(&mut self, call: &mut Call) -> Handled {
-        let (file, transfer) = (self.file(call, call.int(0))?, Transfer::of_header(call, call.args[1], call.int(3))?);
+        let (file, transfer) = (self.first_file(call)?, Transfer::of_header(call, call.args[1], call.int(3))?);
         let Some(socket) = self.simulated(&file) else { return Err(Errno::ENOSYS) };
         match self.receive(call, socket, &file, &transfer) {
             Err(Errno::EAGAIN) => self.wait_if_blocking(call, file, transfer.flags, PollFlags::POLLIN),
@@ -159,7 +172,7 @@ impl Supervisor {
 
     pub(super) fn send_file(&mut self, call: &mut Call) -> Handled {
         let (target, source, offset_address) =
-            (self.file(call, call.int(0))?, self.descriptor(call, call.int(1))?, call.args[2]);
+            (self.first_file(call)?, self.descriptor(call, call.int(1))?, call.args[2]);
         let Some(socket) = self.simulated(&target) else {
             return if target.kind == libc::S_IFREG { Ok(Action::Pass) } else { Err(Errno::EINVAL) };
         };
@@ -210,7 +223,10 @@ impl Supervisor {
         let from = loop {
             let rest = buffers.after(call.done);
             let (from, bytes) = match self.network.receive(id, file.fd.as_fd(), rest.len(), is_peek) {
-                Err(errno) if errno != Errno::EAGAIN && call.done > 0 => break None,
+                Err(errno) if errno != Errno::EAGAIN && call.done > 0 => {
+                    self.network.socket(id).postpone(errno);
+                    break None;
+                }
                 result => result?,
             };
             let len = bytes.len().min(rest.len());
@@ -232,7 +248,7 @@ impl Supervisor {
     }
 
     /// For a call that can't continue now.
-    pub(super) fn wait_if_blocking(&self, call: &Call, file: File, flags: i32, events: PollFlags) -> Handled {
+    pub(super) fn wait_if_blocking(&self, call: &mut Call, file: File, flags: i32, events: PollFlags) -> Handled {
         let give_up = if call.done > 0 { Ok(Action::Return(call.done as i64)) } else { Err(Errno::EAGAIN) };
         if !is_blocking(&file, flags) {
             return give_up;
@@ -250,10 +266,11 @@ impl Supervisor {
             (after(call.started_at, timeout), OnSignal::Fail)
         };
         if self.clock.now() >= until {
-            give_up
-        } else {
-            Ok(Action::Wait(Wait { files: vec![(file.fd, events)], ..Wait::until(until, on_signal) }))
+            return give_up;
         }
+        let files = vec![(file.fd.try_clone().map_err(|_| Errno::ENFILE)?, events)];
+        call.file = Some(file);
+        Ok(Action::Wait(Wait { files, ..Wait::until(until, on_signal) }))
     }
 }
 

@@ -188,9 +188,8 @@ impl Network {
         let (mut is_lost, mut is_reset) = (false, false);
         if let Some(link) = packet.link() {
             // The response is lost if only the way back is cut. Data still gets through, but no new connection.
-            let is_one_way = !is_datagram && self.links.is_cut((link.1, link.0));
             is_lost = self.links.is_cut(link)
-                || is_one_way && matches!(packet.payload, Payload::Connect)
+                || matches!(packet.payload, Payload::Connect) && self.links.is_cut((link.1, link.0))
                 || self.links.hits(link, |link| link.loss_per_mille);
             is_reset = !is_lost
                 && matches!(packet.payload, Payload::Data(..))

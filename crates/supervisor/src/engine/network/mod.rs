@@ -124,11 +124,12 @@ impl Network {
             return Err(Errno::EADDRNOTAVAIL);
         }
         // Connections don't keep a port, as with `SO_REUSEADDR`.
-        let (new, is_shared) = (&self.sockets[&id], self.sockets[&id].shares_port());
+        let new = &self.sockets[&id];
+        let is_chosen = address.port() != 0;
         let is_taken = |address: SocketAddr| {
             let others = self.sockets.values().filter(|other| (other.host, other.is_datagram) == (host, is_datagram));
             let mut others =
-                others.filter(|other| (is_datagram || other.peer.is_none()) && !(is_shared && other.shares_port()));
+                others.filter(|other| (is_datagram || other.peer.is_none()) && !(is_chosen && new.shares_port(other)));
             others.any(|other| {
                 other.local.is_some_and(|local| other.accepts(local, address) || new.accepts(address, local))
             })
@@ -161,16 +162,16 @@ impl Network {
         Ok(source)
     }
 
-    /// The socket that gets a new connection or a datagram.
-    fn receiver(&self, host: HostId, address: SocketAddr, is_datagram: bool) -> Option<SocketId> {
-        let is_open = |socket: &Socket| {
-            if is_datagram { socket.is_datagram } else { matches!(socket.state, State::Listening(_)) }
+    /// The socket that gets a datagram from this sender, or without one a new connection.
+    fn receiver(&self, host: HostId, address: SocketAddr, sender: Option<SocketAddr>) -> Option<SocketId> {
+        let is_open = |socket: &Socket| match sender {
+            Some(sender) => socket.is_datagram && socket.peer.is_none_or(|peer| peer == sender),
+            None => matches!(socket.state, State::Listening(_)),
         };
         let matches = |socket: &Socket| socket.local.is_some_and(|local| socket.accepts(local, address));
-        self.sockets
-            .iter()
-            .find(|(_, socket)| socket.host == host && is_open(socket) && matches(socket))
-            .map(|(id, _)| *id)
+        let sockets =
+            self.sockets.iter().filter(|(_, socket)| socket.host == host && is_open(socket) && matches(socket));
+        sockets.min_by_key(|(_, socket)| socket.peer.is_none()).map(|(id, _)| *id)
     }
 
     pub(super) fn reseed(&mut self, seed: u64) {

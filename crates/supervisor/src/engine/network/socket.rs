@@ -43,6 +43,8 @@ pub(in crate::engine) struct Socket {
     pub(in crate::engine) error: Option<Errno>,
     /// By level and name. Most have no effect.
     pub(in crate::engine) options: BTreeMap<(i32, i32), Vec<u8>>,
+    /// Whether a program has set `SO_RCVTIMEO` or `SO_SNDTIMEO`.
+    pub(in crate::engine) has_timeout: bool,
     pub(super) doorbell: Option<Doorbell>,
     /// The packets that have arrived, with their senders.
     inbox: VecDeque<(SocketAddr, VecDeque<u8>)>,
@@ -64,6 +66,7 @@ impl Socket {
             peer: None,
             error: None,
             options: BTreeMap::new(),
+            has_timeout: false,
             doorbell: None,
             inbox: VecDeque::new(),
             inbox_len: 0,
@@ -86,8 +89,24 @@ impl Socket {
         self.options.get(&(level, name)).is_some_and(|value| value.iter().any(|byte| *byte != 0))
     }
 
-    pub(super) fn shares_port(&self) -> bool {
-        self.is_on(libc::SOL_SOCKET, libc::SO_REUSEPORT)
+    /// Whether it may have the same address as the other one, which has it already.
+    pub(super) fn shares_port(&self, other: &Self) -> bool {
+        let have_both = |name| self.is_on(libc::SOL_SOCKET, name) && other.is_on(libc::SOL_SOCKET, name);
+        have_both(libc::SO_REUSEPORT) || have_both(libc::SO_REUSEADDR) && !matches!(other.state, State::Listening(_))
+    }
+
+    /// For a call that has transferred something before this error. The next call reports it.
+    pub(in crate::engine) fn postpone(&mut self, error: Errno) {
+        self.error = Some(error).filter(|error| *error == Errno::ECONNRESET);
+    }
+
+    /// The error of `connect` for a socket that has failed. One that was refused can try again afterwards.
+    pub(in crate::engine) fn report_failure(&mut self, file: BorrowedFd<'_>) -> Errno {
+        if !self.has_received_all {
+            (self.state, self.peer) = (State::New, None);
+            Doorbell::make_unreadable(file);
+        }
+        self.error.take().unwrap_or(Errno::ECONNABORTED)
     }
 
     /// Whether it gets what is sent to an address, if it is bound to `local`.
@@ -106,13 +125,14 @@ impl Socket {
         } else if is_waiting || !self.inbox.is_empty() || self.error.is_some() {
             doorbell.make_readable();
         }
-        if self.state == State::Failed || self.state != State::Connecting && self.in_flight <= WINDOW / 2 {
+        let has_room = self.state != State::Connecting && self.in_flight <= WINDOW / 2;
+        if has_room || self.state == State::Failed || self.has_sent_all {
             doorbell.make_writable();
         }
     }
 
     fn fail(&mut self, error: Errno) {
-        (self.state, self.error, self.has_received_all) = (State::Failed, Some(error), true);
+        (self.state, self.error, self.has_received_all) = (State::Failed, Some(error), error != Errno::ECONNREFUSED);
         self.announce();
     }
 
@@ -130,9 +150,13 @@ impl Network {
         if self.socket(id).local.is_none() {
             self.bind(id, any)?;
         }
+        let Socket { host, local, .. } = *self.socket(id);
+        let other = local.and_then(|local| self.receiver(host, local, None)).filter(|other| *other != id);
+        let is_taken = other.is_some_and(|other| !self.sockets[&id].shares_port(&self.sockets[&other]));
         let socket = self.socket(id);
         match socket.state {
             _ if socket.is_datagram => return Err(Errno::EOPNOTSUPP),
+            _ if is_taken => return Err(Errno::EADDRINUSE),
             State::New => socket.state = State::Listening(VecDeque::new()),
             State::Listening(_) => {}
             _ => return Err(Errno::EINVAL),
@@ -208,12 +232,13 @@ impl Network {
     ) -> Result<(Option<SocketAddr>, Vec<u8>)> {
         let socket = self.socket(id);
         let Some((from, first)) = socket.inbox.front() else {
-            if socket.is_datagram && socket.error.is_some() {
+            if socket.is_datagram {
                 Doorbell::make_unreadable(file);
             }
             socket.error.take().map_or(Ok(()), Err)?;
             return match socket.state {
                 State::New | State::Listening(_) if !socket.is_datagram => Err(Errno::ENOTCONN),
+                State::Failed => Ok((None, Vec::new())),
                 _ if socket.has_received_all || max == 0 => Ok((None, Vec::new())),
                 _ => Err(Errno::EAGAIN),
             };
@@ -257,6 +282,7 @@ impl Network {
             state @ State::Connected(peer) => {
                 socket.state = state;
                 if writes && !std::mem::replace(&mut socket.has_sent_all, true) {
+                    socket.announce();
                     self.send_to_peer(id, Payload::Finish(peer));
                 }
             }
@@ -288,13 +314,14 @@ impl Network {
     pub(super) fn arrive(&mut self, Packet { sender, from, to, payload, .. }: Packet) {
         match payload {
             Payload::Connect => {
-                let Some(listener) = self.receiver(to.host, to.address, false) else {
+                let Some(listener) = self.receiver(to.host, to.address, None) else {
                     return self.transmit(sender, [to, from], Payload::Reset(sender));
                 };
                 let id = self.add(Socket {
                     state: State::Connected(sender),
                     local: Some(to.address),
                     peer: Some(from.address),
+                    has_timeout: self.sockets[&listener].has_timeout,
                     ..Socket::new(to.host, false, self.sockets[&listener].is_ipv6)
                 });
                 if let State::Listening(queue) = &mut self.socket(listener).state {
@@ -303,19 +330,21 @@ impl Network {
                 self.socket(listener).announce();
                 self.transmit(id, [to, from], Payload::Accept(sender));
             }
-            Payload::Datagram(bytes) => match self.receiver(to.host, to.address, true).map(|id| self.socket(id)) {
-                Some(socket) if socket.inbox_len < WINDOW && socket.peer.is_none_or(|peer| peer == from.address) => {
-                    socket.push(from.address, bytes);
-                }
-                Some(_) => {}
-                None => {
-                    // ICMP only reaches a connected socket.
-                    if let Some(socket) = self.sockets.get_mut(&sender).filter(|socket| socket.peer.is_some()) {
-                        socket.error = Some(Errno::ECONNREFUSED);
-                        socket.announce();
+            Payload::Datagram(bytes) => {
+                match self.receiver(to.host, to.address, Some(from.address)).map(|id| self.socket(id)) {
+                    Some(socket) if socket.inbox_len < WINDOW => {
+                        socket.push(from.address, bytes);
+                    }
+                    Some(_) => {}
+                    None => {
+                        // ICMP only reaches a connected socket.
+                        if let Some(socket) = self.sockets.get_mut(&sender).filter(|socket| socket.peer.is_some()) {
+                            socket.error = Some(Errno::ECONNREFUSED);
+                            socket.announce();
+                        }
                     }
                 }
-            },
+            }
             Payload::Accept(id) | Payload::Data(id, _) | Payload::Finish(id) | Payload::Reset(id) => {
                 let socket = self.sockets.get_mut(&id).filter(|socket| socket.state != State::Failed);
                 match (socket, payload) {
