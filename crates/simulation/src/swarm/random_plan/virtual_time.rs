@@ -74,15 +74,15 @@ fn with_random_size(options: &TestOptions, sizes: &Sizes, rng: &mut Rng) -> Test
 /// Chooses the kinds, variants, targets and events that the user has left open.
 fn with_random_faults(mut options: TestOptions, all: &[FaultKind], rng: &mut Rng) -> TestOptions {
     let are_named = options.nemesis.is_some();
-    let kinds = options.nemesis.get_or_insert_with(|| random_subset(all, rng));
+    let kinds = options.nemesis.get_or_insert_with(|| random_kinds(all, rng));
     let faults = &mut options.faults;
     for kind in kinds.iter().copied() {
         if faults.variants.iter().all(|variant| variant.kind != kind) {
             faults.variants.extend(random_variant(kind, are_named, rng));
         }
     }
-    if faults.target == FaultTarget::Any && rng.chance(25) {
-        faults.target = rng.pick(&[&FaultTarget::Leader, &FaultTarget::Group(NodeGroup::All)]).clone();
+    if faults.target == FaultTarget::Any && rng.chance(45) {
+        faults.target = if rng.chance(70) { FaultTarget::Leader } else { FaultTarget::Group(NodeGroup::All) };
     }
     if faults.when.is_none() && !kinds.is_empty() && rng.chance(50) {
         let kind = Some(rng.pick(kinds));
@@ -98,6 +98,13 @@ fn with_random_faults(mut options: TestOptions, all: &[FaultKind], rng: &mut Rng
     options
 }
 
+/// Most bugs need a failover or a recovery, and a run is too expensive to often go without one.
+fn random_kinds(all: &[FaultKind], rng: &mut Rng) -> Vec<FaultKind> {
+    let mut kinds = random_subset(all, rng);
+    kinds.extend([FaultKind::Partition, FaultKind::Power].into_iter().filter(|_| rng.chance(40)));
+    all.iter().copied().filter(|kind| kinds.contains(kind)).collect()
+}
+
 /// One variant of a kind, or `None` for all. Few systems promise to survive damaged files, so those need a user who names the kind.
 fn random_variant(kind: FaultKind, is_named: bool, rng: &mut Rng) -> Option<Variant> {
     let all = kind.info().variants;
@@ -109,10 +116,12 @@ fn random_variant(kind: FaultKind, is_named: bool, rng: &mut Rng) -> Option<Vari
     format!("{kind}:{}", rng.pick(&harmless).name).parse().ok()
 }
 
-/// The default duration of faults is about that of a failover. The faults of a run are much shorter, similar, much longer, or mixed.
+/// The default duration of faults is about that of a failover. The faults of a run are much shorter, shorter and in quick
+/// succession, similar, much longer, or mixed.
 fn random_times(defaults: ScheduleOptions, rng: &mut Rng) -> ScheduleOptions {
     // In percent of the default: the shortest and the longest fault, and the longest gap.
-    let (shortest, longest, gap) = rng.pick(&[(1, 10, 100), (50, 100, 150), (100, 400, 300), (1, 300, 200)]);
+    let (shortest, longest, gap) =
+        rng.pick(&[(1, 10, 50), (20, 60, 20), (20, 60, 40), (50, 100, 100), (100, 400, 300), (1, 300, 150)]);
     let ScheduleOptions { duration_ms, quiet_ms, time_limit_ms, .. } = defaults;
     let share = |ms: u64, percent: u64| (ms.saturating_mul(percent) / 100).clamp(1, time_limit_ms.max(2) / 2);
     // Each lane has longer gaps if there are several: clients learn nothing from a cluster that is always down.
