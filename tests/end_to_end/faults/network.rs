@@ -8,18 +8,23 @@ use crate::rashomon::{Run, has};
 const LINKS: &str = "target = 'clients>n1'";
 
 /// The shortest operation in milliseconds before the first fault, during it, after it, during the second one, and so on.
-fn shortest_operations(run: &Run) -> Vec<u64> {
+///
+/// The end of a fault is recorded when its commands have finished, and packets may pass long before that. So only the first
+/// `certain_ms` of a fault count.
+fn shortest_operations(run: &Run, certain_ms: u64) -> Vec<u64> {
     let (mut shortest, mut invoked, mut is_certain) = (vec![u64::MAX], BTreeMap::new(), true);
+    let mut until = u64::MAX;
     for event in events(run) {
         let (time, process) = (event["time"].as_u64().unwrap() / 1_000_000, event["process"].to_string());
         match (event["phase"].as_str(), event["type"].as_str().unwrap()) {
-            (Some("begin"), _) => (is_certain, invoked) = (false, BTreeMap::new()),
-            (Some(_), _) => {
+            (Some("begin"), _) => (is_certain, invoked, until) = (false, BTreeMap::new(), time + certain_ms),
+            (Some(phase), _) => {
+                until = if phase == "end" { u64::MAX } else { until };
                 (is_certain, invoked) = (true, BTreeMap::new());
                 shortest.push(u64::MAX);
             }
             (None, "invoke") if is_certain => drop(invoked.insert(process, time)),
-            (None, "ok") => {
+            (None, "ok") if time < until => {
                 let last = shortest.last_mut().unwrap();
                 *last = invoked.remove(&process).map_or(*last, |start| (time - start).min(*last));
             }
@@ -32,9 +37,10 @@ fn shortest_operations(run: &Run) -> Vec<u64> {
 #[test]
 fn packets_are_delayed_only_during_the_fault() {
     if has(&["python3"]) {
-        let run = scheduled(SERVER, &[(1.0, 3.0, "packet:delay=200ms", LINKS)]);
+        // A sync can take longer than the delay.
+        let run = scheduled(&format!("{SERVER} --set mode=never"), &[(2.0, 5.0, "packet:delay=200ms", LINKS)]);
         expect_valid(&run);
-        let shortest = shortest_operations(&run);
+        let shortest = shortest_operations(&run, 4500);
         assert!(matches!(shortest[..], [..180, 180..3000, ..180]), "{shortest:?}");
     }
 }
