@@ -80,12 +80,15 @@ fn sync(shared: &Shared, mount_number: u64, inodes: &[Inode]) -> bool {
         state.affected += inodes.len() as u64;
     }
     let delay = failures.slow_sync + state.stall.take().unwrap_or_default();
-    drop(shared.power_changed.wait_timeout_while(state, delay, |state| state.power == Power::On));
-    // The model does not need this, but servers should wait as long as they do without it.
-    for file in inodes.iter().filter_map(|inode| shared.folder.open(*inode).ok()) {
-        let _ = file.sync_data();
+    if state.virtual_time.is_none() {
+        drop(shared.power_changed.wait_timeout_while(state, delay, |state| state.power == Power::On));
+        // The model does not need this, but servers should wait as long as they do without it.
+        for file in inodes.iter().filter_map(|inode| shared.folder.open(*inode).ok()) {
+            let _ = file.sync_data();
+        }
+        state = shared.lock();
     }
-    let waited = shared.power_changed.wait_while(shared.lock(), |state| state.power == Power::Failing);
+    let waited = shared.power_changed.wait_while(state, |state| state.power == Power::Failing);
     let mut state = waited.unwrap_or_else(PoisonError::into_inner);
     let is_durable = !fails && state.power == Power::On && state.mount_number == mount_number;
     let ends_at = state.sync_delay.as_mut().map(|(ends_at, is_used)| {

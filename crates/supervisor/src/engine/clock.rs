@@ -47,16 +47,19 @@ impl Clock {
         self.now
     }
 
-    /// Shows the time to the thread that runs next.
-    pub(super) fn publish(&self, wall_offset_ns: i64) {
-        for (word, value) in self.words.iter().zip([self.now.0, wall_offset_ns.cast_unsigned(), READS_BEFORE_YIELD]) {
+    /// Shows the time to the thread that runs next. It yields when it has used up its reads.
+    pub(super) fn publish(&self, wall_offset_ns: i64, reads: Option<u64>) {
+        let reads = reads.unwrap_or(READS_BEFORE_YIELD);
+        for (word, value) in self.words.iter().zip([self.now.0, wall_offset_ns.cast_unsigned(), reads]) {
             word.store(value, Relaxed);
         }
     }
 
-    /// Adds the reads of the thread that has run. It could have written anything.
-    pub(super) fn collect(&mut self) {
-        self.now.0 = self.words[0].load(Relaxed).clamp(self.now.0, self.now.0 + (READS_BEFORE_YIELD + 1) * READ_NS);
+    /// Adds the reads of the thread that has run, and returns their number. It could have written anything.
+    pub(super) fn collect(&mut self) -> u64 {
+        let reads = (self.words[0].load(Relaxed).saturating_sub(self.now.0) / READ_NS).min(READS_BEFORE_YIELD + 1);
+        self.now.0 += reads * READ_NS;
+        reads
     }
 }
 

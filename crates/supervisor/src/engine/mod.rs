@@ -40,6 +40,7 @@ use random::Random;
 /// A run in progress. All threads but the one that runs are stopped by ptrace.
 struct Supervisor {
     options: Options,
+    traps: sys::OwnTraps,
     clock: Clock,
     random: Random,
     hosts: Vec<Host>,
@@ -102,6 +103,8 @@ struct Thread {
     busy_calls: u32,
     /// Its calls of `sched_yield` since then.
     yields: u32,
+    /// How often it may still read the clock before it is starved.
+    reads_left: Option<u64>,
     may_have_signals: bool,
 }
 
@@ -109,7 +112,7 @@ struct Thread {
 ///
 /// For the same run each time, call it in new PID, IPC and mount namespaces with [`PrivateFiles`](crate::PrivateFiles), give the
 /// command a fixed environment, and redirect its output to files. The calling thread must have no other children, and ends up in a new
-/// network namespace, for which it needs `CAP_SYS_ADMIN` in its user namespace. It handles SIGALRM.
+/// network namespace, for which it needs `CAP_SYS_ADMIN` in its user namespace. It handles SIGALRM and SIGSEGV.
 ///
 /// # Errors
 /// This is not x86-64, ptrace or seccomp is forbidden, or the program can't be executed.
@@ -122,6 +125,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
     // Otherwise another process would remove orphans, at times that the seed does not determine.
     nix::sys::prctl::set_child_subreaper(true).map_err(SupervisorError::of("adopt orphans"))?;
     let _watchdog = watchdog::start().map_err(SupervisorError::of("start a timer"))?;
+    let traps = sys::OwnTraps::new().map_err(SupervisorError::of("handle SIGSEGV"))?;
     let clock = Clock::new().map_err(SupervisorError::of("create shared memory"))?;
     let host = Host::create().map_err(SupervisorError::of("create a network namespace"))?;
     let network = Network::new(options).map_err(SupervisorError::of("create an epoll"))?;
@@ -133,6 +137,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         (vec![nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into()], START);
     let mut supervisor = Supervisor {
         options: *options,
+        traps,
         clock,
         random: Random::new(options.seed),
         hosts: vec![host],

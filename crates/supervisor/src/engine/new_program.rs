@@ -28,7 +28,6 @@ const OPTIONS: i32 = libc::PTRACE_O_TRACESECCOMP
 const USER_CS: u64 = 0x33;
 /// The offset of the instruction `syscall` in `vdso.s`.
 const CALL_OFFSET: u64 = 64;
-const ARCH_SET_CPUID: u64 = 0x1012;
 
 impl Supervisor {
     /// All later processes inherit what this sets.
@@ -83,7 +82,7 @@ impl Supervisor {
         (call.registers.rip, call.is_executed) = (vdso + CALL_OFFSET + CALL_BYTES, true);
         self.inject(&mut call, nr::shmat, [self.clock.memory_id as u64, CLOCK_ADDRESS, 0])?;
         // Not every processor can trap `cpuid`.
-        let _ = self.inject(&mut call, nr::arch_prctl, [ARCH_SET_CPUID, 0, 0]);
+        let _ = self.inject(&mut call, nr::arch_prctl, [sys::ARCH_SET_CPUID, 0, 0]);
         more(self, &mut call)?;
         Tracee(id).set_registers(registers)
     }

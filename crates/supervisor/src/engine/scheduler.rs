@@ -18,6 +18,7 @@ use crate::HostId;
 const CALLS_PER_TURN: u32 = 256;
 const TURN: Duration = Duration::from_micros(100);
 const MAX_TURNS: u32 = 100;
+const MAX_READS_LEFT: u64 = 100;
 
 impl Supervisor {
     /// Replaces the time at which a thread runs.
@@ -82,16 +83,30 @@ impl Supervisor {
         if calls.is_multiple_of(CALLS_PER_TURN) {
             return Some(after(now, TURN * (calls / CALLS_PER_TURN).min(MAX_TURNS)));
         }
-        if let Some(starvation) = self.host(host).starvation
-            && self.random.of(host, Purpose::Scheduling).per_mille(starvation.per_mille.into())
-        {
+        if let Some(delay) = self.starve(id, host) {
             self.host_mut(host).starved += 1;
-            return Some(after(now, self.random.duration(host, Purpose::Scheduling, starvation.max_delay)));
+            return Some(after(now, delay));
         }
         // The first host watches the others, and is not under test.
         let is_observer = host == HostId::FIRST && self.hosts.len() > 1;
         let switches = !is_observer && self.random.of(host, Purpose::Scheduling).per_mille(switch_per_mille);
         switches.then(|| self.soon_after(host, now))
+    }
+
+    /// For how long a fault holds back the thread now. Half of the time it lets the thread go on until a later read of the clock:
+    /// programs measure their steps, so that is often between two steps that have no system call between them.
+    fn starve(&mut self, id: Pid, host: HostId) -> Option<Duration> {
+        let (starvation, thread) = (self.host(host).starvation, self.threads.get_mut(&id)?);
+        let is_due = thread.reads_left.take_if(|left| *left == 0).is_some();
+        let (starvation, rng) = (starvation?, self.random.of(host, Purpose::Scheduling));
+        if !is_due && !rng.per_mille(starvation.per_mille.into()) {
+            return None;
+        }
+        if !is_due && thread.reads_left.is_none() && rng.chance(50) {
+            thread.reads_left = Some(rng.between(0, MAX_READS_LEFT));
+            return None;
+        }
+        Some(self.random.duration(host, Purpose::Scheduling, starvation.max_delay))
     }
 
     /// `None` if the thread may run now.

@@ -64,10 +64,14 @@ impl Supervisor {
             }
             let thread = self.threads.get(&id).ok_or(Errno::ESRCH)?;
             let (process, host) = (thread.process, thread.host);
-            self.clock.publish(self.wall_offset_ns(host));
+            self.clock.publish(self.wall_offset_ns(host), thread.reads_left);
+            self.traps.renew();
             Tracee(id).resume(resume.signal)?;
             let stop = self.wait_for_stop(id, std::mem::take(&mut resume).may_end_others);
-            self.clock.collect();
+            let reads = self.clock.collect();
+            if let Some(left) = self.threads.get_mut(&id).and_then(|thread| thread.reads_left.as_mut()) {
+                *left = left.saturating_sub(reads);
+            }
             match stop? {
                 (libc::PTRACE_EVENT_SECCOMP, _) => {
                     let new = Box::new(Call::new(id, process, host, Tracee(id).registers()?, self.clock.now()));
@@ -253,6 +257,7 @@ impl Thread {
             runs_at: Time::MAX,
             busy_calls: 0,
             yields: 0,
+            reads_left: None,
             may_have_signals: false,
         }
     }

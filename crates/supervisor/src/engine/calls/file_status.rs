@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use nix::libc;
+use nix::time::ClockId;
 use rashomon_core::Time;
 
 use super::file_times::Change;
@@ -104,7 +104,7 @@ impl FileNames {
             let count = self.inodes.len() as u64;
             set(status, layout.inode, *self.inodes.entry(file).or_insert(count + 1));
         }
-        let real = self.started_at..(real_seconds() + 1, 0);
+        let real = self.started_at..(real_seconds() + 2, 0);
         for at in [layout.modified, layout.changed].into_iter().chain(is_extended.then_some(STATX_CREATED)) {
             // A socket may have any time.
             if !is_stored || real.contains(&(word(status, at), word(status, at + 8))) {
@@ -147,6 +147,7 @@ fn device_of(number: u64) -> Device {
     (rustix::fs::major(number), rustix::fs::minor(number))
 }
 
+/// It may be one too low. The exact clock needs `rdtsc`, which [traps](crate::sys::OwnTraps).
 fn real_seconds() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
+    ClockId::CLOCK_REALTIME_COARSE.now().map_or(0, |now| now.tv_sec().unsigned_abs())
 }
