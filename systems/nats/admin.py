@@ -17,7 +17,18 @@ def create(address, replicas):
         request(connection, f"$JS.API.STREAM.CREATE.{name}", json.dumps({**common, **config}))
 
 
+def is_redundant(name, stream):
+    cluster = stream.get("cluster", {})
+    current = {cluster.get("leader"), *(replica["name"] for replica in cluster.get("replicas", []) if replica["current"])}
+    return None not in current and len(current - {name}) >= max(1, stream["config"]["num_replicas"] - 1)
+
+
 def remove(name, address):
+    """NATS also removes the only replica that has some messages. So all others must have caught up first."""
+    connection = Connection(address, time.monotonic() + 5)
+    for stream in (EVENTS, BUCKET):
+        while not is_redundant(name, request(connection, f"$JS.API.STREAM.INFO.{stream.name}", "")):
+            time.sleep(0.25)
     connection = Connection(address, time.monotonic() + 5, {"user": "admin", "pass": "admin"})
     try:
         request(connection, "$JS.API.SERVER.REMOVE", json.dumps({"peer": name}))

@@ -187,7 +187,7 @@ impl Control {
     }
 
     /// Signals all processes of a host at the same instant, and returns their number. After SIGKILL they are dead. SIGSTOP and
-    /// SIGCONT pause and resume the host, and no process notices them.
+    /// SIGCONT pause and resume them, and no process notices that.
     pub fn signal(self, host: HostId, signal: i32) -> io::Result<usize> {
         self.request(&Request::Signal(host, signal))
     }

@@ -119,6 +119,10 @@ impl Executor {
         Self { if_nothing_to_do: Effect::Missing, ..self }
     }
 
+    pub(crate) fn has_active_faults(&self) -> bool {
+        !self.active.faults.is_empty()
+    }
+
     /// Adds a step to the schedule.
     pub(crate) fn insert(&mut self, step: Step) {
         self.steps.insert(self.steps.partition_point(|other| *other < step), step);

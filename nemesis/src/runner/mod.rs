@@ -203,12 +203,14 @@ impl Nemesis {
             .and_then(|(_, node)| entry.fault.for_nodes(node.into(), self.nodes));
         let fault = at_source.as_ref().unwrap_or(&entry.fault);
         let remark = trigger.map(|(trigger, node)| format!(", when {node} {}", trigger.event.describe()));
+        // A cluster need not accept requests during other faults.
+        let may_fail = fault.kind().info().needs_working_cluster && self.executor.has_active_faults();
         let commands = self.executor.start(number, fault, leader_for(fault, leader).await, &remark.unwrap_or_default());
         self.record();
         if let Some(commands) = commands {
             let counter = self.counter(number).await;
             match self.apply(commands, Err).await {
-                Err(error) if error.is::<NoEffect>() => {
+                Err(error) if may_fail || error.is::<NoEffect>() => {
                     self.executor.observe(number, Effect::Missing(error.to_string()))
                 }
                 Err(error) => self.executor.started(number, Err(error.to_string())),

@@ -234,3 +234,13 @@ fn summaries_of_runs_add_up() {
     sum.add(&kills(3, 2, 1));
     assert_eq!(sum, kills(8, 5, 3));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_removal_that_is_rejected_during_another_fault_has_not_failed() {
+    for (at_ms, failed) in [(20, 0), (60, 1)] {
+        let plan = schedule(vec![(10, 30, isolate(1)), (at_ms, 50, Fault::Membership(Membership(target(&[2]))))]);
+        let injector = RecordingInjector { fails_on: Some("remove"), ..RecordingInjector::default() };
+        let summary = run(plan, injector, 60_000).await.result.unwrap();
+        assert_eq!(summary.kinds[&FaultKind::Membership], KindSummary { injected: 1, confirmed: 0, failed });
+    }
+}

@@ -94,3 +94,13 @@ fn our_raft_store_is_valid_in_storms_of_all_faults() {
         "{times:?}"
     );
 }
+
+#[test]
+fn a_command_runs_on_a_node_that_is_paused_in_virtual_time() {
+    if cfg!(target_arch = "x86_64") && has(&["python3"]) {
+        let faults = [(1.0, 1.0, "count-packets", ""), (1.5, 1.0, "pause", "")];
+        let run = scheduled(&format!("{SERVER} --simulate"), &faults);
+        expect_valid(&run);
+        assert_eq!(run.read("nodes/n1/faults.log").matches("SyncookiesSent").count(), 2);
+    }
+}

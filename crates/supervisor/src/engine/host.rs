@@ -32,7 +32,6 @@ pub(super) struct Host {
     /// A real IPv4 socket, for requests about network interfaces.
     pub(super) interfaces: OwnedFd,
     pub(super) clock: WallClock,
-    pub(super) is_paused: bool,
     pub(super) starvation: Option<Starvation>,
     pub(super) starved: u64,
     pub(super) breakpoint: Option<Breakpoint>,
@@ -55,7 +54,6 @@ impl Host {
             listener: UnixListener::bind_addr(&SocketAddr::from_abstract_name(LISTENER_NAME)?)?,
             interfaces: socket(AddressFamily::Inet, SockType::Datagram, SockFlag::SOCK_CLOEXEC, None)?,
             clock: WallClock::default(),
-            is_paused: false,
             starvation: None,
             starved: 0,
             breakpoint: None,

@@ -87,7 +87,7 @@ struct Process {
     ports: BTreeSet<u16>,
     /// The signals that it reads from a signalfd, one bit each.
     signalfd_mask: u64,
-    /// Whether another process has sent it SIGSTOP.
+    /// Whether a fault or another process has sent it SIGSTOP.
     is_stopped: bool,
 }
 

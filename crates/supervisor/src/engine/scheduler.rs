@@ -113,7 +113,7 @@ impl Supervisor {
     pub(super) fn paused_until(&self, id: Pid) -> Option<Time> {
         let thread = self.threads.get(&id)?;
         let host = self.host(thread.host);
-        let is_paused = host.is_paused || self.processes.get(&thread.process)?.is_stopped;
+        let is_paused = self.processes.get(&thread.process)?.is_stopped;
         if is_paused { Some(Time::MAX) } else { host.continues_at.filter(|at| *at > self.clock.now()) }
     }
 

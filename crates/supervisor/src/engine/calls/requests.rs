@@ -112,17 +112,18 @@ impl Supervisor {
         let processes = Vec::from_iter(self.processes_on(host).into_iter().filter(|process| *process != self.first));
         match signal {
             libc::SIGKILL => self.kill_processes(processes.clone()),
-            libc::SIGSTOP | libc::SIGCONT => {}
+            libc::SIGSTOP | libc::SIGCONT => {
+                for id in &processes {
+                    self.processes.entry(*id).and_modify(|process| process.is_stopped = signal == libc::SIGSTOP);
+                }
+                self.release_held();
+            }
             _ => {
                 for process in &processes {
                     let _ = sys::queue_signal(*process, None, signal, libc::SI_QUEUE, [0; 2]);
                     self.notify_process(*process);
                 }
             }
-        }
-        if matches!(signal, libc::SIGKILL | libc::SIGSTOP | libc::SIGCONT) {
-            self.host_mut(host).is_paused = signal == libc::SIGSTOP;
-            self.release_held();
         }
         processes.len()
     }
