@@ -92,21 +92,56 @@ fn a_disk_keeps_its_device_number_after_a_power_loss() {
     }
 }
 
+/// The log of a server that opens the file `f` twice, and evaluates `steps` after 0.8 s, while its disk has a fault. Then it loses power.
+fn log_with_disk(fault: &str, steps: &str) -> String {
+    let (folder, arguments) = server_with(&format!(
+        "import ctypes, os, threading as h; c = ctypes.CDLL(None); f, g = [os.open('f', os.O_CREAT | os.O_RDWR) for _ in 'fg']; \
+         print('found', os.read(f, 9), flush=True); h.Timer(0.8, lambda: print([{steps}], flush=True)).start()"
+    ));
+    let entry = |at, name| format!("[[fault]]\nat = '{at}'\nduration = '1s'\nname = '{name}'\ntarget = 'all'\n");
+    let schedule = folder.path().join("schedule.toml");
+    fs::write(&schedule, entry("10ms", fault) + &entry("1200ms", "power:unsynced")).unwrap();
+    let description = arguments.split(' ').next().unwrap();
+    Run::of(&format!("{description} --simulate --seed 1 --time-limit 3s --schedule {}", schedule.display()))
+        .read("nodes/n1/node.log")
+}
+
 /// Group commit that assumes more loses data.
 #[test]
 fn a_sync_does_not_cover_the_writes_after_its_start() {
     if cfg!(target_arch = "x86_64") && has(&["python3"]) && has_fuse() {
-        let (folder, arguments) = server_with(
-            "import os, threading as h; f = os.open('f', os.O_CREAT | os.O_RDWR); print('found', os.read(f, 9), flush=True); \
-             h.Timer(0.8, lambda: [os.write(f, b'before'), h.Timer(0.1, os.write, [f, b'during']).start(), os.fsync(f)]).start()",
+        for sync in ["fsync", "syncfs"] {
+            let steps = format!("os.write(f, b'before'), h.Timer(0.1, os.write, [f, b'during']).start(), c.{sync}(f)");
+            let log = log_with_disk("disk:slow-sync=200ms", &steps);
+            assert!(log.contains("found b'before'\n"), "{sync}: {log}");
+        }
+    }
+}
+
+#[test]
+fn a_server_learns_of_each_failed_sync() {
+    if cfg!(target_arch = "x86_64") && has(&["python3"]) && has_fuse() {
+        for (fault, syncs, results) in [
+            ("disk:sync-error-once", "*map(c.fsync, [f, f, g, g, os.open('f', 0)])", "[1, -1, 0, -1, 0, 0]"),
+            ("disk:sync-error", "c.syncfs(f)", "[1, -1]"),
+        ] {
+            let log = log_with_disk(fault, &format!("os.write(f, b'x'), {syncs}"));
+            assert!(log.contains(results), "{fault}: {log}");
+        }
+    }
+}
+
+#[test]
+fn a_starved_thread_is_held_back_between_two_reads_of_the_clock() {
+    if cfg!(target_arch = "x86_64") && has(&["python3"]) {
+        let (_folder, arguments) = server_with(
+            "import threading as h, time as t; h.Thread(target=lambda: [t.sleep(0.001) or \
+             -t.monotonic() + t.monotonic() > 1e-4 and print('held back', flush=True) for _ in range(3000)]).start()",
         );
-        let fault = |at, name| format!("[[fault]]\nat = '{at}'\nduration = '1s'\nname = '{name}'\ntarget = 'all'\n");
-        let schedule = folder.path().join("schedule.toml");
-        fs::write(&schedule, fault("10ms", "disk:slow-sync=200ms") + &fault("1200ms", "power:unsynced")).unwrap();
-        let description = arguments.split(' ').next().unwrap();
-        let run =
-            Run::of(&format!("{description} --simulate --seed 1 --time-limit 3s --schedule {}", schedule.display()));
-        assert!(run.read("nodes/n1/node.log").contains("found b'before'\n"), "{}", run.read("nodes/n1/node.log"));
+        let is_held = |fault| {
+            Run::of(&arguments.replace("--nemesis kill", fault)).read("nodes/n1/node.log").contains("held back")
+        };
+        assert_eq!(["--nemesis starve", "--nemesis pause"].map(is_held), [true, false]);
     }
 }
 

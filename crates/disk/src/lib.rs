@@ -9,6 +9,7 @@ pub mod model;
 mod requests;
 mod session;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd;
@@ -23,7 +24,7 @@ use nix::unistd::syncfs;
 use rashomon_core::{Rng, Time};
 
 use folder::Folder;
-use model::{FileSystem, Loss, PendingSync};
+use model::{FileSystem, Inode, Loss, PendingSync};
 
 /// The kernel sends 16 writes at a time.
 const MAX_FLUSHES: usize = 256;
@@ -74,6 +75,10 @@ struct State {
     failures: Failures,
     /// Whether the one sync of [`Failures::sync_error_once`] has failed.
     has_dropped: bool,
+    /// How many files were ever opened. Each has its number as its handle.
+    handles: u64,
+    /// By file whose pages were dropped: the last handle at that time, and the handles that have got the error.
+    dropped: BTreeMap<Inode, (u64, BTreeSet<u64>)>,
     power: Power,
     /// The requests that `failures` have delayed or rejected.
     affected: u64,
@@ -104,6 +109,8 @@ impl Disk {
             files,
             failures: Failures::default(),
             has_dropped: false,
+            handles: 0,
+            dropped: BTreeMap::new(),
             power: Power::On,
             affected: 0,
             writes: 0,
@@ -172,6 +179,21 @@ impl Disk {
 
     /// Makes everything durable, also mapped pages that only the kernel has.
     pub fn sync_all(&self) {
+        self.flush_kernel();
+        self.shared.lock().files.sync_all();
+    }
+
+    /// Like [`Self::sync_all`], but with the delays and failures of any other sync. Returns `false` if it failed.
+    pub fn try_sync_all(&self) -> bool {
+        let affected = self.affected_requests();
+        self.flush_kernel();
+        let state = self.shared.lock();
+        let (is_written, mount_number, inodes) = (state.affected == affected, state.mount_number, state.files.inodes());
+        drop(state);
+        session::sync(&self.shared, mount_number, &inodes) && is_written
+    }
+
+    fn flush_kernel(&self) {
         // This fails if the disk is being mounted again, and then the kernel has nothing.
         let _ = File::open(&self.mount_point).map(syncfs);
         // The kernel does not wait for its writes. Each `statfs` waits behind some of them; other writes may never end.
@@ -181,7 +203,6 @@ impl Disk {
                 break;
             }
         }
-        self.shared.lock().files.sync_all();
     }
 
     /// Takes the next step of a power loss.

@@ -1,6 +1,6 @@
 //! Answers the requests of FUSE from the model, or with the errors of a failing disk.
 //!
-//! The kernel handles locks, and the model needs no handles. `create` is left out: the kernel then calls `mknod` and `open`.
+//! The kernel handles locks. `create` is left out: the kernel then calls `mknod` and `open`.
 
 use std::ffi::OsStr;
 use std::io;
@@ -29,7 +29,7 @@ const TTL: Duration = Duration::from_secs(3600);
 pub(crate) struct Requests {
     pub(crate) shared: Arc<Shared>,
     pub(crate) mount_number: u64,
-    pub(crate) syncs: Sender<(Inode, ReplyEmpty)>,
+    pub(crate) syncs: Sender<(Inode, FileHandle, ReplyEmpty)>,
 }
 
 /// What a request needs from the disk.
@@ -194,7 +194,11 @@ impl Filesystem for Requests {
     }
 
     fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
-        reply.opened(FileHandle(0), FopenFlags::FOPEN_KEEP_CACHE);
+        let mut state = self.shared.lock();
+        state.handles += 1;
+        let handle = FileHandle(state.handles);
+        drop(state);
+        reply.opened(handle, FopenFlags::FOPEN_KEEP_CACHE);
     }
 
     fn read(
@@ -240,9 +244,9 @@ impl Filesystem for Requests {
         });
     }
 
-    fn fsync(&self, _: &Request, inode: INodeNo, _: FileHandle, _only_data: bool, reply: ReplyEmpty) {
+    fn fsync(&self, _: &Request, inode: INodeNo, handle: FileHandle, _only_data: bool, reply: ReplyEmpty) {
         // A reply that is dropped sends an error.
-        let _ = self.syncs.send((Inode(inode.0), reply));
+        let _ = self.syncs.send((Inode(inode.0), handle, reply));
     }
 
     fn fsyncdir(&self, request: &Request, inode: INodeNo, handle: FileHandle, only_data: bool, reply: ReplyEmpty) {

@@ -8,7 +8,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, PoisonError};
 use std::thread;
 
-use fuser::{Config, ReplyEmpty, Session, SessionACL};
+use fuser::{Config, FileHandle, ReplyEmpty, Session, SessionACL};
 use nix::errno::Errno;
 use nix::libc;
 use nix::mount::{MsFlags, mount};
@@ -56,23 +56,32 @@ fn use_own_descriptors() -> io::Result<()> {
 }
 
 /// Syncs take long, and other requests continue meanwhile. As in a journal, those that wait together are done together.
-fn run_syncs(shared: &Shared, mount_number: u64, queue: &Receiver<(Inode, ReplyEmpty)>) {
+fn run_syncs(shared: &Shared, mount_number: u64, queue: &Receiver<(Inode, FileHandle, ReplyEmpty)>) {
     while let Ok(first) = queue.recv() {
-        let (inodes, replies): (Vec<Inode>, Vec<ReplyEmpty>) = [first].into_iter().chain(queue.try_iter()).unzip();
-        let is_durable = sync(shared, mount_number, &inodes);
-        replies.into_iter().for_each(|reply| if is_durable { reply.ok() } else { reply.error(fuser::Errno::EIO) });
+        let requests = Vec::from_iter([first].into_iter().chain(queue.try_iter()));
+        let is_durable = sync(shared, mount_number, &Vec::from_iter(requests.iter().map(|(inode, ..)| *inode)));
+        for (inode, FileHandle(handle), reply) in requests {
+            // Since Linux 4.13, each description that was open when pages were dropped gets the error once.
+            let has_error = shared
+                .lock()
+                .dropped
+                .get_mut(&inode)
+                .is_some_and(|(last, reported)| handle <= *last && reported.insert(handle));
+            if is_durable && !has_error { reply.ok() } else { reply.error(fuser::Errno::EIO) }
+        }
     }
 }
 
-fn sync(shared: &Shared, mount_number: u64, inodes: &[Inode]) -> bool {
+pub(crate) fn sync(shared: &Shared, mount_number: u64, inodes: &[Inode]) -> bool {
     let mut state = shared.lock();
     if state.mount_number != mount_number {
         return false;
     }
     let failures = state.failures;
-    let drops = failures.sync_error_once
-        && !state.has_dropped
-        && inodes.iter().any(|inode| state.files.fail_sync(*inode).unwrap_or(true));
+    let (may_drop, last_handle) = (failures.sync_error_once && !state.has_dropped, state.handles);
+    let dropped = inodes.iter().find(|inode| may_drop && state.files.fail_sync(**inode).unwrap_or(true));
+    state.dropped.extend(dropped.map(|inode| (*inode, (last_handle, [].into()))));
+    let drops = dropped.is_some();
     state.has_dropped |= drops;
     let syncs = Vec::from_iter(inodes.iter().map(|inode| state.files.begin_sync(*inode)));
     let fails = drops || failures.sync_error || failures.io_error;

@@ -57,7 +57,8 @@ pub enum Ending {
     /// A thread needs something that is not simulated, such as `the system call msgrcv`.
     Unsupported { thread: String, what: String },
     /// A thread has computed for this many seconds without a system call.
-    Spinning { thread: String, seconds: u64 },
+    /// If its host is starved, it may wait for the spinlock of a thread that is held back.
+    Spinning { thread: String, seconds: u64, is_starved: bool },
     /// The processes have computed for this many seconds, far longer than the virtual time so far. The thread is the first one of the
     /// busiest process.
     Overloaded { thread: String, seconds: u64 },
@@ -79,7 +80,10 @@ impl fmt::Display for Ending {
             Self::Unsupported { thread, what } => {
                 write!(f, "{thread} used {what}, which virtual time does not support")
             }
-            Self::Spinning { thread, seconds } => write!(f, "{thread} computed for {seconds} s without a system call"),
+            Self::Spinning { thread, seconds, is_starved } => {
+                let hint = if *is_starved { ", perhaps only because of the fault starve" } else { "" };
+                write!(f, "{thread} computed for {seconds} s without a system call{hint}")
+            }
             Self::Overloaded { thread, seconds } => {
                 write!(f, "{thread} never rests: time has hardly passed in {seconds} CPU s")
             }

@@ -1,4 +1,4 @@
-//! Single threads are held back at system calls, while the other threads of their node go on.
+//! Single threads are held back at system calls and reads of the clock, while the other threads of their node go on.
 
 use std::fmt;
 
@@ -9,7 +9,7 @@ use crate::{ActiveFaults, Confirmation, Fault, FaultCommand, FaultInfo, FaultTyp
 
 pub(super) const INFO: FaultInfo = FaultInfo {
     name: "starve",
-    description: "hold back single threads at random system calls, for up to 1 s; only for real servers with --simulate",
+    description: "hold back single threads at system calls and clock reads, for up to 1 s; only for real servers with --simulate",
     needs_virtual_time: true,
     confirmation: Confirmation::Counter { counted: "threads held back", missing: "no thread was held back" },
     explain: |parts| format!("threads of {} were held back{}", parts.subject, parts.duration),

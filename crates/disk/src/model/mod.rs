@@ -159,6 +159,11 @@ impl<S: Storage> FileSystem<S> {
         self.write_back(Time::MAX);
     }
 
+    /// All files and directories.
+    pub(crate) fn inodes(&self) -> Vec<Inode> {
+        self.nodes.keys().copied().collect()
+    }
+
     /// Begins a sync. It covers the changes so far, but only when it has finished.
     pub fn begin_sync(&mut self, inode: Inode) -> PendingSync {
         if let Ok(file) = file_of(&mut self.nodes, inode) {

@@ -48,7 +48,8 @@ impl Supervisor {
         progress.sleeps = if is_idle { progress.sleeps + 1 } else { 0 };
         let thread = self.describe(id);
         if TICK * ticks.saturating_sub(progress.first_ticks) >= self.options.spin_limit {
-            self.end(Ending::Spinning { thread, seconds: self.options.spin_limit.as_secs() });
+            let is_starved = self.threads.get(&id).is_some_and(|thread| self.host(thread.host).starvation.is_some());
+            self.end(Ending::Spinning { thread, is_starved, seconds: self.options.spin_limit.as_secs() });
         } else if let Some(ending) = self.overload() {
             self.end(ending);
         } else if INTERVAL * progress.sleeps < self.options.spin_limit {

@@ -19,16 +19,14 @@ const MAX_LOCK_RETRY: Duration = Duration::from_millis(50);
 
 impl Supervisor {
     pub(super) fn sync(&mut self, call: &mut Call) -> Handled {
-        if !matches!(call.number, nr::sync | nr::syncfs) {
-            return self.execute_sync(call, call.number, call.args);
-        }
-        // The real call would wait for the disks of the machine.
-        let action = self.execute_sync(call, nr::getpid, [0; 6])?;
-        if let Action::Wait(_) = action {
-            return Ok(action);
-        }
-        self.host(call.host).disk.iter().for_each(Disk::sync_all);
-        DONE
+        self.execute_sync(call, call.number, call.args)
+    }
+
+    /// It must wait for its writes. Otherwise they would reach the disk at any time.
+    pub(super) fn write_back(&mut self, call: &mut Call) -> Handled {
+        let mut args = call.args;
+        args[3] |= u64::from(libc::SYNC_FILE_RANGE_WAIT_AFTER);
+        self.execute(call, call.number, args).map(Action::Return)
     }
 
     pub(super) fn write_file(&mut self, call: &mut Call, file: &File) -> Handled {
@@ -50,8 +48,15 @@ impl Supervisor {
                 (self.random.duration(call.host, Purpose::Disk, self.random.max_sync), self.host(call.host).slow_sync);
             let ends_at = after(self.wall_time(HostId::FIRST), duration + delay);
             self.host(call.host).disk.iter().for_each(|disk| disk.delay_syncs(ends_at));
-            let (result, host) = (self.execute(call, number, args), self.host_mut(call.host));
-            let is_on_disk = host.disk.as_ref().is_some_and(|disk| disk.end_sync_delay() || number == nr::getpid);
+            let result = if matches!(number, nr::sync | nr::syncfs) {
+                // The real call would wait for the disks of the machine.
+                let is_durable = self.host(call.host).disk.as_ref().is_none_or(Disk::try_sync_all);
+                Ok(if is_durable || number == nr::sync { 0 } else { -(Errno::EIO as i64) })
+            } else {
+                self.execute(call, number, args)
+            };
+            let host = self.host_mut(call.host);
+            let is_on_disk = host.disk.as_ref().is_some_and(Disk::end_sync_delay);
             host.slow_syncs += u64::from(is_on_disk && !delay.is_zero());
             call.sync = Some((after(now, duration + delay * u32::from(is_on_disk)), result?));
         }

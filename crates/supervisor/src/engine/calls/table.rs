@@ -61,6 +61,7 @@ table! {
         send_many: sendmmsg 307;
         send_file: sendfile 40;
         sync: fsync 74, fdatasync 75, msync 26, sync 162, syncfs 306;
+        write_back: sync_file_range 277;
         allocate: fallocate 285;
         lock: flock 73, fcntl 72, semop 65, semtimedop 220;
         file_status: stat 4, lstat 6, fstat 5, newfstatat 262, statx 332;
@@ -94,7 +95,8 @@ table! {
         create_timer: timer_create 222;
         set_timer: timer_settime 223, timer_gettime 224, timerfd_settime 286, timerfd_gettime 287;
         delete_timer: timer_delete 226;
-        succeed: timer_getoverrun 225, sched_setaffinity 203, sched_setscheduler 144, sched_setattr 314, setpriority 141;
+        succeed: timer_getoverrun 225, sched_setaffinity 203, sched_setscheduler 144, sched_setattr 314, setpriority 141,
+            readahead 187, fadvise64 221;
         create_timer_file: timerfd_create 283;
         send_signal: kill 62, tkill 200, tgkill 234, rt_sigqueueinfo 129, rt_tgsigqueueinfo 297, pidfd_send_signal 424;
         suspend: pause 34, rt_sigsuspend 130;
@@ -143,14 +145,14 @@ table! {
         mknod 133, personality 135, ustat 136, sysfs 139, getpriority 140, sched_setparam 142, sched_getparam 143,
         sched_getscheduler 145, sched_get_priority_max 146, sched_get_priority_min 147, sched_rr_get_interval 148, mlock 149,
         munlock 150, mlockall 151, munlockall 152, modify_ldt 154, pivot_root 155, prctl 157, arch_prctl 158, setrlimit 160,
-        chroot 161, mount 165, umount2 166, sethostname 170, setdomainname 171, gettid 186, readahead 187, setxattr 188,
+        chroot 161, mount 165, umount2 166, sethostname 170, setdomainname 171, gettid 186, setxattr 188,
         lsetxattr 189, fsetxattr 190, getxattr 191, lgetxattr 192, fgetxattr 193, listxattr 194, llistxattr 195, flistxattr 196,
         removexattr 197, lremovexattr 198, fremovexattr 199, set_thread_area 205, get_thread_area 211, epoll_create 213,
-        remap_file_pages 216, getdents64 217, set_tid_address 218, restart_syscall 219, fadvise64 221, clock_getres 229,
+        remap_file_pages 216, getdents64 217, set_tid_address 218, restart_syscall 219, clock_getres 229,
         epoll_ctl 233, mbind 237, set_mempolicy 238, get_mempolicy 239, mq_open 240, mq_unlink 241, mq_getsetattr 245,
         add_key 248, request_key 249, keyctl 250, ioprio_set 251, ioprio_get 252, inotify_init 253, inotify_add_watch 254,
         inotify_rm_watch 255, migrate_pages 256, mknodat 259, fchownat 260, linkat 265, symlinkat 266, readlinkat 267,
-        faccessat 269, set_robust_list 273, get_robust_list 274, sync_file_range 277, move_pages 279, eventfd 284, eventfd2 290,
+        faccessat 269, set_robust_list 273, get_robust_list 274, move_pages 279, eventfd 284, eventfd2 290,
         epoll_create1 291, dup3 292, pipe2 293, inotify_init1 294, prlimit64 302, name_to_handle_at 303, open_by_handle_at 304,
         process_vm_readv 310, process_vm_writev 311, kcmp 312, sched_getattr 315, seccomp 317, memfd_create 319, membarrier 324,
         mlock2 325, copy_file_range 326, pkey_mprotect 329, pkey_alloc 330, pkey_free 331, open_tree 428, move_mount 429,
