@@ -4,6 +4,7 @@
 
 use rashomon_core::{NodeId, Rng};
 use rashomon_nemesis::faults::disk::{Disk, DiskFailure};
+use rashomon_nemesis::faults::starve::{Starvation, Starve};
 use rashomon_nemesis::{
     Event, Fault, FaultKind, NodeGroup, NodeSelector, RangeMs, ScheduleOptions, ScheduledFault, Variant,
 };
@@ -40,22 +41,29 @@ pub(super) fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, Plan
         (is_fair && !plan.schedule.entries.is_empty()).then_some(plan)
     });
     let mut plan = random.map_or_else(|| sized.plan(seed), Ok)?;
-    let may_add_faults = options.nemesis.is_none() && options.faults.is_default() && all.contains(&FaultKind::Disk);
-    if may_add_faults && plan.nemesis.contains(&FaultKind::Power) && rng.chance(50) {
-        add_slow_disks(&mut plan, &mut rng);
+    if options.nemesis.is_none() && options.faults.is_default() {
+        widen_gaps(&mut plan, &all, &mut rng);
     }
     // With few keys, clients conflict more often.
     let max_keys = stream("keys").pick(&[None, None, Some(1), Some(2)]);
     Ok(Plan { max_keys, command: Some(options.simulation_command(seed)), ..plan })
 }
 
-/// Makes all syncs of the run slow. On a fast disk, a power loss rarely hits while a sync is in progress.
-fn add_slow_disks(plan: &mut Plan, rng: &mut Rng) {
+/// May slow down the syncs or the threads of all nodes for the whole run. Otherwise a crash rarely hits between two steps.
+fn widen_gaps(plan: &mut Plan, all: &[FaultKind], rng: &mut Rng) {
     let nodes = NodeSelector { group: NodeGroup::All, nodes: NodeId::all(plan.layout().servers).collect() };
-    let fault = Fault::Disk(Disk { nodes, failure: DiskFailure::SlowSync { us: rng.pick(&[10_000, 30_000]) } });
+    let [has_power, has_kills] = [FaultKind::Power, FaultKind::Kill].map(|kind| plan.nemesis.contains(&kind));
+    let fault = if has_power && all.contains(&FaultKind::Disk) && rng.chance(50) {
+        plan.faults.variants.extend("disk:slow-sync".parse().ok().filter(|slow| !plan.faults.variants.contains(slow)));
+        Fault::Disk(Disk { nodes, failure: DiskFailure::SlowSync { us: rng.pick(&[10_000, 30_000]) } })
+    } else if (has_power || has_kills) && all.contains(&FaultKind::Starve) && rng.chance(60) {
+        // Runtimes such as that of Go need about 20 ms until they let another task run.
+        Fault::Starve(Starve { nodes, starvation: Starvation { per_mille: 10, max_delay_us: 200_000 } })
+    } else {
+        return;
+    };
     plan.schedule.entries.insert(0, ScheduledFault::new(0, plan.time_limit_ms, fault));
     plan.nemesis = FaultKind::ALL.into_iter().filter(|kind| plan.schedule.kinds().contains(kind)).collect();
-    plan.faults.variants.extend("disk:slow-sync".parse().ok().filter(|slow| !plan.faults.variants.contains(slow)));
 }
 
 fn with_random_size(options: &TestOptions, sizes: &Sizes, rng: &mut Rng) -> TestOptions {
