@@ -42,7 +42,7 @@ Exit codes:
   1    invalid: a violation was found
   2    unknown: no violation was found, but the run shows too little, or a check ran out of its budget
   254  invalid arguments or input
-  255  internal error";
+  255  internal error, or the test could not start";
 
 #[derive(Parser)]
 #[command(name = "rashomon", version, about, long_about = None, after_help = EXIT_CODES)]
@@ -82,7 +82,7 @@ enum Command {
     List(list::ListArgs),
     /// Check this machine's prerequisites and show how to fix what is missing
     Doctor,
-    /// Download Redis, etcd and ZooKeeper to a cache folder
+    /// Download built-in systems, or the packages of a description, to a cache folder
     Install(install::InstallArgs),
     /// Run one server of a built-in system
     Node(node::NodeArgs),

@@ -41,7 +41,7 @@ pub(crate) struct Output {
     /// Whether the files of the run go directly to `folder`, instead of a new folder below it.
     is_run_folder: bool,
     pub(super) fail_on_unknown: bool,
-    json: bool,
+    pub(super) json: bool,
     /// Whether to print nothing but the verdict.
     pub(crate) quiet: bool,
 }

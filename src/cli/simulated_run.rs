@@ -12,7 +12,7 @@ use rashomon_simulation::swarm::{SwarmOptions, SwarmReport, random_plan, run_all
 
 use serde_json::json;
 
-use crate::cli::output::Output;
+use crate::cli::output::{Output, print_json};
 use crate::cli::{Failure, exit};
 use crate::process::interrupt::on_interrupt;
 use crate::results::RunFolder;
@@ -47,7 +47,9 @@ pub(crate) fn run_many(
     let (bar, show) = progress_bar(swarm.count, speed);
     let report = run_all(options, first_seed, swarm, &stop, show).map_err(Failure::Internal)?;
     bar.finish_and_clear();
-    print_report(options, first_seed, &report, &speed(&report));
+    if !output.json {
+        print_report(options, first_seed, &report, &speed(&report));
+    }
     let write_first = |seed| {
         let plan = random_plan(options, seed).context("creating the plan again")?;
         write_run(&plan, output).and_then(|(_, folder)| folder).map(drop)
@@ -66,7 +68,7 @@ pub(super) fn conclude(
     show_first: impl FnOnce(u64) -> anyhow::Result<()>,
 ) -> Result<ExitCode, Failure> {
     let is_stopped = is_interrupted && report.done_in_order < swarm.count;
-    if is_stopped {
+    if is_stopped && !output.json {
         outln!(
             "stopped; continue with --seed {} --count {}",
             seed_of(first_seed, report.done_in_order),
@@ -76,13 +78,26 @@ pub(super) fn conclude(
     let first = report.violations.first().map(|(seed, _)| seed).or(report.unknown.first().map(|(seed, _)| seed));
     let mut files = Ok(());
     if let Some(seed) = first {
-        outln!("\nThe first one, seed {seed}:\n");
+        if !output.json {
+            outln!("\nThe first one, seed {seed}:\n");
+        }
         files = show_first(*seed);
     }
     let verdict = verdict(options, report, is_stopped);
+    let command = options.simulation_command(first_seed) + &format!(" --count {}", swarm.count);
+    let summary = json!({
+        "verdict": verdict,
+        "runs": report.runs,
+        "first_seed": first_seed,
+        "command": command,
+        "invalid_seeds": Vec::from_iter(report.violations.iter().map(|(seed, _)| seed)),
+        "unknown_seeds": Vec::from_iter(report.unknown.iter().map(|(seed, _)| seed)),
+        "idle": report.idle,
+    });
+    if output.json {
+        print_json(&summary);
+    }
     if first.is_none() {
-        let command = options.simulation_command(first_seed) + &format!(" --count {}", swarm.count);
-        let summary = json!({ "verdict": verdict, "runs": report.runs, "first_seed": first_seed, "command": command });
         files = RunFolder::of_many(output.folder(), options.system.name(), first_seed, &summary).map(drop);
     }
     // Missing runs never give 0.

@@ -106,8 +106,10 @@ pub(crate) fn run_many(
     bar.finish_and_clear();
     let report = report.map_err(Failure::Internal)?;
     let kept = kept.into_inner().unwrap_or_else(PoisonError::into_inner);
-    print_report(options, first_seed, &report, &format!("{}, {}", speed(&report), cpu_time(&report)));
-    print_repetitions(&kept, report.violations.len());
+    if !output.json {
+        print_report(options, first_seed, &report, &format!("{}, {}", speed(&report), cpu_time(&report)));
+        print_repetitions(&kept, report.violations.len());
+    }
     let show_first = |seed| {
         if let Some(KeptRun { folder, verdict, .. }) = kept.get(&seed) {
             point_latest(output.folder(), folder.path());

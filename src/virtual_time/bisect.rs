@@ -162,7 +162,8 @@ fn summary(points: &[BranchPoint], rise: Option<usize>, history: &History) -> St
     let Some(index) = rise else {
         let (first, later) = (share(&points[..1]), share(&points[1..]));
         return format!(
-            "No time stands out: {first} of the runs fail if they differ from the start, and {later} if they differ later."
+            "No time stands out: {first} of the runs fail if they differ from the start, and {later} if they differ later. \
+             Use more --tries, or bisect the result of `rashomon shrink`."
         );
     };
     let (from, to) = (points[index - 1].time_ns, points[index].time_ns);
@@ -174,7 +175,9 @@ fn summary(points: &[BranchPoint], rise: Option<usize>, history: &History) -> St
     };
     let fault = fault_intervals(history).iter().rev().find_map(describe).unwrap_or_default();
     let (before, after) = (share(&points[..index]), share(&points[index..]));
-    format!("It went wrong between {from} and {to}{fault}: the share of runs that fail rises from {before} to {after}.")
+    format!(
+        "It probably went wrong between {from} and {to}{fault}: the share of runs that fail rises from {before} to {after}."
+    )
 }
 
 #[cfg(test)]

@@ -46,10 +46,13 @@ fn a_failure_of_a_swarm_repeats_exactly_and_a_changed_run_is_noticed() {
 fn a_valid_swarm_keeps_only_its_summary() {
     if can_simulate_redis() {
         let swarm = Run::of(&format!(
-            "redis --nemesis kill,starve --fault-when kill=after-response {SMALL} --seed 1 --count 2"
+            "redis --nemesis kill,starve --fault-when kill=after-response {SMALL} --seed 1 --count 2 --json"
         ));
-        swarm.output.expect_printed(0, &["2 valid, 0 invalid, 0 unknown"]);
-        assert_eq!(read_json(&swarm.folder().join("runs.json"))["runs"], 2);
+        swarm.output.expect_printed(0, &[r#""runs":2"#, r#""idle":0"#]);
+        assert_eq!(
+            read_json(&swarm.folder().join("runs.json")),
+            swarm.output.stdout.parse::<serde_json::Value>().unwrap()
+        );
         assert_eq!(fs::read_dir(swarm.folder().join("../../redis-set")).unwrap().count(), 0);
     }
 }

@@ -15,7 +15,7 @@ use crate::cli::Failure;
 #[derive(Args)]
 #[command(next_help_heading = "Faults")]
 pub(super) struct FaultArgs {
-    /// Faults to inject, separated by commas, such as kill,packet:delay=50ms (`rashomon list faults`), or `all`, or `none` [default: partition,kill,pause]
+    /// Faults to inject, separated by commas, such as kill,packet:delay=50ms (`rashomon list faults`), or `all`, or `none` [default: partition,kill,pause; random with --simulate]
     #[arg(long, value_name = "FAULTS")]
     nemesis: Option<String>,
     /// Nodes to target: any, leader, one, minority, majority, all, rolling (one after the other), clients (their links), or a role of the system
