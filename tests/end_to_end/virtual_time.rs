@@ -122,7 +122,7 @@ fn a_sync_does_not_cover_the_writes_after_its_start() {
 fn a_server_learns_of_each_failed_sync() {
     if cfg!(target_arch = "x86_64") && has(&["python3"]) && has_fuse() {
         for (fault, syncs, results) in [
-            ("disk:sync-error-once", "*map(c.fsync, [f, f, g, g, os.open('f', 0)])", "[1, -1, 0, -1, 0, 0]"),
+            ("disk:sync-error-once", "*map(c.fsync, [f, f, g, g]), c.fsync(os.open('f', 0))", "[1, -1, 0, -1, 0, 0]"),
             ("disk:sync-error", "c.syncfs(f)", "[1, -1]"),
         ] {
             let log = log_with_disk(fault, &format!("os.write(f, b'x'), {syncs}"));

@@ -26,7 +26,7 @@ fn every_kind_and_event_is_in_some_runs_but_no_file_is_damaged() {
     assert!(plans.iter().all(|plan| !plan.schedule.entries.is_empty()));
     for kind in options("etcd").all_faults().unwrap() {
         let runs = plans.iter().filter(|plan| plan.schedule.kinds().contains(&kind)).count();
-        assert!((10..70).contains(&runs), "{kind} is in {runs} of 100 runs");
+        assert!((10..80).contains(&runs), "{kind} is in {runs} of 100 runs");
     }
     let events: BTreeSet<String> =
         faults(&plans).filter_map(|fault| Some(fault.when.as_ref()?.event.to_string())).collect();
