@@ -54,6 +54,8 @@ pub(crate) fn shrink(original: CheckedRun, variations: &Variations<'_>) -> Plan 
     let shrinker = Shrinker { variations, results: Mutex::new(results) };
     let mut search = Search::new(&shrinker, variations.threads);
     let mut effort_factors = EFFORT_FACTORS.into_iter();
+    // A race may need no faults, but their timing. Only the run in its full length has other chances for it.
+    plan = search.any_seed(&Plan { schedule: Schedule::default(), ..plan.clone() }).unwrap_or(plan);
     while !variations.is_over() {
         let before = plan.clone();
         for suggest in [Shrinker::earlier_ends, Shrinker::fewer_operations, Shrinker::fewer_faults] {

@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::rashomon::{CommandOutput, Run, can_build_sandboxes, can_install, read_json, run_rashomon, violation};
+use crate::rashomon::{
+    CommandOutput, Run, can_build_sandboxes, can_install, has, has_fuse, read_json, run_rashomon, violation,
+};
 
 /// The first failing run of a swarm of short runs of Raft with this bug, and the folder of the shrunk run.
 fn shrunk(bug: &str) -> (Run, CommandOutput, PathBuf) {
@@ -185,4 +187,16 @@ fn a_write_that_redis_loses_in_virtual_time_shrinks_to_a_few_operations_and_is_b
     let last = verdict["bisection"]["points"].as_array().unwrap().last().unwrap();
     assert_eq!((&last["failed"], &last["runs"]), (&json!(4), &json!(4)), "{verdict}");
     assert!(fs::read_to_string(folder.join("report.html")).unwrap().contains("When did it go wrong?"));
+}
+
+#[test]
+fn a_race_that_needs_no_faults_shrinks_to_none_in_virtual_time() {
+    if cfg!(target_arch = "x86_64") && has(&["go"]) && has_fuse() {
+        let run = Run::of("examples/go/kv.toml --set bug=lost-updates --simulate --seed 1 --count 20 --threads 1");
+        let folder = run.folder().display().to_string();
+        let output = run_rashomon(&["shrink", &folder, "--threads", "1", "--allow-commands"]);
+        output.expect_printed(0, &["exactly reproducible"]);
+        let plan = read_json(Path::new(&format!("{folder}-shrunk/plan.json")));
+        assert!(size(&plan).1 <= 20 && length(&plan["schedule"]) == 0, "{output}");
+    }
 }

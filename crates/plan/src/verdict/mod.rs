@@ -8,7 +8,7 @@ mod not_tested;
 use std::fmt;
 use std::time::Duration;
 
-use rashomon_checker::Options;
+use rashomon_checker::{Kind, Options};
 use rashomon_history::Operation;
 use rashomon_report::{CheckerReport, Guard, KnownKind, Verdict, VerdictFile};
 use rashomon_workloads::ModelError;
@@ -165,6 +165,8 @@ impl Finding {
         found.any(|checker| checker.name == self.check)
             && status.is_none_or(|status| verdict.anomalies.iter().any(|anomaly| anomaly.summary.contains(status)))
             && (self.kind.is_empty()
+                // With fewer operations, it has a more specific name.
+                || self.kind == Kind::OrderViolation.to_string()
                 || verdict.anomalies.iter().any(|anomaly| anomaly.kind == self.kind)
                 || self.kind == KnownKind::LOST_WRITE && has_lost_writes(verdict))
     }
