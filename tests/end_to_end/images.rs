@@ -84,6 +84,18 @@ fn a_container_keeps_its_files_over_a_kill_and_writes_nothing_outside() {
 }
 
 #[test]
+fn an_image_in_a_folder_runs_in_virtual_time() {
+    if cfg!(target_arch = "x86_64") && has(&["busybox"]) {
+        let project = Project::new("image = './unpacked'");
+        fs::create_dir(project.path("unpacked")).unwrap();
+        let tar = ["-xf", &project.path("image.tar"), "-C", &project.path("unpacked")];
+        assert!(Command::new("tar").args(tar).status().unwrap().success());
+        let run = project.test(rashomon(&[]), "--simulate --nemesis none --time-limit 2s");
+        assert_eq!(run.checker("register")["verdict"], "valid", "{}", run.output);
+    }
+}
+
+#[test]
 fn a_volume_loses_what_was_not_synced() {
     if has(&["busybox"]) {
         let run = Project::new("image = './image.tar'").test(rashomon(&[]), "--nemesis power:unsynced --time-limit 6s");

@@ -47,7 +47,13 @@ impl DescribedSystem {
         }
         for name in &names(&self.description)? | &names(&upgraded)? {
             let source = self.locate(&name);
-            let image = Installer::new()?.image(&source, false, &mut |_| {}).map_err(|error| self.no_image(&error))?;
+            let installer = Installer::new()?;
+            // In virtual time, the process outside has found it. The cache is read-only, and Docker is out of reach.
+            let known = self.planned_digests.get(&name).filter(|_| rashomon_sandbox::is_in_virtual_time());
+            let image = match known.and_then(|digest| installer.unpacked_image(digest)) {
+                Some(image) => image,
+                None => installer.image(&source, false, &mut |_| {}).map_err(|error| self.no_image(&error))?,
+            };
             let digest = image.digest.to_string();
             if let Some(before) = self.planned_digests.get(&name).filter(|before| **before != digest) {
                 let _ = writeln!(

@@ -52,6 +52,11 @@ impl Installer {
             .ok_or_else(|| InstallError::NotInCache { package: format!("the image {name}") })
     }
 
+    /// The image with this digest, if [`Self::image`] has unpacked it.
+    pub(crate) fn unpacked_image(&self, digest: &str) -> Option<Image> {
+        self.load(Digest::try_from(digest.to_owned()).ok()?).ok()
+    }
+
     /// An empty folder, on which each sandbox mounts the layers of its own containers.
     pub(crate) fn containers(&self) -> PathBuf {
         self.images().join("containers")
