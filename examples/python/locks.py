@@ -19,13 +19,18 @@ FILE = "locks.json"  # in the data folder of the node
 address, bug = (sys.argv[1:] + ["none"])[:2]
 
 state = {"token": 0, "locks": {}}  # each lock has an owner, a token, and the end of its lease
+folder = os.open(".", os.O_RDONLY)
 mutex = threading.Lock()
 
 
 def save():
+    """Returns when the content and the name of the file are on the disk."""
     with open(FILE + ".new", "w") as file:
         json.dump(state, file)
+        file.flush()
+        os.fsync(file.fileno())
     os.replace(FILE + ".new", FILE)
+    os.fsync(folder)
 
 
 def acquire(key, owner, ttl):
