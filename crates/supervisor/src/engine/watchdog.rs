@@ -44,7 +44,9 @@ impl Supervisor {
     pub(super) fn check_progress(&mut self, id: Pid, progress: &mut Option<Progress>) -> Result<()> {
         let (state, ticks) = state_and_ticks(&format!("/proc/{id}/task/{id}/stat"));
         let progress = progress.get_or_insert(Progress { first_ticks: ticks, last_ticks: ticks, sleeps: 0 });
-        let is_idle = std::mem::replace(&mut progress.last_ticks, ticks) == ticks && matches!(state, 'S' | 'Z');
+        let is_idle = std::mem::replace(&mut progress.last_ticks, ticks) == ticks
+            && matches!(state, 'S' | 'Z')
+            && !self.is_disk_busy();
         progress.sleeps = if is_idle { progress.sleeps + 1 } else { 0 };
         let thread = self.describe(id);
         if TICK * ticks.saturating_sub(progress.first_ticks) >= self.options.spin_limit {
@@ -63,6 +65,13 @@ impl Supervisor {
         }
         self.kill_processes(Vec::from_iter(self.threads.get(&id).map(|thread| thread.process)));
         Err(Errno::ETIMEDOUT)
+    }
+
+    /// The other threads of this process serve the disks. On a busy machine, a program may wait long for them.
+    fn is_disk_busy(&self) -> bool {
+        let threads = fs::read_dir("/proc/self/task").into_iter().flatten().flatten();
+        let states = threads.map(|thread| state_and_ticks(&thread.path().join("stat").to_string_lossy()).0);
+        self.hosts.iter().any(|host| host.disk.is_some()) && states.filter(|state| *state == 'R').count() > 1
     }
 
     /// Computing takes no time, so a program that is always busy lets almost none pass.
