@@ -279,6 +279,11 @@ def check_asynchronous_writes_complete():
         assert struct.unpack("Q8xq8x", event) == (7, 4) and os.eventfd_read(done) == 1 and file.read() == b"\0\0data"
 
 
+def check_all_local_addresses_can_be_looked_up():
+    for flags in (0, socket.AI_PASSIVE):
+        assert socket.getaddrinfo(None, 80, flags=flags)
+
+
 def check_loops_on_the_time_and_on_files_end():
     with tempfile.TemporaryDirectory() as folder:
         later(os.mkdir, folder + "/new")

@@ -57,7 +57,10 @@ impl Supervisor {
         self.with_socket(call, |this, call, id, _| {
             // The port may have been closed since this thread began to run.
             this.network.handle_closed_sockets();
-            this.network.bind(id, call.socket_address(call.args[1])?).and(DONE)
+            let address = call.socket_address(call.args[1])?;
+            this.network.bind(id, address)?;
+            this.network.socket(id).bound_ip = Some(address.ip());
+            DONE
         })
     }
 
@@ -94,7 +97,7 @@ impl Supervisor {
             let socket = this.network.socket(id);
             let in_progress = match socket.state {
                 State::New if call.memory.int(call.args[1])? as u16 == libc::AF_UNSPEC as u16 => {
-                    socket.peer = None;
+                    socket.disconnect();
                     return DONE;
                 }
                 State::New => Errno::EINPROGRESS,

@@ -38,6 +38,8 @@ pub(in crate::engine) struct Socket {
     pub(in crate::engine) is_ipv6: bool,
     pub(in crate::engine) state: State,
     pub(in crate::engine) local: Option<SocketAddr>,
+    /// The address that the program has chosen with `bind`.
+    pub(in crate::engine) bound_ip: Option<IpAddr>,
     pub(in crate::engine) peer: Option<SocketAddr>,
     /// It is reported once.
     pub(in crate::engine) error: Option<Errno>,
@@ -63,6 +65,7 @@ impl Socket {
             is_ipv6,
             state: State::New,
             local: None,
+            bound_ip: None,
             peer: None,
             error: None,
             options: BTreeMap::new(),
@@ -78,6 +81,12 @@ impl Socket {
 
     pub(in crate::engine) fn unspecified(&self) -> SocketAddr {
         SocketAddr::new(if self.is_ipv6 { Ipv6Addr::UNSPECIFIED.into() } else { Ipv4Addr::UNSPECIFIED.into() }, 0)
+    }
+
+    /// Also forgets the local address that `connect` has chosen. getaddrinfo(3) relies on that.
+    pub(in crate::engine) fn disconnect(&mut self) {
+        let ip = self.bound_ip.unwrap_or(self.unspecified().ip());
+        (self.local, self.peer) = (self.local.map(|local| SocketAddr::new(ip, local.port())), None);
     }
 
     /// What `FIONREAD` returns.
