@@ -27,6 +27,9 @@ class Log:
         self.name, self.count = name, count
         flags = {"dsync": os.O_DSYNC, "direct": os.O_DIRECT | os.O_DSYNC}.get(name, 0)
         self.file = os.open(name, os.O_RDWR | os.O_CREAT | flags)
+        if name == "fsync" and count:
+            # The last process may have ended between a write and its sync. Clients will now read that record.
+            os.fsync(self.file)
         if name.startswith("mmap"):
             os.ftruncate(self.file, MAPPED_BYTES)
             self.mapped = mmap.mmap(self.file, MAPPED_BYTES)
