@@ -12,7 +12,7 @@ pub fn count(number: u64) -> String {
 #[must_use]
 pub fn counted(number: usize, noun: &str) -> String {
     let number = number as u64;
-    match noun.strip_suffix('y') {
+    match noun.strip_suffix('y').filter(|stem| !stem.ends_with(['a', 'e', 'o'])) {
         _ if number == 1 => format!("1 {noun}"),
         Some(stem) => format!("{} {stem}ies", count(number)),
         None => format!("{} {noun}s", count(number)),
@@ -42,6 +42,7 @@ mod tests {
     fn nouns_have_plurals() {
         assert_eq!([1, 2].map(|faults| counted(faults, "fault")), ["1 fault", "2 faults"]);
         assert_eq!([1, 2].map(|anomalies| counted(anomalies, "anomaly")), ["1 anomaly", "2 anomalies"]);
+        assert_eq!(counted(2, "key"), "2 keys");
     }
 
     #[test]
