@@ -75,7 +75,7 @@ fn without_empty_dequeues(history: &[Operation]) -> Vec<Operation> {
 }
 
 const OPEN_QUEUES: usize = 3;
-/// A dequeue with an unknown outcome requires a search, which takes longer for larger queues.
+/// After a dequeue with an unknown outcome, a violation requires a search, which takes longer for larger queues.
 const CALLS_PER_QUEUE: u32 = 150;
 
 struct QueueGenerator {

@@ -2,7 +2,7 @@
 
 use rashomon_checker::models::queue::{FifoQueue, QueueCall, QueueReturn};
 use rashomon_checker::models::{Bag, Queue};
-use rashomon_checker::{Checker, Kind, Model, Operation};
+use rashomon_checker::{Checker, Kind, Model, Operation, Used};
 use rashomon_history::{Call, Key, Returned, Value};
 
 use crate::brute::compare_random;
@@ -53,6 +53,16 @@ pub(crate) fn random<M: Model<Call = Call, Return = Returned>>(
     source: &mut Source,
     twice_percent: u64,
 ) -> Vec<Operation<Call, Returned>> {
+    random_of_shape(model, responses, source, twice_percent, &SHAPE)
+}
+
+fn random_of_shape<M: Model<Call = Call, Return = Returned>>(
+    model: &M,
+    responses: fn(&M::State) -> Vec<Value>,
+    source: &mut Source,
+    twice_percent: u64,
+    shape: &Shape,
+) -> Vec<Operation<Call, Returned>> {
     let key = Key::from("q");
     let call = |source: &mut Source, number: u64| {
         let value = if source.percent(twice_percent) { source.below(3) } else { number } as i64;
@@ -66,7 +76,7 @@ pub(crate) fn random<M: Model<Call = Call, Return = Returned>>(
         }
         _ => Returned::Done,
     };
-    history(model, source, &SHAPE, call, result)
+    history(model, source, shape, call, result)
 }
 
 pub(crate) fn front(state: &<Queue as Model>::State) -> Vec<Value> {
@@ -97,4 +107,17 @@ fn bags_agree_with_brute_force() {
         random(&Bag, any, source, twice_percent)
     });
     assert!(tally.valid > 12_500 && tally.invalid > 3_750 && tally.fast > 30_000, "{tally:?}");
+}
+
+/// Faults leave many dequeues open, and the search for their values often ran out of time.
+#[test]
+fn a_valid_queue_with_unknown_dequeues_needs_no_search() {
+    let shape = Shape { operations_max: 8, times: 30, unknown_percent: 35 };
+    let tally = compare_random(&Queue::Fifo, 14, 10_000, |source, _| {
+        let history = random_of_shape(&Queue::Fifo, front, source, 0, &shape);
+        let report = Checker::new(Queue::Fifo).check(&history).unwrap();
+        assert!(!report.verdict.is_valid() || report.algorithm == Used::Fast, "{history:#?}");
+        history
+    });
+    assert!(tally.valid > 2_500 && tally.invalid > 300, "{tally:?}");
 }

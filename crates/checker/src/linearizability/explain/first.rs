@@ -88,6 +88,7 @@ const STEPS_PER_TRY: u64 = 200_000;
 const MEMORY_PER_TRY_BYTES: usize = 64 << 20;
 
 /// A violation of one object.
+#[derive(Clone)]
 pub(super) struct Violation {
     /// The index of the object.
     pub(super) part: usize,

@@ -8,8 +8,11 @@ use super::partition::Part;
 use super::prefix::describe_prefix;
 use crate::model::Model;
 use crate::report::{Witness, WitnessOperation};
-use first::{First, Suspicion, WitnessBudget};
+use first::{First, Suspicion, Violation, WitnessBudget};
 use show::{Show, describe_entry};
+
+/// A larger witness is not worth showing the exact time of the violation.
+const MAX_READABLE_OPERATIONS: usize = 16;
 
 /// Finds the first violation, and the fewest operations that show it, as far as the time allows. `invalid` is the index
 /// of an object that is not linearizable.
@@ -23,9 +26,17 @@ pub(crate) fn witness<M: Model>(
     let is_found_by_rule = matches!(found, Suspicion::Contradiction(_));
     let first = First { model, parts, pace: &pace.half(), is_found_by_rule };
     let violation = first.find(invalid, found.clone(), is_linearizable);
-    let (part, stuck) = (&parts[violation.part], violation.stuck);
+    let (part, mut stuck) = (&parts[violation.part], violation.stuck);
     let whole = &part.partition;
-    let shown = Show { model, whole, pace }.violation(violation);
+    let show = Show { model, whole, pace };
+    let mut shown = show.violation(violation.clone());
+    // A violation may become certain long after its cause: until then, some open dequeue may have taken a lost value.
+    if let Suspicion::Contradiction(by_rule) = &violation.contradiction
+        && (by_rule.operations.len()..shown.operations.len()).contains(&MAX_READABLE_OPERATIONS)
+    {
+        stuck = None;
+        shown = show.violation(Violation { stuck, ..violation });
+    }
     let operation = |index: &u32| {
         let entry = &whole.entries[*index as usize];
         WitnessOperation { position: entry.position, text: describe_entry(model, whole, entry) }

@@ -7,6 +7,7 @@ mod order;
 mod parts;
 mod priority;
 mod stack;
+mod unknown_dequeues;
 
 pub use fifo::{FifoQueue, QueueCall, QueueReturn};
 pub use operation::{QueueContradiction, QueueOperation, QueueResult, QueueStep};

@@ -31,6 +31,12 @@ pub struct QueueOperation<V> {
     pub completed: u64,
 }
 
+impl<V> QueueOperation<V> {
+    pub(super) fn is_unknown_dequeue(&self) -> bool {
+        !self.is_known && !matches!(self.step, QueueStep::Enqueue(_))
+    }
+}
+
 /// The result of [`check_queue`](super::check_queue), [`check_bag`](super::check_bag), [`check_stack`](super::check_stack) and [`check_priority_queue`](super::check_priority_queue). Numbers are indices of
 /// operations.
 pub type QueueResult = FastPath<QueueContradiction>;

@@ -15,6 +15,7 @@ use std::hash::Hash;
 use rustc_hash::FxHashMap;
 
 use super::operation::{NONE, QueueContradiction, QueueOperation, QueueResult, QueueStep, Stay, in_order};
+use super::unknown_dequeues::check_with_unknown_dequeues;
 
 const NEVER: u64 = u64::MAX;
 
@@ -43,13 +44,10 @@ impl Item {
     }
 }
 
-/// Decides whether the operations on an initially empty queue are linearizable, if each value is enqueued at most once
-/// and every dequeue completed. `operations` must be ordered by invocation.
+/// Decides whether the operations on an initially empty queue are linearizable, if each value is enqueued at most once.
+/// If a dequeue has an unknown outcome, most violations are left to the search. `operations` must be ordered by invocation.
 pub fn check_queue<V: Copy + Eq + Hash>(operations: &[QueueOperation<V>]) -> QueueResult {
-    match items(operations).and_then(|items| order(operations, &items)) {
-        Ok(order) => QueueResult::Valid(order),
-        Err(result) => result,
-    }
+    check_with_unknown_dequeues(operations, |operations| order(operations, &items(operations)?))
 }
 
 /// The values that were certainly enqueued, and the dequeues that found the queue empty, each at its time.
@@ -106,9 +104,7 @@ pub(super) fn items<V: Copy + Eq + Hash>(operations: &[QueueOperation<V>]) -> Re
         let reason = QueueResult::NotApplicable("a value is enqueued more than once");
         return Err(taken_too_often(operations).map_or(reason, QueueResult::Invalid));
     }
-    let is_open =
-        |operation: &QueueOperation<V>| !operation.is_known && !matches!(operation.step, QueueStep::Enqueue(_));
-    if operations.iter().any(is_open) {
+    if operations.iter().any(QueueOperation::is_unknown_dequeue) {
         return Err(QueueResult::NotApplicable("a dequeue of unknown outcome may have taken any value"));
     }
     let happened = |item: &Item| item.taken != NONE || operations[item.put as usize].is_known;
@@ -308,11 +304,9 @@ fn merge<V>(operations: &[QueueOperation<V>], items: &[Item]) -> Vec<u32> {
     merged
 }
 
-/// Decides whether the operations on an initially empty queue without an order are linearizable, if each value is
-/// enqueued at most once and every dequeue completed. `operations` must be ordered by invocation.
+/// Like [`check_queue`], for a queue without an order.
 pub fn check_bag<V: Copy + Eq + Hash>(operations: &[QueueOperation<V>]) -> QueueResult {
-    match items(operations) {
-        Ok(items) => QueueResult::Valid(in_order(&items.iter().map(Item::shortest_stay).collect::<Vec<_>>())),
-        Err(result) => result,
-    }
+    check_with_unknown_dequeues(operations, |operations| {
+        Ok(in_order(&items(operations)?.iter().map(Item::shortest_stay).collect::<Vec<_>>()))
+    })
 }
