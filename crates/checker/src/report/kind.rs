@@ -68,7 +68,7 @@ impl Kind {
             Self::WrongFailure => "a compare-and-set failed although it found the expected value",
             Self::Cycle => "compare-and-sets depend on each other in a cycle",
             Self::OrderViolation => "operations took effect in an order that their times rule out",
-            Self::IncompatibleReads => "two clients saw changes in different orders",
+            Self::IncompatibleReads => "two reads show changes in different orders",
             Self::Duplicate => "one change took effect twice",
             Self::WrongSum => "a counter returned a sum that its increments can't produce",
             Self::DoubleGrant => "two clients held a lock at the same time",

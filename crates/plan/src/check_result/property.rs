@@ -25,6 +25,9 @@ pub(super) fn property(report: &PropertyReport, operations: &[Operation]) -> Che
             let proof = first.map_or(String::new(), |anomaly| anomaly.explanation.clone());
             (Verdict::Invalid, summary, proof + &further_kinds(report))
         }
+        PropertyVerdict::Unknown { reason } if counts.is_empty() => {
+            (Verdict::Unknown, NO_VERDICT.into(), reason.to_string())
+        }
         PropertyVerdict::Unknown { reason } => (Verdict::Unknown, NO_VERDICT.into(), format!("{reason}; {counts}")),
     };
     let anomaly = |anomaly: &PropertyAnomaly| Anomaly {
