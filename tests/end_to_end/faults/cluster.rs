@@ -15,7 +15,22 @@ fn an_etcd_member_is_replaced_by_a_new_one() {
     let log = run.read("nodes/n1/node.log");
     let after_removal = log.split_once("removed member").expect("n1 has removed a member").1;
     assert!(after_removal.contains("added member"));
-    assert!(run.read("nodes/n3/command").contains("--initial-cluster-state existing"));
+    assert!(run.read("nodes/n3/node.log").contains(r#""initial-cluster-state":"existing""#));
+}
+
+#[test]
+fn a_new_etcd_member_that_reaches_no_other_one_has_not_crashed() {
+    if !cfg!(target_arch = "x86_64") || !can_install("etcd") || !has(&["curl"]) {
+        return;
+    }
+    let faults = [
+        (6.0, 2.0, "membership", "target = 'n3'"),
+        (7.0, 3.0, "kill", "target = 'n3'"),
+        (9.0, 2.0, "kill", "target = 'n1 n2'"),
+    ];
+    let run = scheduled("etcd --simulate --rate 10", &faults);
+    expect_valid(&run);
+    assert!(run.read("nodes/n3/node.log").contains("cannot fetch cluster info"));
 }
 
 #[test]
