@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::rashomon::{Run, has};
+use crate::rashomon::{Run, has, has_fuse};
 
 /// A client program for `examples/python/locks.py`.
 const CLIENT: &str = r#"
@@ -46,6 +46,15 @@ fn expect_bug(description: &str, workload: &str) {
 fn a_lock_service_is_tested_through_its_http_api() {
     if has(&["python3"]) {
         expect_bug("examples/python/locks.toml", "lock");
+    }
+}
+
+#[test]
+fn the_lock_service_survives_power_losses() {
+    if cfg!(target_arch = "x86_64") && has(&["python3"]) && has_fuse() {
+        let faults = "--nemesis power:unsynced --fault-gap 3s --fault-duration 100ms";
+        let run = Run::of(&format!("examples/python/locks.toml --simulate --seed 1 --time-limit 10s {faults}"));
+        assert_eq!(run.checker("lease-lock")["verdict"], "valid", "{}", run.output);
     }
 }
 
