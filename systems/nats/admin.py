@@ -7,7 +7,11 @@ import time
 from urllib.request import ProxyHandler, build_opener
 
 from connection import Connection
-from jetstream import BUCKET, EVENTS, ServerError, request
+from jetstream import BUCKET, EVENTS, Rejected, ServerError, request
+
+HTTP = build_opener(ProxyHandler({}))
+# A server that is not a member for this long counts as removed.
+JOIN_TIMEOUT_S = 30
 
 
 def create(address, replicas):
@@ -17,13 +21,28 @@ def create(address, replicas):
         request(connection, f"$JS.API.STREAM.CREATE.{name}", json.dumps({**common, **config}))
 
 
+def monitor(ip, path):
+    """A page of the monitoring port; empty if the node does not respond."""
+    try:
+        with HTTP.open(f"http://{ip}:8222/{path}", timeout=2) as response:
+            return json.load(response)
+    except OSError:
+        return {}
+
+
+def members(ip):
+    """The names of the servers in the metadata group, as far as this node knows them."""
+    group = monitor(ip, "varz").get("jetstream", {}).get("meta", {})
+    return {group.get("leader"), *(replica["name"] for replica in group.get("replicas", []))}
+
+
 def is_redundant(name, stream):
     cluster = stream.get("cluster", {})
     current = {cluster.get("leader"), *(replica["name"] for replica in cluster.get("replicas", []) if replica["current"])}
     return None not in current and len(current - {name}) >= max(1, stream["config"]["num_replicas"] - 1)
 
 
-def remove(name, address):
+def try_remove(name, address):
     """NATS also removes the only replica that has some messages. So all others must have caught up first."""
     connection = Connection(address, time.monotonic() + 5)
     for stream in (EVENTS, BUCKET):
@@ -37,15 +56,24 @@ def remove(name, address):
             raise
 
 
-def leader(ip):
-    """Each stream has its own leader. The one that counts is that of the stream which the workload uses."""
-    http = build_opener(ProxyHandler({}))
+def remove(name, address):
+    """A new server must join first. Otherwise it joins after its removal, and still counts for the quorum when it is gone."""
+    deadline = time.monotonic() + JOIN_TIMEOUT_S
+    while name not in members(address.split(":")[0]) and time.monotonic() < deadline:
+        time.sleep(0.25)
+    # A removal may succeed without a response. A new process would then wait for the server to join.
     while True:
         try:
-            with http.open(f"http://{ip}:8222/jsz?streams=true", timeout=2) as response:
-                accounts = json.load(response).get("account_details", [])
-        except OSError:
-            accounts = []
+            return try_remove(name, address)
+        except (OSError, Rejected, ServerError) as error:
+            print(f"could not remove {name}: {error}", file=sys.stderr, flush=True)
+            time.sleep(0.25)
+
+
+def leader(ip):
+    """Each stream has its own leader. The one that counts is that of the stream which the workload uses."""
+    while True:
+        accounts = monitor(ip, "jsz?streams=true").get("account_details", [])
         streams = [stream for account in accounts for stream in account.get("stream_detail", [])]
         busiest = max(streams, key=lambda stream: (stream["state"]["last_seq"], stream["name"]), default={})
         server = busiest.get("cluster", {}).get("leader")
