@@ -21,7 +21,16 @@ impl Faults {
         {
             return Err(NoEffect(format!("{failed} is down because of another fault")).into());
         }
+        self.require_working_disk(node)?;
         self.run_removal(node)
+    }
+
+    /// The commands may be in a `[[file]]` of the node, and a shell that can't read its script exits with 0.
+    fn require_working_disk(&self, node: NodeId) -> Result<(), NoEffect> {
+        if self.excuses.contains(&(node, Excuse::FailingDisk)) {
+            return Err(NoEffect(format!("the disk of {node} fails because of another fault")));
+        }
+        Ok(())
     }
 
     fn run_removal(&mut self, node: NodeId) -> Result<String, InjectError> {
@@ -39,6 +48,7 @@ impl Faults {
         if !self.excuses.contains(&(node, Excuse::Removed)) {
             return Ok("nothing to undo".into());
         }
+        self.require_working_disk(node)?;
         if !self.removed.contains(&node) {
             // A member that loses its data may break any promise.
             self.run_removal(node)?;

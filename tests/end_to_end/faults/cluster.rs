@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{SERVER, events, expect_all_confirmed, expect_valid, scheduled};
-use crate::rashomon::{Run, can_build_sandboxes, can_install, has};
+use crate::rashomon::{Run, can_build_sandboxes, can_install, has, has_fuse};
 
 #[test]
 fn an_etcd_member_is_replaced_by_a_new_one() {
@@ -31,6 +31,17 @@ fn a_new_etcd_member_that_reaches_no_other_one_has_not_crashed() {
     let run = scheduled("etcd --simulate --rate 10", &faults);
     expect_valid(&run);
     assert!(run.read("nodes/n3/node.log").contains("cannot fetch cluster info"));
+}
+
+#[test]
+fn a_member_keeps_its_data_if_the_script_for_its_removal_is_unreadable() {
+    if !cfg!(target_arch = "x86_64") || !can_install("etcd") || !has(&["curl"]) || !has_fuse() {
+        return;
+    }
+    let faults = [(1.0, 1.0, "disk:io-error", "target = 'n3'"), (1.5, 1.0, "membership", "target = 'n3'")];
+    let run = scheduled("etcd --simulate --rate 10", &faults);
+    assert_ne!(run.verdict()["verdict"], "invalid", "{}", run.output);
+    assert!(!run.history().contains("empty disk"), "{}", run.output);
 }
 
 #[test]
