@@ -121,7 +121,10 @@ fn a_generator_that_fails_makes_the_run_unknown() {
     }
     for (mistake, texts) in [
         ("1 / 0", ["exited without a response", "ZeroDivisionError"]),
-        ("if self.count == 60: return rashomon.Call('fly')", ["\"fly\", which is not listed", "\"type\":\"next\""]),
+        (
+            "if self.count == 60: return rashomon.Call('fly')",
+            ["\"fly\", which is not listed", "the request was {\"client\":"],
+        ),
         ("if self.count == 60: self.rng = random.Random()", ["is not deterministic", "\"size\""]),
     ] {
         let run = Project::new(&[("pass  # in the generator", mistake)]).run("--workload chains");
