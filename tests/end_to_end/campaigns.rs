@@ -195,7 +195,7 @@ fn a_campaign_that_is_killed_three_times_has_the_same_summary_as_an_undisturbed_
     assert!(output.stderr.contains("of 200 runs are finished"), "{}", output.stderr);
     assert!(finished >= 150 && disturbed.finished_runs() == 200, "no run was lost or repeated");
     assert_eq!(without_times(&disturbed.summary()), without_times(&undisturbed.summary()));
-    // A kill may leave the hidden temporary file of a page.
+    // A kill may leave a hidden temporary file.
     let names = fs::read_dir(disturbed.campaigns()).unwrap().map(|entry| entry.unwrap().file_name());
     let names = Vec::from_iter(names.filter(|name| !name.to_string_lossy().starts_with('.')));
     assert_eq!(names.len(), 3, "one campaign, latest and the history: {names:?}");
