@@ -21,14 +21,14 @@ impl Faults {
         {
             return Err(NoEffect(format!("{failed} is down because of another fault")).into());
         }
-        self.require_working_disk(node)?;
+        self.require_working_disk(node).map_err(NoEffect)?;
         self.run_removal(node)
     }
 
     /// The commands may be in a `[[file]]` of the node, and a shell that can't read its script exits with 0.
-    fn require_working_disk(&self, node: NodeId) -> Result<(), NoEffect> {
+    fn require_working_disk(&self, node: NodeId) -> Result<(), String> {
         if self.excuses.contains(&(node, Excuse::FailingDisk)) {
-            return Err(NoEffect(format!("the disk of {node} fails because of another fault")));
+            return Err(format!("the disk of {node} fails because of another fault"));
         }
         Ok(())
     }
