@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use jiff::Timestamp;
 use rashomon_clients::CLIENT_LOG;
+use rashomon_history::segments;
 use rashomon_report::Verdict;
 
 use super::disk_space::disk_usage;
@@ -16,8 +17,9 @@ use super::no_links;
 use super::removed_runs::mark_removed;
 
 /// The files that a run writes to its folder. The plan is removed last, so that an interrupted `clean` finds the run again.
-const FILES: [&str; 5] = ["history.jsonl", "history.jsonl.gz", "report.html", "verdict.json", "plan.json"];
-/// The files that a run writes to the folder of a node, besides the server's `data`. Logs may be compressed.
+const FILES: [&str; 6] =
+    ["history.jsonl", "history.jsonl.gz", "progress.json", "report.html", "verdict.json", "plan.json"];
+/// The files that a run writes to the folder of a node, besides the server's `data`. Logs may be compressed and rotated.
 const NODE_FILES: [&str; 5] = ["command", "processes.json", "node.log", "setup.log", CLIENT_LOG];
 
 /// Which runs to remove.
@@ -113,13 +115,23 @@ fn remove(run: &Path) -> io::Result<()> {
         if no_links::is_folder(&node.join("data")) {
             no_links::remove_folder(&node.join("data"))?;
         }
-        for name in NODE_FILES {
-            no_links::remove_file(&node.join(name))?;
-            no_links::remove_file(&node.join(format!("{name}.gz")))?;
+        for file in no_links::files_below(&node, 0) {
+            let name = file.file_name().and_then(|name| name.to_str()).unwrap_or_default().trim_end_matches(".gz");
+            let name = name
+                .rsplit_once('.')
+                .filter(|(_, part)| part.len() == 6 && is_number(part))
+                .map_or(name, |(log, _)| log);
+            if NODE_FILES.contains(&name) {
+                no_links::remove_file(&file)?;
+            }
         }
         no_links::remove_if_empty(&node)?;
     }
     no_links::remove_if_empty(&nodes)?;
+    let history = run.join(segments::FOLDER);
+    let segments = no_links::files_below(&history, 0);
+    segments.iter().filter(|file| segments::number(file).is_some()).try_for_each(|file| no_links::remove_file(file))?;
+    no_links::remove_if_empty(&history)?;
     FILES.iter().try_for_each(|name| no_links::remove_file(&run.join(name)))?;
     no_links::remove_if_empty(run)
 }

@@ -1,13 +1,16 @@
 //! Reduces the disk space of finished runs. `docs/reference/run-directory.md` describes the rules.
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Read};
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use nix::fcntl::{FallocateFlags, OFlag, fallocate};
+use nix::unistd::{Whence, lseek};
+use rashomon_command::Secrets;
+use rashomon_history::segments;
 
 use super::RunFolder;
 use super::no_links::{self, files_below};
@@ -23,10 +26,18 @@ impl RunFolder {
         let nodes = files_below(&self.nodes(), 1);
         let logs = nodes.into_iter().filter(|file| file.extension().is_some_and(|extension| extension == "log"));
         for file in logs.chain([self.history()]) {
-            if file.metadata().is_ok_and(|metadata| metadata.len() > LARGE_BYTES) {
-                let _ = compress(&file);
+            let is_rotated = no_links::open_file(&file).is_ok_and(|file| skip_hole(&file));
+            if is_rotated || file.metadata().is_ok_and(|metadata| metadata.len() > LARGE_BYTES) {
+                let _ = compress(&file, Compression::default());
             }
         }
+        self.plain_segments().for_each(|segment| _ = archive(&segment));
+    }
+
+    /// The segments of the history that are not compressed.
+    pub(super) fn plain_segments(&self) -> impl Iterator<Item = PathBuf> {
+        let segments = files_below(&self.path.join(segments::FOLDER), 0);
+        segments.into_iter().filter(|file| file.extension().is_some_and(|extension| extension == "jsonl"))
     }
 
     /// The name of a file of the run, which may have been compressed. `None` if there is no such file.
@@ -45,13 +56,29 @@ impl RunFolder {
     }
 }
 
+/// Masks the secrets in a file and compresses it, fast enough for a run in progress. Returns its new path, or the old one after an error.
+pub(crate) fn archive(path: &Path) -> PathBuf {
+    let archived = super::mask_file(Secrets::of_process(), path).and_then(|()| compress(path, Compression::fast()));
+    if archived.is_ok() { with_suffix(path, ".gz") } else { path.into() }
+}
+
+/// Moves to the end of the hole that rotation leaves at the beginning of a log. Returns whether there is one.
+fn skip_hole(log: &File) -> bool {
+    lseek(log, 0, Whence::SeekData).is_ok_and(|offset| offset > 0)
+}
+
 /// Replaces `FILE` with `FILE.gz`.
-fn compress(path: &Path) -> io::Result<()> {
+fn compress(path: &Path, level: Compression) -> io::Result<()> {
     let packed = with_suffix(path, ".gz");
     let unfinished = with_suffix(path, ".gz.tmp");
     let written = no_links::create(&unfinished).and_then(|file| {
-        let mut encoder = GzEncoder::new(file, Compression::default());
-        io::copy(&mut no_links::open_file(path)?, &mut encoder)?;
+        let mut encoder = GzEncoder::new(file, level);
+        let mut source = BufReader::with_capacity(BLOCK_BYTES, no_links::open_file(path)?);
+        if skip_hole(source.get_ref()) {
+            source.skip_until(b'\n')?;
+            encoder.write_all(b"--- rashomon: earlier lines were moved to the numbered files beside this one\n")?;
+        }
+        io::copy(&mut source, &mut encoder)?;
         encoder.finish()
     });
     let replaced = written.and_then(|_| fs::rename(&unfinished, packed)).and_then(|()| fs::remove_file(path));
@@ -87,7 +114,7 @@ fn free_zeros(path: &Path) -> io::Result<()> {
 }
 
 /// The disk space that a folder takes, in bytes.
-pub(super) fn disk_usage(folder: &Path) -> u64 {
+pub(crate) fn disk_usage(folder: &Path) -> u64 {
     let used = |file: &PathBuf| file.symlink_metadata().map_or(0, |metadata| metadata.blocks() * 512);
     files_below(folder, usize::MAX).iter().map(used).sum()
 }

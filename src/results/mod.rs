@@ -22,6 +22,7 @@ use rashomon_report::{GENERATOR, VerdictFile};
 use serde::Serialize;
 
 pub(crate) use clean::{Cleaning, Retention};
+pub(crate) use disk_space::{archive, disk_usage};
 pub(crate) use find::{FoundResults, FoundRun, RunState};
 
 /// The file with the summary of many simulated runs.
@@ -231,7 +232,11 @@ impl RunFolder {
         if secrets.is_empty() {
             return;
         }
-        for path in no_links::files_below(&self.nodes(), levels).into_iter().chain([self.history()]) {
+        for path in no_links::files_below(&self.nodes(), levels)
+            .into_iter()
+            .chain([self.history()])
+            .chain(self.plain_segments())
+        {
             match mask_file(secrets, &path) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
                     errln!("can't mask secrets in {}: {error}; check the file before you share it", path.display());
@@ -245,7 +250,7 @@ impl RunFolder {
 fn mask_file(secrets: &Secrets, path: &Path) -> io::Result<()> {
     let file = File::options().read(true).write(true).custom_flags(OFlag::O_NOFOLLOW.bits()).open(path)?;
     // A file with a second name may be a file of the user.
-    if file.metadata()?.nlink() == 1 { secrets.mask_file(&file) } else { Ok(()) }
+    if file.metadata()?.nlink() == 1 && !secrets.is_empty() { secrets.mask_file(&file) } else { Ok(()) }
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
 use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
@@ -41,6 +42,13 @@ pub(crate) fn open(path: &Path) -> io::Result<File> {
 pub(crate) fn open_file(path: &Path) -> io::Result<File> {
     let file = open(path)?;
     if file.metadata()?.is_file() { Ok(file) } else { Err(io::Error::other("it is not a regular file")) }
+}
+
+/// Opens a regular file for reading and writing, unless it has a second name: it may then be a file of the user.
+pub(crate) fn open_to_change(path: &Path) -> io::Result<File> {
+    let file = File::from(open_with(path, OFlag::O_RDWR | OFlag::O_NONBLOCK)?);
+    let found = file.metadata()?;
+    if found.is_file() && found.nlink() == 1 { Ok(file) } else { Err(io::Error::other("it is not a file of the run")) }
 }
 
 /// The content of a regular file.

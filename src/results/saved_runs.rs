@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
+use rashomon_history::segments::{self, SegmentReader};
 use rashomon_history::{History, ReadOptions};
 use rashomon_plan::Plan;
 use rashomon_report::describe::duration;
@@ -90,6 +91,11 @@ pub(crate) fn read_run_plan(folder: &Path) -> Result<Plan> {
 /// Reads the history of a run without following links.
 pub(crate) fn read_run_history(folder: &Path, options: &ReadOptions) -> Result<History> {
     let reading = || format!("reading the history of {}", folder.display());
+    if segments::numbers(folder).next().is_some() {
+        return options
+            .read_from(folder, SegmentReader::opening_with(folder, no_links::open_file))
+            .with_context(reading);
+    }
     let paths = ["history.jsonl", "history.jsonl.gz", "history.jsonl.zst"].map(|name| folder.join(name));
     let path = paths.iter().find(|path| path.symlink_metadata().is_ok()).unwrap_or(&paths[0]);
     options.read_from(path, no_links::open_file(path).with_context(reading)?).with_context(reading)

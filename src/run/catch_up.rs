@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use rashomon_clients::RunClient;
+use rashomon_clients::{Acknowledged, RunClient};
 use rashomon_history::{Call, Returned};
 use tokio::time::{Instant, sleep};
 
@@ -29,7 +29,7 @@ impl Run<'_> {
             return Ok(());
         }
         let mut readers = self.readers()?;
-        let reads = self.workload.planned_final_reads(None)?.into_iter();
+        let reads = self.workload.planned_final_reads(None)?.into_iter().rev().take(Acknowledged::MAX_KEYS).rev();
         let reads = reads.filter(|read| read.only_reads() && plan.system.abilities().final_reads.supports(read));
         let mut pending: Vec<(Call, Vec<Returned>)> = reads.map(|read| (read, Vec::new())).collect();
         let (deadline, mut changed_at) = (Instant::now() + plan.system.info().ready_deadline, Instant::now());

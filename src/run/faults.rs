@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use rashomon_clients::{ClientPauses, RunClient};
+use rashomon_core::Time;
 use rashomon_nemesis::{Nemesis, Schedule, ScheduledFault};
 use rashomon_plan::{Environment, Plan};
 use tokio::sync::watch;
@@ -23,8 +24,8 @@ pub(crate) const NEVER_MS: u64 = 30 * 24 * 3_600_000;
 
 impl Run<'_> {
     /// Runs the clients while the nemesis follows its schedule. When this returns, all faults are healed, whatever the
-    /// clients do.
-    pub(super) async fn drive_under_faults(&self) -> Result<()> {
+    /// clients do. Returns the time at which a violation ended the phase, if one did.
+    pub(super) async fn drive_under_faults(&self) -> Result<Option<Time>> {
         let Self { plan, cluster, nodes, workload, stop, progress, .. } = self;
         let _following = progress.follow(workload);
         let pauses = ClientPauses::default();
@@ -44,13 +45,15 @@ impl Run<'_> {
         let delay = nemesis.delay();
         let (end, ended) = watch::channel(false);
         let timing = async move {
-            tokio::select! {
-                () = stop.requested() => {}
-                () = self.keep_repairing() => {}
-                () = self.long_enough(&delay) => {}
-            }
+            let stopped_at = tokio::select! {
+                () = stop.requested() => None,
+                () = self.keep_repairing() => None,
+                () = self.long_enough(&delay) => None,
+                () = self.violated.requested(), if plan.is_long() && !plan.long_run.keep_going => Some(workload.recorder().now()),
+            };
             // The clients may have ended already.
             let _ = end.send(true);
+            stopped_at
         };
         let mut has_ended = ended.clone();
         let ends = async move {
@@ -63,14 +66,14 @@ impl Run<'_> {
             // Without its clients, the run shows nothing more.
             workload.run(plan, clients, &ended, stop).await.inspect_err(|_| stop.request())
         };
-        let (broken, driven, (), ()) = tokio::join!(
+        let (broken, driven, (), stopped_at) = tokio::join!(
             nemesis.run(leader, |event, targets| self.watch_for(event, targets), ends),
             driving,
             show,
             timing
         );
         broken.context("breaking the cluster")?;
-        driven
+        driven.map(|()| stopped_at)
     }
 
     /// Never returns. After an error, the recovery tries again and reports it.

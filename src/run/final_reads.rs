@@ -14,7 +14,9 @@ use super::{POLL_INTERVAL, Run};
 const FINAL_READS_DEADLINE: Duration = Duration::from_secs(15);
 /// The same as a multiple of the operation deadline, for slow systems.
 const FINAL_READS_TIMEOUTS: u32 = 10;
-/// The same if the cluster did not recover.
+/// A long run has many keys: it gets this part of its duration in addition.
+const LONG_RUN_PART: u64 = 4;
+/// The time limit if the cluster did not recover.
 const BROKEN_READS_DEADLINE: Duration = Duration::from_secs(2);
 /// The time limit for one call that shows whether a node has unfinished work.
 const PROBE_DEADLINE: Duration = Duration::from_millis(500);
@@ -26,6 +28,11 @@ impl Run<'_> {
         let _following = self.progress.follow(workload);
         let readers = warm_up(plan, self.readers()?).await?;
         let limit = FINAL_READS_DEADLINE.max(Duration::from_millis(plan.operation_deadline_ms) * FINAL_READS_TIMEOUTS);
+        let limit = if plan.is_long() {
+            limit + Duration::from_nanos(workload.recorder().now().0 / LONG_RUN_PART)
+        } else {
+            limit
+        };
         let deadline = Instant::now() + if is_settled { limit } else { BROKEN_READS_DEADLINE };
         let (completed, wanted) = workload
             .final_reads(readers, deadline, |read| {

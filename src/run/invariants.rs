@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::Result;
 use futures_util::future::join_all;
+use rashomon_clients::Stop;
 use rashomon_history::{Recorder, shortened};
 use rashomon_plan::{CheckResult, Invariant};
 use tokio::sync::watch;
@@ -43,7 +43,7 @@ impl<'a> Invariants<'a> {
     }
 
     /// Checks those with `every` until `phase` has ended.
-    pub(super) async fn check_during(&mut self, phase: impl Future<Output = Result<()>>) -> Result<()> {
+    pub(super) async fn check_during<T>(&mut self, phase: impl Future<Output = T>, violated: &Stop) -> T {
         let (end, ended) = watch::channel(false);
         let (recorder, history) = (self.recorder, self.history);
         let repeat = async |progress: &mut Progress| {
@@ -55,6 +55,9 @@ impl<'a> Invariants<'a> {
                     () = sleep(pause) => progress.tried += 1,
                 }
                 progress.held += usize::from(progress.check(false, recorder, history).await);
+            }
+            if progress.violated.is_some() {
+                violated.request();
             }
         };
         let phase = async {

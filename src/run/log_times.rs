@@ -24,6 +24,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const LINE_BYTES_MAX: u64 = 16 << 10;
 /// The length of a line in `verdict.json`, in characters.
 const CHARS_MAX: usize = 300;
+/// With more sizes of one log, the times of its old lines become less exact.
+const MAX_SIZES: usize = 100_000;
 const LINES_MAX: usize = 12;
 const LINES_OF_NODE_MAX: usize = 5;
 /// Lines that were written longer before or after an operation say little about it.
@@ -148,6 +150,10 @@ impl Log {
         if self.sizes.last().map_or(0, |(_, last)| *last) != size {
             self.sizes.push((recorder.now(), size));
         }
+        if self.sizes.len() > MAX_SIZES {
+            let newer = self.sizes.split_off(MAX_SIZES / 2);
+            self.sizes = self.sizes.iter().copied().step_by(2).chain(newer).collect();
+        }
     }
 
     /// The lines closest to any of these periods, each with its distance.
@@ -167,8 +173,12 @@ impl Log {
                 if !bytes.ends_with(b"\n") {
                     end += log.skip_until(b'\n')? as u64;
                 }
+                if distance > FARTHEST_NS {
+                    continue;
+                }
                 let text = without_colors(String::from_utf8_lossy(&bytes).trim_end());
-                if distance <= FARTHEST_NS && !text.is_empty() {
+                // Zeros are the part that was rotated.
+                if !text.is_empty() && !text.starts_with('\0') {
                     let line =
                         LogLine { node: self.node.clone(), time_ns: *time, text: shortened(masked(&text), CHARS_MAX) };
                     closest.push((distance, line));

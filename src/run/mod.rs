@@ -11,6 +11,7 @@ mod files;
 mod final_reads;
 mod invariants;
 mod log_times;
+mod long;
 mod observations;
 mod progress;
 mod recovery;
@@ -35,6 +36,8 @@ pub(crate) use faults::NEVER_MS;
 pub(crate) use files::check_and_save_simulated;
 use invariants::Invariants;
 use log_times::LogWatch;
+use long::Monitor;
+pub(crate) use long::VerdictSoFar;
 pub(crate) use observations::{CheckedRun, Observations};
 pub(crate) use progress::Progress;
 use server_checks::Inspection;
@@ -52,6 +55,8 @@ struct Run<'a> {
     log_watch: LogWatch,
     workload: Arc<WorkloadRun>,
     stop: &'a Stop,
+    /// Requested as soon as any check has found a violation.
+    violated: Stop,
     progress: &'a Progress,
 }
 
@@ -68,7 +73,6 @@ pub(crate) async fn run_in(
     let result = async {
         write_json(&folder.plan(), plan)?;
         let observations = observe(plan, folder, inside, &stop, &progress).await?;
-        progress.phase("check");
         let checked = observations.check(plan, folder, started_at)?;
         let saved = checked.save(folder);
         Ok((checked.verdict, saved))
@@ -97,9 +101,11 @@ pub(crate) async fn observe(
     let mut invariants = Invariants::new(invariants, &recorder, &history_path);
     let inspection = Inspection::start(&run);
     let (mut recovered_after_ms, mut not_recovered, mut final_reads) = (None, None, (0, 0));
-    let observed: Result<()> = async {
+    let mut stopped_at = None;
+    let monitor = plan.is_long().then(|| Monitor::start(&run, folder)).transpose()?;
+    let phases = async {
         progress.phase("run");
-        invariants.check_during(run.drive_under_faults()).await?;
+        stopped_at = invariants.check_during(run.drive_under_faults(), &run.violated).await?;
 
         inspection.stop();
 
@@ -118,8 +124,14 @@ pub(crate) async fn observe(
             invariants.check_at_end().await;
         }
         Ok(())
-    }
-    .await;
+    };
+    let observed: Result<()> = match &monitor {
+        None => phases.await,
+        Some(monitor) => tokio::select! {
+            observed = phases => observed,
+            never = monitor.watch(&run, &inspection) => match never {},
+        },
+    };
     let invariants = invariants.results();
 
     progress.phase("tear down");
@@ -136,10 +148,13 @@ pub(crate) async fn observe(
     drop(watch);
     let stopped = cluster.stop().context("stopping the servers");
     let exits = cluster.unexpected_exits();
+    monitor.iter().for_each(Monitor::free_reserve);
     let recorded = files::retry_write(|| workload.recorder().flush()).context("recording the history");
     let is_interrupted = stop.is_requested();
     let harness_error = observed.and(inspected).and(stopped).and(recorded).err();
 
+    progress.phase("check");
+    let long_run = monitor.map(|monitor| monitor.finish(&leaders)).transpose()?.unwrap_or_default();
     // The checks of the servers quote the logs.
     folder.mask_secrets(1);
     let is_disk_full = server_checks::is_disk_full(folder, &exits, harness_error.as_ref());
@@ -159,6 +174,8 @@ pub(crate) async fn observe(
         recovered_after_ms,
         final_reads,
         is_interrupted,
+        stopped_at,
+        long_run,
         harness_error: harness_error.map(|error| format!("{error:#}")),
         recovery_error: not_recovered.as_ref().map(ToString::to_string),
         unexpected_exits: exits.iter().map(|exit| server_checks::with_cause(plan, exit)).collect(),

@@ -7,11 +7,12 @@ use jiff::Timestamp;
 use rashomon_core::{NodeId, Time};
 use rashomon_history::{History, HistoryError, read_history};
 use rashomon_plan::{CheckResult, DamagedNode, FinishedRun, Plan};
-use rashomon_report::{Leadership, VerdictFile};
+use rashomon_report::{Leadership, Remark, VerdictFile};
 use serde::{Deserialize, Serialize};
 
 use super::files;
 use super::log_times::Logs;
+use super::long::LongRunResult;
 use crate::results::RunFolder;
 
 /// [`FinishedRun`] explains most fields. In virtual time they go to another process: time limits of checks mean nothing there.
@@ -25,6 +26,9 @@ pub(crate) struct Observations {
     pub(super) recovered_after_ms: Option<u64>,
     pub(super) final_reads: (u64, u64),
     pub(super) is_interrupted: bool,
+    pub(super) stopped_at: Option<Time>,
+    #[serde(skip)]
+    pub(super) long_run: LongRunResult,
     pub(super) harness_error: Option<String>,
     pub(super) recovery_error: Option<String>,
     pub(super) unexpected_exits: Vec<String>,
@@ -56,7 +60,8 @@ impl Observations {
 
     /// Checks the history in the folder. The history up to an error is checked, too.
     pub(crate) fn check(mut self, plan: &Plan, folder: &RunFolder, started_at: Timestamp) -> Result<CheckedRun> {
-        let history = match read_history(&folder.history()) {
+        let (excerpt, streamed) = self.long_run.streamed.unzip();
+        let history = match excerpt.map_or_else(|| read_history(&folder.history()), Ok) {
             // The verdict reports why no operation was sent.
             Err(HistoryError::Empty { .. }) if self.harness_error.is_some() => History::default(),
             history => history.context("reading back what was recorded")?,
@@ -70,6 +75,8 @@ impl Observations {
             recovered_after_ms: self.recovered_after_ms,
             final_reads: self.final_reads,
             is_interrupted: self.is_interrupted,
+            stopped_at: self.stopped_at,
+            streamed,
             harness_error: self.harness_error,
             recovery_error: self.recovery_error,
             unexpected_exits: self.unexpected_exits,
@@ -81,6 +88,13 @@ impl Observations {
             ..FinishedRun::new(plan.clone(), history)
         };
         let mut verdict = run.verdict().context("checking the history")?.explain(&run, started_at);
+        verdict.statistics.curves = self.long_run.curves;
+        let stopped = self.stopped_at.map(|time| Remark {
+            title: "the run ended early".into(),
+            text: format!("Clients and faults stopped at {time}, after the first violation. --keep-going continues to the time limit."),
+            source: None,
+        });
+        verdict.remarks.extend(stopped.into_iter().chain(self.long_run.remark));
         self.logs.move_to(&folder.nodes());
         verdict.log_lines = verdict.anomalies.first().map_or_else(Vec::new, |first| self.logs.around(first));
         verdict.system_version = self.system_version.or(verdict.system_version);

@@ -1,10 +1,12 @@
-//! The progress line of a run: phase, operations by outcome, rate, current fault.
+//! The progress line of a run: phase, operations by outcome, rate, how far the history is valid, current fault.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 use rashomon_clients::WorkloadRun;
+use rashomon_core::Time;
 use tokio::task::JoinHandle;
 
 const REFRESH: Duration = Duration::from_millis(100);
@@ -15,6 +17,9 @@ pub(crate) struct Progress {
     bar: ProgressBar,
     is_quiet: bool,
     fault: Arc<Mutex<String>>,
+    /// The minute in which the valid time was printed last, without a terminal.
+    printed_minute: Arc<AtomicU64>,
+    phase: Arc<Mutex<String>>,
 }
 
 impl Progress {
@@ -34,7 +39,7 @@ impl Progress {
         if !is_quiet {
             bar.enable_steady_tick(REFRESH);
         }
-        Self { bar, is_quiet, fault: Arc::default() }
+        Self { bar, is_quiet, fault: Arc::default(), printed_minute: Arc::default(), phase: Arc::default() }
     }
 
     /// Starts a new phase.
@@ -42,8 +47,21 @@ impl Progress {
         if self.bar.is_hidden() && !self.is_quiet {
             errln!("{name}");
         }
+        name.clone_into(&mut self.phase.lock().unwrap_or_else(PoisonError::into_inner));
         self.bar.set_prefix(name.to_owned());
         self.bar.set_message("");
+    }
+
+    /// Shows how far the history is known to be valid; without a terminal, once a minute.
+    pub(crate) fn valid_until(&self, time: Time) {
+        let (text, minute) =
+            (format!("valid up to {:.0} s", time.as_secs_f64().floor()), self.bar.elapsed().as_secs() / 60);
+        if time == Time::ZERO {
+            return;
+        } else if self.bar.is_hidden() && self.printed_minute.swap(minute, Ordering::Relaxed) != minute {
+            self.notice(&text);
+        }
+        self.bar.set_prefix(format!("{}  {text} ", self.phase.lock().unwrap_or_else(PoisonError::into_inner)));
     }
 
     /// Prints a line above the progress line: something that the user should know before the run ends.

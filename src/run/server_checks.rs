@@ -174,6 +174,10 @@ impl Inspection {
         }))
     }
 
+    pub(super) fn has_violation(&self) -> bool {
+        self.0.as_ref().is_some_and(JoinHandle::is_finished)
+    }
+
     pub(super) fn stop(&self) {
         self.0.iter().for_each(JoinHandle::abort);
     }

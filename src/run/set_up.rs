@@ -52,7 +52,7 @@ impl<'a> Run<'a> {
         let log_watch = LogWatch::start(&folder.nodes(), plan.nodes, &recorder);
         let watch = Watch::start(probes, &recorder);
         let workload = Arc::new(WorkloadRun::new(plan, recorder));
-        let run = Self { plan, cluster, nodes, watch, log_watch, workload, stop, progress };
+        let run = Self { plan, cluster, nodes, watch, log_watch, workload, stop, violated: Stop::default(), progress };
         run.get_ready(folder).await?;
         Ok((run, started_at.elapsed()))
     }

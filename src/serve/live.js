@@ -49,6 +49,7 @@
   source.onmessage = ({ data }) => {
     const run = JSON.parse(data);
     set('phase', run.phase);
+    set('valid', run.valid_until_s ? `· valid up to ${seconds(run.valid_until_s)}` : '');
     ['ok', 'fail', 'info'].forEach((kind, position) => set(kind, run.total[position].toLocaleString('en')));
     // The last second is not complete.
     set('rate', String(run.seconds.at(-2)?.[0] ?? 0));

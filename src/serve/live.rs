@@ -31,7 +31,7 @@ pub(super) fn show(index: &RunIndex, path: &str) -> Result<Response, Problem> {
             h1 { (title) }
         }
         main id="live" data-events=(link("events", path)) {
-            p role="status" { strong id="phase" { "connecting" } " " a id="report" href=(report) hidden { "Open the report" } }
+            p role="status" { strong id="phase" { "connecting" } " " span id="valid" {} " " a id="report" href=(report) hidden { "Open the report" } }
             p.finding id="finding" role="alert" hidden {}
             div.tiles {
                 (tile("rate", "ok/s"))

@@ -1,11 +1,11 @@
 //! Follows a running test through the files that it writes.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use rashomon_history::segments::{self, SegmentReader};
 use rashomon_history::{FaultPhase, ReadBudget, ReadOptions};
 use rashomon_report::Verdict;
 use rashomon_report::describe::clip;
@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::results::saved_runs::{read_run_history, read_run_plan};
 use crate::results::{FoundRun, RunState, no_links};
+use crate::run::VerdictSoFar;
 
 /// The chart shows this many seconds.
 const SHOWN_SECONDS: usize = 300;
@@ -22,12 +23,16 @@ const SHOWN_ERRORS: usize = 5;
 const MAX_ERRORS: usize = 1000;
 /// A check must not disturb the test.
 const CHECK_TIME: Duration = Duration::from_secs(5);
+/// The clients may write faster than this reads.
+const READ_TIME: Duration = Duration::from_secs(1);
 const CHECK_MEMORY_BYTES: usize = 1 << 30;
 
 /// Reads the history of one run as it grows.
 pub(super) struct Follower {
     folder: PathBuf,
-    history: Option<BufReader<File>>,
+    history: Option<BufReader<SegmentReader>>,
+    /// The newest segment when the reader last had no lines left.
+    segment: u64,
     /// The last line, if its end is not written yet.
     line: Vec<u8>,
     read_bytes: u64,
@@ -37,6 +42,8 @@ pub(super) struct Follower {
     errors: BTreeMap<String, u64>,
     has_final_reads: bool,
     finding: Option<String>,
+    /// What a long run reports itself.
+    so_far: Option<VerdictSoFar>,
 }
 
 /// What browsers show about a running test.
@@ -55,6 +62,8 @@ pub(super) struct Progress<'a> {
     errors: Vec<(&'a str, u64)>,
     /// The first violation.
     finding: Option<&'a str>,
+    /// How far the history of a long run is known to be valid.
+    valid_until_s: Option<f64>,
 }
 
 #[derive(Serialize)]
@@ -96,6 +105,7 @@ impl Follower {
         Self {
             folder,
             history: None,
+            segment: 1,
             line: Vec::new(),
             read_bytes: 0,
             checked_bytes: 0,
@@ -104,6 +114,7 @@ impl Follower {
             errors: BTreeMap::new(),
             has_final_reads: false,
             finding: None,
+            so_far: None,
         }
     }
 
@@ -113,7 +124,10 @@ impl Follower {
         self.read_lines();
         // All checks together take about twice as long as the last one.
         let is_due = self.read_bytes > 2 * self.checked_bytes;
-        if is_due && self.finding.is_none() && matches!(state, RunState::Running) {
+        if let Ok(json) = no_links::read(&self.folder.join(VerdictSoFar::FILE)) {
+            self.so_far = serde_json::from_slice(&json).ok().or(self.so_far.take());
+            self.finding = self.so_far.as_ref().and_then(|so_far| so_far.reason.clone());
+        } else if is_due && self.finding.is_none() && matches!(state, RunState::Running) {
             self.checked_bytes = self.read_bytes;
             self.finding = self.find_violation();
         }
@@ -121,13 +135,22 @@ impl Follower {
     }
 
     fn read_lines(&mut self) {
-        if self.history.is_none() {
-            self.history = no_links::open_file(&self.folder.join("history.jsonl")).ok().map(BufReader::new);
+        // Of a long run, only the newest lines are read.
+        let newest = segments::numbers(&self.folder).max();
+        let is_behind = newest.is_some_and(|newest| newest > self.segment + 1);
+        if is_behind || self.history.is_none() && (newest.is_some() || self.folder.join("history.jsonl").exists()) {
+            let mut history = SegmentReader::opening_with(&self.folder, no_links::open_file);
+            self.segment = newest.unwrap_or(1);
+            history.start_at(self.segment);
+            (self.history, self.line) = (Some(BufReader::new(history)), Vec::new());
         }
-        while let Some(history) = &mut self.history {
+        let started_at = Instant::now();
+        while let Some(history) = self.history.as_mut().filter(|_| started_at.elapsed() < READ_TIME) {
             match history.read_until(b'\n', &mut self.line) {
                 Ok(bytes) if bytes > 0 => self.read_bytes += bytes as u64,
-                _ => return,
+                Ok(_) => return self.segment = newest.unwrap_or(1),
+                // The segment may have been removed.
+                Err(_) => self.history = None,
             }
             if self.line.ends_with(b"\n") {
                 if let Ok(line) = serde_json::from_slice(&self.line) {
@@ -202,7 +225,11 @@ impl Follower {
                 RunState::Running => "running",
             },
             is_over: !matches!(state, RunState::Running),
-            total: [total(0), total(1), total(2)],
+            total: self
+                .so_far
+                .as_ref()
+                .map_or([total(0), total(1), total(2)], |so_far| [so_far.ok, so_far.fail, so_far.info]),
+            valid_until_s: self.so_far.as_ref().map(|so_far| so_far.valid_until_ns.as_secs_f64()),
             seconds: &self.seconds[first_second..],
             first_second,
             faults: self.faults.values().rev().take(SHOWN_FAULTS).collect(),

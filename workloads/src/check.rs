@@ -65,13 +65,27 @@ impl Check {
         Self { rewrite: Some(rewrite), ..self }
     }
 
-    /// The plan adds reads of copies to any workload, so the filters of workloads don't have to know them.
-    fn includes(&self, call: &Call) -> bool {
+    /// [`Model::Custom`] if it is not built in.
+    #[must_use]
+    pub fn model(&self) -> Model {
+        self.model
+    }
+
+    /// The consistency level and the other options of the model.
+    #[must_use]
+    pub fn parameters(&self) -> &Parameters {
+        &self.parameters
+    }
+
+    /// Whether the check gets operations with this call.
+    #[must_use]
+    pub fn includes(&self, call: &Call) -> bool {
+        // The plan adds reads of copies to any workload, so the filters of workloads don't have to know them.
         (*call == Call::ReadCopy) == (self.model == Model::Copies) && (self.filter)(call)
     }
 
-    /// `None` if there is nothing to check.
-    fn run(&self, history: &[Operation], options: &Options) -> Option<Result<Checked, ModelError>> {
+    /// Checks a history; `None` if there is nothing to check.
+    pub fn run(&self, history: &[Operation], options: &Options) -> Option<Result<Checked, ModelError>> {
         let is_included = |operation: &&Operation| self.includes(&operation.call);
         let selected = match self.rewrite {
             Some(rewrite) => Some(rewrite(history)?),

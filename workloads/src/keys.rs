@@ -48,6 +48,11 @@ impl KeyRotation {
         named(self.letter, key.name)
     }
 
+    /// Whether [`choose`](Self::choose) may return the key again.
+    pub(crate) fn is_open(&self, key: &Key) -> bool {
+        self.open.iter().any(|open| named(self.letter, open.name) == *key)
+    }
+
     /// All keys so far, the oldest first.
     pub fn all(&self) -> impl Iterator<Item = Key> + use<> {
         let letter = self.letter;

@@ -143,6 +143,9 @@ impl Generator for RegisterGenerator {
         if let Some(key) = call.key() {
             self.last_values.insert(key.clone(), value.clone());
         }
+        if self.last_values.len() > 2 * OPEN_KEYS {
+            self.last_values.retain(|key, _| self.keys.is_open(key));
+        }
     }
 
     fn final_reads(&self) -> Vec<Call> {

@@ -3,10 +3,12 @@
 use std::fmt;
 use std::sync::LazyLock;
 
+use borsh::{BorshDeserialize, BorshSerialize};
+
 use crate::{Key, KeyRange, Operation, Outcome, Returned, Value};
 
 /// The request of one operation.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Call {
     /// Read the object: a value, a list or a set. The empty key reads all objects.
     Read {
@@ -188,7 +190,7 @@ pub enum Call {
 /// let swap = Call::custom_write("swap", "r1", [7.into()]);
 /// assert_eq!((swap.f(), swap.to_string().as_str()), ("swap", "swap r1 7"));
 /// ```
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, BorshSerialize, BorshDeserialize)]
 pub struct CustomCall {
     /// The name of the operation, which histories store in the field `f`.
     pub name: String,
@@ -481,7 +483,7 @@ impl<T: fmt::Display> fmt::Display for Joined<'_, T> {
 }
 
 /// One step of a transaction.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, BorshSerialize, BorshDeserialize)]
 pub enum MicroOp {
     /// Read an object.
     Read {
@@ -514,7 +516,7 @@ pub enum MicroOp {
 }
 
 /// The result of a read in a transaction.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, BorshSerialize, BorshDeserialize)]
 pub enum ReadValue {
     /// The value of the register.
     Value(Value),

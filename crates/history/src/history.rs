@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use borsh::{BorshDeserialize, BorshSerialize};
+
 use crate::{Call, Key, NemesisEvent, Outcome, ProcessId, Record, Returned, Time, etcd};
 
 /// A valid history: every completion has an invocation, each process has at most one open operation and none after an
@@ -25,7 +27,7 @@ pub(crate) struct Torn {
 }
 
 /// One call of one client, from its invocation to its completion.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Operation {
     /// The process that invoked the operation.
     pub process: ProcessId,
@@ -113,6 +115,14 @@ impl EventRef<'_> {
 }
 
 impl History {
+    /// This history with other contents: a selection from one that was read as a stream. An operation may be given twice.
+    #[must_use]
+    pub fn with_excerpt(self, mut operations: Vec<Operation>, nemesis: Vec<NemesisEvent>) -> Self {
+        operations.sort_by_key(|operation| operation.invoke_index);
+        operations.dedup_by_key(|operation| operation.invoke_index);
+        Self { operations, nemesis, ..self }
+    }
+
     /// The operations, ordered by invocation.
     #[must_use]
     pub fn operations(&self) -> &[Operation] {
@@ -175,7 +185,7 @@ impl History {
 }
 
 /// The details of an operation on logs. The default is an operation of its own, as our recorder writes it.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub struct LogDetails {
     /// Whether this is a further step in the transaction of the operation that was invoked just before it.
     pub continues_transaction: bool,

@@ -4,11 +4,14 @@ use std::borrow::Borrow;
 use std::fmt;
 use std::sync::Arc;
 
+use borsh::{BorshDeserialize, BorshSerialize};
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
 
 /// The name of one object: a register, a list, a lock, ... Cheap to clone.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[derive(
+    Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize, BorshSerialize, BorshDeserialize,
+)]
 #[serde(from = "String", into = "String")]
 pub struct Key(Arc<str>);
 
@@ -51,7 +54,7 @@ impl fmt::Display for Key {
 }
 
 /// The keys from `start` up to `end`, in the order of their bytes. In JSON: `["a", "c"]`.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, BorshSerialize, BorshDeserialize)]
 #[serde(from = "(Key, Key)", into = "(Key, Key)")]
 pub struct KeyRange {
     /// The first key of the range.

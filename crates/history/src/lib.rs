@@ -28,6 +28,7 @@ mod outcome;
 mod read;
 mod recorder;
 mod recording;
+pub mod segments;
 mod unique_keys;
 mod value;
 mod wire;
@@ -40,7 +41,8 @@ pub use key::{Key, KeyRange};
 pub use outcome::{ErrorCode, Outcome, Record, Returned};
 pub use rashomon_core::{Time, count, duration};
 pub use read::{
-    CallName, CallNames, Format, IndependentKeys, ReadBudget, ReadOptions, history_file, parse_history, read_history,
+    Batch, CallName, CallNames, Format, IndependentKeys, ReadBudget, ReadOptions, history_file, parse_history,
+    read_history,
 };
 pub use recorder::Recorder;
 pub use recording::{OpenOperation, Recording};

@@ -2,11 +2,13 @@
 
 use std::fmt;
 
+use borsh::{BorshDeserialize, BorshSerialize};
+
 use crate::call::Joined;
 use crate::{Key, MicroOp, Value};
 
 /// The result of a successful call.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Returned {
     /// The call succeeded without a result.
     Done,
@@ -61,7 +63,7 @@ impl Returned {
 }
 
 /// One record of a log.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Record {
     /// The log.
     pub key: Key,
@@ -106,7 +108,7 @@ impl fmt::Display for Returned {
 }
 
 /// The outcome of an operation.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Outcome {
     /// The operation took effect between its invocation and its completion.
     Ok(Returned),

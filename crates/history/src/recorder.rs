@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use crate::segments;
 use crate::wire::write_line;
 use crate::{
     Call, ClientEvent, ClientEventKind, Event, FaultPhase, FaultTargets, HistoryError, NemesisEvent, Outcome,
@@ -32,6 +33,10 @@ struct Writer {
     file: File,
     /// The length of the file, which contains only complete lines.
     length: u64,
+    /// The number of the segment that `file` is, the length of all earlier ones, and the length at which it ends.
+    segment: u64,
+    earlier_bytes: u64,
+    segment_bytes: u64,
     next_index: u64,
     latest: Time,
     /// Complete lines that are not written yet.
@@ -48,9 +53,35 @@ impl Recorder {
     /// [`HistoryError::Io`] if the file exists or can't be created.
     pub fn create(path: &Path) -> Result<Self, HistoryError> {
         let file = File::create_new(path).map_err(|cause| HistoryError::Io { path: path.into(), cause })?;
-        let writer =
-            Writer { file, length: 0, next_index: 0, latest: Time(0), unwritten: Vec::with_capacity(MAX_UNWRITTEN) };
+        let writer = Writer {
+            file,
+            length: 0,
+            segment: 1,
+            earlier_bytes: 0,
+            segment_bytes: u64::MAX,
+            next_index: 0,
+            latest: Time(0),
+            unwritten: Vec::with_capacity(MAX_UNWRITTEN),
+        };
         Ok(Self { path: path.into(), started_at: Instant::now(), writer: Mutex::new(writer) })
+    }
+
+    /// Continues in [`segments`] of about this size if the history becomes larger.
+    pub fn split_at(&self, bytes: u64) {
+        self.writer().segment_bytes = bytes;
+    }
+
+    /// The number of the segment that is being written, from 1. Earlier ones don't change any more.
+    #[must_use]
+    pub fn segment(&self) -> u64 {
+        self.writer().segment
+    }
+
+    /// The length of all lines on disk. Later bytes may be those of a write that fails.
+    #[must_use]
+    pub fn written_bytes(&self) -> u64 {
+        let writer = self.writer();
+        writer.earlier_bytes + writer.length
     }
 
     /// The time since the run began.
@@ -157,6 +188,13 @@ impl Writer {
     /// Writes all buffered lines at once: a reader never sees parts of two lines, and at most the last line is
     /// incomplete. If the disk is full, the file is restored and the lines are kept.
     fn write(&mut self, path: &Path) -> Result<(), HistoryError> {
+        if self.length >= self.segment_bytes && !self.unwritten.is_empty()
+            // After an error, the current segment becomes longer.
+            && let Ok(file) = segments::create(path, self.segment + 1)
+        {
+            self.earlier_bytes += std::mem::take(&mut self.length);
+            (self.file, self.segment) = (file, self.segment + 1);
+        }
         match self.file.write_all_at(&self.unwritten, self.length) {
             Ok(()) => {
                 self.length += self.unwritten.len() as u64;

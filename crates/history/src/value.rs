@@ -2,11 +2,12 @@
 
 use std::fmt;
 
+use borsh::{BorshDeserialize, BorshSerialize};
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use serde::ser::{self, Serialize, Serializer};
 
 /// One value: nothing, a number or a text. In JSON: `null`, `12`, `"twelve"`. Custom calls may also have any other JSON.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub enum Value {
     /// Nothing was there.
     #[default]
@@ -21,7 +22,7 @@ pub enum Value {
 
 /// The text of a [`Value`]. It is boxed twice, so that a value takes only two words: a history has many numbers and
 /// few texts.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub struct Text(Box<Box<str>>);
 
 impl Text {

@@ -9,7 +9,7 @@ use rashomon_nemesis::Summary;
 use rashomon_report::Leadership;
 use rashomon_report::lamport::Lamport;
 
-use crate::{CheckResult, Plan};
+use crate::{CheckResult, Plan, Streamed};
 
 /// Everything that was observed in a run, before its history is checked. What an environment does not observe keeps its
 /// value from [`FinishedRun::new`].
@@ -36,6 +36,10 @@ pub struct FinishedRun {
     // Only in real runs.
     /// Whether the user stopped the run early.
     pub is_interrupted: bool,
+    /// When the run was ended early because of a violation.
+    pub stopped_at: Option<Time>,
+    /// The results for a history that is too long for memory. `history` is then an excerpt with all faults.
+    pub streamed: Option<Streamed>,
     /// Why the harness could not continue.
     pub harness_error: Option<String>,
     /// Why the cluster did not recover.
@@ -94,6 +98,8 @@ impl FinishedRun {
             recovered_after_ms: None,
             final_reads: (0, 0),
             is_interrupted: false,
+            stopped_at: None,
+            streamed: None,
             harness_error: None,
             recovery_error: None,
             unexpected_exits: Vec::new(),
@@ -116,6 +122,11 @@ impl FinishedRun {
     #[must_use]
     pub fn operations(&self) -> &[Operation] {
         self.history.operations()
+    }
+
+    /// The operations that show what kinds of operations there were: all, or the sample of a long run.
+    pub(crate) fn sample(&self) -> &[Operation] {
+        self.streamed.as_ref().map_or(self.operations(), |streamed| &streamed.sample)
     }
 }
 

@@ -13,8 +13,8 @@ use serde_json::Value;
 
 use crate::text::duration_argument;
 use crate::{
-    Environment, FaultSettings, Hosts, Installation, Layout, Script, Setting, Settings, Simulation, SystemError,
-    SystemRef, quote,
+    Environment, FaultSettings, Hosts, Installation, Layout, LongRun, Script, Setting, Settings, Simulation,
+    SystemError, SystemRef, quote,
 };
 
 /// The version of the format of `plan.json`. It increases if older versions would misunderstand a plan.
@@ -67,6 +67,9 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     /// Further settings of the faults.
     #[serde(default, skip_serializing_if = "FaultSettings::is_default")]
     pub faults: FaultSettings,
+    /// Settings for runs that are checked while they go on.
+    #[serde(default, skip_serializing_if = "LongRun::is_default")]
+    pub long_run: LongRun,
     /// Which fault is injected when.
     pub schedule: Schedule,
     /// Individual operations instead of the random ones of the workload.
@@ -113,6 +116,7 @@ impl SavedPlan {
             seed,
             nemesis,
             faults,
+            long_run: self.long_run,
             schedule,
             script,
             simulation,
@@ -160,7 +164,7 @@ impl Plan {
         for (option, value) in [("bug", &self.bug), ("consistency", &self.consistency)] {
             command.extend(value.iter().map(|value| format!(" --{option} {}", quote(value))));
         }
-        command + &self.faults.options()
+        command + &self.faults.options() + &self.long_run.options()
     }
 
     /// Names and values of the settings that differ from their default.

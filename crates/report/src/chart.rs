@@ -8,7 +8,7 @@ use rashomon_history::Operation;
 
 use crate::describe::{between, clip, count};
 use crate::palette::fault_color;
-use crate::statistics::{Bucket, FaultInterval, Series};
+use crate::statistics::{Bucket, Curve, FaultInterval, Series};
 use crate::verdict::{Bisection, BranchPoint};
 
 /// The width of a chart.
@@ -171,6 +171,35 @@ pub(crate) fn failure_chart(bisection: &Bisection, faults: Vec<FaultInterval>, e
                 }
             }
             @for percent in [0, 50, 100] { span.rate style={ "top:" (y(percent, 100)) "px" } { (percent) "%" } }
+        }
+        (scales.axis())
+    }
+}
+
+/// A curve with the faults behind it, and a line at the first violation.
+pub(crate) fn curve_chart(curve: &Curve, faults: &[FaultInterval], violation: Option<Time>, end: Time) -> Markup {
+    let scales = Scales { end, highest: curve.values.iter().flatten().copied().fold(1, u64::max) };
+    let y = |value: u64| HEIGHT - value.saturating_mul(HEIGHT) / scales.highest;
+    let time = |step: u64| Time(step.saturating_mul(curve.step_ns));
+    html! {
+        div.chart style={ "height:" (HEIGHT) "px" } {
+            svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) preserveAspectRatio="none" role="img" aria-label=(curve.name) shape-rendering="crispEdges" {
+                @for fault in faults {
+                    @let (x, width) = scales.extent(fault.started_at, fault.ended_by(end));
+                    rect.shade x=(x) y="0" width=(width) height=(HEIGHT) style=(fill(fault)) { title { (describe(fault, end)) } }
+                }
+                @for (step, value) in (0..).zip(&curve.values).filter_map(|(step, value)| Some((step, (*value)?))) {
+                    @let (x, width) = scales.extent(time(step), time(step + 1));
+                    rect.ok x=(x) y=(y(value)) width=(width) height=(HEIGHT - y(value)) {
+                        title { (curve.unit.format(value)) "\n" (time(step)) " to " (time(step + 1)) }
+                    }
+                }
+                path.grid d=(format!("M0 0H{WIDTH}M0 {}H{WIDTH}", HEIGHT / 2)) {}
+                @if let Some(time) = violation { path.rise d=(format!("M{} 0V{HEIGHT}", scales.x(time))) {} }
+            }
+            @for value in [scales.highest, scales.highest / 2] {
+                span.rate style={ "top:" (y(value)) "px" } { (curve.unit.format(value)) }
+            }
         }
         (scales.axis())
     }

@@ -18,6 +18,7 @@ Examples:
   rashomon check --model-command 'python3 model.py' history.jsonl
   rashomon check --json *.jsonl                          one JSON object a file
   rashomon check store/latest                            a run of Jepsen; also its history.edn, history.txt or jepsen.log
+  rashomon check --follow history.jsonl                  while another tool writes the file
   zcat old.gz | rashomon check -                         from the standard input; old.gz itself can be given too
 
 The formats of histories are described in docs/reference/history.md.";
@@ -28,6 +29,9 @@ pub(crate) struct CheckArgs {
     /// History files (plain, gzip or zstd), run directories, reports of etcd's robustness tests, or - for standard input
     #[arg(required = true)]
     pub(super) files: Vec<PathBuf>,
+    /// Wait for more lines, and exit at the first violation. Ctrl-C ends the history
+    #[arg(long)]
+    pub(super) follow: bool,
     /// Format of the histories
     #[arg(long, default_value = "auto")]
     format: Format,
@@ -87,9 +91,9 @@ pub(crate) struct CheckArgs {
     /// Wall time to read a file, and again to check it; a check that exceeds it answers `unknown`
     #[arg(long, default_value = "60s", value_parser = parse_duration)]
     time_budget: Duration,
-    /// Memory to read a file, and again to check it, such as 512MiB; a check that exceeds it answers `unknown`
+    /// Memory to read a file, and again to check it, such as 512MiB. A file of more than an eighth of it is checked as a stream
     #[arg(long, default_value = "4GiB", value_parser = parse_bytes)]
-    memory_budget: usize,
+    pub(super) memory_budget: usize,
     /// Threads that check keys at the same time
     #[arg(long, default_value_t = available_threads(), value_parser = parse_threads)]
     threads: usize,
@@ -226,7 +230,7 @@ fn parse_value(text: &str) -> Result<Value, String> {
     serde_json::from_str(text).map_err(|error| format!("{text:?} is not a value ({error}): write null, 7 or \"text\""))
 }
 
-fn parse_bytes(text: &str) -> Result<usize, String> {
+pub(in crate::cli) fn parse_bytes(text: &str) -> Result<usize, String> {
     let digits = text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);
     let factor: usize = match unit.trim() {

@@ -1,8 +1,10 @@
 //! `rashomon check`: checks recorded histories.
 
 mod args;
+mod growing;
 mod page;
 mod result;
+mod streaming;
 
 use std::io::{self, Write};
 use std::path::Path;
@@ -17,7 +19,7 @@ use rashomon_description::provide_python_package;
 use rashomon_history as history;
 use rashomon_history::History;
 use rashomon_plan::{CheckResult, Plan};
-use rashomon_report::{Verdict, printable};
+use rashomon_report::{Statistics, Verdict, printable};
 use rashomon_workloads::{Checked, Model, ModelError, Parameters};
 
 use crate::cli::foreign_commands::confirm_plan;
@@ -25,14 +27,19 @@ use crate::cli::{Failure, exit};
 use crate::plan_file::PlanFile;
 use crate::results::write_page;
 pub(crate) use args::CheckArgs;
+pub(super) use args::parse_bytes;
 use page::page;
-use result::FileResult;
+use result::{FileResult, check_result};
+use streaming::{Input, Reader};
 
 /// Checks every file, and reports errors at the end. The worst verdict determines the exit code. An invalid history
 /// is worse than one that can't be read.
 pub(crate) fn run(args: &CheckArgs) -> Result<ExitCode, Failure> {
     if args.report.is_some() && args.files.len() > 1 {
         return Err(Failure::Input(anyhow!("--report writes one page: give it one history, not {}", args.files.len())));
+    }
+    if args.follow && args.files.len() > 1 {
+        return Err(Failure::Input(anyhow!("--follow reads one history, not {}", args.files.len())));
     }
     let mut worst = Verdict::Valid;
     let mut failures = Vec::new();
@@ -71,8 +78,6 @@ fn print(result: &FileResult, as_json: bool) -> anyhow::Result<bool> {
 impl CheckArgs {
     fn check(&self, path: &Path) -> Result<FileResult, Failure> {
         let file = history::history_file(path).map_err(|error| Failure::Input(error.into()))?;
-        let history = self.reading().read(&file).map_err(|error| Failure::Input(error.into()))?;
-        let operations = history.operations();
         let name = file.display().to_string();
         let plan = if self.model.is_none() && self.model_command.is_none() { plan_next_to(&file) } else { None };
         if let Some(plan) = plan.as_ref().filter(|plan| plan.workload.runs_programs()) {
@@ -80,21 +85,40 @@ impl CheckArgs {
         }
         let has_invariants =
             plan.iter().any(|plan| plan.system.abilities().rules.is_some_and(|rules| rules.has_invariants(plan)));
-        let check = match self.most_severe(plan, &history) {
-            Ok(check) => check,
-            // This is not an error of the file: the user did not choose a model.
-            Err(error) if self.model.is_none() => return Ok(FileResult::without_model(&name, &history, &error)),
-            Err(error) => return Err(Failure::Input(anyhow!("{name}: {error}"))),
+        let input = Reader { args: self, path: &file, plan: plan.as_ref() }.read().map_err(Failure::Input)?;
+        let (history, statistics, model, checked, alternatives, note) = match input {
+            Input::Streamed(stream) => {
+                let model = stream.result.checker.name.parse().unwrap_or(Model::Custom);
+                (stream.excerpt, Some(stream.statistics), model, stream.result, Vec::new(), stream.note)
+            }
+            Input::Whole(history) => match self.most_severe(plan, &history) {
+                Ok(check) => {
+                    let result = check_result(&check, &history);
+                    (history, None, check.model, result, check.alternatives, None)
+                }
+                // This is not an error of the file: the user did not choose a model.
+                Err(error) if self.model.is_none() => return Ok(FileResult::without_model(&name, &history, &error)),
+                Err(error) => return Err(Failure::Input(anyhow!("{name}: {error}"))),
+            },
         };
+        let operations =
+            if statistics.is_some() { checked.checker.operations } else { history.operations().len() as u64 };
         if let Some(path) = &self.report {
-            let page = page(&name, &history, operations, &check, self.ttl);
+            let statistics = statistics.unwrap_or_else(|| Statistics::of(&history, &[]));
+            let page = page(&name, &history, statistics, model, checked.clone(), &alternatives, self.ttl);
             write_page(path, &page, "check", self.force).map_err(Failure::Input)?;
         }
-        let mut result = FileResult::new(&name, &history, &check, &self.parameters());
+        let mut result = FileResult::new(&name, &history, operations, model, checked, alternatives, &self.parameters());
+        result.notes.extend(note);
         result.notes.extend(
             has_invariants.then(|| "the invariants of the run were not checked again: see its verdict.json".into()),
         );
         Ok(result)
+    }
+
+    fn guarantees_of(&self, plan: &Plan) -> Parameters {
+        let guarantees = plan.guarantees();
+        Parameters { consistency: self.consistency.or(guarantees.consistency), ..guarantees }
     }
 
     /// The check result for the model. If the plan beside the history has several checks, returns the worst result.
@@ -117,8 +141,7 @@ impl CheckArgs {
         let check_with_alternatives =
             || Model::check_with_alternatives(self.model, &self.parameters(), operations, &self.options());
         let Some(plan) = plan else { return check_with_alternatives() };
-        let guarantees = plan.guarantees();
-        let guarantees = Parameters { consistency: self.consistency.or(guarantees.consistency), ..guarantees };
+        let guarantees = self.guarantees_of(&plan);
         if plan.workload.checks(&guarantees).is_empty() {
             return Err(ModelError::Program(format!(
                 "the workload {} has no model; add --model-command",

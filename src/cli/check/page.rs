@@ -2,16 +2,23 @@
 
 use std::time::Duration;
 
-use rashomon_history::{History, Operation};
+use rashomon_history::History;
 use rashomon_report::{Remark, ReportInput, SCHEMA_VERSION, Statistics, VerdictFile, render};
-use rashomon_workloads::{Alternative, Checked};
+use rashomon_workloads::{Alternative, Model};
 
-use super::result::check_result;
 use rashomon_plan::CheckResult;
 
 /// The complete HTML page. `ttl` is the duration of leases, if known.
-pub(super) fn page(file: &str, history: &History, operations: &[Operation], check: &Checked, ttl: Duration) -> String {
-    let CheckResult { summary, checker, anomalies } = check_result(check, history);
+pub(super) fn page(
+    file: &str,
+    history: &History,
+    statistics: Statistics,
+    model: Model,
+    result: CheckResult,
+    alternatives: &[Alternative],
+    ttl: Duration,
+) -> String {
+    let CheckResult { summary, checker, anomalies } = result;
     let note = |text: &String| Remark { title: "how the file was read".into(), text: text.clone(), source: None };
     let verdict = VerdictFile {
         schema_version: SCHEMA_VERSION,
@@ -22,12 +29,12 @@ pub(super) fn page(file: &str, history: &History, operations: &[Operation], chec
         verdict: checker.verdict,
         summary,
         reason: match checker.reason.as_str() {
-            "" => format!("All {} operations fit the model {}.", checker.operations, check.model),
+            "" => format!("All {} operations fit the model {model}.", checker.operations),
             reason => reason.into(),
         },
-        remarks: check.alternatives.iter().map(remark).chain(history.notes().iter().map(note)).collect(),
+        remarks: alternatives.iter().map(remark).chain(history.notes().iter().map(note)).collect(),
         started_at: None,
-        command: format!("rashomon check --model {} {file}", check.model),
+        command: format!("rashomon check --model {model} {file}"),
         witness: anomalies.first().map(|anomaly| anomaly.operations.clone()).unwrap_or_default(),
         checkers: vec![checker],
         anomalies,
@@ -36,10 +43,10 @@ pub(super) fn page(file: &str, history: &History, operations: &[Operation], chec
         bisection: None,
         replay: None,
         guards: Vec::new(),
-        statistics: Statistics::of_operations(history, operations, &[]),
+        statistics,
     };
-    let plan = [("history", file.to_owned()), ("model", check.model.description().to_owned())];
-    let title = format!("{file} {}", check.model);
+    let plan = [("history", file.to_owned()), ("model", model.description().to_owned())];
+    let title = format!("{file} {model}");
     let lease_ttl = Some(ttl).filter(|ttl| !ttl.is_zero());
     render(&ReportInput {
         title: &title,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rashomon_history::{Call, History, Operation, Outcome, Value};
 use rashomon_report::{Anomaly, FaultContext, OperationRecord, Verdict, clipped, with_short_values};
-use rashomon_workloads::{Alternative, Checked, ModelError, Parameters};
+use rashomon_workloads::{Alternative, Checked, Model, ModelError, Parameters};
 use serde::Serialize;
 
 use rashomon_plan::CheckResult;
@@ -54,24 +54,31 @@ pub(super) struct FileResult {
 }
 
 impl FileResult {
-    pub(super) fn new(file: &str, history: &History, check: &Checked, parameters: &Parameters) -> Self {
-        let operations = history.operations();
-        let CheckResult { summary, checker, anomalies } = check_result(check, history);
+    pub(super) fn new(
+        file: &str,
+        history: &History,
+        operations: u64,
+        model: Model,
+        result: CheckResult,
+        alternatives: Vec<Alternative>,
+        parameters: &Parameters,
+    ) -> Self {
+        let CheckResult { summary, checker, anomalies } = result;
         Self {
             file: file.into(),
             verdict: checker.verdict,
             summary,
-            model: check.model.name(),
-            operations: operations.len() as u64,
+            model: model.name(),
+            operations,
             algorithm: checker.algorithm,
             check_seconds: checker.seconds,
             peak_memory_bytes: checker.peak_memory_bytes,
             verified: checker.verified,
             reason: checker.reason,
-            alternatives: check.alternatives.clone(),
+            alternatives,
             witness: anomalies.first().map(|anomaly| anomaly.operations.clone()).unwrap_or_default(),
             anomalies,
-            ignored_options: check.model.ignored_options(parameters),
+            ignored_options: model.ignored_options(parameters),
             notes: history.notes().to_vec(),
             has_times: history.has_times(),
             torn_bytes: history.torn_bytes(),
@@ -113,12 +120,21 @@ impl FileResult {
     }
 }
 
-/// The check result of a history. If nothing was observed, `valid` becomes `unknown`.
+/// The check result of a history.
 pub(super) fn check_result(check: &Checked, history: &History) -> CheckResult {
     let operations = history.operations();
-    let mut result = CheckResult::of(check, operations).with_faults(&FaultContext::new(history, &[]));
+    let result = CheckResult::of(check, operations).with_faults(&FaultContext::new(history, &[]));
+    require_evidence(result, operations, check.has_observations(operations))
+}
+
+/// If nothing was observed, `valid` becomes `unknown`. Of a stream, `operations` are the first ones.
+pub(super) fn require_evidence(
+    mut result: CheckResult,
+    operations: &[Operation],
+    has_observations: bool,
+) -> CheckResult {
     let has_succeeded = |operation: &Operation| matches!(operation.outcome, Outcome::Ok(_));
-    if result.checker.verdict == Verdict::Valid && !operations.iter().any(has_succeeded) {
+    if result.checker.verdict == Verdict::Valid && !has_observations && !operations.iter().any(has_succeeded) {
         result.checker.verdict = Verdict::Unknown;
         result.checker.reason = "no operation succeeded, so nothing was checked".into();
     }
@@ -127,7 +143,7 @@ pub(super) fn check_result(check: &Checked, history: &History) -> CheckResult {
         result.checker.verdict = Verdict::Unknown;
         result.checker.reason = "no write has a value: is the field named \"value\"?".into();
     }
-    if result.checker.verdict == Verdict::Valid && !check.has_observations(operations) {
+    if result.checker.verdict == Verdict::Valid && !has_observations {
         result.checker.verdict = Verdict::Unknown;
         result.checker.reason = "no read succeeded, so the history can't show whether writes were lost".into();
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use clap::{Args, Command, FromArgMatches};
 use rashomon_checker::transactions::Consistency;
-use rashomon_plan::{Environment, Plan, PlanError, SystemRef, TestOptions, parse_duration, similar};
+use rashomon_plan::{Environment, LongRun, Plan, PlanError, SystemRef, TestOptions, parse_duration, similar};
 use rashomon_simulation::swarm::{SwarmOptions, random_plan};
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
@@ -31,6 +31,7 @@ Examples:
   rashomon test redis --set appendfsync=no          a real system (`rashomon install` downloads it)
   rashomon test redis --nemesis power,disk          power losses and failing disks
   rashomon test etcd --simulate --count 1000        a real system in virtual time; failures repeat exactly
+  rashomon test etcd --time-limit 8h                checked while it runs; ends at the first violation
   rashomon test etcd@3.6                            a real system in another version
   rashomon test ./my-server.toml                    your own server (`rashomon init` creates such a file)
   rashomon test etcd --hosts a:2379,b:2379,c:2379   servers that you run yourself
@@ -85,9 +86,12 @@ pub(crate) struct TestArgs {
     /// Number of runs, with consecutive seeds
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     count: u64,
-    /// Continue after a simulated run that is not valid, as real runs always do
+    /// Continue after the first violation: in a run of more than a minute, and with the next simulated run
     #[arg(long)]
     keep_going: bool,
+    /// Disk space for the history and the logs, such as 2GiB; old parts that were valid are removed [default: unlimited]
+    #[arg(long, value_name = "SIZE", value_parser = parse_disk_budget, conflicts_with = "simulate")]
+    disk_budget: Option<u64>,
     /// Number of simulated runs at the same time [default: all cores]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     threads: Option<u16>,
@@ -109,6 +113,11 @@ pub(super) fn parse_pair(text: &str) -> Result<(String, String), String> {
 fn parse_program(text: &str) -> Result<(String, PathBuf), String> {
     let (name, path) = parse_pair(text)?;
     if Path::new(&path).is_file() { Ok((name, path.into())) } else { Err(format!("there is no file {path:?}")) }
+}
+
+fn parse_disk_budget(text: &str) -> Result<u64, String> {
+    let bytes = super::check::parse_bytes(text)? as u64;
+    if bytes < 1_000_000 { Err(format!("{text:?} is too small: use at least 1MiB")) } else { Ok(bytes) }
 }
 
 /// A duration of at least a millisecond.
@@ -210,6 +219,7 @@ impl TestArgs {
             rate: self.rate,
             time_limit_ms: millis(self.time_limit)?,
             operation_deadline_ms: millis(self.operation_deadline)?,
+            long_run: LongRun { keep_going: self.keep_going && !self.simulate, disk_budget_bytes: self.disk_budget },
             ..TestOptions::new(system)
         };
         self.faults.apply(options)
@@ -237,7 +247,7 @@ pub(crate) fn random_seed() -> u64 {
 }
 
 /// These options are not part of a run: a campaign sets them itself.
-const NOT_OF_A_RUN: [&str; 8] = ["seed", "count", "keep-going", "threads", "out", "fail-on-unknown", "json", "quiet"];
+const NOT_OF_A_RUN: [&str; 7] = ["seed", "count", "threads", "out", "fail-on-unknown", "json", "quiet"];
 
 fn command() -> Command {
     TestArgs::augment_args(Command::new("test"))

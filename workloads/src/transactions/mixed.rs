@@ -1,7 +1,9 @@
 //! The generator of the workloads `append-txn` and `rw`.
 
+use std::collections::BTreeMap;
+
 use rashomon_core::Rng;
-use rashomon_history::{Call, Key, MicroOp, Value};
+use rashomon_history::{Call, Key, MicroOp, Outcome, Value};
 
 use super::{final_reads, read};
 use crate::keys::KeyRotation;
@@ -12,6 +14,11 @@ const OPEN_KEYS: usize = 5;
 const STEPS_PER_LIST: u32 = 150;
 const STEPS_PER_REGISTER: u32 = 300;
 const MAX_STEPS: u64 = 4;
+/// After this many appends, a run is long: each list is read once more when it is finished. A streaming check needs the order of
+/// the last appends before it forgets their transactions.
+const LONG_RUN_APPENDS: i64 = 30_000;
+/// A list is finished when this many appends to other lists have followed its last one.
+const FINISHED_AFTER_APPENDS: i64 = 1000;
 
 /// Transactions that read and append to lists, or read and write registers.
 ///
@@ -22,6 +29,8 @@ pub(super) struct MixedGenerator {
     keys: KeyRotation,
     next_value: i64,
     has_lists: bool,
+    /// The lists that still need their last read, each with the `next_value` from which on it is due.
+    unread: BTreeMap<Key, i64>,
 }
 
 impl MixedGenerator {
@@ -34,7 +43,7 @@ impl MixedGenerator {
     }
 
     fn new(seed: u64, keys: KeyRotation, has_lists: bool) -> Self {
-        Self { rng: Rng::stream(seed, "calls"), keys, next_value: 1, has_lists }
+        Self { rng: Rng::stream(seed, "calls"), keys, next_value: 1, has_lists, unread: BTreeMap::new() }
     }
 
     fn write(&mut self, ops: &mut Vec<MicroOp>, key: Key) {
@@ -52,6 +61,12 @@ impl MixedGenerator {
 
 impl Generator for MixedGenerator {
     fn next_call(&mut self, _client: usize, role: Role) -> Call {
+        if self.next_value > LONG_RUN_APPENDS
+            && let Some(key) = self.unread.iter().find(|(_, due)| **due < self.next_value).map(|(key, _)| key.clone())
+        {
+            self.unread.remove(&key);
+            return Call::Txn { ops: vec![read(key)] };
+        }
         let reads_percent = role.reads_percent();
         let mut ops = Vec::new();
         for _ in 0..self.rng.between(1, MAX_STEPS) {
@@ -63,6 +78,19 @@ impl Generator for MixedGenerator {
             }
         }
         Call::Txn { ops }
+    }
+
+    fn observe(&mut self, _client: usize, call: &Call, outcome: &Outcome) {
+        let (Call::Txn { ops }, true) = (call, self.has_lists) else { return };
+        for op in ops {
+            let needs_read = match op {
+                MicroOp::Append { .. } => !matches!(outcome, Outcome::Fail(_)),
+                _ => ops.len() == 1 && outcome.returned().is_none() && !self.keys.is_open(op.key()),
+            };
+            if needs_read {
+                self.unread.insert(op.key().clone(), self.next_value + FINISHED_AFTER_APPENDS);
+            }
+        }
     }
 
     fn final_reads(&self) -> Vec<Call> {

@@ -203,10 +203,11 @@ fn copies(run: &FinishedRun) -> Option<Remark> {
 /// The history satisfies a weaker level than the one that was checked.
 fn weaker_level(run: &FinishedRun, anomalies: &[Anomaly]) -> Option<Remark> {
     let (workload, guarantees) = (run.plan.workload, run.plan.guarantees());
-    // No level excuses a loss.
-    if anomalies
-        .iter()
-        .any(|anomaly| matches!(anomaly.known_kind(), Some(KnownKind::LostChange | KnownKind::LostWrite)))
+    // No level excuses a loss, and an excerpt satisfies none.
+    if run.streamed.is_some()
+        || anomalies
+            .iter()
+            .any(|anomaly| matches!(anomaly.known_kind(), Some(KnownKind::LostChange | KnownKind::LostWrite)))
     {
         return None;
     }

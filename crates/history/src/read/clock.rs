@@ -74,7 +74,7 @@ pub(crate) fn number_by_time(operations: &mut [Operation], nemesis: &mut [Nemesi
 
 /// No run takes this long (three years). Larger times are calendar times, and are converted to times since the first
 /// event.
-const LONGEST_RUN: Time = Time(100_000_000_000_000_000);
+pub(crate) const LONGEST_RUN: Time = Time(100_000_000_000_000_000);
 
 /// Converts calendar times to times since the start of the run. The events must be in order.
 pub(crate) fn count_from_start(operations: &mut [Operation], nemesis: &mut [NemesisEvent]) {

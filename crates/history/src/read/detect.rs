@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::HistoryError;
 use crate::error::brief;
 use crate::read::edn::Edn;
 use crate::read::etcd_report::client_folders;
@@ -13,6 +12,7 @@ use crate::read::kafka::steps;
 use crate::read::source::Source;
 use crate::read::text::{PORCUPINE_MARK, event};
 use crate::read::{Format, ReadError, items};
+use crate::{HistoryError, segments};
 
 /// The maximum number of lines to examine.
 const MAX_LINES: usize = 2000;
@@ -184,11 +184,14 @@ fn unknown(text: &[u8]) -> String {
 const NAMES: [&str; 4] = ["history.jsonl", "history.edn", "history.txt", "jepsen.log"];
 
 /// The file with the history: `path` itself, or the history in a run directory, compressed or not. A report of etcd's
-/// robustness tests has many files, so its directory is returned.
+/// robustness tests has many files, and so has a history in [`segments`]: their directory is returned.
 ///
 /// # Errors
 /// [`HistoryError::File`] if it is a directory without a history.
 pub fn history_file(path: &Path) -> Result<PathBuf, HistoryError> {
+    if let Some(folder) = segments::find(path)? {
+        return Ok(folder);
+    }
     if !path.is_dir() || !client_folders(path).is_empty() {
         return Ok(path.into());
     }

@@ -53,7 +53,7 @@ impl Drains {
     }
 
     /// If drains record their values as dequeues, the rest of each drain has only found the queue empty.
-    pub(crate) fn finish(self, operations: &mut [Operation]) {
+    pub(crate) fn finish(&self, operations: &mut [Operation]) {
         for operation in operations.iter_mut().filter(|_| self.has_dequeues) {
             if matches!(&operation.outcome, Outcome::Info(reason) if reason == UNREPORTED) {
                 operation.outcome = Outcome::Ok(Returned::List(Vec::new()));

@@ -120,7 +120,8 @@ pub(crate) fn each(
             Ok((None, _)) if input.is_over() => return Ok(0),
             Err(SyntaxError::Torn) if input.is_over() => return torn(window, lines, count > 0),
             Ok((None, _)) | Err(SyntaxError::Torn) => {
-                input.fill_to(2 * window.len().max(SAMPLE_BYTES))?;
+                // A large map must not be parsed again for each block. A small one must not wait for a slow writer.
+                input.fill_to(if window.len() < SAMPLE_BYTES { window.len() + 1 } else { 2 * window.len() })?;
                 0
             }
             Err(SyntaxError::Wrong { at, reason }) => {

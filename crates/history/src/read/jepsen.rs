@@ -15,7 +15,7 @@ use crate::read::locks::LockValues;
 use crate::read::op::Op;
 use crate::read::pairing::{EventPosition, Pairing, is_result_of};
 use crate::read::{IndependentKeys, kafka, several_keys, transaction_sets};
-use crate::{Call, Key, MicroOp, Operation, Outcome, ProcessId, Returned, Value};
+use crate::{Batch, Call, Key, MicroOp, Operation, Outcome, ProcessId, Returned, Value};
 
 /// Adds operations to a history, one after another.
 pub(crate) struct Importer {
@@ -69,6 +69,15 @@ impl Importer {
         let notes = [self.sums.apply(self.pairing.operations_mut()), self.locks.finish()?];
         self.pairing.notes.extend(notes.into_iter().flatten());
         Ok(self.pairing)
+    }
+
+    /// See [`Pairing::take_batch`].
+    pub(crate) fn take_batch(&mut self) -> Result<Batch, String> {
+        if self.sums.clear() {
+            return Err("only the whole history shows whether increments return the old or the new value".into());
+        }
+        self.drains.finish(self.pairing.operations_mut());
+        self.pairing.take_batch()
     }
 
     pub(crate) fn op(&mut self, line: usize, op: &Op<'_>) -> Result<(), String> {

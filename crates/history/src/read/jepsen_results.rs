@@ -114,6 +114,12 @@ impl Sums {
         self.are_results |= !repeats_invocation;
     }
 
+    /// Forgets the numbers so far. Returns whether they were results.
+    pub(crate) fn clear(&mut self) -> bool {
+        self.numbers.clear();
+        self.are_results
+    }
+
     /// Makes the numbers the results of their operations, if they are. Returns a note for the user.
     pub(crate) fn apply(self, operations: &mut [Operation]) -> Option<String> {
         if !self.are_results {

@@ -1,5 +1,7 @@
 //! Reads our own JSON lines.
 
+use std::cell::RefCell;
+
 use crate::read::ReadError;
 use crate::read::input::{Ending, Input};
 use crate::read::pairing::{EventPosition, Pairing};
@@ -8,7 +10,13 @@ use crate::wire::{ScannedKind, Scanner, read_line, read_received};
 use crate::{Call, ClientEvent, ClientEventKind, Event, Outcome};
 
 pub(crate) fn read(input: &mut Input<'_>) -> Result<(Pairing, Ending), ReadError> {
-    let mut pairing = Pairing::default();
+    let pairing = RefCell::new(Pairing::default());
+    let ending = read_into(input, &pairing)?;
+    Ok((pairing.into_inner(), ending))
+}
+
+/// `pairing` is not borrowed while `input` waits for bytes.
+pub(crate) fn read_into(input: &mut Input<'_>, pairing: &RefCell<Pairing>) -> Result<Ending, ReadError> {
     let mut scanner = Scanner::default();
     let mut number = input.lines_before();
     let is_wrapped = input.is_wrapped();
@@ -18,18 +26,19 @@ pub(crate) fn read(input: &mut Input<'_>) -> Result<(Pairing, Ending), ReadError
             check_rest(input)?;
             break;
         }
+        let mut pairing = pairing.borrow_mut();
         // Some editors omit the last line break. A line that parses is complete.
         let is_torn = !line.is_whole
             && pairing.next_index() > 0
             && serde_json::from_slice::<serde::de::IgnoredAny>(line.bytes).is_err();
         if is_torn {
             let bytes = line.bytes.len();
-            return Ok((pairing, input.ending(bytes)));
+            return Ok(input.ending(bytes));
         }
         read_event(line.bytes, number, &mut pairing, &mut scanner)
             .map_err(|reason| ReadError::Line { line: number, reason })?;
     }
-    Ok((pairing, input.ending(0)))
+    Ok(input.ending(0))
 }
 
 fn read_event(bytes: &[u8], line: usize, pairing: &mut Pairing, scanner: &mut Scanner) -> Result<(), String> {

@@ -28,6 +28,7 @@ mod packing;
 mod pairing;
 mod several_keys;
 mod source;
+mod stream;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -46,11 +47,13 @@ use crate::read::detect::detect;
 use crate::read::input::Ending;
 use crate::read::pairing::Pairing;
 use crate::read::source::{Buffered, Restart, Source};
+use crate::segments::{self, SegmentReader};
 use crate::{History, HistoryError};
 pub use budget::ReadBudget;
 pub use detect::history_file;
 pub use jepsen_calls::{CallName, CallNames};
 pub(crate) use pairing::is_result_of;
+pub use stream::Batch;
 
 /// The format of a history. `docs/reference/history.md` describes each one.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -172,6 +175,9 @@ impl ReadOptions {
             return self.read_from(Path::new("standard input"), io::stdin().lock());
         }
         let path = history_file(path)?;
+        if let Some(run) = segments::run_of(&path) {
+            return self.history(&mut SegmentReader::new(run)).map_err(|error| error.at(&path));
+        }
         if path.is_dir() {
             return etcd_report::read(&path, self.budget);
         }
@@ -192,11 +198,7 @@ impl ReadOptions {
 
     fn history(&self, bytes: &mut dyn Restart) -> Result<History, ReadError> {
         let mut source = Source::new(bytes, self.budget);
-        let format = match self.format.map_or_else(|| detect(&mut source), Ok)? {
-            // Jepsen's JSON includes our own lines.
-            Format::Jsonl if !self.calls.0.is_empty() => Format::JepsenJson,
-            format => format,
-        };
+        let format = self.format_of(&mut source)?;
         let (mut pairing, Ending { torn, latin1_bytes }) = match self.events(&mut source, format) {
             // Only the first lines looked like our own. If both readers fail, the one that came further is right.
             Err(ReadError::Line { line, reason }) if format == Format::Jsonl && self.format.is_none() => {
@@ -223,6 +225,14 @@ impl ReadOptions {
         ];
         pairing.notes.extend(notes.into_iter().flatten());
         pairing.finish(torn)?.ok_or(ReadError::Empty)
+    }
+
+    fn format_of(&self, source: &mut Source<'_>) -> Result<Format, ReadError> {
+        Ok(match self.format.map_or_else(|| detect(source), Ok)? {
+            // Jepsen's JSON includes our own lines.
+            Format::Jsonl if !self.calls.0.is_empty() => Format::JepsenJson,
+            format => format,
+        })
     }
 
     fn events(&self, source: &mut Source<'_>, format: Format) -> Result<(Pairing, Ending), ReadError> {

@@ -56,7 +56,7 @@ pub(crate) fn read(
 pub(crate) type Take<'t> = dyn FnMut(usize, &mut Op<'_>) -> Result<(), String> + 't;
 
 /// Passes all events to `take`, with the names of calls that the user mapped.
-fn each(
+pub(crate) fn each(
     input: &mut Input<'_>,
     format: Format,
     options: &ReadOptions,

@@ -9,10 +9,10 @@ use crate::error::brief;
 use crate::history::Torn;
 use crate::key::Names;
 use crate::read::ReadError;
-use crate::read::clock::{count_from_start, number_by_time};
+use crate::read::clock::{LONGEST_RUN, count_from_start, number_by_time};
 use crate::{
-    Call, ClientEvent, ClientEventKind, Event, History, Key, MicroOp, NemesisEvent, Operation, Outcome, ProcessId,
-    Returned, Time,
+    Batch, Call, ClientEvent, ClientEventKind, Event, History, Key, MicroOp, NemesisEvent, Operation, Outcome,
+    ProcessId, Returned, Time,
 };
 
 /// The position and time of an event.
@@ -56,6 +56,12 @@ pub(crate) struct Pairing {
     operations: Vec<Operation>,
     nemesis: Vec<NemesisEvent>,
     clients: FxHashMap<ProcessId, Client>,
+    /// The processes of earlier batches that have ended, 64 in each word, and those that go on under another number.
+    ended: FxHashMap<u64, u64>,
+    renamed: FxHashMap<ProcessId, ProcessId>,
+    has_batches: bool,
+    /// The time of the first event.
+    start: Option<Time>,
     /// The number of processes that the file does not name.
     unnamed: u64,
     next_index: u64,
@@ -76,6 +82,10 @@ pub(crate) struct Pairing {
 
 /// Processes that the file does not name are numbered from here until their final number is known.
 const UNNAMED: u64 = 1 << 63;
+/// Their first number in a stream, whose largest number is not known.
+const FIRST_UNNAMED_OF_STREAM: u64 = 1_000_000_000_000;
+
+const STILL_OPEN: &str = "still open when the history ends";
 
 impl Pairing {
     /// Sets operations that are already paired.
@@ -178,6 +188,10 @@ impl Pairing {
                     ));
                 }
             }
+        } else if let Some(renamed) = self.renamed.remove(&process) {
+            name = renamed;
+        } else if self.ended.get(&(process.0 / 64)).is_some_and(|word| word >> (process.0 % 64) & 1 == 1) {
+            name = self.new_process();
         }
         let operation = Operation::new(name, call, Outcome::Info(String::new()), index, None);
         self.operations.push(Operation { invoked: time, ..operation });
@@ -211,6 +225,9 @@ impl Pairing {
     pub(crate) fn end_process(&mut self, process: ProcessId) {
         if let Some(client) = self.clients.get_mut(&process).filter(|client| client.state == State::Idle) {
             client.state = State::Over;
+        } else if !self.clients.contains_key(&process) && self.has_batches {
+            let name = self.new_process();
+            self.renamed.insert(process, name);
         }
     }
 
@@ -337,8 +354,56 @@ impl Pairing {
             self.back = Some((position.line, reason));
         }
         self.next_index = index.saturating_add(1);
+        self.start.get_or_insert(time);
         self.latest = self.latest.max(time);
         (index, time)
+    }
+
+    /// Operations that contain both of their times are paired without a clock.
+    fn lacks_times(&self) -> bool {
+        !matches!(self.clock, None | Some(Clock::Times))
+    }
+
+    /// Removes all but the open operations. The error says why later lines could change the meaning of earlier ones.
+    pub(crate) fn take_batch(&mut self) -> Result<Batch, String> {
+        match &self.back {
+            Some(_) if self.lacks_invocations => return Err("it has no invocations".into()),
+            Some((line, _)) => return Err(format!("line {line} has an earlier time than a line before it")),
+            None if !self.sets.is_empty() => return Err("its transactions use sets".into()),
+            None => (self.has_batches, self.names) = (true, Names::default()),
+        }
+        let next = Vec::with_capacity(self.operations.len() * 9 / 8);
+        let mut operations = std::mem::replace(&mut self.operations, next);
+        self.clients.retain(|process, client| {
+            let parts = &operations[client.first..][..client.parts];
+            match client.state {
+                State::Over => *self.ended.entry(process.0 / 64).or_default() |= 1 << (process.0 % 64),
+                State::Idle if parts[0].process == *process => {}
+                State::Idle => _ = self.renamed.insert(*process, parts[0].process),
+                State::Open => {
+                    client.first = self.operations.len();
+                    self.operations.extend_from_slice(parts);
+                }
+            }
+            client.state == State::Open
+        });
+        let start = self.start.filter(|start| *start > LONGEST_RUN).unwrap_or_default();
+        let mut nemesis = std::mem::take(&mut self.nemesis);
+        nemesis.iter_mut().for_each(|event| event.time.0 -= start.0);
+        for operation in &mut operations {
+            operation.invoked.0 -= start.0;
+            match &mut operation.completed {
+                Some(completed) => completed.0 -= start.0,
+                None => operation.outcome = Outcome::Info(STILL_OPEN.into()),
+            }
+            if operation.process.0 & UNNAMED != 0 {
+                operation.process.0 = operation.process.0 - UNNAMED + FIRST_UNNAMED_OF_STREAM;
+            }
+        }
+        crate::call::recognize_node_reads(&mut operations);
+        let open = operations.extract_if(.., |operation| operation.completed.is_none()).collect();
+        let (time, has_times) = (Time(self.latest.0 - start.0), !self.lacks_times());
+        Ok(Batch { completed: operations, open, nemesis, time, has_times })
     }
 
     /// The history; `None` if it has no operations of clients.
@@ -362,13 +427,12 @@ impl Pairing {
         count_from_start(&mut self.operations, &mut self.nemesis);
         for operation in &mut self.operations {
             if operation.completed.is_none() {
-                operation.outcome = Outcome::Info("still open when the history ends".into());
+                operation.outcome = Outcome::Info(STILL_OPEN.into());
             }
         }
         crate::call::recognize_node_reads(&mut self.operations);
         self.operations.shrink_to_fit();
-        // Operations that contain both of their times are paired without a clock.
-        let lacks_times = !matches!(self.clock, None | Some(Clock::Times));
+        let lacks_times = self.lacks_times();
         Ok(Some(History {
             operations: self.operations,
             nemesis: self.nemesis,

@@ -6,6 +6,7 @@ use std::io::{self, Cursor, Read, Seek};
 use crate::read::budget::Meter;
 use crate::read::input::Input;
 use crate::read::{ReadBudget, ReadError, SAMPLE_BYTES};
+use crate::segments::SegmentReader;
 
 /// A reader that can start again.
 pub(crate) trait Restart: Read {
@@ -15,6 +16,13 @@ pub(crate) trait Restart: Read {
 impl Restart for File {
     fn restart(&mut self) -> io::Result<()> {
         self.rewind()
+    }
+}
+
+impl Restart for SegmentReader {
+    fn restart(&mut self) -> io::Result<()> {
+        self.start_at(1);
+        Ok(())
     }
 }
 

@@ -10,7 +10,7 @@ use rashomon_nemesis::{ExactFault, FaultKind, Schedule, ScheduleOptions, Selecti
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
 use crate::text::duration_argument;
-use crate::{Environment, FaultSettings, Hosts, PLAN_VERSION, Plan, Settings, SystemRef, quote};
+use crate::{Environment, FaultSettings, Hosts, LongRun, PLAN_VERSION, Plan, Settings, SystemRef, quote};
 pub use check::PlanError;
 use check::impossible;
 
@@ -52,6 +52,8 @@ pub struct TestOptions {
     pub time_limit_ms: Option<u64>,
     /// How long one operation may take.
     pub operation_deadline_ms: Option<u64>,
+    /// Settings for runs that are checked while they go on.
+    pub long_run: LongRun,
 }
 
 impl TestOptions {
@@ -75,6 +77,7 @@ impl TestOptions {
             rate: None,
             time_limit_ms: None,
             operation_deadline_ms: None,
+            long_run: LongRun::default(),
         }
     }
 
@@ -178,6 +181,7 @@ impl TestOptions {
             script: None,
             simulation: None,
             max_keys: None,
+            long_run: self.long_run,
             command: None,
         };
         check::check_plan(self.with_schedule(plan, &sizes, vary)?)

@@ -7,7 +7,7 @@ use rashomon_report::statistics::{ErrorCount, most_frequent_errors};
 use rashomon_report::{Guard, Verdict};
 
 use super::guards::guard;
-use crate::CheckResult;
+use crate::{CheckResult, Plan};
 
 /// Fewer reads without a value show nothing about the client.
 const MIN_READS: usize = 10;
@@ -135,10 +135,13 @@ fn most_frequent_error(calls: &[&Operation]) -> String {
 /// Turns violations into `unknown` if writes succeeded and all reads found nothing. Then a mistake in the description or in the
 /// client is more likely than a server that stores nothing.
 pub(super) fn downgrade_if_reads_are_empty(
+    plan: &Plan,
     mut results: Vec<CheckResult>,
     operations: &[Operation],
 ) -> Vec<CheckResult> {
-    let Some((reads, writes)) = empty_reads(operations) else { return results };
+    let Some((reads, writes)) = empty_reads(operations).filter(|_| plan.system.info().has_custom_clients) else {
+        return results;
+    };
     for result in results.iter_mut().filter(|result| result.checker.verdict == Verdict::Invalid) {
         result.summary = "no read returned anything, although writes succeeded".into();
         result.checker.verdict = Verdict::Unknown;

@@ -16,7 +16,10 @@ impl RunVerdict {
     #[must_use]
     pub fn explain(mut self, run: &FinishedRun, started_at: Timestamp) -> VerdictFile {
         let plan = &run.plan;
-        let statistics = Statistics::of_operations(&run.history, run.operations(), &run.leaders);
+        let statistics = match &run.streamed {
+            Some(streamed) => streamed.statistics.clone(),
+            None => Statistics::of(&run.history, &run.leaders),
+        };
         let context = FaultContext::new(&run.history, &run.clients);
         self.checks = self.checks.into_iter().map(|check| check.with_faults(&context)).collect();
         let summary = self.summary();

@@ -20,7 +20,7 @@ const MAX_ERROR_CHARS: usize = 200;
 
 /// All guards of a run, in the order of the report.
 pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
-    let (plan, operations) = (&run.plan, run.operations());
+    let (plan, operations) = (&run.plan, run.sample());
     if plan.environment == Environment::Simulation {
         // The other guards apply to all runs of a swarm together. The checks of the run cover its recovery.
         let acknowledged = operations.iter().filter(|operation| matches!(operation.outcome, Outcome::Ok(_))).count();
@@ -31,12 +31,13 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
         ))];
     }
     let faults = &fault_intervals(&run.history);
-    let mut guards = vec![not_interrupted(run), coverage(enough_acknowledged(plan, operations))];
+    let mut guards = vec![not_interrupted(run), coverage(enough_acknowledged(run))];
     // A random plan has many kinds of faults and little time for each. A swarm checks that each kind took effect in some run.
     let is_random =
         plan.environment == Environment::VirtualTime && plan.system.abilities().configuration.varies_defaults();
     let has_failed = |kind| faults.iter().any(|fault| fault.known_kind() == Some(kind) && fault.failed.is_some());
-    for kind in plan.nemesis.iter().filter(|kind| !is_random || has_failed(**kind)) {
+    let needs_all_kinds = !is_random && run.stopped_at.is_none();
+    for kind in plan.nemesis.iter().filter(|kind| needs_all_kinds || has_failed(**kind)) {
         guards.extend(took_effect(plan, *kind, faults));
     }
     if is_random && !plan.nemesis.is_empty() {
@@ -46,7 +47,9 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
     }
     // Without any such fault, a guard above has failed.
     if plan.script.is_none() && faults.iter().any(FaultInterval::took_effect) {
-        guards.push(coverage(requests_during_faults(plan, operations, faults)));
+        let mut guard = coverage(requests_during_faults(plan, operations, faults));
+        guard.detail.extend(run.streamed.as_ref().map(|_| "; counted in a sample"));
+        guards.push(guard);
     }
     guards.push(coverage(every_type_succeeded(operations, plan.system.info().optional_calls)));
     guards.push(coverage(writes_succeeded_everywhere(operations)));
@@ -84,10 +87,13 @@ pub fn min_successes(plan: &Plan) -> u64 {
     (requests * MIN_ACKNOWLEDGED_PERCENT / 100).max(MIN_ACKNOWLEDGED)
 }
 
-fn enough_acknowledged(plan: &Plan, operations: &[Operation]) -> Guard {
-    let min = min_successes(plan);
+fn enough_acknowledged(run: &FinishedRun) -> Guard {
+    let min = min_successes(&run.plan);
     let is_acknowledged = |operation: &&Operation| !operation.is_final && matches!(operation.outcome, Outcome::Ok(_));
-    let acknowledged = operations.iter().filter(is_acknowledged).count() as u64;
+    let acknowledged = match &run.streamed {
+        Some(streamed) => streamed.statistics.operations.ok.saturating_sub(run.final_reads.0),
+        None => run.operations().iter().filter(is_acknowledged).count() as u64,
+    };
     guard(
         "enough operations succeeded",
         acknowledged >= min,

@@ -40,8 +40,13 @@ impl FinishedRun {
     pub fn verdict(&self) -> Result<RunVerdict, ModelError> {
         // A simulated run stops at a violation, so its history is incomplete.
         let is_aborted = self.plan.environment == Environment::Simulation && self.violated_at.is_some();
-        let (mut checks, mut idle_checks) =
-            if is_aborted { Default::default() } else { check_history(&self.plan, self.operations(), CHECK_TIME)? };
+        let (mut checks, mut idle_checks) = match &self.streamed {
+            _ if is_aborted => Default::default(),
+            Some(streamed) => {
+                (downgrade_if_reads_are_empty(&self.plan, streamed.checks.clone(), &streamed.sample), Vec::new())
+            }
+            None => check_history(&self.plan, self.operations(), CHECK_TIME)?,
+        };
         let rules = self.plan.system.abilities().rules;
         checks.extend(rules.iter().flat_map(|rules| rules.check_operations(&self.plan, self.operations())));
         checks.extend_from_slice(&self.server_checks);
@@ -52,6 +57,16 @@ impl FinishedRun {
         }
         let mut guards = guards(self);
         guards.extend(rules.iter().flat_map(|rules| rules.guards(&self.plan, self.operations())));
+        if let Some(time) = self.stopped_at {
+            // The run had no time to meet them.
+            guards.retain(|guard| guard.held || !guard.is_coverage);
+            let is_confirmed = checks.iter().any(|check| check.checker.verdict == Verdict::Invalid);
+            guards.push(guards::guard(
+                "only a violation ended the run early",
+                is_confirmed,
+                format!("it ended at {time}"),
+            ));
+        }
         let guarded = if guards.iter().all(|guard| guard.held) { Verdict::Valid } else { Verdict::Unknown };
         let verdict = checks.iter().fold(guarded, |verdict, check| verdict.worse(check.checker.verdict));
         Ok(RunVerdict { verdict, checks, idle_checks, guards })
@@ -88,8 +103,8 @@ pub fn check_history(
             results.push(result);
         }
     }
-    if !is_simulated && plan.system.info().has_custom_clients {
-        results = downgrade_if_reads_are_empty(results, operations);
+    if !is_simulated {
+        results = downgrade_if_reads_are_empty(plan, results, operations);
     }
     Ok((results, idle))
 }

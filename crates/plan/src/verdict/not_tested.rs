@@ -17,7 +17,7 @@ const SERVING_WITHIN_NS: u64 = 500_000_000;
 
 /// One sentence for each gap, the most specific first. A swarm of simulated runs has its own list.
 pub(super) fn not_tested(run: &FinishedRun) -> Vec<String> {
-    let (plan, operations) = (&run.plan, run.operations());
+    let (plan, operations) = (&run.plan, run.sample());
     if plan.environment == Environment::Simulation {
         return Vec::new();
     }
@@ -27,14 +27,14 @@ pub(super) fn not_tested(run: &FinishedRun) -> Vec<String> {
         let of_kind: Vec<&FaultInterval> = faults.iter().filter(|fault| fault.known_kind() == Some(*kind)).collect();
         gaps.extend(without_effect(run, *kind, &of_kind));
         gaps.extend(missing_variants(run, *kind, &of_kind));
-        gaps.extend(only_idle_nodes(operations, *kind, &of_kind));
+        gaps.extend(only_idle_nodes(operations, *kind, &of_kind).filter(|_| run.streamed.is_none()));
         gaps.extend(spared_nodes(run, *kind, &of_kind));
     }
     let rejected =
         |all: Vec<Unsuccessful>| all.into_iter().filter(|calls| !calls.is_suspicious).map(|calls| calls.description);
     gaps.extend(rejected(types_without_success(operations, plan.system.info().optional_calls)));
     gaps.extend(rejected(nodes_without_writes(operations)));
-    if !plan.workload.has_leases() {
+    if !plan.workload.has_leases() && run.streamed.is_none() {
         gaps.extend(nodes_that_stopped_writing(operations));
     }
     if plan.system.info().has_custom_clients && !run.bypassed_nodes.is_empty() {

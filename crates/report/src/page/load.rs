@@ -20,7 +20,7 @@ impl Page<'_> {
     /// The requests per second that each node answered, if there are several nodes.
     pub(super) fn load(&self) -> Markup {
         let loads = self.responses_by_node();
-        if loads.len() < 2 || !self.has_times() {
+        if loads.len() < 2 || !self.has_times() || self.is_excerpt() {
             return html! {};
         }
         let responses = loads.values().sum::<u64>().max(1);

@@ -2,6 +2,7 @@
 
 mod anomalies;
 mod bisection;
+mod curves;
 mod cycle;
 mod details;
 mod faults;
@@ -94,6 +95,7 @@ impl Page<'_> {
                 (self.server_logs())
                 (self.messages())
                 (self.tiles())
+                (self.curves())
                 (self.performance())
                 (self.load())
                 (self.fault_table())
@@ -107,6 +109,12 @@ impl Page<'_> {
                 p { "Rashomon " (self.input.verdict.rashomon_version) " · " @if self.has_times() { "times are seconds since the start of the run" } @else { "the history has no times" } }
             }
         }
+    }
+
+    /// Whether the page has only some of the operations that the statistics count.
+    fn is_excerpt(&self) -> bool {
+        let statistics = &self.input.verdict.statistics;
+        !statistics.curves.is_empty() && (self.operations.len() as u64) < statistics.operations.total
     }
 
     fn has_times(&self) -> bool {

@@ -70,7 +70,7 @@ impl Page<'_> {
 
     fn latencies_by_node(&self) -> BTreeMap<&str, Vec<u64>> {
         let mut latencies: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
-        for operation in self.operations.iter().filter(|_| self.has_times()) {
+        for operation in self.operations.iter().filter(|_| self.has_times() && !self.is_excerpt()) {
             if let (Some(node), Some(completed), Outcome::Ok(_)) =
                 (&operation.node, operation.completed, &operation.outcome)
             {

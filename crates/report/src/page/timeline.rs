@@ -74,6 +74,13 @@ impl Page<'_> {
             @if !self.operations.is_empty() && self.end > Time(0) {
                 section id="timeline" aria-labelledby="timeline-title" {
                     h2 id="timeline-title" { "Timeline" }
+                    @if self.is_excerpt() {
+                        p.note {
+                            "The timeline has " (count(self.operations.len() as u64)) " of " (count(self.input.verdict.statistics.operations.total))
+                            " operations: " (if witness.is_empty() { "the last ones" } else { "those around the first violation" }) ". "
+                            a href="#curves" { "The charts" } " show the whole run."
+                        }
+                    }
                     noscript { p.note { "The timeline needs JavaScript." } }
                     div.script-only hidden {
                         (controls(self.input.verdict.verdict == Verdict::Invalid))

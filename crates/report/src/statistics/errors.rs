@@ -47,6 +47,11 @@ pub fn most_frequent_errors<'a>(operations: impl IntoIterator<Item = &'a Operati
             *counts.entry(error).or_default() += 1;
         }
     }
+    most_frequent(counts)
+}
+
+/// The same, from the number of operations for each text.
+pub(super) fn most_frequent(mut counts: BTreeMap<&str, u64>) -> Vec<ErrorCount> {
     counts.remove("");
     let mut texts: Vec<(&str, u64)> = counts.into_iter().collect();
     texts.sort_by_key(|(_, times)| Reverse(*times));
@@ -64,7 +69,7 @@ pub fn most_frequent_errors<'a>(operations: impl IntoIterator<Item = &'a Operati
 }
 
 /// The error with a mark in place of each word that contains a digit.
-fn without_values(error: &str) -> String {
+pub(super) fn without_values(error: &str) -> String {
     let is_separator = |c: char| !c.is_alphanumeric();
     let mut kind = String::with_capacity(error.len());
     let mut before = "";

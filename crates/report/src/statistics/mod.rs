@@ -1,8 +1,10 @@
 //! Statistics of a run, computed from its history.
 
 mod availability;
+mod curve;
 mod errors;
 mod faults;
+mod running;
 mod series;
 
 use std::collections::BTreeMap;
@@ -14,9 +16,11 @@ use serde::{Deserialize, Serialize};
 use crate::verdict::OutcomeKind;
 
 pub use availability::{FaultAvailability, Window, windows_without_ok};
+pub use curve::{Curve, Unit};
 pub use errors::{ErrorCount, most_frequent_errors};
 pub(crate) use faults::fault_name;
 pub use faults::{FaultInterval, fault_intervals};
+pub use running::RunningStatistics;
 pub use series::Quantiles;
 pub use series::{Bucket, Series};
 
@@ -54,6 +58,9 @@ pub struct Statistics {
     pub leaders: Vec<Leadership>,
     /// Faults by their kind: `partition`, `kill`, ...
     pub faults: BTreeMap<String, FaultCounts>,
+    /// For a long run: rates, latencies, memory and disk use over its whole time.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub curves: Vec<Curve>,
 }
 
 /// Operations by outcome.
@@ -142,22 +149,33 @@ impl Statistics {
     /// Like [`Statistics::of`], for operations that were already extracted from the history.
     #[must_use]
     pub fn of_operations(history: &History, operations: &[Operation], leaders: &[Leadership]) -> Self {
-        let mut statistics = Self { faults: faults::by_kind(history), leaders: distinct(leaders), ..Self::default() };
-        statistics.leader_changes = statistics.leaders.len().saturating_sub(1) as u64;
-        for operation in operations {
-            let outcome = OutcomeKind::from(&operation.outcome);
-            statistics.operations.add(outcome);
-            statistics.final_reads += u64::from(operation.is_final);
-            update(&mut statistics.by_f, operation.call.f(), |call| call.operations.add(outcome));
-            if let Some(node) = &operation.node {
-                update(&mut statistics.by_node, node, |counts| counts.add(outcome));
-            }
-        }
+        let mut statistics = Self::default().with_faults_and_leaders(history, leaders);
+        operations.iter().for_each(|operation| statistics.count(operation));
         statistics.errors = most_frequent_errors(operations);
         if history.has_times() {
             statistics.measure(history, operations);
         }
         statistics
+    }
+
+    fn with_faults_and_leaders(self, history: &History, leaders: &[Leadership]) -> Self {
+        let leaders = distinct(leaders);
+        Self {
+            faults: faults::by_kind(history),
+            leader_changes: leaders.len().saturating_sub(1) as u64,
+            leaders,
+            ..self
+        }
+    }
+
+    fn count(&mut self, operation: &Operation) {
+        let outcome = OutcomeKind::from(&operation.outcome);
+        self.operations.add(outcome);
+        self.final_reads += u64::from(operation.is_final);
+        update(&mut self.by_f, operation.call.f(), |call| call.operations.add(outcome));
+        if let Some(node) = &operation.node {
+            update(&mut self.by_node, node, |counts| counts.add(outcome));
+        }
     }
 
     /// Adds everything that depends on time.

@@ -115,6 +115,7 @@ pub fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
         script: None,
         simulation: Some(Simulation { network, disk, consensus, traffic, worst_majority, tuning, triggers, batch_us }),
         max_keys: None,
+        long_run: options.long_run,
         command: Some(options.simulation_command(seed)),
     })
 }

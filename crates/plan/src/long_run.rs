@@ -1,0 +1,64 @@
+//! Runs that are checked while they go on. `docs/guides/long-runs.md` describes them.
+
+use rashomon_history::Operation;
+use rashomon_report::Statistics;
+use serde::{Deserialize, Serialize};
+
+use crate::{CheckResult, Environment, Plan};
+
+/// Shorter runs are only checked at their end.
+const LONGEST_SHORT_RUN_MS: u64 = 60_000;
+
+/// The settings of a long run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LongRun {
+    /// Whether the run continues after a violation.
+    pub keep_going: bool,
+    /// The disk space for the history and the logs of the servers; `None` keeps everything.
+    pub disk_budget_bytes: Option<u64>,
+}
+
+impl LongRun {
+    pub(crate) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// The settings as options of `rashomon test`, each after a blank.
+    pub(crate) fn options(self) -> String {
+        let budget = match self.disk_budget_bytes {
+            None => String::new(),
+            Some(bytes) if bytes.is_multiple_of(1 << 20) => format!(" --disk-budget {}MiB", bytes >> 20),
+            Some(bytes) => format!(" --disk-budget {bytes}"),
+        };
+        budget + if self.keep_going { " --keep-going" } else { "" }
+    }
+}
+
+/// What remains of a history that was checked as a stream.
+#[derive(Clone)]
+pub struct Streamed {
+    /// One result for each check of the workload.
+    pub checks: Vec<CheckResult>,
+    /// The statistics of the whole history.
+    pub statistics: Statistics,
+    /// The first operations of each type, node and outcome, during faults and between them.
+    pub sample: Vec<Operation>,
+}
+
+impl Plan {
+    /// Whether the run is checked while it goes on: it runs in real time, for more than a minute or with a disk budget.
+    #[must_use]
+    pub fn is_long(&self) -> bool {
+        matches!(self.environment, Environment::Sandbox | Environment::Hosts)
+            && (self.time_limit_ms > LONGEST_SHORT_RUN_MS || self.long_run.disk_budget_bytes.is_some())
+    }
+
+    /// Whether models, invariants or guards of the user read the whole history, so that it must stay one file.
+    #[must_use]
+    pub fn needs_whole_history(&self) -> bool {
+        let rules = self.system.abilities().rules;
+        self.workload.runs_programs()
+            || rules.is_some_and(|rules| rules.has_invariants(self) || !rules.guards(self, &[]).is_empty())
+    }
+}

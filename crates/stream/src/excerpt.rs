@@ -1,0 +1,110 @@
+//! What the report and the guards get of a history that is too long for memory.
+
+use std::collections::VecDeque;
+use std::hash::BuildHasher;
+
+use rashomon_history::{Batch, ErrorCode, FaultPhase, History, NemesisEvent, Operation, Returned, Value};
+use rashomon_plan::{CheckResult, Streamed};
+use rashomon_report::Leadership;
+use rashomon_report::statistics::RunningStatistics;
+use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
+
+use crate::limits::total_bytes;
+
+/// The operations in the timeline.
+const MAX_OPERATIONS: usize = 20_000;
+/// More than the window of a check, in which a violation may wait.
+const RECENT_BYTES: usize = 40 << 20;
+const SAMPLE_PER_KIND: usize = 50;
+
+/// Statistics, all faults, a sample of the operations, and those around the first violation.
+#[derive(Default)]
+pub struct Excerpt {
+    statistics: RunningStatistics,
+    nemesis: Vec<NemesisEvent>,
+    confirmed_faults: FxHashSet<u64>,
+    sample: Vec<Operation>,
+    /// By the hash of a kind of operations: how many there were.
+    kinds: FxHashMap<u64, usize>,
+    recent: VecDeque<Vec<Operation>>,
+    recent_bytes: usize,
+    open: Vec<Operation>,
+    around_violation: Option<Vec<Operation>>,
+}
+
+impl Excerpt {
+    /// Takes the next batch. `violation` is the first one in earlier batches.
+    pub fn add(&mut self, batch: &Batch, violation: Option<&CheckResult>) {
+        if self.around_violation.is_none() && violation.is_some() {
+            self.around_violation = Some(self.select(violation));
+        }
+        self.statistics.add(batch);
+        self.nemesis.extend_from_slice(&batch.nemesis);
+        let mut events = batch.nemesis.iter().peekable();
+        for operation in &batch.completed {
+            while let Some(event) = events.next_if(|event| event.index < operation.invoke_index) {
+                self.add_fault(event);
+            }
+            self.add_to_sample(operation);
+        }
+        events.for_each(|event| self.add_fault(event));
+        self.open.clone_from(&batch.open);
+        if self.around_violation.is_none() && !batch.completed.is_empty() {
+            self.recent.push_back(batch.completed.clone());
+            self.recent_bytes += total_bytes(&batch.completed);
+            while self.recent_bytes > RECENT_BYTES && self.recent.len() > 1 {
+                self.recent_bytes -= total_bytes(&self.recent.pop_front().unwrap_or_default());
+            }
+        }
+    }
+
+    fn add_fault(&mut self, event: &NemesisEvent) {
+        match event.phase {
+            FaultPhase::Confirmed => self.confirmed_faults.insert(event.fault),
+            _ => self.confirmed_faults.remove(&event.fault),
+        };
+    }
+
+    /// Operations are of the same kind if no guard distinguishes them.
+    fn add_to_sample(&mut self, operation: &Operation) {
+        let (call, returned) = (&operation.call, operation.outcome.returned());
+        let is_empty = matches!(returned, Some(Returned::Value(Value::Nil)))
+            || matches!(returned, Some(Returned::Map(entries)) if entries.is_empty());
+        let outcome = (
+            returned.map(std::mem::discriminant),
+            is_empty,
+            operation.outcome.error_code() == Some(ErrorCode::InvalidResponse),
+        );
+        let call = (call.f(), call.is_write(), call.key().map_or_else(|| call.keys().len().min(2), |_| 1));
+        let kind = (call, outcome, &operation.node, operation.is_final, self.confirmed_faults.is_empty());
+        let count = self.kinds.entry(FxBuildHasher.hash_one(kind)).or_default();
+        *count += 1;
+        if *count <= SAMPLE_PER_KIND {
+            self.sample.push(operation.clone());
+        }
+    }
+
+    /// The operations of the violation and those around its last one, or else the last operations.
+    fn select(&mut self, violation: Option<&CheckResult>) -> Vec<Operation> {
+        let witness =
+            violation.and_then(|violation| violation.anomalies.first()).map_or(&[][..], |anomaly| &anomaly.operations);
+        let witness = FxHashSet::from_iter(witness.iter().map(|record| record.index));
+        let center = witness.iter().copied().max().unwrap_or(u64::MAX);
+        let recent = std::mem::take(&mut self.recent);
+        let mut operations = Vec::from_iter(recent.iter().flatten().chain(&self.open));
+        operations.sort_by_key(|operation| {
+            (!witness.contains(&operation.invoke_index), operation.invoke_index.abs_diff(center))
+        });
+        operations.into_iter().take(MAX_OPERATIONS).cloned().collect()
+    }
+
+    /// Adds the excerpt to a history without events.
+    #[must_use]
+    pub fn finish(mut self, history: History, checks: Vec<CheckResult>, leaders: &[Leadership]) -> (History, Streamed) {
+        let violation = checks.iter().find(|check| !check.anomalies.is_empty());
+        let operations = self.around_violation.take().unwrap_or_else(|| self.select(violation));
+        let history = history.with_excerpt(operations, self.nemesis);
+        let statistics = self.statistics.finish(&self.open, &history, leaders);
+        (history, Streamed { checks, statistics, sample: self.sample })
+    }
+}

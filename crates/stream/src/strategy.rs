@@ -1,0 +1,103 @@
+//! Chooses how a model is checked as a stream.
+
+use std::io;
+
+use rashomon_checker::transactions::Consistency;
+use rashomon_history::{Call, Operation};
+use rashomon_workloads::{Check, Checked, Model, ModelError, RequestedConsistency};
+
+use crate::Limits;
+use crate::deferred::Deferred;
+use crate::findings::Findings;
+use crate::keys::Keys;
+use crate::store::Store;
+use crate::window::{Bank, Leases, Lists, Logs, Window};
+
+/// Keeps the operations of one check, and passes them to its checker.
+pub(crate) trait Strategy {
+    /// Takes an operation that has completed.
+    fn push(&mut self, operation: Operation, context: &mut Context) -> Result<(), GiveUp>;
+
+    /// Checks, and forgets what it can. Returns whether nothing is left unchecked.
+    fn step(&mut self, step: Step<'_>, context: &mut Context) -> Result<bool, GiveUp>;
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Step<'a> {
+    pub(crate) reason: Reason,
+    pub(crate) open: &'a [Operation],
+    /// Operations that completed from this position on are in the window.
+    pub(crate) window_start: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reason {
+    /// Only what can be forgotten has to be checked.
+    Memory,
+    /// Someone wants to know whether the history is valid so far.
+    Request,
+    End,
+}
+
+/// Why a check ends as `unknown`.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum GiveUp {
+    #[error("can't keep the state of the check on disk: {0}")]
+    Store(#[from] io::Error),
+    #[error(transparent)]
+    Model(#[from] ModelError),
+    #[error("more than {} MiB of operations can't be forgotten; {CHECK_WHOLE}", .0 >> 20)]
+    Memory(usize),
+    #[error("{0}; {CHECK_WHOLE}")]
+    NeedsWholeHistory(String),
+}
+
+const CHECK_WHOLE: &str = "to decide, check the whole history with `rashomon check` and a larger --memory-budget";
+
+pub(crate) struct Context {
+    pub(crate) check: Check,
+    pub(crate) limits: Limits,
+    pub(crate) store: Store,
+    pub(crate) findings: Findings,
+}
+
+impl Context {
+    /// Sorts the operations and checks them; `None` if there is nothing to check.
+    pub(crate) fn run(&self, operations: &mut [Operation]) -> Result<Option<Checked>, ModelError> {
+        if !operations.is_sorted_by_key(|operation| operation.invoke_index) {
+            operations.sort_by_cached_key(|operation| operation.invoke_index);
+        }
+        self.check.run(operations, &self.limits.options).transpose()
+    }
+}
+
+/// Whether the check finds violations early and forgets operations, in a history that begins like this. Otherwise it keeps them on disk
+/// until the end.
+#[must_use]
+pub fn can_forget(check: &Check, first: &[Operation]) -> bool {
+    forgetting(check, first).is_some()
+}
+
+pub(crate) fn choose(check: &Check, first: &[Operation]) -> Box<dyn Strategy> {
+    forgetting(check, first).unwrap_or_else(|| Box::new(Deferred::new(check.model(), first)))
+}
+
+fn forgetting(check: &Check, first: &[Operation]) -> Option<Box<dyn Strategy>> {
+    use Model::*;
+    let has_transactions = first.iter().any(|operation| matches!(operation.call, Call::Txn { .. }));
+    Some(match (check.model(), check.parameters().consistency) {
+        (ListAppend, None) if has_transactions => Window::boxed(Lists(Consistency::default())),
+        (ListAppend, Some(RequestedConsistency::Transactions(level))) if level.implies(Consistency::ReadCommitted) => {
+            Window::boxed(Lists(level))
+        }
+        (Model::Bank, _) => Window::boxed(self::Bank),
+        (LeaseLock, _) => Window::boxed(Leases),
+        (Log, _) => Window::boxed(Logs::default()),
+        (
+            Register | KeyValue | Set | Counter | ListAppend | Queue | Bag | Stack | PriorityQueue | MaxPriorityQueue
+            | Mutex | OwnedMutex | ReentrantMutex | FencedMutex | ReentrantFencedMutex | Semaphore | Files | Fencing,
+            None | Some(RequestedConsistency::Linearizable),
+        ) => Box::new(Keys::default()),
+        _ => return None,
+    })
+}

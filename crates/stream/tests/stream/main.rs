@@ -1,0 +1,219 @@
+//! Streaming checks against checks of the whole history.
+
+mod system;
+
+use std::fs;
+use std::io::{self, Read};
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use rashomon_core::Rng;
+use rashomon_history::{Batch, Operation, Outcome, ReadOptions, Time, read_history};
+use rashomon_plan::CheckResult;
+use rashomon_report::Verdict;
+use rashomon_stream::{Limits, StreamCheck};
+use rashomon_workloads::{Check, Model, Parameters};
+
+/// The model, and for transactions the consistency level.
+const CASES: [(Model, &str); 20] = [
+    (Model::Register, ""),
+    (Model::Set, ""),
+    (Model::SetFull, ""),
+    (Model::Counter, ""),
+    (Model::Queue, ""),
+    (Model::TotalQueue, ""),
+    (Model::Log, ""),
+    (Model::Mutex, ""),
+    (Model::OwnedMutex, ""),
+    (Model::FencedMutex, ""),
+    (Model::ReentrantFencedMutex, ""),
+    (Model::Semaphore, ""),
+    (Model::LeaseLock, ""),
+    (Model::Fencing, ""),
+    (Model::Bank, ""),
+    (Model::ListAppend, ""),
+    (Model::ListAppend, "strict-serializable"),
+    (Model::ListAppend, "strong-snapshot-isolation"),
+    (Model::ListAppend, "strong-session-serializable"),
+    (Model::ListAppend, "snapshot-isolation"),
+];
+
+/// `STREAM_SEEDS` sets the number of histories for each case.
+fn seeds(default: u64) -> u64 {
+    std::env::var("STREAM_SEEDS").map_or(default, |count| count.parse().unwrap())
+}
+
+fn parameters(model: Model, level: &str) -> Parameters {
+    let permits = if model == Model::Semaphore { 2 } else { 1 };
+    Parameters {
+        consistency: level.parse().ok(),
+        permits,
+        ttl: Duration::from_nanos(system::TTL),
+        ..Parameters::default()
+    }
+}
+
+fn whole(model: Model, parameters: &Parameters, operations: &[Operation]) -> Option<CheckResult> {
+    let checked = Check::consistency(model, parameters).run(operations, &Limits::default().options)?;
+    Some(CheckResult::of(&checked.ok()?, operations))
+}
+
+/// Passes the history in batches of a few events.
+fn streamed(
+    model: Model,
+    parameters: &Parameters,
+    operations: &[Operation],
+    limits: Limits,
+    rng: &mut Rng,
+) -> CheckResult {
+    let mut stream = StreamCheck::new(vec![Check::consistency(model, parameters)], limits, &std::env::temp_dir());
+    let (mut rest, mut open, mut now) = (operations.iter().peekable(), Vec::<&Operation>::new(), 0);
+    while let Some(next) =
+        open.iter().filter_map(|open| open.complete_index).chain(rest.peek().map(|next| next.invoke_index)).min()
+    {
+        now = next.max(now) + rng.between(1, 4 + operations.len() as u64 / 50);
+        open.extend(std::iter::from_fn(|| {
+            rest.next_if(|next| next.invoke_index < now || next.log_details().continues_transaction)
+        }));
+        let mut is_complete = false;
+        let completed = open.extract_if(.., |open| {
+            if !open.log_details().continues_transaction {
+                is_complete = open.complete_index.is_some_and(|index| index < now);
+            }
+            is_complete
+        });
+        let unknown = |open: &&Operation| Operation {
+            outcome: Outcome::Info(String::new()),
+            completed: None,
+            complete_index: None,
+            ..(*open).clone()
+        };
+        let completed = completed.cloned().collect();
+        stream.push(Batch { completed, open: open.iter().map(unknown).collect(), time: Time(now), ..Batch::default() });
+        if rng.chance(10) {
+            stream.check();
+        }
+    }
+    stream.end();
+    stream.results().remove(0)
+}
+
+/// Returns for each case how many histories were valid, invalid, and invalid after a checkpoint.
+fn compare(count: u64, exact_bytes: usize, is_allowed: fn(Verdict) -> bool) -> Vec<[u64; 3]> {
+    let (mut all, mut differences) = (Vec::new(), Vec::new());
+    for (model, level) in CASES {
+        let (parameters, mut counts, mut wrong) = (parameters(model, level), [0; 3], Vec::new());
+        for seed in 0..count {
+            let (operations, mut rng) = (system::history(model, !level.is_empty(), seed), Rng::stream(seed, "batches"));
+            let limits = Limits { window_bytes: rng.pick(&[0, 0, 1000]), exact_bytes, ..Limits::default() };
+            let expected = whole(model, &parameters, &operations).unwrap().checker;
+            let found = streamed(model, &parameters, &operations, limits, &mut rng).checker;
+            counts[0] += u64::from(found.verdict == Verdict::Valid);
+            counts[1] += u64::from(found.verdict == Verdict::Invalid);
+            counts[2] += u64::from(found.verdict == Verdict::Invalid && found.reason.contains("checkpoint"));
+            if found.verdict != expected.verdict && !is_allowed(found.verdict) {
+                wrong.push((
+                    operations.len(),
+                    format!(
+                        "seed {seed}: {} {}\nstream: {} {}",
+                        expected.verdict, expected.reason, found.verdict, found.reason
+                    ),
+                ));
+            }
+        }
+        println!("{model} {level}: {counts:?}");
+        differences.extend(
+            wrong
+                .iter()
+                .min()
+                .map(|(_, smallest)| format!("{model} {level}: {} differ, such as {smallest}", wrong.len())),
+        );
+        all.push(counts);
+    }
+    assert!(differences.is_empty(), "{}", differences.join("\n\n"));
+    all
+}
+
+#[test]
+fn random_histories_keep_their_verdict_with_tiny_windows() {
+    for ((model, level), [valid, invalid, after_checkpoint]) in
+        CASES.into_iter().zip(compare(seeds(1000), usize::MAX, |_| false))
+    {
+        assert!(valid > 50 && invalid > 50, "{model} {level}");
+        assert!(after_checkpoint > 20 || matches!(model, Model::SetFull | Model::TotalQueue), "{model} {level}");
+    }
+}
+
+#[test]
+fn without_memory_a_verdict_is_right_or_unknown() {
+    assert!(
+        compare(seeds(300), 0, |verdict| verdict == Verdict::Unknown)
+            .iter()
+            .all(|[valid, invalid, _]| valid + invalid > 50)
+    );
+}
+
+fn files_below(folder: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    paths.flat_map(|path| if path.is_dir() { files_below(&path) } else { vec![path] }).collect()
+}
+
+#[test]
+fn the_histories_of_the_tests_keep_their_verdict() {
+    let (mut compared, mut differences) = (0, Vec::new());
+    for path in files_below(&rashomon_testing::histories("")) {
+        let Ok(history) = read_history(&path) else { continue };
+        let (operations, parameters) = (history.operations(), Parameters::default());
+        let Ok(model) = Model::infer(operations) else { continue };
+        let Some(expected) = whole(model, &parameters, operations) else { continue };
+        let found = streamed(
+            model,
+            &parameters,
+            operations,
+            Limits { window_bytes: 0, ..Limits::default() },
+            &mut Rng::from_seed(1),
+        );
+        if found.checker.verdict != expected.checker.verdict {
+            differences.push(format!("{}: {}, stream: {:?}", path.display(), expected.checker.verdict, found.checker));
+        }
+        compared += 1;
+    }
+    println!("{compared} histories");
+    assert!(differences.is_empty() && compared > 100, "{compared}: {differences:#?}");
+}
+
+/// Returns a few bytes at a time.
+struct Trickle<'a>(&'a [u8]);
+
+impl Read for Trickle<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.by_ref().take(50).read(buffer)
+    }
+}
+
+#[test]
+fn batches_have_the_operations_of_the_whole_file() {
+    let mut compared = 0;
+    for path in files_below(&rashomon_testing::histories("")) {
+        let (Ok(history), bytes) = (read_history(&path), fs::read(&path).unwrap()) else { continue };
+        let ((head, rest), mut operations, mut open) = (bytes.split_at(bytes.len() * 2 / 3), Vec::new(), Vec::new());
+        let read = ReadOptions::default().stream(&path, head, &mut Trickle(rest), &mut |batch| {
+            operations.extend(batch.completed);
+            open = batch.open;
+            ControlFlow::Continue(())
+        });
+        if read.is_ok() {
+            operations.extend(open);
+            operations.sort_by_key(|operation| operation.invoke_index);
+            // Processes without a number in the file get other ones.
+            let mut processes = std::collections::BTreeMap::new();
+            for (operation, expected) in operations.iter_mut().zip(history.operations()) {
+                operation.process = *processes.entry(operation.process).or_insert(expected.process);
+            }
+            assert_eq!(operations, history.operations(), "{}", path.display());
+            compared += 1;
+        }
+    }
+    assert!(compared > 100, "{compared}");
+}

@@ -1,0 +1,106 @@
+//! The bytes of a history that may still be written: a pipe, or a file with `--follow`.
+
+use std::fs::File;
+use std::io::{self, BufRead, Cursor, Read, Seek};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
+use std::time::Duration;
+
+use rashomon_history::segments::{self, SegmentReader};
+
+use crate::results::{FoundRun, RunState};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const BLOCK_BYTES: usize = 256 << 10;
+
+/// Opens a file, a folder of segments, or `-`.
+pub(super) fn open(path: &Path) -> io::Result<Box<dyn Read + Send>> {
+    Ok(match segments::run_of(path).or(running_run(path)) {
+        _ if path == Path::new("-") => {
+            // A larger buffer saves switches between the processes. The input may also be a file.
+            let _ = nix::fcntl::fcntl(io::stdin(), nix::fcntl::FcntlArg::F_SETPIPE_SZ(1 << 20));
+            Box::new(io::stdin())
+        }
+        Some(run) => Box::new(SegmentReader::new(run)),
+        None => Box::new(AppendedFile { file: File::open(path)?, path: path.into() }),
+    })
+}
+
+fn state_of_run(history: &Path) -> Option<RunState> {
+    let is_ours = ["history.jsonl", "history.jsonl.gz", segments::FOLDER].iter().any(|name| history.ends_with(name));
+    Some(FoundRun::read(&history.with_file_name(".").canonicalize().ok().filter(|_| is_ours)?)?.state)
+}
+
+fn running_run(history: &Path) -> Option<&Path> {
+    history.parent().filter(|_| matches!(state_of_run(history), Some(RunState::Running)))
+}
+
+/// A file that may only grow.
+struct AppendedFile {
+    file: File,
+    path: PathBuf,
+}
+
+impl Read for AppendedFile {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let bytes = self.file.read(buffer)?;
+        if bytes == 0
+            && let Some(now) = self.path.metadata().ok().filter(|now| now.is_file())
+            && (now.ino() != self.file.metadata()?.ino() || now.len() < self.file.stream_position()?)
+        {
+            return Err(io::Error::other(
+                "the file was truncated or replaced while it was read; start the check again",
+            ));
+        }
+        Ok(bytes)
+    }
+}
+
+/// Reads on a thread of its own, so that waiting can have a time limit.
+pub(super) struct Growing {
+    blocks: Receiver<io::Result<Vec<u8>>>,
+    block: Cursor<Vec<u8>>,
+}
+
+impl Growing {
+    /// With `interrupted`, a file only ends when this flag is set, or when the run that writes it has ended.
+    pub(super) fn open(path: &Path, interrupted: Option<Arc<AtomicBool>>) -> io::Result<Self> {
+        let (mut source, path, (sender, blocks)) = (open(path)?, path.to_owned(), sync_channel(4));
+        let mut is_over = false;
+        let mut next = move || loop {
+            let mut block = vec![0; BLOCK_BYTES];
+            let bytes = source.read(&mut block)?;
+            block.truncate(bytes);
+            let Some(interrupted) = interrupted.as_ref().filter(|_| bytes == 0 && !is_over) else { return Ok(block) };
+            std::thread::sleep(POLL_INTERVAL);
+            is_over = interrupted.load(Ordering::Relaxed)
+                || state_of_run(&path).is_some_and(|state| !matches!(state, RunState::Running));
+        };
+        std::thread::spawn(move || {
+            std::iter::repeat_with(&mut next)
+                .take_while(|block| !block.as_ref().is_ok_and(Vec::is_empty))
+                .all(|block| sender.send(block).is_ok())
+        });
+        Ok(Self { blocks, block: Cursor::default() })
+    }
+
+    /// The next bytes, or none after a short time; `None` at the end.
+    pub(super) fn poll(&mut self) -> io::Result<Option<Vec<u8>>> {
+        match self.blocks.recv_timeout(POLL_INTERVAL) {
+            Ok(block) => block.map(Some),
+            Err(error) => Ok((error == RecvTimeoutError::Timeout).then(Vec::new)),
+        }
+    }
+}
+
+impl Read for Growing {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.block.fill_buf()?.is_empty() {
+            self.block = Cursor::new(self.blocks.recv().unwrap_or(Ok(Vec::new()))?);
+        }
+        self.block.read(buffer)
+    }
+}

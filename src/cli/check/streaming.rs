@@ -1,0 +1,264 @@
+//! Checks a history as a stream if it is large or still grows. Any other one is checked as a whole, which explains more.
+
+use std::fs::File;
+use std::io::{self, Read, Seek, Write};
+use std::ops::ControlFlow;
+use std::os::fd::AsRawFd;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, anyhow, bail};
+use rashomon_history::{Batch, Call, History, HistoryError, Operation, segments};
+use rashomon_plan::{CheckResult, Plan};
+use rashomon_report::{FaultContext, Statistics, Verdict};
+use rashomon_stream::{Excerpt, Followed, Limits, Source, StreamCheck, can_forget, follow};
+use rashomon_workloads::{Check, Model};
+
+use super::CheckArgs;
+use super::growing::{self, Growing};
+use super::result::require_evidence;
+use crate::process::interrupt::on_interrupt;
+use crate::run::Progress;
+
+/// The format and the model are detected from this much of a history.
+const HEAD_BYTES: u64 = 4 << 20;
+const HEAD_OPERATIONS: usize = 20_000;
+/// A history is large from this part of the memory budget on.
+const BUDGET_PARTS: u64 = 8;
+const COMPRESSION_RATIO: u64 = 10;
+/// A pipe that ends within this time is checked like a file.
+const PIPE_TIMEOUT: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+pub(super) enum Input {
+    Whole(History),
+    Streamed(Box<Stream>),
+}
+
+/// A history that was checked as a stream.
+pub(super) struct Stream {
+    /// The faults, and for a report some operations.
+    pub(super) excerpt: History,
+    pub(super) statistics: Statistics,
+    pub(super) result: CheckResult,
+    pub(super) note: Option<String>,
+}
+
+/// What the beginning of a history shows.
+struct Head {
+    bytes: Vec<u8>,
+    operations: Vec<Operation>,
+    checks: Vec<Check>,
+    inferred: Option<Model>,
+}
+
+pub(super) struct Reader<'a> {
+    pub(super) args: &'a CheckArgs,
+    pub(super) path: &'a Path,
+    pub(super) plan: Option<&'a Plan>,
+}
+
+impl Reader<'_> {
+    pub(super) fn read(&self) -> Result<Input> {
+        let (args, path) = (self.args, self.path);
+        let is_pipe = path == Path::new("-") || path.exists() && !path.is_file() && !path.is_dir();
+        if is_pipe || args.follow {
+            let interrupted = (!is_pipe).then(on_interrupt).transpose()?;
+            return self.read_growing(Growing::open(path, interrupted).with_context(|| path.display().to_string())?);
+        }
+        let stream = || {
+            let mut source = growing::open(path)?;
+            self.stream(self.head(&mut source)?, source, true)
+        };
+        let streamed = match (self.estimated_bytes() > self.large_bytes()).then(stream) {
+            Some(Ok(stream)) if stream.result.checker.verdict != Verdict::Unknown => {
+                return Ok(Input::Streamed(stream));
+            }
+            streamed => streamed,
+        };
+        match args.reading().read(path) {
+            Err(error @ HistoryError::MemoryBudget { .. }) => streamed
+                .unwrap_or_else(stream)
+                .map(Input::Streamed)
+                .map_err(|reason| anyhow!("{error}. As a stream: {reason:#}")),
+            history => Ok(Input::Whole(history?)),
+        }
+    }
+
+    fn name(&self) -> PathBuf {
+        if self.path == Path::new("-") { "standard input".into() } else { self.path.into() }
+    }
+
+    fn large_bytes(&self) -> u64 {
+        self.args.memory_budget as u64 / BUDGET_PARTS
+    }
+
+    fn estimated_bytes(&self) -> u64 {
+        let size = |path: &Path| {
+            let is_compressed = path.extension().is_some_and(|extension| extension == "gz" || extension == "zst");
+            path.metadata().map_or(0, |file| file.len()) * if is_compressed { COMPRESSION_RATIO } else { 1 }
+        };
+        let segments = segments::run_of(self.path).and_then(|_| self.path.read_dir().ok());
+        segments
+            .map_or_else(|| size(self.path), |segments| segments.flatten().map(|segment| size(&segment.path())).sum())
+    }
+
+    /// Copies the input to a temporary file until it ends, has a violation, or is long enough to show its format and its model.
+    fn read_growing(&self, mut source: Growing) -> Result<Input> {
+        let mut copy =
+            tempfile::tempfile().context("creating a temporary file; set TMPDIR to a folder that can be written")?;
+        let copy_path = PathBuf::from(format!("/proc/self/fd/{}", copy.as_raw_fd()));
+        let (mut due, mut checked_bytes, mut suspect, mut obstacle) = (Instant::now() + PIPE_TIMEOUT, 0, None, None);
+        let progress = self.progress();
+        while let Some(block) = source.poll().with_context(|| self.name().display().to_string())? {
+            copy.write_all(&block).context("writing a temporary file; set TMPDIR to a folder with more space")?;
+            let bytes = copy.stream_position()?;
+            let is_large = bytes > self.large_bytes().max(HEAD_BYTES);
+            if let Some(reason) = obstacle.as_ref().filter(|_| checked_bytes > HEAD_BYTES) {
+                if bytes > self.args.memory_budget as u64 {
+                    bail!("the history is larger than --memory-budget. As a stream: {reason:#}");
+                }
+                continue;
+            } else if !is_large && Instant::now() < due || bytes == checked_bytes && suspect.is_none() {
+                continue;
+            }
+            let mut rest = File::open(&copy_path)?;
+            let so_far = match self.head(&mut rest) {
+                Ok(head) if bytes > HEAD_BYTES => {
+                    progress.finish();
+                    return self.stream(head, Box::new(rest.chain(source)), true).map(Input::Streamed);
+                }
+                head => head.and_then(|head| self.check_prefix(head)),
+            };
+            (due, checked_bytes) = (Instant::now() + CHECK_INTERVAL, bytes);
+            match so_far {
+                // A writer that is a little out of order has had time to show that.
+                Ok(check) if check.violation().is_some() && suspect.replace(bytes).is_some() => break,
+                Ok(check) => progress.valid_until(check.valid_until()),
+                Err(reason) => {
+                    if obstacle.is_none() && (self.args.follow || is_large) {
+                        progress
+                            .notice(&format!("{reason:#}; if that stays so, the history is only checked at its end"));
+                    }
+                    (obstacle, suspect) = (Some(reason), None);
+                }
+            }
+        }
+        progress.finish();
+        let stream = |is_complete| {
+            let mut rest = File::open(&copy_path)?;
+            self.stream(self.head(&mut rest)?, Box::new(rest), is_complete).map(Input::Streamed)
+        };
+        match self.args.reading().read_from(&self.name(), File::open(&copy_path)?) {
+            Err(error @ HistoryError::MemoryBudget { .. }) => {
+                stream(true).map_err(|reason| anyhow!("{error}. As a stream: {reason:#}"))
+            }
+            Err(error) if suspect.is_some() => stream(false).map_err(|_| error.into()),
+            history => Ok(Input::Whole(history?)),
+        }
+    }
+
+    fn progress(&self) -> Progress {
+        if self.args.json { Progress::quiet() } else { Progress::new() }
+    }
+
+    /// Passes the batches of a prefix to `take`. Its last line may be incomplete.
+    fn read_prefix(&self, bytes: &[u8], take: &mut dyn FnMut(Batch) -> ControlFlow<()>) -> Result<()> {
+        match self.args.reading().stream(&self.name(), bytes, &mut NotWrittenYet, take) {
+            Err(HistoryError::Io { cause, .. }) if cause.kind() == io::ErrorKind::WouldBlock => Ok(()),
+            read => Ok(read.map(drop)?),
+        }
+    }
+
+    fn check_prefix(&self, head: Head) -> Result<StreamCheck> {
+        let mut check = StreamCheck::new(head.checks, Limits::within(self.args.options()), &std::env::temp_dir());
+        self.read_prefix(&head.bytes, &mut |batch| {
+            check.push(batch);
+            ControlFlow::Continue(())
+        })?;
+        check.check();
+        Ok(check)
+    }
+
+    fn head(&self, source: &mut dyn Read) -> Result<Head> {
+        let (args, mut bytes, mut operations) = (self.args, Vec::new(), Vec::new());
+        if args.model_command.is_some() || self.plan.is_some_and(|plan| plan.workload.runs_programs()) {
+            bail!("a model of your own needs the whole history");
+        }
+        source.take(HEAD_BYTES).read_to_end(&mut bytes)?;
+        self.read_prefix(&bytes, &mut |batch| {
+            operations.extend(batch.completed);
+            if operations.len() < HEAD_OPERATIONS { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        })?;
+        let inferred = (args.model.is_none() && self.plan.is_none()).then(|| Model::infer(&operations)).transpose()?;
+        let checks = match self.plan {
+            Some(plan) => plan.workload.all_checks(&args.guarantees_of(plan)),
+            None => Vec::from_iter(args.model.or(inferred).map(|model| Check::consistency(model, &args.parameters()))),
+        };
+        // A drain or a final read would select a weaker model.
+        let adds = || operations.iter().any(|operation| matches!(operation.call, Call::Add { .. }));
+        if let Some(model) = inferred.filter(|model| *model == Model::Queue || *model == Model::Counter && adds()) {
+            bail!("only the end of the history shows whether {model} is its model: name one with --model");
+        } else if !checks.iter().any(|check| can_forget(check, &operations)) {
+            bail!("its model needs the whole history");
+        }
+        Ok(Head { bytes, operations, checks, inferred })
+    }
+
+    /// Stops at the first violation. Unless the history `is_complete`, its last line may be any part of one.
+    fn stream(&self, head: Head, rest: Box<dyn Read + Send>, is_complete: bool) -> Result<Box<Stream>> {
+        let rest = if is_complete { rest } else { Box::new(rest.chain(NotWrittenYet)) };
+        let source = Source { path: self.name(), options: self.args.reading(), head: head.bytes, rest };
+        let mut check = StreamCheck::new(head.checks, Limits::within(self.args.options()), &std::env::temp_dir());
+        let (mut excerpt, progress, mut other_model) = (Excerpt::default(), self.progress(), None);
+        let followed = follow(source, &mut check, &mut |check, batch| {
+            match batch {
+                _ if check.violation().is_some() => return ControlFlow::Break(()),
+                Some(batch) if self.args.report.is_some() => excerpt.add(batch, None),
+                Some(batch) => excerpt.add(&Batch { nemesis: batch.nemesis.clone(), ..Batch::default() }, None),
+                None => progress.valid_until(check.valid_until()),
+            }
+            if let Some((model, batch)) = head.inferred.zip(batch)
+                && !batch.completed.is_empty()
+                && Model::infer(&batch.completed) != Ok(model)
+                && Model::infer(&[&head.operations[..], &batch.completed].concat()) != Ok(model)
+            {
+                other_model = Some(anyhow!(
+                    "the first operations fit the model {model}, but later ones don't: name one with --model"
+                ));
+                return ControlFlow::Break(());
+            }
+            ControlFlow::Continue(())
+        });
+        progress.finish();
+        let is_early = !matches!(followed, Followed::End(_));
+        let history = match (followed, other_model) {
+            (_, Some(error)) => return Err(error),
+            (Followed::End(history), _) => history,
+            (Followed::Error(error), _) if is_complete || check.violation().is_none() => return Err(error.into()),
+            _ => History::default(),
+        };
+        let has_observations = check.has_observations();
+        let (excerpt, streamed) = excerpt.finish(history, check.results(), &[]);
+        let worst = streamed.checks.iter().fold(Verdict::Valid, |worst, check| worst.worse(check.checker.verdict));
+        let result = streamed
+            .checks
+            .into_iter()
+            .find(|check| check.checker.verdict == worst)
+            .context("the history has no operations")?;
+        let result =
+            require_evidence(result.with_faults(&FaultContext::new(&excerpt, &[])), &head.operations, has_observations);
+        let note = is_early
+            .then(|| "the check ended at the first violation: it assumes that later lines have later times".into());
+        Ok(Box::new(Stream { excerpt, statistics: streamed.statistics, result, note }))
+    }
+}
+
+/// What follows the bytes so far. An end of the file would make an incomplete line or list an error.
+struct NotWrittenYet;
+
+impl Read for NotWrittenYet {
+    fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+        Err(io::ErrorKind::WouldBlock.into())
+    }
+}
