@@ -31,6 +31,7 @@ mod known_servers;
 mod layers;
 mod leftovers;
 mod load_balancing;
+mod long_runs;
 mod maelstrom;
 mod models;
 mod own_locks;

@@ -1,7 +1,9 @@
 //! Chooses how a model is checked as a stream.
 
 use std::io;
+use std::time::Duration;
 
+use rashomon_checker::Options;
 use rashomon_checker::transactions::Consistency;
 use rashomon_history::{Call, Operation};
 use rashomon_workloads::{Check, Checked, Model, ModelError, RequestedConsistency};
@@ -64,10 +66,18 @@ pub(crate) struct Context {
 impl Context {
     /// Sorts the operations and checks them; `None` if there is nothing to check.
     pub(crate) fn run(&self, operations: &mut [Operation]) -> Result<Option<Checked>, ModelError> {
+        self.run_within(self.limits.options.time_budget, operations)
+    }
+
+    pub(crate) fn run_within(
+        &self,
+        time_budget: Option<Duration>,
+        operations: &mut [Operation],
+    ) -> Result<Option<Checked>, ModelError> {
         if !operations.is_sorted_by_key(|operation| operation.invoke_index) {
             operations.sort_by_cached_key(|operation| operation.invoke_index);
         }
-        self.check.run(operations, &self.limits.options).transpose()
+        self.check.run(operations, &Options { time_budget, ..self.limits.options }).transpose()
     }
 }
 

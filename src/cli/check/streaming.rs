@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
-use rashomon_history::{Batch, Call, History, HistoryError, Operation, segments};
+use rashomon_history::{Batch, Call, History, HistoryError, Operation, ReadBudget, ReadOptions, segments};
 use rashomon_plan::{CheckResult, Plan};
 use rashomon_report::{FaultContext, Statistics, Verdict};
 use rashomon_stream::{Excerpt, Followed, Limits, Source, StreamCheck, can_forget, follow};
@@ -23,6 +23,8 @@ use crate::run::Progress;
 /// The format and the model are detected from this much of a history.
 const HEAD_BYTES: u64 = 4 << 20;
 const HEAD_OPERATIONS: usize = 20_000;
+/// What a stream may need besides the memory budget: buffers, caches, and the operations for a report.
+const BUFFER_BYTES: usize = 128 << 20;
 /// A history is large from this part of the memory budget on.
 const BUDGET_PARTS: u64 = 8;
 const COMPRESSION_RATIO: u64 = 10;
@@ -158,13 +160,18 @@ impl Reader<'_> {
         }
     }
 
+    fn stream_options(&self) -> ReadOptions {
+        let budget = ReadBudget { time: None, memory_bytes: Some(self.args.memory_budget.saturating_add(BUFFER_BYTES)) };
+        ReadOptions { budget, ..self.args.reading() }
+    }
+
     fn progress(&self) -> Progress {
         if self.args.json { Progress::quiet() } else { Progress::new() }
     }
 
     /// Passes the batches of a prefix to `take`. Its last line may be incomplete.
     fn read_prefix(&self, bytes: &[u8], take: &mut dyn FnMut(Batch) -> ControlFlow<()>) -> Result<()> {
-        match self.args.reading().stream(&self.name(), bytes, &mut NotWrittenYet, take) {
+        match self.stream_options().stream(&self.name(), bytes, &mut NotWrittenYet, take) {
             Err(HistoryError::Io { cause, .. }) if cause.kind() == io::ErrorKind::WouldBlock => Ok(()),
             read => Ok(read.map(drop)?),
         }
@@ -208,7 +215,7 @@ impl Reader<'_> {
     /// Stops at the first violation. Unless the history `is_complete`, its last line may be any part of one.
     fn stream(&self, head: Head, rest: Box<dyn Read + Send>, is_complete: bool) -> Result<Box<Stream>> {
         let rest = if is_complete { rest } else { Box::new(rest.chain(NotWrittenYet)) };
-        let source = Source { path: self.name(), options: self.args.reading(), head: head.bytes, rest };
+        let source = Source { path: self.name(), options: self.stream_options(), head: head.bytes, rest };
         let mut check = StreamCheck::new(head.checks, Limits::within(self.args.options()), &std::env::temp_dir());
         let (mut excerpt, progress, mut other_model) = (Excerpt::default(), self.progress(), None);
         let followed = follow(source, &mut check, &mut |check, batch| {

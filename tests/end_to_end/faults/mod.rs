@@ -13,7 +13,7 @@ use crate::rashomon::{Run, run_rashomon, split};
 const SERVER: &str = "tests/end_to_end/faults/server.toml";
 
 /// A run with exactly these faults. Each is its start and its duration in seconds, its name, and further lines.
-fn scheduled(options: &str, faults: &[(f32, f32, &str, &str)]) -> Run {
+pub(crate) fn scheduled(options: &str, faults: &[(f32, f32, &str, &str)]) -> Run {
     let folder = tempfile::tempdir().unwrap();
     let fault = |(at, duration, name, more): &(f32, f32, &str, &str)| {
         format!("[[fault]]\nat = '{at}s'\nduration = '{duration}s'\nname = '{name}'\n{more}\n")

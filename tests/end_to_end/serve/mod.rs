@@ -240,6 +240,20 @@ fn a_running_test_can_be_watched() {
 }
 
 #[test]
+fn a_long_run_shows_how_far_it_is_valid() {
+    if !can_build_sandboxes() {
+        return;
+    }
+    let results = tempfile::tempdir().unwrap();
+    let _test = start(results.path(), "raft --nodes 1 --nemesis none --time-limit 1h --disk-budget 1MiB");
+    let run = results.path().join("latest");
+    assert!(eventually(Duration::from_secs(60), || run.join("history").exists()), "it has segments");
+    let server = Server::start(results.path(), "127.0.0.1:0");
+    let is_shown = |event: &Value| event["valid_until_s"].as_f64() > Some(1.0) && event["seconds"][0].is_array();
+    assert!(is_shown(&server.events(fs::read_link(run).unwrap().to_str().unwrap(), is_shown)));
+}
+
+#[test]
 fn a_violation_is_shown_while_the_test_still_runs() {
     let run = Run::by(rashomon(&["replay", "tests/seeds/bug-RR-01.json"]), &[]);
     run.expect_verdict("invalid", 1);

@@ -2,9 +2,10 @@
 
 use rashomon_history::{Call, Operation, Outcome, Returned, Value};
 use rashomon_workloads::Model;
+use rustc_hash::FxHashSet;
 
 use super::cut::{Cut, Order};
-use crate::checkpoint::{end, in_checkpoint, is_ok};
+use crate::checkpoint::{end, in_checkpoint, is_ok, is_unknown};
 
 fn token(operation: &Operation) -> Option<u64> {
     if let Some(Returned::Token(token)) = operation.outcome.returned() { Some(*token) } else { None }
@@ -43,11 +44,16 @@ pub(super) fn cut(order: &Order<'_>, model: Model) -> Option<Cut> {
         *held += change(step);
         Some(*held)
     }));
+    // With an unknown acquire of its owner, a hold and its token may outlast the release.
+    let unknown_acquires = order.operations.iter().filter(|operation| is_unknown(operation) && change(operation) > 0);
+    let may_reenter =
+        FxHashSet::from_iter(unknown_acquires.filter(|_| model == Model::ReentrantFencedMutex).map(owner));
     // An acquire that still waits can't have had its turn.
     let is_exact = |at: usize| {
-        order.all_after(at, order.last_end[at], |step| {
-            change(step) > 0 && (!is_ok(step) || end(step) > order.last_end[at])
-        })
+        !may_reenter.contains(&owner(steps[at]))
+            && order.all_after(at, order.last_end[at], |step| {
+                change(step) > 0 && (!is_ok(step) || end(step) > order.last_end[at])
+            })
     };
     let last = order.candidates(is_needed).find(|at| held[*at] == 0 && (order.is_forced || is_exact(*at)))?;
     let mut checkpoint = Vec::new();

@@ -5,8 +5,11 @@ mod locks;
 mod queues;
 mod states;
 
+use std::time::Duration;
+
 use borsh::{BorshDeserialize, BorshSerialize};
 use rashomon_checker::Report;
+use rashomon_checker::verify::Verification;
 use rashomon_history::{Call, Key, Operation, count};
 use rashomon_report::Verdict;
 use rashomon_workloads::{Checked, Model, ModelReport};
@@ -16,6 +19,8 @@ use crate::checkpoint::{end, is_recent, is_void};
 use crate::findings::{describe, verdict};
 use crate::limits::{bytes, total_bytes};
 use crate::strategy::{Context, GiveUp, Reason, Step, Strategy};
+
+const PRELIMINARY_TIME: Duration = Duration::from_millis(300);
 
 #[derive(Default)]
 pub(crate) struct Keys {
@@ -89,10 +94,9 @@ impl Strategy for Keys {
             let forgets = is_idle(&object) || is_large(&object, context);
             if !object.is_closed {
                 object.operations.extend(step.open.iter().filter(|open| open.call.key() == Some(&key)).cloned());
-                self.check(&key, &mut object, forgets, step, context)?;
-                is_complete &= object.is_checked;
+                is_complete &= self.check(&key, &mut object, forgets, step, context)?;
             }
-            if is_idle(&object) && (object.is_checked || object.is_closed) {
+            if is_idle(&object) {
                 context.store.put(key, object)?;
             } else {
                 self.active.insert(key, object);
@@ -104,7 +108,7 @@ impl Strategy for Keys {
 }
 
 impl Keys {
-    /// Checks an object together with its open operations, and removes these again.
+    /// Checks an object together with its open operations, and removes these again. Returns whether it is valid.
     fn check(
         &mut self,
         key: &Key,
@@ -112,10 +116,18 @@ impl Keys {
         forgets: bool,
         step: Step<'_>,
         context: &mut Context,
-    ) -> Result<(), GiveUp> {
-        let Some(checked) = context.run(&mut object.operations)? else { return Ok(()) };
+    ) -> Result<bool, GiveUp> {
+        // Open operations can make a search much harder, and the key is checked again when they complete.
+        let is_preliminary = step.reason == Reason::Request
+            && !forgets
+            && object.operations.last().is_some_and(|last| last.complete_index.is_none());
+        let time_budget = if is_preliminary { Some(PRELIMINARY_TIME) } else { context.limits.options.time_budget };
+        let Some(checked) = context.run_within(time_budget, &mut object.operations)? else { return Ok(true) };
         let verdict = verdict(&checked);
-        if verdict == Verdict::Invalid && object.is_assumed {
+        if is_preliminary && (verdict != Verdict::Invalid || checked.verification != Some(Verification::Verified)) {
+            object.operations.retain(|operation| operation.complete_index.is_some());
+            return Ok(verdict == Verdict::Valid);
+        } else if verdict == Verdict::Invalid && object.is_assumed {
             let result = describe(checked, &object.operations, true);
             let time = result.violated_by().unwrap_or_default();
             context.findings.add_doubt(GiveUp::NeedsWholeHistory(format!(
@@ -138,7 +150,7 @@ impl Keys {
                 self.violated.add(key, object);
             }
         }
-        Ok(())
+        Ok(verdict == Verdict::Valid)
     }
 }
 

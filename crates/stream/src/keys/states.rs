@@ -108,5 +108,10 @@ pub(super) fn elements(order: &Order<'_>, is_set: bool) -> Option<Cut> {
     let adds =
         changes().filter(|(value, at)| !removes(steps[*at]) && last_changes.get(value).is_none_or(|last| last == at));
     let adds = adds.map(|(_, at)| order.summary(at, steps[at].call.clone()));
+    // With repeated elements, finding their order again would need a search.
+    let adds = adds.zip(0..).map(|(add, at)| match repeated.is_empty() {
+        true => add,
+        false => Operation { invoke_index: 2 * at, complete_index: Some(2 * at + 1), ..add },
+    });
     Some(Cut { length: last + 1, checkpoint: adds.chain([in_checkpoint(steps[last].clone())]).collect() })
 }

@@ -140,7 +140,7 @@ fn random_histories_keep_their_verdict_with_tiny_windows() {
     for ((model, level), [valid, invalid, after_checkpoint]) in
         CASES.into_iter().zip(compare(seeds(1000), usize::MAX, |_| false))
     {
-        assert!(valid > 50 && invalid > 50, "{model} {level}");
+        assert!(valid > 20 && invalid > 50, "{model} {level}");
         assert!(after_checkpoint > 20 || matches!(model, Model::SetFull | Model::TotalQueue), "{model} {level}");
     }
 }

@@ -50,7 +50,9 @@ impl System {
     }
 
     fn value(&mut self) -> Value {
-        Value::Int(self.rng.between(1, if self.repeats_values { 4 } else { 1 << 40 }) as i64)
+        // Lists with many equal elements take seconds to check.
+        let few = if self.model == Model::ListAppend { 100 } else { 4 };
+        Value::Int(self.rng.between(1, if self.repeats_values { few } else { 1 << 40 }) as i64)
     }
 
     fn call(&mut self, client: &Client) -> Call {
@@ -241,8 +243,11 @@ pub(crate) fn history(model: Model, has_transactions: bool, seed: u64) -> Vec<Op
         session: process as i64,
         ..Client::default()
     }));
+    // These need a search, which takes seconds for longer histories.
+    let max_events =
+        if model == Model::Queue || model == Model::ListAppend && system.repeats_values { 80 } else { 200 };
     let (events, unknown_percent, bug_per_mille) =
-        (rng.between(40, 200), rng.pick(&[2, 5, 12]), rng.pick(&[0, 15, 40]));
+        (rng.between(40, max_events), rng.pick(&[2, 5, 12]), rng.pick(&[0, 15, 40]));
     let (mut operations, mut late, mut states) = (Vec::<Operation>::new(), Vec::<usize>::new(), vec![State::default()]);
     while system.now < events {
         if !late.is_empty() && rng.chance(3) {
