@@ -91,7 +91,12 @@ pub(crate) fn read_run_plan(folder: &Path) -> Result<Plan> {
 /// Reads the history of a run without following links.
 pub(crate) fn read_run_history(folder: &Path, options: &ReadOptions) -> Result<History> {
     let reading = || format!("reading the history of {}", folder.display());
-    if segments::numbers(folder).next().is_some() {
+    if let Some(first) = segments::numbers(folder).min() {
+        anyhow::ensure!(
+            first == 1,
+            "{}: --disk-budget has removed its beginning; report.html has the charts of the run",
+            reading()
+        );
         return options
             .read_from(folder, SegmentReader::opening_with(folder, no_links::open_file))
             .with_context(reading);

@@ -16,6 +16,9 @@ use crate::results::{RunFolder, write_bytes, write_file, write_json};
 /// How long to retry if the disk is full at the end of a run.
 const FULL_DISK_DEADLINE: Duration = Duration::from_secs(10);
 
+/// How much longer a repetition runs than a run that a violation has ended.
+const AFTER_VIOLATION_MS: u64 = 3000;
+
 /// Writes the plan, the verdict and the report of a real run, and frees disk space.
 pub(super) fn save_real(
     run: &FinishedRun,
@@ -25,7 +28,7 @@ pub(super) fn save_real(
 ) -> Result<()> {
     folder.compress_large_files();
     let saved = retry_write(|| {
-        write_json(&folder.plan(), &run.plan)?;
+        write_json(&folder.plan(), &plan_to_repeat(run))?;
         write_verdict_and_report(run, verdict, environment_rows, folder)?;
         // The data is only useful if something went wrong.
         let is_data_useless = run.plan.environment.starts_processes() && verdict.verdict == Verdict::Valid;
@@ -33,6 +36,20 @@ pub(super) fn save_real(
     });
     folder.free_zeros();
     saved
+}
+
+/// The plan without the hours that a violation has saved: `replay` and `shrink` would spend them whenever it does not come back.
+fn plan_to_repeat(run: &FinishedRun) -> Plan {
+    let mut plan = run.plan.clone();
+    if let Some(stopped_at) = run.stopped_at {
+        let ran_ms = stopped_at.0.saturating_sub(run.clients_started_at.0) / 1_000_000;
+        plan.schedule.entries.retain(|entry| entry.at_ms <= ran_ms);
+        plan.nemesis.retain(|kind| plan.schedule.entries.iter().any(|entry| entry.fault.kind() == *kind));
+        let end_ms = plan.schedule.entries.iter().map(|entry| entry.at_ms + entry.duration_ms).fold(ran_ms, u64::max);
+        (plan.time_limit_ms, plan.command) =
+            (plan.time_limit_ms.min(end_ms + AFTER_VIOLATION_MS), Some(run.plan.command()));
+    }
+    plan
 }
 
 /// Checks a simulated run, and writes all its files to the folder that `create_folder` returns. The verdict is known even if they can't

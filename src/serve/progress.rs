@@ -25,6 +25,8 @@ const MAX_ERRORS: usize = 1000;
 const CHECK_TIME: Duration = Duration::from_secs(5);
 /// The clients may write faster than this reads.
 const READ_TIME: Duration = Duration::from_secs(1);
+/// The full segments that are read, by their size on disk.
+const MAX_BACKLOG_BYTES: u64 = 4 << 20;
 const CHECK_MEMORY_BYTES: usize = 1 << 30;
 
 /// Reads the history of one run as it grows.
@@ -137,10 +139,18 @@ impl Follower {
     fn read_lines(&mut self) {
         // Of a long run, only the newest lines are read.
         let newest = segments::numbers(&self.folder).max();
-        let is_behind = newest.is_some_and(|newest| newest > self.segment + 1);
+        let mut bytes = 0;
+        let fits = |number: &u64| {
+            let plain = segments::path(&self.folder, *number);
+            let file = plain.metadata().or_else(|_| plain.with_extension("jsonl.gz").metadata());
+            bytes += file.map_or(MAX_BACKLOG_BYTES, |file| file.len());
+            bytes < MAX_BACKLOG_BYTES
+        };
+        let first = newest.map_or(1, |newest| (1..newest).rev().take_while(fits).last().unwrap_or(newest));
+        let is_behind = first > self.segment + 1;
         if is_behind || self.history.is_none() && (newest.is_some() || self.folder.join("history.jsonl").exists()) {
             let mut history = SegmentReader::opening_with(&self.folder, no_links::open_file);
-            self.segment = newest.unwrap_or(1);
+            self.segment = first;
             history.start_at(self.segment);
             (self.history, self.line) = (Some(BufReader::new(history)), Vec::new());
         }

@@ -37,10 +37,12 @@ fn the_first_violation_ends_a_long_run_unless_it_keeps_going() {
     if !can_install("redis") {
         return;
     }
-    let (forgetful, kill) = ("redis --set appendonly=no --workload set --disk-budget 2MiB", [(2.0, 0.2, "kill", "")]);
+    // The clients move on to new keys while the server is down.
+    let (forgetful, kill) = ("redis --set appendonly=no --workload set --disk-budget 2MiB", [(2.0, 3.0, "kill", "")]);
     let run = scheduled(&format!("{forgetful} --time-limit 10m"), &kill);
     run.output.expect_printed(1, &["lost", "ended early", "streaming"]);
     assert!(run.verdict()["statistics"]["final_reads"].as_u64() > Some(0));
+    assert!(run.plan()["time_limit_ms"].as_u64() < Some(300_000), "a replay ends soon after the violation");
     assert!(run.folder().join("nodes/n1/data").is_dir());
     assert!(["Whole run", "Memory of n1", "Disk use of n1"].iter().all(|text| run.read("report.html").contains(text)));
     let history = read_history(&run.folder()).unwrap();
@@ -54,7 +56,7 @@ fn the_first_violation_ends_a_long_run_unless_it_keeps_going() {
         );
     }
 
-    let run = scheduled(&format!("{forgetful} --time-limit 6s --keep-going"), &kill);
+    let run = scheduled(&format!("{forgetful} --time-limit 7s --keep-going"), &kill);
     run.expect_verdict("invalid", 1);
     assert!(!run.output.stdout.contains("ended early"), "{}", run.output);
     let streamed: Statistics = serde_json::from_value(run.verdict()["statistics"].clone()).unwrap();
@@ -64,6 +66,13 @@ fn the_first_violation_ends_a_long_run_unless_it_keeps_going() {
         (whole.operations, whole.duration_ns, &whole.errors)
     );
     assert_eq!(streamed.availability[0].ok_after_ns, whole.availability[0].ok_after_ns);
+    let history = read_history(&run.folder()).unwrap();
+    let kill = &rashomon_report::statistics::fault_intervals(&history)[0];
+    let during = history
+        .operations()
+        .iter()
+        .filter(|one| one.completed >= Some(kill.started_at) && Some(one.invoked) <= kill.ended);
+    assert!(run.read("verdict.json").contains(&format!("\"{} operations were in progress", during.count())));
     let [rounded, exact] = [streamed, whole].map(|statistics| statistics.latency.ok.unwrap().p99_ns);
     assert!(exact - rounded <= exact / 100, "{rounded} {exact}");
 }
@@ -216,4 +225,27 @@ fn a_check_exits_at_the_first_violation_while_the_writer_goes_on() {
     write!(file, "[{}{}{{:process", valid_operations(3), operation("read", 0, 1)).unwrap();
     wait_until("the check of the file exits", || check.0.try_wait().unwrap().is_some());
     assert_eq!(check.0.wait().unwrap().code(), Some(1));
+}
+
+#[test]
+fn what_later_lines_explain_is_not_a_violation() {
+    let event = |time: u64, kind: &str, f: &str, key: u64, value: &str| {
+        format!("{{:time {time}, :process {key}, :type :{kind}, :f :{f}, :value [{} {value}]}}\n", key / 2)
+    };
+    let write = |time, key| event(time, "invoke", "write", key, "1") + &event(time + 1, "ok", "write", key, "1");
+    let read = |time| event(time, "invoke", "read", 0, "nil") + &event(time + 1, "ok", "read", 0, "1");
+    // Blank lines make it large without operations.
+    let others: String = (10..3000).map(|time| write(2 * time, 2) + &" ".repeat(4000) + "\n").collect();
+    let mut file = tempfile::NamedTempFile::new().unwrap();
+    write!(file, "{}{others}{}", read(5), write(1, 1)).unwrap();
+    rashomon(&split("check --memory-budget 8MiB")).arg(file.path()).finish().expect_code(0);
+
+    // The pause makes the pipe a stream.
+    let counter = event(1, "invoke", "read", 0, "nil") + &event(2, "ok", "read", 0, "0");
+    let increment = event(3, "invoke", "add", 0, "1") + &event(4, "ok", "add", 0, "1");
+    for (first, rest) in [(others, write(1, 1) + &read(5)), (counter, increment)] {
+        fs::write(&file, first).unwrap();
+        let script = r#"(cat "$1"; sleep 3; echo "$2") | "$3" check -"#;
+        Command::new("sh").args(["-c", script, "sh"]).arg(file.path()).args([&rest, BINARY]).finish().expect_code(0);
+    }
 }

@@ -14,6 +14,7 @@
 
 mod acknowledged;
 mod client;
+mod old_reads;
 mod renamed_keys;
 mod stop;
 mod traffic;

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
+use crate::old_reads::OldReads;
 use crate::{Acknowledged, RunClient, Stop, Traffic, is_invalid};
 
 /// How long a client without a rate waits after a failed request. Otherwise it would waste CPU time on failures.
@@ -113,7 +114,10 @@ impl WorkloadRun {
                     (Calls::Generated { role, pace, due }, plan.timeout(role))
                 }
             };
-            let client_loop = ClientLoop { process, client, number, calls, timeout, ended: ended.clone() };
+            // The reads of a client of locks depend on what it holds.
+            let old_reads =
+                (plan.is_long() && plan.script.is_none() && !plan.workload.has_leases()).then(OldReads::new);
+            let client_loop = ClientLoop { old_reads, process, client, number, calls, timeout, ended: ended.clone() };
             tasks.spawn(client_loop.run(Arc::clone(self), stop.clone()));
         }
         join_all(tasks).await
@@ -302,6 +306,7 @@ struct ClientLoop {
     client: RunClient,
     number: usize,
     calls: Calls,
+    old_reads: Option<OldReads>,
     timeout: Duration,
     ended: watch::Receiver<bool>,
 }
@@ -349,6 +354,9 @@ impl ClientLoop {
                     gap = RETRY_PAUSE;
                 }
                 *due = Instant::now().max(*due + gap);
+            }
+            if let Some(read) = self.old_reads.as_mut().and_then(|reads| reads.after(call, &outcome)) {
+                workload.operation(&mut self.process, &mut self.client, &read, self.timeout, false).await?;
             }
         }
     }

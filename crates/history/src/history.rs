@@ -115,12 +115,11 @@ impl EventRef<'_> {
 }
 
 impl History {
-    /// This history with other contents: a selection from one that was read as a stream. An operation may be given twice.
+    /// This history with other contents: a selection from one that was read as a stream.
     #[must_use]
-    pub fn with_excerpt(self, mut operations: Vec<Operation>, nemesis: Vec<NemesisEvent>) -> Self {
+    pub fn with_excerpt(self, mut operations: Vec<Operation>, nemesis: Vec<NemesisEvent>, has_times: bool) -> Self {
         operations.sort_by_key(|operation| operation.invoke_index);
-        operations.dedup_by_key(|operation| operation.invoke_index);
-        Self { operations, nemesis, ..self }
+        Self { operations, nemesis, lacks_times: !has_times, ..self }
     }
 
     /// The operations, ordered by invocation.

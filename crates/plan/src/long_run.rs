@@ -42,8 +42,10 @@ pub struct Streamed {
     pub checks: Vec<CheckResult>,
     /// The statistics of the whole history.
     pub statistics: Statistics,
-    /// The first operations of each type, node and outcome, during faults and between them.
+    /// The first operations of each type, node and outcome.
     pub sample: Vec<Operation>,
+    /// The number of successful operations during faults that took effect, and of all operations during them.
+    pub during_faults: (usize, usize),
 }
 
 impl Plan {

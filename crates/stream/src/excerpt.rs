@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::hash::BuildHasher;
+use std::ops::Range;
 
 use rashomon_history::{Batch, ErrorCode, FaultPhase, History, NemesisEvent, Operation, Returned, Value};
 use rashomon_plan::{CheckResult, Streamed};
@@ -9,6 +10,7 @@ use rashomon_report::Leadership;
 use rashomon_report::statistics::RunningStatistics;
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 
+use crate::checkpoint::{end, is_ok};
 use crate::limits::total_bytes;
 
 /// The operations in the timeline.
@@ -22,14 +24,26 @@ const SAMPLE_PER_KIND: usize = 50;
 pub struct Excerpt {
     statistics: RunningStatistics,
     nemesis: Vec<NemesisEvent>,
-    confirmed_faults: FxHashSet<u64>,
+    /// The faults that an open or future operation may overlap.
+    faults: Vec<Fault>,
+    during_faults: (usize, usize),
     sample: Vec<Operation>,
     /// By the hash of a kind of operations: how many there were.
     kinds: FxHashMap<u64, usize>,
     recent: VecDeque<Vec<Operation>>,
     recent_bytes: usize,
     open: Vec<Operation>,
+    has_times: bool,
     around_violation: Option<Vec<Operation>>,
+}
+
+struct Fault {
+    number: u64,
+    /// The positions of its begin and its end.
+    period: Range<u64>,
+    took_effect: bool,
+    /// The successful operations that overlap it, and all.
+    operations: (usize, usize),
 }
 
 impl Excerpt {
@@ -40,14 +54,18 @@ impl Excerpt {
         }
         self.statistics.add(batch);
         self.nemesis.extend_from_slice(&batch.nemesis);
-        let mut events = batch.nemesis.iter().peekable();
+        batch.nemesis.iter().for_each(|event| self.add_fault(event));
         for operation in &batch.completed {
-            while let Some(event) = events.next_if(|event| event.index < operation.invoke_index) {
-                self.add_fault(event);
-            }
             self.add_to_sample(operation);
+            let overlaps =
+                |fault: &&mut Fault| fault.period.start < end(operation) && operation.invoke_index < fault.period.end;
+            if let Some(fault) = self.faults.iter_mut().filter(overlaps).max_by_key(|fault| fault.took_effect) {
+                fault.operations.1 += 1;
+                fault.operations.0 += usize::from(is_ok(operation));
+            }
         }
-        events.for_each(|event| self.add_fault(event));
+        self.end_faults(batch.open.iter().map(|open| open.invoke_index).fold(u64::MAX - 1, u64::min));
+        self.has_times = batch.has_times;
         self.open.clone_from(&batch.open);
         if self.around_violation.is_none() && !batch.completed.is_empty() {
             self.recent.push_back(batch.completed.clone());
@@ -59,10 +77,25 @@ impl Excerpt {
     }
 
     fn add_fault(&mut self, event: &NemesisEvent) {
-        match event.phase {
-            FaultPhase::Confirmed => self.confirmed_faults.insert(event.fault),
-            _ => self.confirmed_faults.remove(&event.fault),
-        };
+        match (event.phase, self.faults.iter_mut().rfind(|fault| fault.number == event.fault)) {
+            (FaultPhase::Begin, _) => {
+                let (period, operations) = (event.index..u64::MAX, (0, 0));
+                self.faults.push(Fault { number: event.fault, period, took_effect: false, operations });
+            }
+            (FaultPhase::Confirmed, Some(fault)) => fault.took_effect = true,
+            (FaultPhase::End, Some(fault)) => fault.period.end = event.index,
+            (FaultPhase::Failed, Some(fault)) => (fault.period.end, fault.took_effect) = (event.index, false),
+            (_, None) => {}
+        }
+    }
+
+    /// Adds up the operations during the faults that ended by this position.
+    fn end_faults(&mut self, position: u64) {
+        for fault in self.faults.extract_if(.., |fault| fault.period.end <= position).filter(|fault| fault.took_effect)
+        {
+            self.during_faults.1 += fault.operations.1;
+            self.during_faults.0 += fault.operations.0;
+        }
     }
 
     /// Operations are of the same kind if no guard distinguishes them.
@@ -76,7 +109,7 @@ impl Excerpt {
             operation.outcome.error_code() == Some(ErrorCode::InvalidResponse),
         );
         let call = (call.f(), call.is_write(), call.key().map_or_else(|| call.keys().len().min(2), |_| 1));
-        let kind = (call, outcome, &operation.node, operation.is_final, self.confirmed_faults.is_empty());
+        let kind = (call, outcome, &operation.node, operation.is_final);
         let count = self.kinds.entry(FxBuildHasher.hash_one(kind)).or_default();
         *count += 1;
         if *count <= SAMPLE_PER_KIND {
@@ -101,10 +134,11 @@ impl Excerpt {
     /// Adds the excerpt to a history without events.
     #[must_use]
     pub fn finish(mut self, history: History, checks: Vec<CheckResult>, leaders: &[Leadership]) -> (History, Streamed) {
+        self.end_faults(u64::MAX);
         let violation = checks.iter().find(|check| !check.anomalies.is_empty());
         let operations = self.around_violation.take().unwrap_or_else(|| self.select(violation));
-        let history = history.with_excerpt(operations, self.nemesis);
+        let history = history.with_excerpt(operations, self.nemesis, self.has_times);
         let statistics = self.statistics.finish(&self.open, &history, leaders);
-        (history, Streamed { checks, statistics, sample: self.sample })
+        (history, Streamed { checks, statistics, sample: self.sample, during_faults: self.during_faults })
     }
 }

@@ -9,7 +9,7 @@ use rashomon_workloads::{Checked, Model, ModelReport};
 
 use crate::checkpoint::{RANGE, is_recent};
 
-const CHECKPOINT_NOTE: &str = " Older operations were valid and have been replaced by a checkpoint: words such as \"never\" and \
+const CHECKPOINT_NOTE: &str = " Older operations were valid and have been replaced by a checkpoint: words such as \"never\", \"no client\" and \
                                \"only\" refer to the operations since then.";
 
 #[derive(Default)]

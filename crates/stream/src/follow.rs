@@ -14,6 +14,8 @@ const WAITING_BATCHES: usize = 16;
 /// The pause between two checks of the newest operations. It grows to this multiple of the time that a check takes.
 const MIN_PAUSE: Duration = Duration::from_millis(500);
 const PAUSE_FACTOR: u32 = 10;
+/// Longer only if checks would leave too little time to read.
+const MAX_PAUSE: Duration = Duration::from_secs(3);
 
 /// The bytes of a history; see [`ReadOptions::stream`].
 pub struct Source {
@@ -60,7 +62,7 @@ pub fn follow(
         let now = Instant::now();
         if now >= due {
             check.check();
-            due = Instant::now() + MIN_PAUSE.max(now.elapsed() * PAUSE_FACTOR);
+            due = Instant::now() + (now.elapsed() * PAUSE_FACTOR).clamp(MIN_PAUSE, MAX_PAUSE).max(2 * now.elapsed());
             if observe(check, None).is_break() {
                 return Followed::Stopped;
             }

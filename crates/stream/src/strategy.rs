@@ -48,7 +48,7 @@ pub(crate) enum GiveUp {
     Store(#[from] io::Error),
     #[error(transparent)]
     Model(#[from] ModelError),
-    #[error("more than {} MiB of operations can't be forgotten; {CHECK_WHOLE}", .0 >> 20)]
+    #[error("more than {} MiB of operations can't be forgotten, for example because one never completed; {CHECK_WHOLE}", .0 >> 20)]
     Memory(usize),
     #[error("{0}; {CHECK_WHOLE}")]
     NeedsWholeHistory(String),

@@ -1,12 +1,13 @@
 //! The bytes of a history that may still be written: a pipe, or a file with `--follow`.
 
 use std::fs::File;
-use std::io::{self, BufRead, Cursor, Read, Seek};
+use std::io::{self, BufRead, Cursor, Read, Seek, Take, Write};
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use rashomon_history::segments::{self, SegmentReader};
@@ -59,15 +60,42 @@ impl Read for AppendedFile {
     }
 }
 
-/// Reads on a thread of its own, so that waiting can have a time limit.
+/// Reads on a thread of its own, so that waiting can have a time limit. Clones continue at the same position.
+#[derive(Clone)]
 pub(super) struct Growing {
-    blocks: Receiver<io::Result<Vec<u8>>>,
+    shared: Arc<Mutex<Received>>,
     block: Cursor<Vec<u8>>,
+}
+
+struct Received {
+    blocks: Receiver<io::Result<Vec<u8>>>,
+    bytes: u64,
+    /// A temporary file with all bytes, as long as there are few enough for a check of the whole history.
+    copy: Option<File>,
+    max_copy_bytes: u64,
+}
+
+impl Received {
+    /// The next bytes, or none after a short time; `None` at the end.
+    fn next(&mut self) -> io::Result<Option<Vec<u8>>> {
+        let block = match self.blocks.recv_timeout(POLL_INTERVAL) {
+            Ok(block) => block?,
+            Err(error) => return Ok((error == RecvTimeoutError::Timeout).then(Vec::new)),
+        };
+        self.bytes += block.len() as u64;
+        self.copy.take_if(|copy| self.bytes > self.max_copy_bytes || copy.write_all(&block).is_err());
+        Ok(Some(block))
+    }
+
+    fn copy(&self) -> io::Result<&File> {
+        let reason = "it is too large to be checked as a whole: raise --memory-budget, or set TMPDIR to a folder with more space";
+        self.copy.as_ref().ok_or_else(|| io::Error::other(reason))
+    }
 }
 
 impl Growing {
     /// With `interrupted`, a file only ends when this flag is set, or when the run that writes it has ended.
-    pub(super) fn open(path: &Path, interrupted: Option<Arc<AtomicBool>>) -> io::Result<Self> {
+    pub(super) fn open(path: &Path, interrupted: Option<Arc<AtomicBool>>, max_copy_bytes: u64) -> io::Result<Self> {
         let (mut source, path, (sender, blocks)) = (open(path)?, path.to_owned(), sync_channel(4));
         let mut is_over = false;
         let mut next = move || loop {
@@ -84,22 +112,35 @@ impl Growing {
                 .take_while(|block| !block.as_ref().is_ok_and(Vec::is_empty))
                 .all(|block| sender.send(block).is_ok())
         });
-        Ok(Self { blocks, block: Cursor::default() })
+        let copy = tempfile::tempfile()
+            .map_err(|error| io::Error::other(format!("can't create a file in TMPDIR: {error}")))?;
+        let received = Received { blocks, bytes: 0, copy: Some(copy), max_copy_bytes };
+        Ok(Self { shared: Arc::new(Mutex::new(received)), block: Cursor::default() })
     }
 
-    /// The next bytes, or none after a short time; `None` at the end.
-    pub(super) fn poll(&mut self) -> io::Result<Option<Vec<u8>>> {
-        match self.blocks.recv_timeout(POLL_INTERVAL) {
-            Ok(block) => block.map(Some),
-            Err(error) => Ok((error == RecvTimeoutError::Timeout).then(Vec::new)),
-        }
+    fn received(&self) -> MutexGuard<'_, Received> {
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits a short time for more bytes, and only copies them. Returns the size of the copy; `None` at the end.
+    pub(super) fn poll(&mut self) -> io::Result<Option<u64>> {
+        let mut received = self.received();
+        let block = received.next()?;
+        received.copy().map(|_| block.map(|_| received.bytes))
+    }
+
+    /// The bytes up to now.
+    pub(super) fn copy(&self) -> io::Result<Take<File>> {
+        let received = self.received();
+        Ok(File::open(format!("/proc/self/fd/{}", received.copy()?.as_raw_fd()))?.take(received.bytes))
     }
 }
 
 impl Read for Growing {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.block.fill_buf()?.is_empty() {
-            self.block = Cursor::new(self.blocks.recv().unwrap_or(Ok(Vec::new()))?);
+        while self.block.fill_buf()?.is_empty() {
+            let Some(block) = self.received().next()? else { return Ok(0) };
+            self.block = Cursor::new(block);
         }
         self.block.read(buffer)
     }

@@ -77,6 +77,12 @@ fn print(result: &FileResult, as_json: bool) -> anyhow::Result<bool> {
 
 impl CheckArgs {
     fn check(&self, path: &Path) -> Result<FileResult, Failure> {
+        if self.follow && path != Path::new("-") && history::history_file(path).is_ok_and(|file| !file.exists()) {
+            errln!("waiting for {}", path.display());
+            while !path.exists() {
+                std::thread::sleep(std::time::Duration::from_millis(100));
+            }
+        }
         let file = history::history_file(path).map_err(|error| Failure::Input(error.into()))?;
         let name = file.display().to_string();
         let plan = if self.model.is_none() && self.model_command.is_none() { plan_next_to(&file) } else { None };

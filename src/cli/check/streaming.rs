@@ -1,9 +1,7 @@
 //! Checks a history as a stream if it is large or still grows. Any other one is checked as a whole, which explains more.
 
-use std::fs::File;
-use std::io::{self, Read, Seek, Write};
+use std::io::{self, Read};
 use std::ops::ControlFlow;
-use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -31,6 +29,8 @@ const COMPRESSION_RATIO: u64 = 10;
 /// A pipe that ends within this time is checked like a file.
 const PIPE_TIMEOUT: Duration = Duration::from_secs(2);
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+const ENDED_EARLY: &str = "the check ended at the first violation";
 
 pub(super) enum Input {
     Whole(History),
@@ -66,11 +66,22 @@ impl Reader<'_> {
         let is_pipe = path == Path::new("-") || path.exists() && !path.is_file() && !path.is_dir();
         if is_pipe || args.follow {
             let interrupted = (!is_pipe).then(on_interrupt).transpose()?;
-            return self.read_growing(Growing::open(path, interrupted).with_context(|| path.display().to_string())?);
+            return self.read_growing(
+                Growing::open(path, interrupted, args.memory_budget as u64 / 4 + 2 * HEAD_BYTES)
+                    .with_context(|| path.display().to_string())?,
+            );
         }
-        let stream = || {
+        let stream = || -> Result<_> {
             let mut source = growing::open(path)?;
-            self.stream(self.head(&mut source)?, source, true)
+            let stream = self.stream(self.head(&mut source)?, source, true)?;
+            // Our own histories are in order.
+            if stream.note.is_some() && self.plan.is_none() {
+                self.progress().notice(
+                    "found a violation; reading on to see whether the lines are in order (--follow skips that)",
+                );
+                self.read_to_end()?;
+            }
+            Ok(Box::new(Stream { note: stream.note.map(|_| ENDED_EARLY.into()), ..*stream }))
         };
         let streamed = match (self.estimated_bytes() > self.large_bytes()).then(stream) {
             Some(Ok(stream)) if stream.result.checker.verdict != Verdict::Unknown => {
@@ -78,13 +89,18 @@ impl Reader<'_> {
             }
             streamed => streamed,
         };
-        match args.reading().read(path) {
-            Err(error @ HistoryError::MemoryBudget { .. }) => streamed
-                .unwrap_or_else(stream)
-                .map(Input::Streamed)
-                .map_err(|reason| anyhow!("{error}. As a stream: {reason:#}")),
-            history => Ok(Input::Whole(history?)),
-        }
+        or_stream(args.reading().read(path), || streamed.unwrap_or_else(stream))
+    }
+
+    /// Fails if later lines change the order, the meaning or the model of earlier ones.
+    fn read_to_end(&self) -> Result<()> {
+        let mut source = growing::open(self.path)?;
+        let (head, mut fits) = (self.head(&mut source)?, Ok(()));
+        self.stream_options().stream(self.path, &head.bytes, &mut source, &mut |batch| {
+            fits = check_model(head.inferred, &head.operations, &batch);
+            if fits.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        })?;
+        fits
     }
 
     fn name(&self) -> PathBuf {
@@ -105,63 +121,58 @@ impl Reader<'_> {
             .map_or_else(|| size(self.path), |segments| segments.flatten().map(|segment| size(&segment.path())).sum())
     }
 
-    /// Copies the input to a temporary file until it ends, has a violation, or is long enough to show its format and its model.
+    /// Waits until the input ends, has a violation, or is long enough to show its format and its model.
     fn read_growing(&self, mut source: Growing) -> Result<Input> {
-        let mut copy =
-            tempfile::tempfile().context("creating a temporary file; set TMPDIR to a folder that can be written")?;
-        let copy_path = PathBuf::from(format!("/proc/self/fd/{}", copy.as_raw_fd()));
-        let (mut due, mut checked_bytes, mut suspect, mut obstacle) = (Instant::now() + PIPE_TIMEOUT, 0, None, None);
-        let progress = self.progress();
-        while let Some(block) = source.poll().with_context(|| self.name().display().to_string())? {
-            copy.write_all(&block).context("writing a temporary file; set TMPDIR to a folder with more space")?;
-            let bytes = copy.stream_position()?;
-            let is_large = bytes > self.large_bytes().max(HEAD_BYTES);
-            if let Some(reason) = obstacle.as_ref().filter(|_| checked_bytes > HEAD_BYTES) {
-                if bytes > self.args.memory_budget as u64 {
-                    bail!("the history is larger than --memory-budget. As a stream: {reason:#}");
-                }
+        let (mut due, mut checked_bytes, mut was_invalid, mut has_warned) =
+            (Instant::now() + PIPE_TIMEOUT, 0, false, false);
+        let (progress, name) = (self.progress(), || self.name().display().to_string());
+        let stream = |source: &Growing, rest: Box<dyn Read + Send>, is_complete| -> Result<_> {
+            progress.finish();
+            let mut copy = source.copy()?;
+            self.stream(self.head(&mut copy)?, Box::new(copy.chain(rest)), is_complete)
+        };
+        let mut streamed = None;
+        while let Some(bytes) = source.poll().with_context(name)? {
+            if bytes <= self.large_bytes().max(HEAD_BYTES) && Instant::now() < due {
                 continue;
-            } else if !is_large && Instant::now() < due || bytes == checked_bytes && suspect.is_none() {
-                continue;
-            }
-            let mut rest = File::open(&copy_path)?;
-            let so_far = match self.head(&mut rest) {
-                Ok(head) if bytes > HEAD_BYTES => {
-                    progress.finish();
-                    return self.stream(head, Box::new(rest.chain(source)), true).map(Input::Streamed);
-                }
-                head => head.and_then(|head| self.check_prefix(head)),
-            };
-            (due, checked_bytes) = (Instant::now() + CHECK_INTERVAL, bytes);
-            match so_far {
-                // A writer that is a little out of order has had time to show that.
-                Ok(check) if check.violation().is_some() && suspect.replace(bytes).is_some() => break,
-                Ok(check) => progress.valid_until(check.valid_until()),
-                Err(reason) => {
-                    if obstacle.is_none() && (self.args.follow || is_large) {
+            } else if bytes > HEAD_BYTES {
+                streamed = Some(stream(&source, Box::new(source.clone()), true));
+                break;
+            } else if bytes > checked_bytes || was_invalid {
+                let so_far = self.head(&mut source.copy()?).and_then(|head| self.check_prefix(head));
+                let is_invalid = so_far.as_ref().is_ok_and(|check| check.violation().is_some());
+                match so_far {
+                    // A writer that is a little out of order has had time to show that.
+                    _ if is_invalid && was_invalid => {
+                        return stream(&source, Box::new(NotWrittenYet), false).map(Input::Streamed);
+                    }
+                    Ok(check) => progress.valid_until(check.valid_until()),
+                    Err(reason) if self.args.follow && !std::mem::replace(&mut has_warned, true) => {
                         progress
                             .notice(&format!("{reason:#}; if that stays so, the history is only checked at its end"));
                     }
-                    (obstacle, suspect) = (Some(reason), None);
+                    Err(_) => {}
                 }
+                (due, checked_bytes, was_invalid) = (Instant::now() + CHECK_INTERVAL, bytes, is_invalid);
             }
         }
         progress.finish();
-        let stream = |is_complete| {
-            let mut rest = File::open(&copy_path)?;
-            self.stream(self.head(&mut rest)?, Box::new(rest), is_complete).map(Input::Streamed)
-        };
-        match self.args.reading().read_from(&self.name(), File::open(&copy_path)?) {
-            Err(error @ HistoryError::MemoryBudget { .. }) => {
-                stream(true).map_err(|reason| anyhow!("{error}. As a stream: {reason:#}"))
+        match streamed {
+            Some(Ok(stream)) if stream.result.checker.verdict != Verdict::Unknown => {
+                return Ok(Input::Streamed(stream));
             }
-            Err(error) if suspect.is_some() => stream(false).map_err(|_| error.into()),
-            history => Ok(Input::Whole(history?)),
+            Some(streamed) if source.copy().is_err() => return streamed.map(Input::Streamed),
+            Some(Err(ref reason)) => progress.notice(&format!("{reason:#}; so the history is only checked at its end")),
+            _ => {}
         }
+        while source.poll().with_context(name)?.is_some() {}
+        let whole = self.args.reading().read_from(&self.name(), source.copy()?);
+        or_stream(whole, || streamed.unwrap_or_else(|| stream(&source, Box::new(io::empty()), true)))
     }
 
     fn stream_options(&self) -> ReadOptions {
-        let budget = ReadBudget { time: None, memory_bytes: Some(self.args.memory_budget.saturating_add(BUFFER_BYTES)) };
+        let budget =
+            ReadBudget { time: None, memory_bytes: Some(self.args.memory_budget.saturating_add(BUFFER_BYTES)) };
         ReadOptions { budget, ..self.args.reading() }
     }
 
@@ -194,7 +205,7 @@ impl Reader<'_> {
         }
         source.take(HEAD_BYTES).read_to_end(&mut bytes)?;
         self.read_prefix(&bytes, &mut |batch| {
-            operations.extend(batch.completed);
+            operations.extend(batch.completed.into_iter().chain(batch.open));
             if operations.len() < HEAD_OPERATIONS { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })?;
         let inferred = (args.model.is_none() && self.plan.is_none()).then(|| Model::infer(&operations)).transpose()?;
@@ -206,6 +217,8 @@ impl Reader<'_> {
         let adds = || operations.iter().any(|operation| matches!(operation.call, Call::Add { .. }));
         if let Some(model) = inferred.filter(|model| *model == Model::Queue || *model == Model::Counter && adds()) {
             bail!("only the end of the history shows whether {model} is its model: name one with --model");
+        } else if inferred.is_some() && operations.iter().all(|operation| operation.call.only_reads()) {
+            bail!("the history has no write yet that shows its model: name one with --model");
         } else if !checks.iter().any(|check| can_forget(check, &operations)) {
             bail!("its model needs the whole history");
         }
@@ -214,7 +227,6 @@ impl Reader<'_> {
 
     /// Stops at the first violation. Unless the history `is_complete`, its last line may be any part of one.
     fn stream(&self, head: Head, rest: Box<dyn Read + Send>, is_complete: bool) -> Result<Box<Stream>> {
-        let rest = if is_complete { rest } else { Box::new(rest.chain(NotWrittenYet)) };
         let source = Source { path: self.name(), options: self.stream_options(), head: head.bytes, rest };
         let mut check = StreamCheck::new(head.checks, Limits::within(self.args.options()), &std::env::temp_dir());
         let (mut excerpt, progress, mut other_model) = (Excerpt::default(), self.progress(), None);
@@ -222,20 +234,14 @@ impl Reader<'_> {
             match batch {
                 _ if check.violation().is_some() => return ControlFlow::Break(()),
                 Some(batch) if self.args.report.is_some() => excerpt.add(batch, None),
-                Some(batch) => excerpt.add(&Batch { nemesis: batch.nemesis.clone(), ..Batch::default() }, None),
+                Some(batch) => excerpt.add(
+                    &Batch { nemesis: batch.nemesis.clone(), has_times: batch.has_times, ..Batch::default() },
+                    None,
+                ),
                 None => progress.valid_until(check.valid_until()),
             }
-            if let Some((model, batch)) = head.inferred.zip(batch)
-                && !batch.completed.is_empty()
-                && Model::infer(&batch.completed) != Ok(model)
-                && Model::infer(&[&head.operations[..], &batch.completed].concat()) != Ok(model)
-            {
-                other_model = Some(anyhow!(
-                    "the first operations fit the model {model}, but later ones don't: name one with --model"
-                ));
-                return ControlFlow::Break(());
-            }
-            ControlFlow::Continue(())
+            other_model = batch.and_then(|batch| check_model(head.inferred, &head.operations, batch).err());
+            if other_model.is_none() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         });
         progress.finish();
         let is_early = !matches!(followed, Followed::End(_));
@@ -255,10 +261,31 @@ impl Reader<'_> {
             .context("the history has no operations")?;
         let result =
             require_evidence(result.with_faults(&FaultContext::new(&excerpt, &[])), &head.operations, has_observations);
-        let note = is_early
-            .then(|| "the check ended at the first violation: it assumes that later lines have later times".into());
+        let note = is_early.then(|| format!("{ENDED_EARLY}: it assumes that later lines have later times"));
         Ok(Box::new(Stream { excerpt, statistics: streamed.statistics, result, note }))
     }
+}
+
+/// The whole history, or the stream if that does not fit into memory.
+fn or_stream(whole: Result<History, HistoryError>, stream: impl FnOnce() -> Result<Box<Stream>>) -> Result<Input> {
+    match whole {
+        Err(error @ HistoryError::MemoryBudget { .. }) => {
+            stream().map(Input::Streamed).map_err(|reason| anyhow!("{error}. As a stream: {reason:#}"))
+        }
+        whole => Ok(Input::Whole(whole?)),
+    }
+}
+
+/// Fails if the batch selects another model than the first operations did.
+fn check_model(inferred: Option<Model>, first: &[Operation], batch: &Batch) -> Result<()> {
+    if let Some(model) = inferred
+        && !batch.completed.is_empty()
+        && Model::infer(&batch.completed) != Ok(model)
+        && Model::infer(&[first, &batch.completed].concat()) != Ok(model)
+    {
+        bail!("the first operations fit the model {model}, but later ones don't: name one with --model");
+    }
+    Ok(())
 }
 
 /// What follows the bytes so far. An end of the file would make an incomplete line or list an error.

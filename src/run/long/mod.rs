@@ -70,6 +70,8 @@ impl Monitor {
                 resources.measure(time, &processes);
                 rotation.rotate_logs(&logs, &violated);
                 rotation.compress_segments();
+                // What came before a violation explains it.
+                let valid_until = Some(valid_until).filter(|_| !violated.is_requested());
                 if let Err(reason) = rotation.keep_budget(valid_until)
                     && !stop.is_requested()
                 {

@@ -110,14 +110,14 @@ impl Rotation {
     }
 
     /// Removes files from before `valid_until`. The error says why the run must end.
-    pub(super) fn keep_budget(&mut self, valid_until: Time) -> Result<(), String> {
+    pub(super) fn keep_budget(&mut self, valid_until: Option<Time>) -> Result<(), String> {
         let Some(budget) = self.budget else { return Ok(()) };
         let current = [self.folder.history(), segments::path(self.folder.path(), self.recorder.segment())];
         let current: u64 = self.logs.keys().chain(&current).map(|path| used_bytes(path)).sum();
         let mut used = current + self.archives.iter().map(|(_, _, bytes)| bytes).sum::<u64>();
         // The files grow until the next round.
         while used > budget - budget / BUDGET_PARTS
-            && let Some((path, time, bytes)) = self.archives.front().filter(|(_, time, _)| *time <= valid_until)
+            && let Some((path, time, bytes)) = self.archives.front().filter(|(_, time, _)| Some(*time) <= valid_until)
         {
             no_links::remove_file(path).map_err(|error| format!("can't remove {}: {error}", path.display()))?;
             (used, self.removed_files, self.removed_until) = (used - bytes, self.removed_files + 1, *time);
@@ -125,7 +125,7 @@ impl Rotation {
         }
         if used > budget.saturating_add(SEGMENT_BYTES) {
             return Err(format!(
-                "the history and the logs take {}, and nothing after {valid_until} can be removed; raise --disk-budget",
+                "the history and the logs take {}, and they are not known to be valid; raise --disk-budget",
                 bytes(used)
             ));
         }
@@ -135,8 +135,8 @@ impl Rotation {
     pub(super) fn remark(&self) -> Option<Remark> {
         let (files, time, budget) = (counted(self.removed_files, "old file"), self.removed_until, bytes(self.budget?));
         let text = format!(
-            "To stay within {budget}, Rashomon removed {files} with history and logs from before {time}. That part had been checked, \
-             and was valid. The verdict and the statistics cover the whole run."
+            "Because of the budget of {budget}, Rashomon removed {files} with history and logs from before {time}. That part had been checked, \
+             and was valid. Later files are kept even if they exceed it. The verdict and the statistics cover the whole run."
         );
         (self.removed_files > 0).then(|| Remark { title: "the disk budget".into(), text, source: None })
     }

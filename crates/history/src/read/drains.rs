@@ -16,6 +16,8 @@ pub(crate) struct Drains {
     /// Processes whose open dequeue is a part of a drain.
     dequeuing: FxHashSet<ProcessId>,
     has_dequeues: bool,
+    /// Whether a drain has kept its unknown outcome.
+    has_unreported: bool,
 }
 
 impl Drains {
@@ -53,11 +55,17 @@ impl Drains {
     }
 
     /// If drains record their values as dequeues, the rest of each drain has only found the queue empty.
-    pub(crate) fn finish(&self, operations: &mut [Operation]) {
-        for operation in operations.iter_mut().filter(|_| self.has_dequeues) {
+    /// Returns `false` if that is too late for the operations of an earlier call.
+    pub(crate) fn finish(&mut self, operations: &mut [Operation]) -> bool {
+        for operation in operations {
             if matches!(&operation.outcome, Outcome::Info(reason) if reason == UNREPORTED) {
-                operation.outcome = Outcome::Ok(Returned::List(Vec::new()));
+                if self.has_dequeues {
+                    operation.outcome = Outcome::Ok(Returned::List(Vec::new()));
+                } else {
+                    self.has_unreported = true;
+                }
             }
         }
+        !(self.has_dequeues && self.has_unreported)
     }
 }

@@ -76,7 +76,9 @@ impl Importer {
         if self.sums.clear() {
             return Err("only the whole history shows whether increments return the old or the new value".into());
         }
-        self.drains.finish(self.pairing.operations_mut());
+        if !self.drains.finish(self.pairing.operations_mut()) {
+            return Err("only later drains show that the first ones found their queue empty".into());
+        }
         self.pairing.take_batch()
     }
 

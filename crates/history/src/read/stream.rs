@@ -55,12 +55,11 @@ impl ReadOptions {
         rest: &mut dyn Read,
         take: &mut dyn FnMut(Batch) -> ControlFlow<()>,
     ) -> Result<History, HistoryError> {
-        let (mut history, mut is_stopped) = (History::default(), false);
+        let (history, mut is_stopped) = (History::default(), false);
         let mut take = |batch: Result<Batch, String>| {
             let mut batch =
                 batch.map_err(|reason| io::Error::other(format!("it can't be read as a stream: {reason}")))?;
             not_found::apply(&mut batch.completed, &self.not_found);
-            history.lacks_times = !batch.has_times;
             is_stopped = is_stopped || take(batch).is_break();
             if is_stopped { Err(io::Error::other("stopped")) } else { Ok(()) }
         };

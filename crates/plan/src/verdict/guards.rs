@@ -47,9 +47,7 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
     }
     // Without any such fault, a guard above has failed.
     if plan.script.is_none() && faults.iter().any(FaultInterval::took_effect) {
-        let mut guard = coverage(requests_during_faults(plan, operations, faults));
-        guard.detail.extend(run.streamed.as_ref().map(|_| "; counted in a sample"));
-        guards.push(guard);
+        guards.push(coverage(requests_during_faults(run, faults)));
     }
     guards.push(coverage(every_type_succeeded(operations, plan.system.info().optional_calls)));
     guards.push(coverage(writes_succeeded_everywhere(operations)));
@@ -140,13 +138,20 @@ fn took_effect(plan: &Plan, kind: FaultKind, faults: &[FaultInterval]) -> Option
     })
 }
 
-fn requests_during_faults(plan: &Plan, operations: &[Operation], faults: &[FaultInterval]) -> Guard {
+fn requests_during_faults(run: &FinishedRun, faults: &[FaultInterval]) -> Guard {
+    let plan = &run.plan;
     let during_fault = |operation: &Operation| {
         let completed = operation.completed.unwrap_or(operation.invoked);
         faults.iter().any(|fault| {
             let end = fault.ended.unwrap_or(Time(u64::MAX));
             fault.took_effect() && fault.started_at <= completed && operation.invoked <= end
         })
+    };
+    let count =
+        |(ok, all), operation: &Operation| (ok + usize::from(matches!(operation.outcome, Outcome::Ok(_))), all + 1);
+    let (succeeded, during) = match &run.streamed {
+        Some(streamed) => streamed.during_faults,
+        None => run.operations().iter().filter(|operation| during_fault(operation)).fold((0, 0), count),
     };
     let all = Vec::from_iter(NodeId::all(plan.layout().servers));
     let tiers = plan.system.abilities().configuration.tiers(plan);
@@ -155,14 +160,11 @@ fn requests_during_faults(plan: &Plan, operations: &[Operation], faults: &[Fault
     let is_power = |fault: &FaultInterval| fault.known_kind() == Some(FaultKind::Power);
     if plan.layout().servers == 1 || faults.iter().all(|fault| hits_all(fault) || is_power(fault)) {
         // No other server may be able to respond, so it is enough that clients sent requests.
-        let during = operations.iter().filter(|operation| during_fault(operation)).count();
         let detail = format!("{during} operations were in progress, at least {MIN_DURING_FAULTS} needed");
         return guard("clients sent requests during faults", during >= MIN_DURING_FAULTS, detail);
     }
-    let acknowledged = operations.iter().filter(|operation| matches!(operation.outcome, Outcome::Ok(_)));
-    let during = acknowledged.filter(|operation| during_fault(operation)).count();
-    let detail = format!("{during} succeeded, at least {MIN_DURING_FAULTS} needed");
-    guard("operations succeeded during faults", during >= MIN_DURING_FAULTS, detail)
+    let detail = format!("{succeeded} succeeded, at least {MIN_DURING_FAULTS} needed");
+    guard("operations succeeded during faults", succeeded >= MIN_DURING_FAULTS, detail)
 }
 
 /// Whether a fault hits every node of a tier, or cuts them off from all other nodes.

@@ -25,6 +25,8 @@ const PRELIMINARY_TIME: Duration = Duration::from_millis(300);
 #[derive(Default)]
 pub(crate) struct Keys {
     active: FxHashMap<Key, Object>,
+    /// The size of the active keys after all of them last tried to forget.
+    kept_bytes: usize,
     violated: Violated,
 }
 
@@ -38,8 +40,6 @@ struct Object {
     /// Whether the key has a violation or can't be decided.
     is_closed: bool,
     bytes: usize,
-    /// Its size after the last attempt to forget.
-    kept_bytes: usize,
     is_checked: bool,
     last_index: u64,
 }
@@ -82,16 +82,20 @@ impl Strategy for Keys {
 
     fn step(&mut self, step: Step<'_>, context: &mut Context) -> Result<bool, GiveUp> {
         let is_idle = |object: &Object| object.last_index < step.window_start;
-        let is_large =
-            |object: &Object, context: &Context| object.bytes > 2 * object.kept_bytes.max(context.limits.window_bytes);
-        let is_due = |object: &Object| {
-            is_idle(object) || is_large(object, context) || !object.is_checked && step.reason != Reason::Memory
-        };
+        let total = |active: &FxHashMap<Key, Object>| active.values().map(|object| object.bytes).sum::<usize>();
+        let (limits, bytes) = (context.limits, total(&self.active));
+        self.kept_bytes = self.kept_bytes.min(bytes);
+        let is_full = bytes > self.kept_bytes + self.kept_bytes.max(2 * limits.window_bytes);
+        // If many keys can't forget, they share the space.
+        let exact_bytes =
+            limits.exact_bytes / 2 / if self.kept_bytes > limits.exact_bytes { self.active.len() } else { 1 };
+        let is_due =
+            |object: &Object| is_full || is_idle(object) || !object.is_checked && step.reason != Reason::Memory;
         let mut due = Vec::from_iter(self.active.extract_if(|_, object| is_due(object)));
         due.sort_by_key(|(_, object)| object.last_index);
         let mut is_complete = true;
         for (key, mut object) in due {
-            let forgets = is_idle(&object) || is_large(&object, context);
+            let forgets = (is_full || is_idle(&object)).then_some(exact_bytes);
             if !object.is_closed {
                 object.operations.extend(step.open.iter().filter(|open| open.call.key() == Some(&key)).cloned());
                 is_complete &= self.check(&key, &mut object, forgets, step, context)?;
@@ -102,6 +106,12 @@ impl Strategy for Keys {
                 self.active.insert(key, object);
             }
         }
+        if is_full {
+            self.kept_bytes = total(&self.active);
+        }
+        if self.kept_bytes > limits.max_bytes {
+            return Err(GiveUp::Memory(limits.max_bytes));
+        }
         self.violated.step(step, context)?;
         Ok(is_complete)
     }
@@ -109,17 +119,18 @@ impl Strategy for Keys {
 
 impl Keys {
     /// Checks an object together with its open operations, and removes these again. Returns whether it is valid.
+    /// `forgets` is the argument for [`Object::forget`].
     fn check(
         &mut self,
         key: &Key,
         object: &mut Object,
-        forgets: bool,
+        forgets: Option<usize>,
         step: Step<'_>,
         context: &mut Context,
     ) -> Result<bool, GiveUp> {
         // Open operations can make a search much harder, and the key is checked again when they complete.
         let is_preliminary = step.reason == Reason::Request
-            && !forgets
+            && forgets.is_none()
             && object.operations.last().is_some_and(|last| last.complete_index.is_none());
         let time_budget = if is_preliminary { Some(PRELIMINARY_TIME) } else { context.limits.options.time_budget };
         let Some(checked) = context.run_within(time_budget, &mut object.operations)? else { return Ok(true) };
@@ -136,15 +147,15 @@ impl Keys {
             )));
         } else {
             context.findings.add(&checked, &object.operations, object.has_forgotten);
-            if verdict == Verdict::Valid && forgets {
-                object.forget(&checked, step.window_start, context);
+            if verdict == Verdict::Valid
+                && let Some(exact_bytes) = forgets
+            {
+                object.forget(&checked, step.window_start, exact_bytes, context);
             }
         }
         object.operations.retain(|operation| operation.complete_index.is_some());
         object.is_checked = verdict == Verdict::Valid;
-        if object.kept_bytes > context.limits.max_bytes {
-            return Err(GiveUp::Memory(context.limits.max_bytes));
-        } else if !object.is_checked {
+        if !object.is_checked {
             let object = std::mem::replace(object, Object { is_closed: true, ..Object::default() });
             if verdict == Verdict::Invalid && !object.is_assumed {
                 self.violated.add(key, object);
@@ -155,7 +166,8 @@ impl Keys {
 }
 
 impl Object {
-    fn forget(&mut self, checked: &Checked, window_start: u64, context: &Context) {
+    /// Forces a cut if more than `exact_bytes` of old operations would stay.
+    fn forget(&mut self, checked: &Checked, window_start: u64, exact_bytes: usize, context: &Context) {
         let before = self.operations.len();
         let first_open = self.operations.iter().find(|operation| operation.complete_index.is_none());
         let horizon = first_open.map_or(window_start, |open| open.invoke_index.min(window_start));
@@ -172,8 +184,11 @@ impl Object {
             let rest = order.order[cut.as_ref().map_or(0, |cut| cut.length)..]
                 .iter()
                 .map(|position| &self.operations[*position]);
-            if rest.filter(|operation| is_recent(operation.invoke_index)).map(bytes).sum::<usize>()
-                > context.limits.exact_bytes / 2
+            if rest
+                .filter(|operation| is_recent(operation.invoke_index) && end(operation) < window_start)
+                .map(bytes)
+                .sum::<usize>()
+                > exact_bytes
                 && let Some(forced) =
                     find(window_start, true).filter(|forced| cut.as_ref().is_none_or(|cut| cut.length < forced.length))
             {
@@ -185,7 +200,6 @@ impl Object {
         self.operations.retain(|operation| !is_void(operation) || end(operation) >= window_start);
         self.has_forgotten |= self.operations.len() < before;
         self.bytes = total_bytes(&self.operations);
-        self.kept_bytes = self.bytes;
     }
 }
 
@@ -214,9 +228,8 @@ impl Violated {
         {
             let mut result = describe(checked, &self.operations, self.has_forgotten);
             let (all, counted) = (count(self.count), count(self.keys.len() as u64));
-            result.checker.reason += &format!(
-                "\nKeys with a violation: {all}. The counts above cover {counted} of them, and no other keys."
-            );
+            result.checker.reason +=
+                &format!("\nKeys with a violation: {all}. Counts of operations are for at most {counted} of them.");
             context.findings.violation = Some(result);
         }
         Ok(())

@@ -1,8 +1,10 @@
 //! A bank only needs the operations that show its accounts and its total.
 
+use std::hash::BuildHasher;
+
 use rashomon_checker::properties::AnomalyKind;
-use rashomon_history::Operation;
-use rustc_hash::FxHashMap;
+use rashomon_history::{Operation, Returned};
+use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::Checkpoints;
 use crate::checkpoint::{end, is_ok, is_void};
@@ -17,14 +19,13 @@ impl Checkpoints for Bank {
     fn forget(&mut self, recent: &mut Vec<Operation>, horizon: u64, _: bool, _: &mut Context) -> Result<(), GiveUp> {
         let mut counts = FxHashMap::default();
         recent.retain(|operation| {
-            let (keys, mut is_kept) = (operation.call.keys(), end(operation) >= horizon);
+            let (mut keys, mut is_kept) = (operation.call.keys(), end(operation) >= horizon);
+            if let Some(Returned::Map(balances)) = operation.outcome.returned() {
+                keys.extend(balances.iter().map(|(account, _)| account));
+            }
+            let accounts = operation.call.only_reads().then(|| FxBuildHasher.hash_one(&keys));
             for &key in keys.iter().filter(|_| !is_void(operation)) {
-                let kind = (
-                    std::mem::discriminant(&operation.call),
-                    operation.call.only_reads(),
-                    is_ok(operation),
-                    keys.len(),
-                );
+                let kind = (std::mem::discriminant(&operation.call), accounts, is_ok(operation));
                 let count = counts.entry((key.clone(), kind)).or_insert(0);
                 *count += 1;
                 is_kept |= *count <= KEPT_PER_KIND;

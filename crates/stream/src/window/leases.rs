@@ -112,6 +112,17 @@ impl Checkpoints for Leases {
             end(operation) >= horizon || operation.outcome.error_code() == Some(ErrorCode::SessionExpired)
         };
         let mut is_kept = Vec::from_iter(recent.iter().map(is_needed));
+        // An expiry only counts after a renewal.
+        let mut last_renewals = FxHashMap::default();
+        for (at, operation) in recent.iter().enumerate() {
+            if is_ok(operation) {
+                last_renewals.insert(session(operation), at);
+            } else if is_kept[at]
+                && let Some(renewal) = last_renewals.get(&session(operation))
+            {
+                is_kept[*renewal] = true;
+            }
+        }
         renewals.into_values().chain(highest.into_values().map(|(_, at)| at)).for_each(|at| is_kept[at] = true);
         ended.retain(|hold| hold.steps.iter().any(|at| is_kept[*at]));
         ended.into_iter().chain(holds.into_values()).flat_map(|hold| hold.steps).for_each(|at| is_kept[at] = true);

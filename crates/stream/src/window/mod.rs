@@ -98,7 +98,8 @@ impl<C: Checkpoints + 'static> Strategy for Window<C> {
 
     fn step(&mut self, step: Step<'_>, context: &mut Context) -> Result<bool, GiveUp> {
         let (limits, is_violated) = (context.limits, context.findings.violation.is_some());
-        let is_large = self.bytes > self.kept_bytes + self.kept_bytes.max(3 * limits.window_bytes);
+        let is_large = self.bytes > self.kept_bytes + self.kept_bytes.max(3 * limits.window_bytes)
+            || self.kept_bytes <= limits.exact_bytes && self.bytes > limits.exact_bytes;
         if self.bytes > if is_violated { limits.exact_bytes.saturating_mul(2) } else { limits.max_bytes } {
             return Err(GiveUp::Memory(limits.max_bytes));
         } else if step.reason != Reason::End && (is_violated || step.reason == Reason::Memory && !is_large) {

@@ -72,7 +72,7 @@ fn streamed(
     while let Some(next) =
         open.iter().filter_map(|open| open.complete_index).chain(rest.peek().map(|next| next.invoke_index)).min()
     {
-        now = next.max(now) + rng.between(1, 4 + operations.len() as u64 / 50);
+        now = next.max(now) + rng.between(1, (4 + operations.len() as u64 / 50).min(40));
         open.extend(std::iter::from_fn(|| {
             rest.next_if(|next| next.invoke_index < now || next.log_details().continues_transaction)
         }));
@@ -152,6 +152,61 @@ fn without_memory_a_verdict_is_right_or_unknown() {
             .iter()
             .all(|[valid, invalid, _]| valid + invalid > 50)
     );
+}
+
+#[test]
+fn long_histories_fit_into_a_fraction_of_their_size() {
+    let limits = Limits { window_bytes: 20_000, exact_bytes: 200_000, max_bytes: 700_000, ..Limits::default() };
+    for (model, level) in CASES.into_iter().filter(|(model, _)| *model != Model::TotalQueue) {
+        // Sets and lists grow, so their keys must be replaced.
+        let key_events = if matches!(model, Model::Set | Model::SetFull | Model::ListAppend) { 50 } else { u64::MAX };
+        let operations =
+            system::long_history(model, !level.is_empty(), if model == Model::Register { 300 } else { 2 }, key_events);
+        let found = streamed(model, &parameters(model, level), &operations, limits, &mut Rng::from_seed(1)).checker;
+        assert_eq!(found.verdict, Verdict::Valid, "{model} {level}: {}", found.reason);
+    }
+}
+
+/// Each event is a process, a type, a call, and further fields.
+fn events(events: &[(u64, &str, &str, &str)]) -> Vec<Operation> {
+    let line = |(time, (process, kind, f, fields)): (usize, &(u64, &str, &str, &str))| {
+        format!("{{\"time\":{time},\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\",{fields}}}\n")
+    };
+    let text: String = events.iter().enumerate().map(line).collect();
+    rashomon_history::parse_history("test".as_ref(), text.as_bytes()).unwrap().into_operations()
+}
+
+#[test]
+fn what_a_much_later_operation_contradicts_is_kept() {
+    let keep_alive = |process, kind, owner| (process, kind, "keep-alive", owner);
+    let (s, expired) = (r#""owner":"s""#, r#""owner":"s","error":"session-expired""#);
+    let renew = |owner| vec![keep_alive(0, "invoke", owner), keep_alive(0, "ok", owner)];
+    let (start, end) = (vec![keep_alive(1, "invoke", s)], vec![keep_alive(1, "fail", expired)]);
+    let revived = [renew(s), start, renew(s), end, renew(r#""owner":"t""#).repeat(50), renew(s)];
+
+    let read = |balances| vec![(0, "invoke", "read", r#""key":"""#), (0, "ok", "read", balances)];
+    let (usual, other) = (read(r#""value":{"a":5}"#), read(r#""value":{"a":5,"c":0}"#));
+    let transfer = |kind| vec![(1, kind, "transfer", r#""value":{"from":"a","to":"c","amount":1}"#)];
+    let excused = [usual.repeat(5), other, transfer("invoke"), usual.repeat(50), transfer("fail")];
+
+    for (model, history) in [(Model::LeaseLock, revived.concat()), (Model::Bank, excused.concat())] {
+        let limits = Limits { window_bytes: 0, ..Limits::default() };
+        let found = streamed(model, &Parameters::default(), &events(&history), limits, &mut Rng::from_seed(1));
+        assert_eq!(found.checker.verdict, Verdict::Invalid, "{model}");
+    }
+}
+
+#[test]
+fn a_late_drain_with_dequeues_ends_the_stream() {
+    let drain = |dequeue| {
+        format!(
+            "{{:process 0 :type :invoke :f :drain}}\n{dequeue}{{:process 0 :type :ok :f :drain :value :exhausted}}\n"
+        )
+    };
+    let (head, rest) = (drain(""), drain("{:process 0 :type :ok :f :dequeue :value 1}\n"));
+    let read = ReadOptions::default()
+        .stream("test".as_ref(), head.as_bytes(), &mut rest.as_bytes(), &mut |_| ControlFlow::Continue(()));
+    assert!(read.unwrap_err().to_string().contains("later drains"));
 }
 
 fn files_below(folder: &Path) -> Vec<PathBuf> {

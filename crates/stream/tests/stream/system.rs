@@ -29,6 +29,8 @@ struct System {
     repeats_values: bool,
     /// The percentage of responses without their optional part, such as the sum of an increment.
     terse_percent: u32,
+    /// Whether clients sometimes go back to old keys and records.
+    goes_back: bool,
     now: u64,
     state: State,
 }
@@ -46,7 +48,7 @@ struct Client {
 impl System {
     fn key(&mut self) -> Key {
         let newest = self.now / self.key_events + self.rng.between(1, self.keys);
-        format!("k{}", if self.rng.chance(3) { self.rng.between(1, newest) } else { newest }).into()
+        format!("k{}", if self.goes_back && self.rng.chance(3) { self.rng.between(1, newest) } else { newest }).into()
     }
 
     fn value(&mut self) -> Value {
@@ -86,7 +88,9 @@ impl System {
             (Model::Bank, ..5) => Call::Read { key: "".into() },
             (Model::Bank, _) => Call::Transfer { from: key, to: self.key(), amount: 1 },
             (Model::Log, ..4) => Call::Send { key, value },
-            (Model::Log, _) if client.is_assigned && !self.rng.chance(5) => Call::Poll { keys: Vec::new() },
+            (Model::Log, _) if client.is_assigned && !(self.goes_back && self.rng.chance(5)) => {
+                Call::Poll { keys: Vec::new() }
+            }
             (Model::Log, _) => Call::Assign { keys: if dice == 4 { Vec::new() } else { self.all_keys() } },
             (Model::LeaseLock, 0) => Call::KeepAlive { owner },
             _ => match client.held.last().filter(|_| dice > 1) {
@@ -121,7 +125,7 @@ impl System {
             (Call::Read { .. }, Model::Register) => returned = Returned::Value(current.clone()),
             (Call::Read { .. }, Model::Counter) => returned = Returned::Value(Value::Int(*sum)),
             (Call::Read { .. }, Model::Bank) => {
-                let balance = |key: Key| (key.clone(), Value::Int(9 + *state.sums.entry(key).or_default()));
+                let balance = |key: Key| (key.clone(), Value::Int(1000 + *state.sums.entry(key).or_default()));
                 returned = Returned::Map(all_keys.into_iter().map(balance).collect());
             }
             (Call::Read { .. }, _) => returned = Returned::List(list.clone()),
@@ -146,7 +150,7 @@ impl System {
             }
             (Call::Transfer { from, to, amount }, _) => {
                 *state.sums.entry(from).or_default() -= amount;
-                *state.sums.entry(to).or_default() += amount + i64::from(self.rng.per_mille(5));
+                *state.sums.entry(to).or_default() += amount + i64::from(is_terse && self.rng.per_mille(20));
             }
             (Call::Send { value, .. }, _) => {
                 returned = if is_terse { Returned::Done } else { Returned::Offset(2 * list.len() as u64) };
@@ -223,7 +227,7 @@ impl Client {
 /// An operation with an unknown outcome takes effect in time, later, or never.
 pub(crate) fn history(model: Model, has_transactions: bool, seed: u64) -> Vec<Operation> {
     let mut rng = Rng::from_seed(seed);
-    let mut system = System {
+    let system = System {
         model,
         has_transactions,
         rng: Rng::stream(seed, "system"),
@@ -235,19 +239,47 @@ pub(crate) fn history(model: Model, has_transactions: bool, seed: u64) -> Vec<Op
         },
         repeats_values: rng.chance(30) && model != Model::Log && !has_transactions,
         terse_percent: rng.pick(&[0, 0, 30, 100]),
+        goes_back: true,
         now: 0,
         state: State::default(),
     };
-    let mut clients = Vec::from_iter((0..rng.between(2, 5)).map(|process| Client {
-        process,
-        session: process as i64,
-        ..Client::default()
-    }));
+    let clients = rng.between(2, 5);
     // These need a search, which takes seconds for longer histories.
     let max_events =
         if model == Model::Queue || model == Model::ListAppend && system.repeats_values { 80 } else { 200 };
     let (events, unknown_percent, bug_per_mille) =
         (rng.between(40, max_events), rng.pick(&[2, 5, 12]), rng.pick(&[0, 15, 40]));
+    run(system, clients, rng, events, unknown_percent, bug_per_mille)
+}
+
+/// A valid history with unique values and without unknown outcomes.
+pub(crate) fn long_history(model: Model, has_transactions: bool, keys: u64, key_events: u64) -> Vec<Operation> {
+    let (rng, state) = (Rng::from_seed(1), State::default());
+    let system = System {
+        model,
+        has_transactions,
+        rng,
+        keys,
+        key_events,
+        repeats_values: false,
+        terse_percent: 0,
+        goes_back: false,
+        now: 0,
+        state,
+    };
+    run(system, 4, Rng::from_seed(2), 30_000, 0, 0)
+}
+
+fn run(
+    mut system: System,
+    clients: u64,
+    mut rng: Rng,
+    events: u64,
+    unknown_percent: u32,
+    bug_per_mille: u32,
+) -> Vec<Operation> {
+    let mut clients =
+        Vec::from_iter((0..clients).map(|process| Client { process, session: process as i64, ..Client::default() }));
     let (mut operations, mut late, mut states) = (Vec::<Operation>::new(), Vec::<usize>::new(), vec![State::default()]);
     while system.now < events {
         if !late.is_empty() && rng.chance(3) {
@@ -283,7 +315,7 @@ pub(crate) fn history(model: Model, has_transactions: bool, seed: u64) -> Vec<Op
                 });
                 let outcome = system.apply(&operations[at]);
                 right.into_iter().filter(|_| rng.chance(70)).for_each(|right| system.state = right);
-                states.push(system.state.clone());
+                states.extend((bug_per_mille > 0).then(|| system.state.clone()));
                 client.open = Some((
                     at,
                     Some(if rng.per_mille(bug_per_mille / 8) { Outcome::Fail("wrong".into()) } else { outcome }),
@@ -292,7 +324,7 @@ pub(crate) fn history(model: Model, has_transactions: bool, seed: u64) -> Vec<Op
             Some((at, Some(outcome))) => {
                 let Operation { process, call, invoke_index, .. } = operations[at].clone();
                 operations[at] = Operation::new(process, call, outcome, invoke_index, Some(system.now));
-                client.observe(&operations[at], model);
+                client.observe(&operations[at], system.model);
                 system.now += 1;
             }
         }

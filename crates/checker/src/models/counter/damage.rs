@@ -20,7 +20,8 @@ struct Counter {
 }
 
 /// Finds the first counter whose last read returned another value than the sum of its increments. The read must have
-/// been invoked after all increments had completed, and the outcome of each increment must be known.
+/// been invoked after all increments had completed, and the outcome of each increment must be known. Lost increments are
+/// added up over all such counters.
 pub(crate) fn wrong_sum(operations: &[Operation], initial: i64) -> Option<Damage> {
     let mut keys: Vec<&Key> = Vec::new();
     let mut counters: FxHashMap<&Key, Counter> = FxHashMap::default();
@@ -55,9 +56,16 @@ pub(crate) fn wrong_sum(operations: &[Operation], initial: i64) -> Option<Damage
         }
     }
     let ends = Ends::of(operations);
-    keys.into_iter()
-        .filter(|key| !ends.is_incomplete(key))
-        .find_map(|key| counters[key].damage(key, i128::from(initial)))
+    let complete = keys.into_iter().filter(|key| !ends.is_incomplete(key));
+    complete.filter_map(|key| counters[key].damage(key, i128::from(initial))).reduce(|total, next| {
+        match (total, next) {
+            (
+                Damage::LostIncrements { lost, acknowledged },
+                Damage::LostIncrements { lost: more, acknowledged: of },
+            ) => Damage::LostIncrements { lost: lost + more, acknowledged: acknowledged + of },
+            (total, _) => total,
+        }
+    })
 }
 
 impl Counter {
