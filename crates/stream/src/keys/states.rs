@@ -96,14 +96,13 @@ pub(super) fn counter(order: &Order<'_>) -> Option<Cut> {
 /// The checkpoint has the adds of all elements, and a read that shows their order.
 pub(super) fn elements(order: &Order<'_>, is_set: bool) -> Option<Cut> {
     let (steps, repeated) = (&order.steps, repeated(order, None));
-    let is_read = |step: &Operation| matches!(step.call, Call::Read { .. });
     let removes = |operation: &Operation| matches!(operation.call, Call::Remove { .. });
     let is_needed =
         |at: usize| !removes(steps[at]) && written(steps[at]).is_some_and(|value| !repeated.contains(value));
-    let last = order.candidates(is_needed).find(|at| {
-        (is_read(steps[*at]) || is_set && order.is_forced) && separates(order, *at, |_| repeated.is_empty())
-    })?;
-    let changes = || (0..=last).filter_map(|at| Some((written(steps[at])?, at)));
+    let last = order
+        .candidates(is_needed)
+        .find(|at| matches!(steps[*at].call, Call::Read { .. }) && separates(order, *at, |_| repeated.is_empty()))?;
+    let changes = || (0..last).filter_map(|at| Some((written(steps[at])?, at)));
     let last_changes: FxHashMap<&Value, usize> =
         changes().filter(|(value, _)| is_set && repeated.contains(value)).collect();
     let adds =
@@ -114,8 +113,5 @@ pub(super) fn elements(order: &Order<'_>, is_set: bool) -> Option<Cut> {
         true => add,
         false => Operation { invoke_index: 2 * at, complete_index: Some(2 * at + 1), ..add },
     });
-    Some(Cut {
-        length: last + 1,
-        checkpoint: adds.chain(is_read(steps[last]).then(|| in_checkpoint(steps[last].clone()))).collect(),
-    })
+    Some(Cut { length: last + 1, checkpoint: adds.chain([in_checkpoint(steps[last].clone())]).collect() })
 }
