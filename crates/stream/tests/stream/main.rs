@@ -185,9 +185,9 @@ fn what_a_much_later_operation_contradicts_is_kept() {
     let revived = [renew(s), start, renew(s), end, renew(r#""owner":"t""#).repeat(50), renew(s)];
 
     let read = |balances| vec![(0, "invoke", "read", r#""key":"""#), (0, "ok", "read", balances)];
-    let (usual, other) = (read(r#""value":{"a":5}"#), read(r#""value":{"a":5,"c":0}"#));
+    let (first, other) = (read(r#""value":{"a":5}"#), read(r#""value":{"a":5,"c":0}"#));
     let transfer = |kind| vec![(1, kind, "transfer", r#""value":{"from":"a","to":"c","amount":1}"#)];
-    let excused = [usual.repeat(5), other, transfer("invoke"), usual.repeat(50), transfer("fail")];
+    let excused = [first.repeat(5), other, transfer("invoke"), first.repeat(50), transfer("fail")];
 
     for (model, history) in [(Model::LeaseLock, revived.concat()), (Model::Bank, excused.concat())] {
         let limits = Limits { window_bytes: 0, ..Limits::default() };
