@@ -249,6 +249,18 @@ impl Call {
         NODE_READS.into_iter().find(|read| read.as_plain_read().as_ref() == Some(&self)).unwrap_or(self)
     }
 
+    /// The session or the owner of a lock that sends the call.
+    #[must_use]
+    pub fn owner(&self) -> Option<&Value> {
+        match self {
+            Self::OpenSession { owner }
+            | Self::KeepAlive { owner }
+            | Self::Acquire { owner, .. }
+            | Self::Release { owner, .. } => Some(owner),
+            _ => None,
+        }
+    }
+
     /// The key of the call's only object. `None` for calls that may involve several objects, and for calls of
     /// sessions.
     #[must_use]

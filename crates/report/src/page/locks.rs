@@ -72,17 +72,6 @@ fn lock_of<'a>(page: &Page<'a>) -> Option<&'a Key> {
     of_anomaly.or_else(|| acquired.into_iter().max_by_key(|(_, times)| *times).map(|(lock, _)| lock))
 }
 
-/// The session that sent the command.
-fn owner_of(operation: &Operation) -> Option<&Value> {
-    match &operation.call {
-        Call::OpenSession { owner }
-        | Call::KeepAlive { owner }
-        | Call::Acquire { owner, .. }
-        | Call::Release { owner, .. } => Some(owner),
-        _ => None,
-    }
-}
-
 /// The session `c3-7` is the seventh of the client `c3`.
 fn client_of(owner: &Value) -> String {
     match owner {
@@ -106,7 +95,7 @@ fn holds(operations: &[Operation], lock: &Key, ttl: Option<Duration>) -> Vec<Hol
     let mut leases: BTreeMap<&Value, Time> = BTreeMap::new();
     let mut by_client: BTreeMap<String, Vec<(&Value, &Operation)>> = BTreeMap::new();
     for operation in operations {
-        let Some(owner) = owner_of(operation) else { continue };
+        let Some(owner) = operation.call.owner() else { continue };
         if matches!(operation.outcome, Outcome::Ok(_)) {
             let until = leases.entry(owner).or_default();
             *until = Time(until.0.max(operation.invoked.0.saturating_add(ttl_ns)));

@@ -143,12 +143,7 @@ impl Statistics {
     /// Computes the statistics of a history. `leaders` are the observed leaders in order of time; repeated observations are fine.
     #[must_use]
     pub fn of(history: &History, leaders: &[Leadership]) -> Self {
-        Self::of_operations(history, history.operations(), leaders)
-    }
-
-    /// Like [`Statistics::of`], for operations that were already extracted from the history.
-    #[must_use]
-    pub fn of_operations(history: &History, operations: &[Operation], leaders: &[Leadership]) -> Self {
+        let operations = history.operations();
         let mut statistics = Self::default().with_faults_and_leaders(history, leaders);
         operations.iter().for_each(|operation| statistics.count(operation));
         statistics.errors = most_frequent_errors(operations);

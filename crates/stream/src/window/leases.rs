@@ -21,13 +21,7 @@ struct Hold {
 }
 
 fn session(operation: &Operation) -> Option<&Value> {
-    match &operation.call {
-        Call::OpenSession { owner }
-        | Call::KeepAlive { owner }
-        | Call::Acquire { owner, .. }
-        | Call::Release { owner, .. } => Some(owner),
-        _ => None,
-    }
+    operation.call.owner()
 }
 
 fn token(operation: &Operation) -> Option<(&Key, u64)> {

@@ -47,16 +47,6 @@ pub(super) struct Lease {
     ended_by: u32,
 }
 
-fn owner_of(call: &Call) -> Option<&Value> {
-    match call {
-        Call::OpenSession { owner }
-        | Call::KeepAlive { owner }
-        | Call::Acquire { owner, .. }
-        | Call::Release { owner, .. } => Some(owner),
-        _ => None,
-    }
-}
-
 impl<'a> Sessions<'a> {
     /// Processes all commands. Reports sessions that expired early, or that were used after they had expired.
     pub(super) fn of(run: &mut Run<'a>, rules: Rules) -> Result<Self, Halt> {
@@ -65,7 +55,7 @@ impl<'a> Sessions<'a> {
             run.step()?;
             let position = run.order[index];
             let operation = run.operation(position);
-            let Some(owner) = owner_of(&operation.call) else { continue };
+            let Some(owner) = operation.call.owner() else { continue };
             run.count("session", u64::from(matches!(operation.call, Call::OpenSession { .. })));
             let number = sessions.numbers.number(run, owner)?;
             if number == sessions.leases.len() {
