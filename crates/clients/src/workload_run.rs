@@ -150,13 +150,17 @@ impl WorkloadRun {
     ) -> Result<(u64, u64)> {
         let (mut wanted, completed) = (0, Arc::new(AtomicU64::new(0)));
         let mut tasks = JoinSet::new();
-        let all_reads = self.planned_final_reads(None)?;
-        for mut client in clients {
-            let is_scripted = self.scripted_reads.is_some();
-            let mut reads =
-                if is_scripted { self.planned_final_reads(Some(client.node_id()))? } else { all_reads.clone() };
+        let reads_at = |node| -> Result<_> {
+            let mut reads = self.planned_final_reads(node)?;
             reads.extend(self.copy_read.clone());
             reads.retain(&is_wanted);
+            Ok(Arc::new(reads))
+        };
+        // A long run has millions of keys, so clients share the list.
+        let all_reads = reads_at(None)?;
+        for mut client in clients {
+            let is_scripted = self.scripted_reads.is_some();
+            let reads = if is_scripted { reads_at(Some(client.node_id()))? } else { Arc::clone(&all_reads) };
             wanted += reads.len() as u64;
             let (workload, completed) = (Arc::clone(self), Arc::clone(&completed));
             tasks.spawn(async move {
@@ -183,10 +187,9 @@ impl WorkloadRun {
         deadline: Instant,
     ) -> Result<u64> {
         let (timeout, due) = (self.operation_deadline, Instant::now());
-        let mut pending: VecDeque<_> =
-            calls.iter().map(|call| PendingRead { call, timeout, due, pause: RETRY_PAUSE, invalid: 0 }).collect();
-        let mut completed = 0;
-        while let Some(mut read) = pending.pop_front().filter(|_| Instant::now() < deadline) {
+        let mut unsent = calls.iter().map(|call| PendingRead { call, timeout, due, pause: RETRY_PAUSE, invalid: 0 });
+        let (mut failed, mut completed) = (VecDeque::new(), 0);
+        while let Some(mut read) = unsent.next().or_else(|| failed.pop_front()).filter(|_| Instant::now() < deadline) {
             if read.due > Instant::now() {
                 sleep_until(read.due).await;
             }
@@ -201,7 +204,7 @@ impl WorkloadRun {
             }
             (read.due, read.pause) = (Instant::now() + read.pause, MAX_RETRY_PAUSE.min(read.pause * 2));
             read.invalid += u32::from(is_invalid(&outcome));
-            pending.extend((read.invalid < INVALID_RESPONSES_MAX).then_some(read));
+            failed.extend((read.invalid < INVALID_RESPONSES_MAX).then_some(read));
             tokio::time::sleep(RETRY_PAUSE).await;
         }
         Ok(completed)
