@@ -30,7 +30,8 @@ pub struct Excerpt {
     sample: Vec<Operation>,
     /// By the hash of a kind of operations: how many there were.
     kinds: FxHashMap<u64, usize>,
-    recent: VecDeque<Vec<Operation>>,
+    /// The last batches, each with the size of its operations. They are serialized: many small strings would fragment the heap.
+    recent: VecDeque<(Box<[u8]>, usize)>,
     recent_bytes: usize,
     open: Vec<Operation>,
     has_times: bool,
@@ -68,11 +69,15 @@ impl Excerpt {
         self.has_times = batch.has_times;
         self.open.clone_from(&batch.open);
         if self.around_violation.is_none() && !batch.completed.is_empty() {
-            self.recent.push_back(batch.completed.clone());
-            self.recent_bytes += total_bytes(&batch.completed);
-            while self.recent_bytes > RECENT_BYTES && self.recent.len() > 1 {
-                self.recent_bytes -= total_bytes(&self.recent.pop_front().unwrap_or_default());
+            let serialized = borsh::to_vec(&batch.completed).expect("operations can be serialized");
+            let bytes = total_bytes(&batch.completed);
+            self.recent_bytes += bytes;
+            while self.recent_bytes > RECENT_BYTES
+                && let Some((_, oldest_bytes)) = self.recent.pop_front()
+            {
+                self.recent_bytes -= oldest_bytes;
             }
+            self.recent.push_back((serialized[..].into(), bytes));
         }
     }
 
@@ -123,12 +128,17 @@ impl Excerpt {
             violation.and_then(|violation| violation.anomalies.first()).map_or(&[][..], |anomaly| &anomaly.operations);
         let witness = FxHashSet::from_iter(witness.iter().map(|record| record.index));
         let center = witness.iter().copied().max().unwrap_or(u64::MAX);
-        let recent = std::mem::take(&mut self.recent);
-        let mut operations = Vec::from_iter(recent.iter().flatten().chain(&self.open));
-        operations.sort_by_key(|operation| {
-            (!witness.contains(&operation.invoke_index), operation.invoke_index.abs_diff(center))
-        });
-        operations.into_iter().take(MAX_OPERATIONS).cloned().collect()
+        let mut operations = self.open.clone();
+        while let Some((batch, _)) = self.recent.pop_back() {
+            operations.extend(borsh::from_slice::<Vec<Operation>>(&batch).expect("`add` has serialized it"));
+            if operations.len() > 2 * MAX_OPERATIONS || self.recent.is_empty() {
+                operations.sort_by_cached_key(|operation| {
+                    (!witness.contains(&operation.invoke_index), operation.invoke_index.abs_diff(center))
+                });
+                operations.truncate(MAX_OPERATIONS);
+            }
+        }
+        operations
     }
 
     /// Adds the excerpt to a history without events.
