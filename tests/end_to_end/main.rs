@@ -2,6 +2,7 @@
 
 mod access;
 mod arguments;
+mod assembly;
 mod browser;
 mod bugs;
 mod campaign_page;

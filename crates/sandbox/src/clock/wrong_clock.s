@@ -1,31 +1,32 @@
-#
 # Code for the vDSO of a process with a wrong wall clock. vdso.rs copies it there, fills in the numbers, and makes the kernel's
 # functions jump to the three entries. It is position-independent, and follows the calling convention of C.
 #
 # Wrong time = time + AHEAD + (time - SINCE) * RATE, all in nanoseconds. STROBE is added while the time has the bit STROBE_BIT.
+#
+# Each label starts with the name of this file: link-time optimization joins the assembly of all crates.
 
-    .section .rodata.rashomon_wrong_clock, "a"
+    .pushsection .rodata.rashomon_wrong_clock, "a"
     .balign 16
     .globl rashomon_wrong_clock
 rashomon_wrong_clock:
 
-.Lsince: .quad 0
-.Lahead: .quad 0
+.Lwrong_clock_since: .quad 0
+.Lwrong_clock_ahead: .quad 0
 # In units of 2^-32.
-.Lrate: .quad 0
-.Lstrobe: .quad 0
-.Lstrobe_bit: .quad 0
+.Lwrong_clock_rate: .quad 0
+.Lwrong_clock_strobe: .quad 0
+.Lwrong_clock_strobe_bit: .quad 0
 
 # The entries, eight bytes each.
-    jmp .Lclock_gettime
+    jmp .Lwrong_clock_clock_gettime
     .balign 8
-    jmp .Lgettimeofday
+    jmp .Lwrong_clock_gettimeofday
     .balign 8
-    jmp .Ltime
+    jmp .Lwrong_clock_time
     .balign 8
 
 # int clock_gettime(clockid_t edi, struct timespec *rsi): only CLOCK_REALTIME (0) and CLOCK_REALTIME_COARSE (5) are wrong.
-.Lclock_gettime:
+.Lwrong_clock_clock_gettime:
     mov eax, 228
     syscall
     test eax, eax
@@ -36,14 +37,14 @@ rashomon_wrong_clock:
     jne 2f
 3:  imul rax, [rsi], 1000000000
     add rax, [rsi + 8]
-    call .Lwrong_time
+    call .Lwrong_clock_convert
     mov [rsi], rax
     mov [rsi + 8], rdx
     xor eax, eax
 2:  ret
 
 # int gettimeofday(struct timeval *rdi, struct timezone *rsi)
-.Lgettimeofday:
+.Lwrong_clock_gettimeofday:
     mov eax, 96
     syscall
     test eax, eax
@@ -53,7 +54,7 @@ rashomon_wrong_clock:
     imul rax, [rdi], 1000000000
     imul rdx, [rdi + 8], 1000
     add rax, rdx
-    call .Lwrong_time
+    call .Lwrong_clock_convert
     mov [rdi], rax
     mov rax, rdx
     xor edx, edx
@@ -64,12 +65,12 @@ rashomon_wrong_clock:
 2:  ret
 
 # time_t time(time_t *rdi)
-.Ltime:
+.Lwrong_clock_time:
     push rdi
     sub rsp, 16
     xor edi, edi
     mov rsi, rsp
-    call .Lclock_gettime
+    call .Lwrong_clock_clock_gettime
     pop rax
     pop rcx
     pop rdi
@@ -79,16 +80,16 @@ rashomon_wrong_clock:
 2:  ret
 
 # Nanoseconds in rax -> seconds in rax, and nanoseconds beyond them in rdx.
-.Lwrong_time:
+.Lwrong_clock_convert:
     mov rcx, rax
-    sub rax, [rip + .Lsince]
-    imul qword ptr [rip + .Lrate]
+    sub rax, [rip + .Lwrong_clock_since]
+    imul qword ptr [rip + .Lwrong_clock_rate]
     shrd rax, rdx, 32
     add rax, rcx
-    add rax, [rip + .Lahead]
-    test [rip + .Lstrobe_bit], rcx
+    add rax, [rip + .Lwrong_clock_ahead]
+    test [rip + .Lwrong_clock_strobe_bit], rcx
     jz 2f
-    add rax, [rip + .Lstrobe]
+    add rax, [rip + .Lwrong_clock_strobe]
 2:  xor edx, edx
     mov ecx, 1000000000
     div rcx
@@ -96,4 +97,4 @@ rashomon_wrong_clock:
 
 # vdso.rs expects this length.
     .org rashomon_wrong_clock + 288
-    .text
+    .popsection
