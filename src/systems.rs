@@ -5,8 +5,10 @@ use std::sync::LazyLock;
 
 use anyhow::{Result, anyhow};
 use clap::Subcommand;
+use rashomon_description::lock::GuardedStore;
 use rashomon_description::{BuiltInFolder, Catalog, DescriptionError};
-use rashomon_driver::node::NodeError;
+use rashomon_driver::health_probe;
+use rashomon_driver::node::{CLIENT_PORT, NodeError, resource_command};
 use rashomon_plan::{SystemRef, similar, split_version};
 use rashomon_server::BugDescription;
 use serde_json::Value;
@@ -21,6 +23,7 @@ pub(crate) static CATALOG: LazyLock<Catalog> = LazyLock::new(|| {
         rashomon_sql::MYSQL,
     ])
     .with_folders(FOLDERS)
+    .with_guarded_store(GuardedStore { port: CLIENT_PORT, command: resource_command, health_probe })
 });
 
 /// The folders in `systems/` that are not crates; `build.rs` lists them.

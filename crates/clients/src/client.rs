@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow};
 use rashomon_core::NodeId;
-use rashomon_description::INVALID;
 use rashomon_history::{Call, ErrorCode, Outcome, Returned, shortened};
 use rashomon_nemesis::Clients;
 use rashomon_plan::{
@@ -156,7 +155,8 @@ impl RunClient {
             Ok(()) => (outcome, node),
             Err(expected) => {
                 let (f, workload) = (call.f(), self.workload);
-                let reason = format_args!("{INVALID} {node} to {f}: {workload} needs {expected}, not {returned}");
+                let code = ErrorCode::InvalidResponse;
+                let reason = format_args!("{code} {node} to {f}: {workload} needs {expected}, not {returned}");
                 (Outcome::Info(shortened(reason, REASON_CHARS)), node)
             }
         }
@@ -220,7 +220,7 @@ fn client_config(
         fencing,
         careful,
         access,
-        namespace: nodes.namespaces.get(usize::from(assigned_node.0) - 1).cloned(),
+        namespace: nodes.namespaces.get(usize::from(assigned_node.0) - 1).map(|namespace| Arc::clone(namespace) as _),
         pause_gate,
         shared: nodes.shared.clone(),
         // Readers have higher numbers.

@@ -17,11 +17,17 @@
 mod environment;
 mod guard;
 mod limited;
+mod namespace;
+mod node_command;
+mod quote;
 mod run;
 mod secrets;
 
 pub use environment::{clean_environment, named_variables, remove_own_secrets};
 pub use guard::Guard;
 pub use limited::{LimitError, with_limits};
+pub use namespace::Namespace;
+pub use node_command::NodeCommand;
+pub use quote::quote;
 pub use run::{Finished, RunError, run, run_watched};
 pub use secrets::{OWN_SECRETS, Secrets, masked, masked_start};

@@ -10,6 +10,7 @@ use rashomon_plan::{SystemError, split_version};
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::lock::GuardedStore;
 use crate::process::create_atomically;
 use crate::system::SavedSystem;
 use crate::{DescribedSystem, Description, DescriptionError, NativeProtocol};
@@ -23,6 +24,7 @@ pub struct Catalog {
     built_in: Vec<Description>,
     /// The folders of built-in systems, by the name of the system.
     folders: BTreeMap<String, &'static BuiltInFolder>,
+    guarded_store: Option<GuardedStore>,
 }
 
 /// A folder with descriptions and their clients that is part of the binary.
@@ -60,7 +62,7 @@ impl Catalog {
     #[must_use]
     pub fn new(protocols: &'static [NativeProtocol]) -> Self {
         let texts = protocols.iter().flat_map(|protocol| protocol.descriptions);
-        Self { protocols, built_in: texts.copied().map(parse_built_in).collect(), folders: BTreeMap::new() }
+        Self { protocols, built_in: texts.copied().map(parse_built_in).collect(), ..Self::default() }
     }
 
     /// Adds the systems in these folders.
@@ -79,6 +81,12 @@ impl Catalog {
             }
         }
         self
+    }
+
+    /// Adds the store that workloads with leases need.
+    #[must_use]
+    pub fn with_guarded_store(self, store: GuardedStore) -> Self {
+        Self { guarded_store: Some(store), ..self }
     }
 
     /// The descriptions of the built-in systems, in the order of their protocols.
@@ -152,7 +160,7 @@ impl Catalog {
         with_default_version.install.selected = None;
         let is_built_in = self.built_in.contains(&with_default_version);
         let folder = self.folders.get(&description.name).filter(|_| description.folder.is_none());
-        let system = DescribedSystem::new(description, self.protocols, argument, is_built_in);
+        let system = DescribedSystem::new(description, self.protocols, self.guarded_store, argument, is_built_in);
         match folder {
             Some(folder) => system.with_folder(folder),
             None => system,

@@ -41,13 +41,13 @@ pub mod stream;
 mod supervisor;
 mod system;
 pub mod template;
+#[cfg(feature = "testing")]
 pub mod testing;
 
 pub use catalog::{BuiltInFolder, Catalog};
 pub use description::{Description, DescriptionError};
 pub use install::{InstallError, Installer, Programs, Progress};
-pub use outcome::Certainty;
-pub use outcome::{INVALID, short_reason};
+pub use outcome::{Certainty, short_reason};
 pub use process::provide_python_package;
 pub use protocol::{NativeProtocol, Protocol};
 pub use supervisor::Supervisor;

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use rashomon_history::{ErrorCode, Outcome, shortened};
+use rashomon_history::{Outcome, shortened};
 use serde_json::{Map, Value as Json};
 
 use crate::lock::{LockError, Rejection};
@@ -33,9 +33,6 @@ impl Certainty {
         }
     }
 }
-
-/// The beginning of the reason if a client or a server sent something that is not a response.
-pub const INVALID: &str = ErrorCode::InvalidResponse.as_str();
 
 /// The beginning of a reason, on one line. Reasons quote what servers sent, which can be of any length.
 pub fn short_reason(text: impl Display) -> String {

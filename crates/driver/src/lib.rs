@@ -39,8 +39,6 @@ use rashomon_plan::{
 };
 use rashomon_simulation::SimulatedSystem;
 
-pub use node::{CLIENT_PORT as RESOURCE_PORT, resource_command};
-
 /// The facts about a system whose servers and clients this crate runs.
 #[must_use]
 pub fn system_info(about: &str) -> SystemInfo<'_> {

@@ -8,9 +8,9 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use rashomon_command::Namespace;
 use rashomon_core::NodeId;
 use rashomon_history::{Call, Outcome};
-use rashomon_sandbox::NetNamespace;
 use tokio::time::Instant;
 
 use crate::{Access, AccessError};
@@ -154,7 +154,7 @@ pub struct ClientConfig {
     /// The login and the certificates.
     pub access: Arc<Access>,
     /// The network namespace for programs that the client starts, if it matters.
-    pub namespace: Option<Arc<NetNamespace>>,
+    pub namespace: Option<Arc<dyn Namespace>>,
     /// Pauses the client.
     pub pause_gate: Arc<dyn PauseGate>,
     /// What the client shares with all others of the run.

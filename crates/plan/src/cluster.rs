@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
-use rashomon_sandbox::NodeCommand;
 
 use crate::Plan;
 

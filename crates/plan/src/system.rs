@@ -5,8 +5,8 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
-use rashomon_sandbox::NodeCommand;
 use rashomon_server::BugDescription;
 use rashomon_workloads::WorkloadRef;
 use serde::{Serialize, Serializer};

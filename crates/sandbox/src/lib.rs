@@ -62,10 +62,11 @@ pub use enter::{
 pub use error::SandboxError;
 pub use iptables::{IptablesError, client_address_for};
 pub use namespace::NetNamespace;
-pub use node::{Node, NodeCommand, NodeDisk, UnexpectedExit, exit_code, last_lines, quote};
+pub use node::{Node, NodeDisk, UnexpectedExit, exit_code, last_lines};
 pub use packets::HostLink;
 pub use partitions::Links;
 pub use processes::{Processes, SignalError};
+pub use rashomon_command::NodeCommand;
 pub use rashomon_supervisor::{Breakpoint, Disturbance, Starvation, WallClock};
 pub use sandbox::Sandbox;
 pub use subordinate::{SUBORDINATE_IDS_ADVICE, has_several_users};

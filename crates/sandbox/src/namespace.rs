@@ -10,6 +10,7 @@ use std::process::Command;
 use std::sync::Arc;
 
 use nix::sched::{CloneFlags, setns, unshare};
+use rashomon_command::Namespace;
 
 use crate::virtual_time::VirtualHost;
 
@@ -84,6 +85,12 @@ impl NetNamespace {
     #[must_use]
     pub fn path(&self) -> String {
         format!("/proc/{}/fd/{}", std::process::id(), self.fd.as_raw_fd())
+    }
+}
+
+impl Namespace for NetNamespace {
+    fn apply_to(&self, command: &mut Command) {
+        self.enter_with(command);
     }
 }
 

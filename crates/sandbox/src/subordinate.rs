@@ -5,8 +5,7 @@ use std::io::Write;
 use std::process::{Child, Command, Stdio};
 
 use nix::unistd::{getegid, geteuid};
-
-use crate::quote;
+use rashomon_command::quote;
 
 /// What a user can do to get subordinate ids.
 pub const SUBORDINATE_IDS_ADVICE: &str = "that needs newuidmap (Debian: uidmap) and subordinate ids (`sudo usermod \

@@ -36,6 +36,7 @@ pub mod session;
 mod settings;
 mod state_machine;
 mod stored_log;
+#[cfg(feature = "testing")]
 pub mod testing;
 pub mod wal;
 

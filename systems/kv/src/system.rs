@@ -1,20 +1,20 @@
 //! The key-value store as a system under test.
 
+use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
+use rashomon_driver::http_client::HttpClient;
+use rashomon_driver::node::{CLIENT_PORT, node_command};
+use rashomon_driver::{abilities, faults_except, stored_data, system_info};
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{
     Abilities, CheckResult, Client, ClientConfig, Cluster, Configuration, Environment, Host, Layout, Plan, PlantedBugs,
     Setting, SettingKind, Settings, StoppedNode, StoredData, System, SystemError, SystemInfo, SystemRef,
 };
-use rashomon_sandbox::NodeCommand;
 use rashomon_server::{BugDescription, LeftOut, StoredLog};
 use rashomon_workloads::WorkloadRef;
 
 use super::membership::MembersApi;
 use super::{OnFastPaxos, OnPaxos, OnRaft, Protocol, reads};
-use rashomon_driver::http_client::HttpClient;
-use rashomon_driver::node::{CLIENT_PORT, node_command};
-use rashomon_driver::{abilities, faults_except, stored_data, system_info};
 
 /// The key-value store on a consensus protocol.
 #[derive(Clone, Copy, Debug, Default)]

@@ -1,22 +1,22 @@
 //! The lock service as a system under test.
 
+use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
+use rashomon_driver::http_client::HttpClient;
+use rashomon_driver::node::{CLIENT_PORT, node_command, resource_command};
+use rashomon_driver::{abilities, faults_except, stored_data, system_info};
+use rashomon_kv::{raft_args, raft_settings};
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{
     Abilities, CheckResult, Client, ClientConfig, Cluster, Configuration, Environment, Guarantees, Host, Layout,
     LockSettings, Plan, PlantedBugs, Setting, SettingKind, Settings, Sizes, StoppedNode, StoredData, System,
     SystemError, SystemInfo, SystemRef,
 };
-use rashomon_sandbox::NodeCommand;
 use rashomon_server::client_machine::ClientMachine;
 use rashomon_server::{BugDescription, StoredLog};
 use rashomon_workloads::{Parameters, WorkloadRef};
 
 use super::{Bug, LockClient, LockClientOptions};
-use rashomon_driver::http_client::HttpClient;
-use rashomon_driver::node::{CLIENT_PORT, node_command, resource_command};
-use rashomon_driver::{abilities, faults_except, stored_data, system_info};
-use rashomon_kv::{raft_args, raft_settings};
 
 /// A lock service on our own Raft, and a store that its locks guard on the last node.
 #[derive(Clone, Copy, Debug, Default)]

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use nix::unistd::{AccessFlags, access};
+use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
 use rashomon_history::Call;
 use rashomon_nemesis::FaultKind;
@@ -11,7 +12,6 @@ use rashomon_plan::{
     Abilities, Client, ClientConfig, Cluster, Configuration, Environment, FinalReads, Health, HealthProbe, Host,
     Installation, Layout, Plan, Setting, SettingKind, Settings, Sizes, System, SystemError, SystemInfo, SystemRef,
 };
-use rashomon_sandbox::NodeCommand;
 use rashomon_workloads::WorkloadRef;
 
 use crate::calls::NodeClient;

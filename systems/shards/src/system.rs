@@ -2,23 +2,23 @@
 
 use std::sync::LazyLock;
 
+use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
+use rashomon_driver::http_client::HttpClient;
+use rashomon_driver::node::{CLIENT_PORT, node_command};
+use rashomon_driver::{abilities, faults_except, system_info};
+use rashomon_kv::{MembersApi, raft_args, raft_settings};
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{
     Abilities, CheckResult, Client, ClientConfig, Cluster, Configuration, Environment, FinalReads, Guarantees, Host,
     Layout, Plan, PlantedBugs, Setting, SettingKind, Settings, Sizes, StoppedNode, StoredData, System, SystemError,
     SystemInfo, SystemRef, UnfinishedWork, parse_duration,
 };
-use rashomon_sandbox::NodeCommand;
 use rashomon_server::{BugDescription, LeftOut};
+use rashomon_txn::Transactions;
 use rashomon_workloads::{Parameters, WorkloadRef};
 
 use super::{Bug, LEFT_OUT, simulated};
-use rashomon_driver::http_client::HttpClient;
-use rashomon_driver::node::{CLIENT_PORT, node_command};
-use rashomon_driver::{abilities, faults_except, system_info};
-use rashomon_kv::{MembersApi, raft_args, raft_settings};
-use rashomon_txn::Transactions;
 
 /// The default number of shards.
 const SHARDS: u16 = 16;

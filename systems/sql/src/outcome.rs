@@ -2,7 +2,8 @@
 
 use std::io;
 
-use rashomon_description::{INVALID, short_reason};
+use rashomon_description::short_reason;
+use rashomon_history::ErrorCode::InvalidResponse;
 use rashomon_history::Outcome;
 use rashomon_plan::AccessError;
 
@@ -18,7 +19,7 @@ pub(crate) enum SqlError {
     Access(#[from] AccessError),
     #[error("no response before the deadline")]
     Timeout,
-    #[error("{INVALID} the server: {0}")]
+    #[error("{InvalidResponse} the server: {0}")]
     Invalid(String),
     /// The client ended the transaction.
     #[error("{0}")]

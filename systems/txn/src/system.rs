@@ -1,6 +1,10 @@
 //! Transactions over shards as a system under test.
 
+use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
+use rashomon_driver::http_client::HttpClient;
+use rashomon_driver::node::{CLIENT_PORT, node_command};
+use rashomon_driver::{abilities, faults_except, stored_data, system_info};
 use rashomon_history::{Call, Returned, Value};
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{
@@ -9,15 +13,11 @@ use rashomon_plan::{
     SystemError, SystemInfo, SystemRef, UnfinishedWork,
 };
 use rashomon_report::{Remark, VerdictFile};
-use rashomon_sandbox::NodeCommand;
 use rashomon_server::{BugDescription, LeftOut, StoredLog};
 use rashomon_workloads::{Parameters, RequestedConsistency, WorkloadRef};
 
 use super::settings::{TxnSettings, client};
 use super::{Bank, Bug, LEFT_OUT, remarks};
-use rashomon_driver::http_client::HttpClient;
-use rashomon_driver::node::{CLIENT_PORT, node_command};
-use rashomon_driver::{abilities, faults_except, stored_data, system_info};
 
 /// Transactions over shards, with atomic commitment. The first node coordinates, or the first three.
 #[derive(Clone, Copy, Debug, Default)]

@@ -1,11 +1,12 @@
 //! Interprets a response as the outcome of a call.
 
+use rashomon_history::ErrorCode::InvalidResponse;
 use rashomon_history::{Call, Outcome, Returned, check_numbers, check_unique_keys};
 use serde_json::{Map, Value as Json, json};
 
 use super::cut_off::PossibleResults;
 use crate::description::http::{Request, Statuses};
-use crate::outcome::{INVALID, parse_numbers, short_reason};
+use crate::outcome::{parse_numbers, short_reason};
 
 /// A response, as far as it arrived.
 pub(super) struct Response {
@@ -42,7 +43,7 @@ impl Response {
         let rejected =
             || short_reason(format_args!("{}HTTP {}: {}", self.code_of_lock(call), self.status, self.beginning()));
         let invalid = |problem: String| {
-            short_reason(format_args!("{INVALID} the server to {}: {problem}: {}", call.f(), self.beginning()))
+            short_reason(format_args!("{InvalidResponse} the server to {}: {problem}: {}", call.f(), self.beginning()))
         };
         // Other results only count if the description contains a pointer to them.
         let is_custom = matches!(call, Call::Custom(_));
@@ -252,7 +253,7 @@ mod tests {
         let pointer = || json!({"request": "GET /", "value": "/node/value"});
         assert_eq!(outcome(200, "{\"node\":{\"value\":\"7\"}}", &read(), pointer()), value(7));
         let wrong = outcome(200, "{\"value\":7}", &read(), pointer()).unwrap_err();
-        assert!(wrong.starts_with(INVALID) && wrong.contains("no /node/value"), "{wrong}");
+        assert!(wrong.starts_with(InvalidResponse.as_str()) && wrong.contains("no /node/value"), "{wrong}");
     }
 
     #[test]

@@ -15,10 +15,12 @@
 
 mod client;
 mod described;
+mod guarded_store;
 mod resource;
 mod service;
 mod state;
 
 pub use client::LockClient;
 pub(crate) use described::DescribedLocks;
+pub use guarded_store::GuardedStore;
 pub use service::{LockError, LockService, Rejection};

@@ -15,6 +15,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rashomon_history::ErrorCode::InvalidResponse;
 use rashomon_history::{Call, Outcome, check_numbers, check_unique_keys};
 use rashomon_plan::{Client, ClientConfig, Future, PauseGate};
 use serde::Serialize;
@@ -22,7 +23,7 @@ use serde_json::{Map, Value as Json};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::Description;
-use crate::outcome::{INVALID, parse_numbers, short_reason};
+use crate::outcome::{parse_numbers, short_reason};
 use pipe::{Pipe, Reply};
 pub(crate) use program::{Program, Running};
 pub use python::provide_python_package;
@@ -159,7 +160,7 @@ impl ProcessClient {
 
     fn invalid(&mut self, problem: &str) -> Outcome {
         self.is_broken |= !self.has_responded;
-        Outcome::Info(short_reason(format_args!("{INVALID} `{}`: {problem}", self.program.name())))
+        Outcome::Info(short_reason(format_args!("{InvalidResponse} `{}`: {problem}", self.program.name())))
     }
 
     /// Counts an exit, and describes how the program ended.

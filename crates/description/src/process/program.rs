@@ -9,9 +9,8 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rashomon_command::{Guard, clean_environment};
+use rashomon_command::{Guard, Namespace, clean_environment};
 use rashomon_plan::ClientConfig;
-use rashomon_sandbox::NetNamespace;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::{Child, Command};
 
@@ -28,7 +27,7 @@ pub(crate) struct Program {
     /// Variables of the user, and the paths of the installed programs.
     passed: Vec<(OsString, OsString)>,
     log: PathBuf,
-    namespace: Option<Arc<NetNamespace>>,
+    namespace: Option<Arc<dyn Namespace>>,
 }
 
 /// A running program. It is killed when this is dropped, together with everything that it started.
@@ -99,7 +98,7 @@ impl Program {
             command.current_dir(folder);
         }
         if let Some(namespace) = &self.namespace {
-            namespace.enter_with(&mut command);
+            namespace.apply_to(&mut command);
         }
         command
     }

@@ -113,7 +113,7 @@ async fn a_program_that_is_missing_or_prints_invalid_output_is_reported() {
         let mut client = client(script, Path::new(""));
         let outcome = read(&mut *client, LONG).await;
         assert_reason(&outcome, false, expected);
-        assert_reason(&outcome, false, INVALID);
+        assert_reason(&outcome, false, InvalidResponse.as_str());
         assert!(client.is_broken());
     }
 }
@@ -130,7 +130,7 @@ async fn a_response_that_does_not_fit_the_call_is_reported_with_its_line() {
     for (response, expected) in cases {
         let mut client = client(&format!("read -r call; echo '{response}'; read -r call"), Path::new(""));
         let outcome = read(&mut *client, LONG).await;
-        for expected in [INVALID, expected, response] {
+        for expected in [InvalidResponse.as_str(), expected, response] {
             assert_reason(&outcome, false, expected);
         }
         assert!(!client.is_broken(), "the program works: {response}");

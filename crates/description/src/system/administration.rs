@@ -67,7 +67,7 @@ impl Administration for DescribedSystem {
             argument = format!("{}@{}", split_version(&argument).0, description.install.select(version));
             description.check(self.protocols)?;
         }
-        let system = Self::new(description, self.protocols, argument, self.is_built_in);
+        let system = Self::new(description, self.protocols, self.guarded_store, argument, self.is_built_in);
         Ok(SystemRef::new(Self { built_in_folder: self.built_in_folder, ..system }))
     }
 }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
 use rashomon_plan::{Cluster, Host, Plan, SetupCommand, StartAction, StartTask, SystemError};
-use rashomon_sandbox::NodeCommand;
 
 use super::{DescribedSystem, on_machine};
 use crate::description::Process;

@@ -12,8 +12,8 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
-use rashomon_driver::{RESOURCE_PORT, resource_command};
 use rashomon_history::{Call, Operation};
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{
@@ -23,7 +23,6 @@ use rashomon_plan::{
     SystemInfo, parse_duration, quote, version_in,
 };
 use rashomon_report::{Guard, Remark, VerdictFile};
-use rashomon_sandbox::NodeCommand;
 use rashomon_workloads::{DISCOVERY, Parameters, WorkloadRef};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -32,6 +31,7 @@ pub use containers::exec_in_container;
 pub(crate) use containers::on_machine;
 
 use crate::description::{Role, SystemVersion};
+use crate::lock::GuardedStore;
 use crate::process::ClientTools;
 use crate::template::{FilledStep, NodeValues, Template};
 use crate::{BuiltInFolder, Description, InstallError, Installer, NativeProtocol, Programs, Protocol};
@@ -47,6 +47,7 @@ pub struct DescribedSystem {
     description: Description,
     workloads: Vec<WorkloadRef>,
     protocols: &'static [NativeProtocol],
+    guarded_store: Option<GuardedStore>,
     argument: String,
     is_built_in: bool,
     /// The files that `./` refers to, if the system is built in.
@@ -73,6 +74,7 @@ impl DescribedSystem {
     pub(crate) fn new(
         description: Description,
         protocols: &'static [NativeProtocol],
+        guarded_store: Option<GuardedStore>,
         argument: String,
         is_built_in: bool,
     ) -> Self {
@@ -82,6 +84,7 @@ impl DescribedSystem {
             workloads: description.create_workloads(),
             description,
             protocols,
+            guarded_store,
             argument,
             is_built_in,
             built_in_folder: None,
@@ -125,6 +128,11 @@ impl DescribedSystem {
 
     fn servers(&self, plan: &Plan) -> u16 {
         plan.nodes - u16::from(plan.workload.has_leases())
+    }
+
+    fn guarded_store(&self) -> Result<GuardedStore, SystemError> {
+        let problem = "this workload needs the store that locks guard: build Rashomon with its own systems";
+        self.guarded_store.ok_or_else(|| problem.into())
     }
 
     fn installed(&self, plan: &Plan) -> Result<&Programs, SystemError> {
@@ -185,14 +193,17 @@ impl System for DescribedSystem {
 
     fn start(&self, cluster: &Cluster<'_>, host: &Host) -> Result<NodeCommand, SystemError> {
         if host.node.0 > self.servers(cluster.plan) {
-            return resource_command(cluster, host, LockSettings::of(&cluster.plan.settings).fencing);
+            return (self.guarded_store()?.command)(cluster, host, LockSettings::of(&cluster.plan.settings).fencing);
         }
         self.start_server(cluster, host)
     }
 
     fn port(&self, plan: &Plan, node: NodeId) -> u16 {
         let servers = self.servers(plan);
-        if node.0 > servers { RESOURCE_PORT } else { self.description.port_of(node.index(), servers.into()) }
+        match self.guarded_store {
+            Some(store) if node.0 > servers => store.port,
+            _ => self.description.port_of(node.index(), servers.into()),
+        }
     }
 
     fn client(&self, plan: &Plan, config: &ClientConfig) -> Result<Box<dyn Client>, SystemError> {
@@ -360,7 +371,7 @@ impl Health for DescribedSystem {
         match config.resource {
             // The store that locks guard is one of our own servers.
             Some(resource) if config.assigned_node >= usize::from(self.servers(plan)) => {
-                rashomon_driver::health_probe(resource)
+                (self.guarded_store()?.health_probe)(resource)
             }
             Some(_) | None => {
                 let nodes = NodeValues::examples(self.servers(plan));

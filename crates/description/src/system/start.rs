@@ -5,8 +5,9 @@ use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
 use std::path::Path;
 
+use rashomon_command::NodeCommand;
 use rashomon_plan::{Cluster, Host, SetupCommand, SystemError};
-use rashomon_sandbox::{NodeCommand, PinnedPath};
+use rashomon_sandbox::PinnedPath;
 
 use super::{DescribedSystem, on_machine};
 use crate::Programs;
@@ -31,7 +32,8 @@ impl DescribedSystem {
         let (containers, mut layers) = (template.containers()?, Vec::new());
         for (index, container) in containers.iter().enumerate() {
             let created = self.create_container(&containers, index, host);
-            layers.push(created.map_err(|error| format!("creating a container from {}: {error}", container.image))?);
+            let layer = created.map_err(|error| format!("creating a container from {}: {error}", container.image))?;
+            layers.push(layer.into_folder());
         }
         let with_path = |command: Command| {
             let mut command = self.start_process(command, &containers, host.node)?;

@@ -7,9 +7,9 @@ use std::net::SocketAddr;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
 use rashomon_plan::{Cluster, Host, SystemError};
-use rashomon_sandbox::NodeCommand;
 
 use super::PeerKey;
 

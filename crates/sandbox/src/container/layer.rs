@@ -46,7 +46,7 @@ pub fn mount_memory(folder: &Path) -> io::Result<()> {
 
 /// A folder with the root of a container, and its `/dev`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Layer(PathBuf);
+pub struct Layer(pub(crate) PathBuf);
 
 impl Layer {
     /// Mounts a layer over `image` in `folder`, unless that was done before. `owners` has the files that don't belong to root,
@@ -69,6 +69,12 @@ impl Layer {
             owner.give(&resolve_in(&layer.root(), parent)?.join(name.unwrap_or_default()))?;
         }
         Ok(layer)
+    }
+
+    /// The folder, as in [`NodeCommand::layers`](crate::NodeCommand::layers).
+    #[must_use]
+    pub fn into_folder(self) -> PathBuf {
+        self.0
     }
 
     /// The files of the container, without its mounts.

@@ -5,7 +5,6 @@ mod exit;
 mod tracer;
 
 use std::collections::BTreeSet;
-use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
@@ -16,73 +15,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
-use std::{fmt, iter};
 
-use crate::container::{Layer, reclaim};
-use crate::{NetNamespace, Processes, SUBORDINATE_IDS_ADVICE, SignalError, WallClock, has_several_users, identity};
 use nix::unistd::{Pid, gettid};
+use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::SandboxError;
+use crate::container::{Layer, reclaim};
+use crate::{NetNamespace, Processes, SUBORDINATE_IDS_ADVICE, SignalError, WallClock, has_several_users, identity};
 pub use disk::NodeDisk;
 pub use exit::{UnexpectedExit, exit_code};
 use tracer::Tracer;
-
-/// The command that starts a node.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct NodeCommand {
-    /// The program. `/proc/self/exe` is the running program, even if its file was replaced meanwhile.
-    pub program: PathBuf,
-    /// The arguments, without the program itself.
-    pub args: Vec<OsString>,
-    /// Environment variables, in addition to the basic ones of this process, such as `PATH`.
-    pub env: Vec<(OsString, OsString)>,
-    /// The working directory [default: that of this process].
-    pub folder: Option<PathBuf>,
-    /// The port for clients. The process that listens there is the server, also below a wrapper or a supervisor.
-    pub client_port: Option<u16>,
-    /// Leaves ptrace to the command, such as `strace` or `gdb`. Then only the end of the first process is noticed.
-    pub is_untraced: bool,
-    /// The name of the user that the processes see themselves as [default: root]. It need not exist on the machine.
-    pub user: Option<String>,
-    /// Exit codes after which the first process starts another one again. They are counted, and are not unexpected.
-    pub restart_codes: Vec<i32>,
-    /// The layers of the [`Container`](crate::Container)s in which it starts processes.
-    pub layers: Vec<Layer>,
-}
-
-impl fmt::Display for NodeCommand {
-    /// The command as a line for a shell.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(folder) = &self.folder {
-            write!(f, "cd {} && ", quote(&folder.to_string_lossy()))?;
-        }
-        for (name, value) in &self.env {
-            write!(f, "{}={} ", name.to_string_lossy(), quote(&value.to_string_lossy()))?;
-        }
-        f.write_str(&self.command_line())
-    }
-}
-
-impl NodeCommand {
-    /// The program and its arguments, without the environment.
-    #[must_use]
-    pub fn command_line(&self) -> String {
-        // The link has another meaning in a shell.
-        let own = (self.program == Path::new("/proc/self/exe")).then(|| fs::read_link(&self.program).ok()).flatten();
-        let command_line =
-            iter::once(own.as_ref().unwrap_or(&self.program).as_os_str()).chain(self.args.iter().map(AsRef::as_ref));
-        command_line.map(|word| quote(&word.to_string_lossy())).collect::<Vec<_>>().join(" ")
-    }
-}
-
-/// Quotes a word for a shell, if necessary.
-#[must_use]
-pub fn quote(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=,@%+".contains(c);
-    if !word.is_empty() && word.chars().all(plain) { word.into() } else { format!("'{}'", word.replace('\'', r"'\''")) }
-}
 
 /// A host in the sandbox, and the processes on it.
 #[derive(Debug)]
@@ -191,7 +135,8 @@ impl Node {
     /// The files that its containers have written outside of their volumes, the newest first.
     pub fn files_in_layers(&self) -> Vec<PathBuf> {
         let layers = self.shared.lock().command.as_ref().map(|command| command.layers.clone());
-        let files: BTreeSet<_> = layers.iter().flatten().flat_map(Layer::written_files).collect();
+        let files: BTreeSet<_> =
+            layers.into_iter().flatten().flat_map(|folder| Layer(folder).written_files()).collect();
         files.into_iter().rev().map(|(_, path)| path).collect()
     }
 
@@ -451,25 +396,6 @@ fn read_last_lines(path: &Path, count: usize) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_command_is_a_line_for_a_shell() {
-        let command = NodeCommand {
-            program: "/usr/bin/redis-server".into(),
-            args: ["--port", "6379", "--requirepass", "it's secret", ""].map(OsString::from).to_vec(),
-            env: vec![("LANG".into(), "C".into())],
-            ..NodeCommand::default()
-        };
-        assert_eq!(command.to_string(), r"LANG=C /usr/bin/redis-server --port 6379 --requirepass 'it'\''s secret' ''");
-    }
-
-    #[test]
-    fn the_command_of_this_binary_can_be_repeated_by_hand() {
-        let command =
-            NodeCommand { program: "/proc/self/exe".into(), args: vec!["node".into()], ..NodeCommand::default() };
-        let own = std::env::current_exe().unwrap();
-        assert_eq!(command.to_string(), format!("{} node", quote(&own.to_string_lossy())));
-    }
 
     #[test]
     fn the_end_of_a_long_log_is_found() {

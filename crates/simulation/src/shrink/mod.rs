@@ -20,10 +20,10 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-
-use crate::swarm::simulate;
 use rashomon_plan::{Finding, Plan};
 use rashomon_report::describe::counted;
+
+use crate::swarm::simulate;
 use runner::SimulationRunner;
 
 pub use ddmin::{FirstFailing, ddmin};
@@ -172,16 +172,16 @@ const STEPS: [fn(&mut Plan, &Search<'_>); 19] = [
 
 #[cfg(test)]
 mod tests {
-    use rashomon_history::Call;
-
-    use super::*;
+    use rashomon_command::NodeCommand;
     use rashomon_core::NodeId;
+    use rashomon_history::Call;
     use rashomon_plan::{
         Client, ClientConfig, Cluster, FinalRead, Host, Script, ScriptedClient, ScriptedOperation, System, SystemError,
         SystemRef, TestOptions,
     };
-    use rashomon_sandbox::NodeCommand;
     use rashomon_workloads::WorkloadRef;
+
+    use super::*;
 
     /// The system of plans that are only edited, and never run.
     #[derive(Debug)]

@@ -1,0 +1,8 @@
+//! Words in command lines that users copy to a shell.
+
+/// Quotes a word for a shell, if necessary.
+#[must_use]
+pub fn quote(word: &str) -> String {
+    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=,@%+".contains(c);
+    if !word.is_empty() && word.chars().all(plain) { word.into() } else { format!("'{}'", word.replace('\'', r"'\''")) }
+}
