@@ -18,25 +18,23 @@
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
 #[macro_use]
-mod print;
+extern crate rashomon_run;
 
 mod campaign;
 pub mod cli;
-mod environment;
-mod plan_file;
-mod process;
+mod embedded;
 mod repeat;
-mod results;
-mod run;
 mod serve;
 mod systems;
-mod virtual_time;
 
 // Run a test.
+pub use embedded::run;
 pub use rashomon_plan::{Environment, FaultSettings, FaultTarget, HostCommands, Hosts, Plan, PlanError, TestOptions};
 pub use rashomon_report::{Verdict, VerdictFile};
-pub use run::embedded::run;
-pub use systems::find as find_system;
+pub use systems::{BuiltInSystems, find as find_system};
+
+// Make many runs.
+pub use rashomon_search as search;
 
 // Describe a system and its clients.
 pub use rashomon_core::NodeId;

@@ -10,6 +10,7 @@ use rashomon_description::{BuiltInFolder, Catalog, DescriptionError};
 use rashomon_driver::health_probe;
 use rashomon_driver::node::{CLIENT_PORT, NodeError, resource_command};
 use rashomon_plan::{SystemRef, similar, split_version};
+use rashomon_run::Systems;
 use rashomon_server::BugDescription;
 use serde_json::Value;
 
@@ -28,6 +29,23 @@ pub(crate) static CATALOG: LazyLock<Catalog> = LazyLock::new(|| {
 
 /// The folders in `systems/` that are not crates; `build.rs` lists them.
 const FOLDERS: &[BuiltInFolder] = include!(concat!(env!("OUT_DIR"), "/folders.rs"));
+
+/// The systems that are part of Rashomon, and those that a TOML file describes.
+pub struct BuiltInSystems;
+
+impl Systems for BuiltInSystems {
+    fn find(&self, argument: &str) -> Result<SystemRef> {
+        find(argument)
+    }
+
+    fn restore(&self, saved: &Value) -> Result<SystemRef> {
+        restore(saved)
+    }
+
+    fn with_bug(&self, id: &str) -> Result<SystemRef> {
+        find_bug(id).map(|(system, _)| system)
+    }
+}
 
 /// All built-in systems, our own first.
 pub(crate) fn built_in() -> Vec<SystemRef> {

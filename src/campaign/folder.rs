@@ -12,7 +12,7 @@ use rashomon_campaign::{Plan, Records, RunRecord, Shard, Stopped, Summary};
 use serde::de::DeserializeOwned;
 
 use super::run::unrecorded_violations;
-use crate::results::{point_latest, unused_folder, write_json};
+use rashomon_run::results::{point_latest, unused_folder, write_json};
 
 pub(super) const PLAN: &str = "campaign.json";
 pub(super) const RUNS: &str = "runs.jsonl";

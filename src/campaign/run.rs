@@ -18,8 +18,8 @@ use rashomon_report::{LostWrites, Verdict, VerdictFile, checked_guarantees};
 use super::Store;
 use super::arguments::{command, plan};
 use crate::cli::Output;
-use crate::process::{ChildRuns, run_command};
-use crate::results::{no_links, read_verdict};
+use rashomon_run::process::{ChildRuns, run_command};
+use rashomon_run::results::{no_links, read_verdict};
 
 /// The maximum length of an error message, in characters.
 const ERROR_CHARS: usize = 1000;

@@ -12,7 +12,7 @@ use rashomon_campaign::{Combination, Plan, Records, RunRecord, Stopped};
 
 use super::Store;
 use super::run::{PendingRun, RunContext};
-use crate::process::ChildRuns;
+use rashomon_run::process::ChildRuns;
 
 /// How often the caller is called while no run finishes.
 const TICK: Duration = Duration::from_millis(500);

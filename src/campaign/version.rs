@@ -16,8 +16,8 @@ use serde_json::Value;
 use super::arguments::{arguments, is_file, plan};
 use super::code_files::CodeFiles;
 use super::run::Messages;
-use crate::process::{ChildRuns, version_command};
 use crate::systems;
+use rashomon_run::process::{ChildRuns, version_command};
 
 /// Sets the versions of all combinations. This runs the `build` and the version command of their systems. `tested_version` replaces the
 /// version of what the user provides: descriptions, programs and hosts.

@@ -9,7 +9,7 @@ use rashomon_plan::parse_duration;
 use rashomon_report::describe::{bytes, counted};
 
 use crate::cli::Failure;
-use crate::results::{Cleaning, Retention};
+use rashomon_run::results::{Cleaning, Retention};
 
 const EXAMPLES: &str = "\
 Examples:

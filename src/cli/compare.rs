@@ -14,10 +14,10 @@ use rashomon_report::{comparison_page, comparison_table};
 
 use crate::cli::test::{find_workload, parse_length, parse_pair, random_seed, select_faults, whole_millis};
 use crate::cli::{Failure, Output, exit, install};
-use crate::process::{ChildRuns, run_command};
-use crate::results::saved_runs::SavedRuns;
-use crate::results::{check_page, write_page};
 use crate::systems;
+use rashomon_run::process::{ChildRuns, run_command};
+use rashomon_run::results::saved_runs::SavedRuns;
+use rashomon_run::results::{check_page, write_page};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -96,7 +96,7 @@ pub(crate) fn run(args: &CompareArgs) -> Result<ExitCode, Failure> {
     } else {
         args.run_all()?
     };
-    let runs = SavedRuns::read(&folders).map_err(Failure::Input)?;
+    let runs = SavedRuns::read(&folders, &crate::BuiltInSystems).map_err(Failure::Input)?;
     let page = args.page.clone().unwrap_or_else(|| parent.join("comparison.html"));
     let compared = runs.compared(|folder| relative(&page, &folder.join("report.html")));
     write_page(&page, &comparison_page(&runs.title(), &compared), "compare", args.force).map_err(Failure::Input)?;

@@ -9,12 +9,12 @@ use anyhow::{Context, Result};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use rashomon_plan::{SystemRef, parse_duration};
+use rashomon_search::detect::{Budget, Detected, Measured, Row, Trial, detect, markdown, put_into};
 use rashomon_server::BugDescription;
-use rashomon_simulation::detect::{Budget, Detected, Measured, Row, Trial, detect, markdown, put_into};
 
 use crate::cli::Failure;
-use crate::process::interrupt::on_interrupt;
 use crate::systems;
+use rashomon_run::process::interrupt::on_interrupt;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -12,7 +12,6 @@ use std::time::{Duration, Instant};
 
 use nix::sys::statvfs::statvfs;
 use nix::unistd::geteuid;
-use rashomon_clients::ClientPauses;
 use rashomon_core::NodeId;
 use rashomon_description::install::missing_tools;
 use rashomon_description::{Description, Installer};
@@ -24,7 +23,7 @@ use rashomon_sandbox::{
 use rashomon_supervisor::{Ending, Options, supervise};
 
 use super::Failure;
-use crate::environment::SandboxInjector;
+use rashomon_run::SandboxInjector;
 
 /// The exit code if something is missing.
 const MISSING: u8 = 255;
@@ -274,7 +273,7 @@ fn try_sandbox(inside: &Inside, folder: &Path) -> Vec<Finding> {
         Ok(()) => Finding::ok("nodes", "processes run in their namespaces"),
         Err(error) => Finding::missing("nodes", &error),
     });
-    let injector = SandboxInjector::new(Arc::new(built), 0, ClientPauses::default(), None, None);
+    let injector = SandboxInjector::for_trial(Arc::new(built));
     let both = |start, end| Ok(format!("{}; {}", injector.apply(&start)?, injector.apply(&end)?));
     let first = || BTreeSet::from([NodeId(1)]);
     findings.push(Finding::of_injector("pause", both(FaultCommand::Pause(first()), FaultCommand::Resume(first()))));

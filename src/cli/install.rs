@@ -20,9 +20,9 @@ use rashomon_report::{printable, printable_lines};
 
 use super::Failure;
 use super::foreign_commands::{confirm_install, is_agreed};
-use crate::process::interrupt::on_interrupt_do;
-use crate::process::{ChildRuns, end_with_this_process};
 use crate::systems::CATALOG;
+use rashomon_run::process::interrupt::on_interrupt_do;
+use rashomon_run::process::{ChildRuns, end_with_this_process};
 
 const ABOUT: &str = "\
 Examples:

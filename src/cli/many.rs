@@ -3,11 +3,11 @@
 use std::process::{ExitCode, ExitStatus};
 
 use anyhow::Context;
-use rashomon_clients::with_new_keys;
 use rashomon_plan::TestOptions;
+use rashomon_run::with_new_keys;
 
 use crate::cli::{Failure, Output};
-use crate::process::{ChildRuns, run_command};
+use rashomon_run::process::{ChildRuns, run_command};
 
 /// Runs real servers with consecutive seeds from `first_seed`, and reports all runs. A run that fails or is interrupted does not hide
 /// the others.

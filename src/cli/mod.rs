@@ -89,6 +89,9 @@ enum Command {
     /// Run the plan on standard input. Commands with several runs start this in child processes
     #[command(hide = true)]
     RunPlan,
+    /// Run the plan on standard input. Commands with several runs start this in child processes
+    #[command(hide = true)]
+    RunForParent,
     /// Supervise the run on standard input in virtual time
     #[command(hide = true)]
     Supervise,
@@ -132,8 +135,11 @@ pub fn main() -> ExitCode {
         Command::Install(args) => install::run(&args),
         Command::Node(args) => node::run(args),
         Command::RunPlan => test::run_received_plan(),
-        Command::Supervise => crate::virtual_time::supervise().map_err(Failure::Internal),
-        Command::RunSupervised => crate::virtual_time::control().map_err(Failure::Internal),
+        Command::RunForParent => rashomon_run::run_for_parent(&crate::BuiltInSystems).map_err(Failure::Internal),
+        Command::Supervise => rashomon_run::virtual_time::supervise().map_err(Failure::Internal),
+        Command::RunSupervised => {
+            rashomon_run::virtual_time::control(&crate::BuiltInSystems).map_err(Failure::Internal)
+        }
         Command::Completions(args) => Ok(completions::completions(&args)),
         Command::Schema => {
             outln!("{:#}", systems::CATALOG.schema());

@@ -11,7 +11,7 @@ use rashomon_report::{TerminalOptions, Verdict, VerdictFile, terminal_summary};
 use serde::{Deserialize, Serialize};
 
 use crate::cli::{Failure, exit};
-use crate::results::RunFolder;
+use rashomon_run::results::RunFolder;
 
 /// The minimum and the maximum width of printed text.
 const COLUMNS: std::ops::RangeInclusive<usize> = 40..=100;

@@ -3,13 +3,13 @@
 use std::process::ExitCode;
 
 use anyhow::{Context, Result};
-use rashomon_clients::system_error;
 use rashomon_plan::Plan;
+use rashomon_run::system_error;
 use rashomon_sandbox::{Entered, Inside, enter, enter_with_subordinate_ids};
 
 use crate::cli::Failure;
 use crate::cli::output::Output;
-use crate::run::{Progress, run_in};
+use rashomon_run::{Progress, run_in};
 
 /// Runs the plan in a new sandbox, or on hosts of the user. Must be called while this process has one thread.
 ///
@@ -27,7 +27,7 @@ pub(crate) fn run(plan: &Plan, output: &Output) -> Result<ExitCode, Failure> {
 }
 
 fn run_on(plan: &Plan, output: &Output, inside: Option<&Inside>) -> Result<ExitCode, Failure> {
-    let progress = if output.quiet { Progress::quiet() } else { Progress::new() };
+    let progress = if output.quiet { Progress::quiet() } else { Progress::visible() };
     let run = || -> Result<_> {
         let folder = output.create_folder(plan)?;
         let runtime = tokio::runtime::Runtime::new().context("starting the controller's threads")?;
@@ -37,6 +37,7 @@ fn run_on(plan: &Plan, output: &Output, inside: Option<&Inside>) -> Result<ExitC
         Ok((result, folder))
     };
     let ((verdict, files), folder) = run().map_err(Failure::Internal)?;
+    let verdict = verdict.verdict;
     output.print(&verdict, Some(&folder));
     output.exit(verdict.verdict, files)
 }

@@ -8,16 +8,16 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use flate2::read::MultiGzDecoder;
-use rashomon_clients::with_new_keys;
 use rashomon_plan::{Environment, Finding};
+use rashomon_run::with_new_keys;
 
 use crate::cli::foreign_commands::confirm_plan;
 use crate::cli::output::{Output, OutputArgs, print_json};
 use crate::cli::tries::Tries;
 use crate::cli::{Failure, real_run, simulated_run, virtual_replay};
-use crate::plan_file::PlanFile;
-use crate::process::ChildRuns;
-use crate::results::{RunFolder, write_json};
+use rashomon_run::plan_file::PlanFile;
+use rashomon_run::process::ChildRuns;
+use rashomon_run::results::{RunFolder, write_json};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -53,7 +53,7 @@ pub(crate) struct ReplayArgs {
 
 /// Runs the plan again. The verdict determines the exit code.
 pub(crate) fn run(args: &ReplayArgs) -> Result<ExitCode, Failure> {
-    let mut file = PlanFile::read(&args.run).map_err(Failure::Input)?;
+    let mut file = PlanFile::read(&args.run, &crate::BuiltInSystems).map_err(Failure::Input)?;
     let output = Output::new(&args.output);
     if let Some(version) = file.other_version().filter(|_| !output.quiet) {
         errln!(

@@ -8,15 +8,15 @@ use anyhow::Context;
 use indicatif::{ProgressBar, ProgressStyle};
 use rashomon_plan::{Plan, TestOptions};
 use rashomon_report::{Verdict, VerdictFile};
-use rashomon_simulation::swarm::{SwarmOptions, SwarmReport, random_plan, run_all, seed_of, simulate};
+use rashomon_search::old_swarm::{SwarmOptions, SwarmReport, random_plan, run_all, seed_of, simulate};
 
 use serde_json::json;
 
 use crate::cli::output::{Output, print_json};
 use crate::cli::{Failure, exit};
-use crate::process::interrupt::on_interrupt;
-use crate::results::RunFolder;
-use crate::run::check_and_save_simulated;
+use rashomon_run::check_and_save_simulated;
+use rashomon_run::process::interrupt::on_interrupt;
+use rashomon_run::results::RunFolder;
 
 /// How many commands are printed to repeat runs that are not valid.
 const PRINTED_SEEDS: usize = 10;

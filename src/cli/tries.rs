@@ -13,9 +13,9 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::cli::many::{Tally, is_cut_short};
-use crate::process::ChildRuns;
 use crate::repeat::{Rate, Repeated, repeat};
-use crate::results::{RunFolder, write_json};
+use rashomon_run::process::ChildRuns;
+use rashomon_run::results::{RunFolder, write_json};
 
 /// What to repeat, and how often.
 pub(super) struct Tries<'a> {

@@ -12,10 +12,10 @@ use serde_json::json;
 use crate::cli::output::{Output, OutputArgs, print_json};
 use crate::cli::virtual_run::{finish, prepare, simulate_in};
 use crate::cli::{Failure, exit};
-use crate::plan_file::PlanFile;
-use crate::results::RunFolder;
-use crate::virtual_time::replay::{Fingerprint, TRACE_FILE, read_trace};
-use crate::virtual_time::{self, VirtualRun};
+use rashomon_run::plan_file::PlanFile;
+use rashomon_run::results::RunFolder;
+use rashomon_run::virtual_time::replay::{Fingerprint, TRACE_FILE, read_trace};
+use rashomon_run::virtual_time::{self, VirtualRun};
 
 /// Runs the plan once. If no hash is saved beside it, a failure is repeated as in a new run.
 pub(super) fn run(file: &PlanFile, output: &Output) -> Result<ExitCode, Failure> {

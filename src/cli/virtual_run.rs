@@ -8,18 +8,18 @@ use std::sync::{Mutex, PoisonError};
 use anyhow::{Context, Result, anyhow};
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
-use rashomon_clients::system_error;
 use rashomon_nemesis::{FaultKind, KindSummary, Selection, Summary};
 use rashomon_plan::{Finding, FinishedRun, Plan, TestOptions};
 use rashomon_report::{Verdict, VerdictFile};
-use rashomon_simulation::swarm::{RunResult, SwarmOptions, SwarmReport, random_plan, run_seeds};
+use rashomon_run::system_error;
+use rashomon_search::old_swarm::{RunResult, SwarmOptions, SwarmReport, random_plan, run_seeds};
 
 use crate::cli::Failure;
 use crate::cli::output::Output;
 use crate::cli::simulated_run::{conclude, print_report, progress_bar};
-use crate::process::ChildRuns;
-use crate::results::{RunFolder, point_latest};
-use crate::virtual_time::{RunOptions, VirtualRun, simulate};
+use rashomon_run::process::ChildRuns;
+use rashomon_run::results::{RunFolder, point_latest};
+use rashomon_run::virtual_time::{RunOptions, VirtualRun, simulate};
 
 /// A swarm checks this many plans before it starts. They have all kinds of faults that later ones have.
 const PREPARED_PLANS: u64 = 50;

@@ -3,19 +3,22 @@
 mod rate;
 mod shrink;
 mod simulated;
+pub(crate) mod virtual_bisect;
+pub(crate) mod virtual_shrink;
+pub(crate) mod virtual_variations;
 
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
 
 use anyhow::{Context, Result};
-use rashomon_clients::with_new_keys;
 use rashomon_plan::Plan;
 use rashomon_report::describe::clip;
 use rashomon_report::{VerdictFile, printable};
+use rashomon_run::with_new_keys;
 
 use crate::cli::Output;
-use crate::process::{ChildRuns, run_command};
-use crate::results::{RunFolder, read_verdict};
+use rashomon_run::process::{ChildRuns, run_command};
+use rashomon_run::results::{RunFolder, read_verdict};
 
 pub(crate) use rate::Rate;
 pub(crate) use shrink::{Reducer, Search, reduce_load, shrink, size};

@@ -11,11 +11,11 @@ use rashomon_history::read_history;
 use rashomon_nemesis::{Schedule, ScheduledFault};
 use rashomon_plan::{Environment, Finding, Plan};
 use rashomon_report::describe::{counted, duration};
-use rashomon_simulation::shrink::{FirstFailing, ddmin, moved, renumber_paused, until, without_node};
+use rashomon_search::shrink::{FirstFailing, ddmin, moved, renumber_paused, until, without_node};
 
 use super::rate::Comparison;
 use super::{Rate, Repeated, repeat};
-use crate::process::ChildRuns;
+use rashomon_run::process::ChildRuns;
 
 /// The original is repeated until it has failed this often.
 const FAILURES: u64 = 3;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use rashomon_plan::{Finding, Plan, TestOptions};
-use rashomon_simulation::swarm::{SwarmOptions, SwarmReport, random_plan, run_all};
+use rashomon_search::old_swarm::{SwarmOptions, SwarmReport, random_plan, run_all};
 
 /// The search ends after this number of runs.
 const MAX_RUNS: u64 = 10_000;

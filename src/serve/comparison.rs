@@ -13,7 +13,7 @@ use super::links::{link, relative, run_folder};
 use super::page::Problem;
 use super::query::Query;
 use super::response::{HTML, Response, text, with};
-use crate::results::saved_runs::SavedRuns;
+use rashomon_run::results::saved_runs::SavedRuns;
 
 /// All histories are in memory at the same time.
 const MAX_RUNS: usize = 10;
@@ -25,7 +25,7 @@ pub(super) async fn show(index: &Arc<RunIndex>, query: &Query) -> Result<Respons
     }
     let index = Arc::clone(index);
     let compare = move || {
-        let runs = SavedRuns::read(&folders)?;
+        let runs = SavedRuns::read(&folders, &crate::BuiltInSystems)?;
         let report = |run: &Path| Some(link("results", &relative(index.results(), &run.join("report.html"))?));
         anyhow::Ok(comparison_page(&runs.title(), &runs.compared(report)))
     };

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::links::relative;
 use super::pages::ListedPage;
-use crate::results::{FoundResults, FoundRun, RunState};
+use rashomon_run::results::{FoundResults, FoundRun, RunState};
 
 /// How long a request waits for runs that were not read yet.
 const REFRESH_TIMEOUT: Duration = Duration::from_millis(300);
@@ -83,6 +83,7 @@ impl RunIndex {
         *self.known() = Listing { runs: finished.into_values().collect(), pages, is_complete: unread.is_empty() };
         for path in unread {
             let run = FoundRun::read(&self.results.join(path)).filter(|run| !matches!(run.state, RunState::Aborted));
+            let run = run.map(|run| run.with_defaults(&crate::BuiltInSystems));
             self.known().runs.extend(run.map(|run| Arc::new(ListedRun { path: path.clone(), run })));
         }
         self.known().is_complete = true;

@@ -13,7 +13,7 @@ use super::page::page;
 use super::pages::pages;
 use super::query::{COLUMNS, Column, Query, verdict};
 use super::response::{Response, with};
-use crate::results::FoundRun;
+use rashomon_run::results::FoundRun;
 
 const RUNS_PER_PAGE: usize = 100;
 /// The settings in a row, unless more were changed.

@@ -10,13 +10,14 @@ use super::links::{link, run_folder};
 use super::page::{Problem, page};
 use super::progress::Follower;
 use super::response::{self, Response};
-use crate::results::FoundRun;
+use rashomon_run::results::FoundRun;
 
 /// The time between two events.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) fn show(index: &RunIndex, path: &str) -> Result<Response, Problem> {
     let run = FoundRun::read(&run_folder(index, path)?).ok_or_else(|| Problem::not_found("There is no such run"))?;
+    let run = run.with_defaults(&crate::BuiltInSystems);
     let report = link("results", &format!("{path}/report.html"));
     if run.verdict().is_some() {
         return Ok(response::redirect(&report));

@@ -10,7 +10,7 @@ use rashomon_report::describe::clip;
 use rashomon_report::verdict_class;
 
 use super::links::link;
-use crate::results::no_links;
+use rashomon_run::results::no_links;
 
 /// Older reports are shown after a click.
 const SHOWN: usize = 5;

@@ -11,9 +11,9 @@ use rashomon_report::Verdict;
 use rashomon_report::describe::clip;
 use serde::{Deserialize, Serialize};
 
-use crate::results::saved_runs::{read_run_history, read_run_plan};
-use crate::results::{FoundRun, RunState, no_links};
-use crate::run::VerdictSoFar;
+use rashomon_run::VerdictSoFar;
+use rashomon_run::results::saved_runs::{read_run_history, read_run_plan};
+use rashomon_run::results::{FoundRun, RunState, no_links};
 
 /// The chart shows this many seconds.
 const SHOWN_SECONDS: usize = 300;
@@ -207,7 +207,7 @@ impl Follower {
 
     /// Checks the history so far. A violation in it is also one of the complete history.
     fn find_violation(&self) -> Option<String> {
-        let plan = read_run_plan(&self.folder).ok()?;
+        let plan = read_run_plan(&self.folder, &crate::BuiltInSystems).ok()?;
         if plan.workload.runs_programs() {
             // The plan may be that of someone else.
             return None;

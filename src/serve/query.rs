@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::index::ListedRun;
 use super::links::encode;
-use crate::results::{FoundRun, RunState};
+use rashomon_run::results::{FoundRun, RunState};
 
 /// A property by which runs are filtered and sorted.
 pub(super) struct Column {

@@ -1,8 +1,8 @@
 //! One test per planted bug: the swarm finds it within its budget of runs, by a check that matches the broken promises.
 
 use rashomon_plan::{Finding, SystemRef, TestOptions};
+use rashomon_search::old_swarm::{random_plan, simulate};
 use rashomon_server::{BugDescription, Promise};
-use rashomon_simulation::swarm::{random_plan, simulate};
 
 /// Each bug has a test of its own, which starts with the seed that is known to show it first.
 macro_rules! found_within {

@@ -2,6 +2,8 @@
 
 mod detection;
 mod full_service;
+mod plan_files;
 mod random_plans;
 mod scripts;
+mod seeds;
 mod virtual_time;

@@ -7,8 +7,8 @@ use rashomon_kv::{OnRaft, Store};
 use rashomon_lock::LockService;
 use rashomon_nemesis::{Fault, FaultKind};
 use rashomon_plan::{LockSettings, Plan, Settings, System, SystemRef, TestOptions};
+use rashomon_search::old_swarm::random_plan;
 use rashomon_simulation::SimulatedSystem;
-use rashomon_simulation::swarm::random_plan;
 
 /// The approximate number of operations in one run.
 const MAX_CALLS: u64 = 2_000;

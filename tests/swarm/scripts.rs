@@ -2,8 +2,8 @@
 
 use rashomon_kv::{OnRaft, Store};
 use rashomon_plan::{FinishedRun, SystemRef, TestOptions};
-use rashomon_simulation::shrink::script_of;
-use rashomon_simulation::swarm::{random_plan, simulate};
+use rashomon_search::old_swarm::{random_plan, simulate};
+use rashomon_search::shrink::script_of;
 
 #[test]
 fn a_recorded_run_sends_the_same_calls_as_a_script() {

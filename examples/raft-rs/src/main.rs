@@ -4,7 +4,7 @@ use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
 
 use example_raft_rs::TikvRaft;
-use rashomon::simulation::swarm::{SwarmOptions, run_all};
+use rashomon::search::old_swarm::{SwarmOptions, run_all};
 use rashomon::{Settings, SystemRef, TestOptions};
 
 fn main() -> ExitCode {

@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use example_raft_rs::TikvRaft;
-use rashomon::simulation::swarm::{SwarmOptions, SwarmReport, run_all};
+use rashomon::search::old_swarm::{SwarmOptions, SwarmReport, run_all};
 use rashomon::{Settings, SystemRef, TestOptions};
 
 fn run(reads: &str, keep_going: bool) -> SwarmReport {

@@ -23,7 +23,7 @@ use serde::de::DeserializeOwned;
 use tokio::runtime::Runtime;
 
 use super::folder::{PLAN, RUNS, SUMMARY};
-use crate::results::no_links;
+use rashomon_run::results::no_links;
 
 /// How many objects are read at the same time.
 const CONCURRENT: usize = 32;

@@ -12,7 +12,7 @@ use rashomon_campaign::{KnownFailures, Plan, Records, Stopped, Summary, annotati
 
 use crate::campaign::CampaignFolder;
 use crate::cli::{Failure, exit};
-use crate::results::{write_file, write_json};
+use rashomon_run::results::{write_file, write_json};
 
 /// While a campaign runs, it waits this many times as long as the last update of its files took before it updates them again.
 const UPDATE_PAUSE: u32 = 50;

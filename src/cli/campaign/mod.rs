@@ -17,9 +17,9 @@ use rashomon_campaign::{CampaignFile, FileError, Records, Shard, Stopped};
 use crate::campaign::{CampaignFolder, Limits, PendingRuns, Runner, check, version};
 use crate::cli::Failure;
 use crate::cli::test::run_options;
-use crate::process::{ChildRuns, receive_plan};
 use files::Files;
 use print::Printer;
+use rashomon_run::process::{ChildRuns, receive_plan};
 use start::Start;
 
 const EXAMPLES: &str = "\
@@ -97,7 +97,7 @@ pub(crate) fn run(args: &CampaignArgs) -> Result<ExitCode, Failure> {
     match (&args.command, &args.run) {
         (Some(CampaignCommand::Merge(args)), _) => merge::run(args),
         (Some(CampaignCommand::PrintVersion), _) => {
-            let (plan, ()) = receive_plan().map_err(Failure::Internal)?;
+            let (plan, ()) = receive_plan(&crate::BuiltInSystems).map_err(Failure::Internal)?;
             outln!("{}", version(&plan));
             Ok(ExitCode::SUCCESS)
         }

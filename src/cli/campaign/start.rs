@@ -11,7 +11,7 @@ use super::RunArgs;
 use crate::campaign::{Store, set_versions, unfinished};
 use crate::cli::Failure;
 use crate::cli::test::random_seed;
-use crate::process::ChildRuns;
+use rashomon_run::process::ChildRuns;
 
 /// What a command runs.
 pub(super) struct Start {

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use rashomon_history::segments::{self, SegmentReader};
 
-use crate::results::{FoundRun, RunState};
+use rashomon_run::results::{FoundRun, RunState};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const BLOCK_BYTES: usize = 256 << 10;

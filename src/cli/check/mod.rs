@@ -24,11 +24,11 @@ use rashomon_workloads::{Checked, Model, ModelError, Parameters};
 
 use crate::cli::foreign_commands::confirm_plan;
 use crate::cli::{Failure, exit};
-use crate::plan_file::PlanFile;
-use crate::results::write_page;
 pub(crate) use args::CheckArgs;
 pub(super) use args::parse_bytes;
 use page::page;
+use rashomon_run::plan_file::PlanFile;
+use rashomon_run::results::write_page;
 use result::{FileResult, check_result};
 use streaming::{Input, Reader};
 
@@ -174,5 +174,5 @@ fn shell(line: &str) -> Command {
 /// The plan that was saved beside the history.
 fn plan_next_to(file: &Path) -> Option<Plan> {
     let folder = if file == Path::new("-") { None } else { file.parent() };
-    PlanFile::read(&folder?.join("plan.json")).ok().map(|file| file.plan)
+    PlanFile::read(&folder?.join("plan.json"), &crate::BuiltInSystems).ok().map(|file| file.plan)
 }

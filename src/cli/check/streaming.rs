@@ -15,8 +15,8 @@ use rashomon_workloads::{Check, Model};
 use super::CheckArgs;
 use super::growing::{self, Growing};
 use super::result::require_evidence;
-use crate::process::interrupt::on_interrupt;
-use crate::run::Progress;
+use rashomon_run::Progress;
+use rashomon_run::process::interrupt::on_interrupt;
 
 /// The format and the model are detected from this much of a history.
 const HEAD_BYTES: u64 = 4 << 20;
@@ -177,7 +177,7 @@ impl Reader<'_> {
     }
 
     fn progress(&self) -> Progress {
-        if self.args.json { Progress::quiet() } else { Progress::new() }
+        if self.args.json { Progress::quiet() } else { Progress::visible() }
     }
 
     /// Passes the batches of a prefix to `take`. Its last line may be incomplete.

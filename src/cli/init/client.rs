@@ -1,1 +1,62 @@
-../../../examples/rust-client/src/main.rs
+//! One client: reads calls from standard input, sends them to its node, and writes the outcomes to standard output.
+//!
+//! The outcome ("type") is "ok" if it happened, "fail" if it certainly did not happen and never will, and "info" if nobody
+//! knows: for example, if there was no response.
+
+use std::io::{self, BufRead, Error, ErrorKind, Read, Write};
+use std::net::TcpStream;
+use std::time::Duration;
+
+use serde_json::{json, Value};
+
+/// Returns the status code and the value in the response.
+fn send(method: &str, key: &Value, body: Value) -> io::Result<(u16, Value)> {
+    let variable = |name: &str| std::env::var(name).map_err(Error::other);
+    let timeout = variable("RASHOMON_TIMEOUT_MS")?.parse().map_err(Error::other)?;
+    let mut server = TcpStream::connect(variable("RASHOMON_ADDRESS")?)?;
+    server.set_read_timeout(Some(Duration::from_millis(timeout)))?;
+    let (key, body) = (key.as_str().unwrap_or_default(), body.to_string());
+    let length = body.len();
+    let request = format!("{method} /kv/{key} HTTP/1.1\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}");
+    server.write_all(request.as_bytes())?;
+    let mut response = String::new();
+    server.read_to_string(&mut response)?;
+    let status = response.split(' ').nth(1).and_then(|status| status.parse().ok());
+    let value = response.split_once("\r\n\r\n").and_then(|(_, body)| serde_json::from_str(body).ok());
+    status.zip(value).ok_or_else(|| Error::other(format!("not a whole response: {response:?}")))
+}
+
+fn execute(call: &mut Value) -> io::Result<()> {
+    let (key, value) = (call["key"].clone(), call["value"].clone());
+    let is_read = call["f"] == "read";
+    let (status, response) = match call["f"].as_str() {
+        Some("read") => send("GET", &key, Value::Null)?,
+        Some("write") => send("PUT", &key, value)?,
+        Some("cas") => send("POST", &key, json!({"from": value[0], "to": value[1]}))?,
+        _ => (400, Value::Null),
+    };
+    if is_read {
+        call["value"] = response;
+    }
+    call["type"] = match status {
+        200 => "ok",
+        404 if is_read => "ok",
+        500.. => "info",
+        _ => "fail",
+    }
+    .into();
+    Ok(())
+}
+
+fn main() -> io::Result<()> {
+    for line in io::stdin().lock().lines() {
+        let mut call: Value = serde_json::from_str(&line?)?;
+        if let Err(error) = execute(&mut call) {
+            let not_sent = error.kind() == ErrorKind::ConnectionRefused;
+            call["type"] = if not_sent { "fail" } else { "info" }.into();
+            call["error"] = error.to_string().into();
+        }
+        println!("{call}");
+    }
+    Ok(())
+}

@@ -12,17 +12,17 @@ use clap::Args;
 use indicatif::ProgressBar;
 use rashomon_plan::{Environment, parse_duration};
 use rashomon_report::{TerminalOptions, VerdictFile, terminal_summary};
-use rashomon_simulation::shrink::{ShrinkOptions, Shrunk, shrink};
-use rashomon_simulation::swarm::{all_cores, simulate_traced};
+use rashomon_search::old_swarm::{all_cores, simulate_traced};
+use rashomon_search::shrink::{ShrinkOptions, Shrunk, shrink};
 
 use crate::cli::Failure;
 use crate::cli::foreign_commands::confirm_plan;
 use crate::cli::output::{columns, has_colors};
-use crate::plan_file::PlanFile;
-use crate::process::ChildRuns;
-use crate::process::interrupt::on_interrupt;
-use crate::results::{RunFolder, no_links};
-use crate::run::check_and_save_simulated;
+use rashomon_run::check_and_save_simulated;
+use rashomon_run::plan_file::PlanFile;
+use rashomon_run::process::ChildRuns;
+use rashomon_run::process::interrupt::on_interrupt;
+use rashomon_run::results::{RunFolder, no_links};
 pub(crate) use virtual_time::{BisectArgs, run_bisect};
 
 const EXAMPLES: &str = "\
@@ -58,7 +58,7 @@ pub(crate) struct ShrinkArgs {
 
 /// Shrinks the run, and writes the result to a folder beside it.
 pub(crate) fn run(args: &ShrinkArgs) -> Result<ExitCode, Failure> {
-    let file = PlanFile::read(&args.run).map_err(Failure::Input)?;
+    let file = PlanFile::read(&args.run, &crate::BuiltInSystems).map_err(Failure::Input)?;
     if file.plan.environment == Environment::VirtualTime {
         return virtual_time::run_shrink(args, &file.plan);
     }

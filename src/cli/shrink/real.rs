@@ -12,10 +12,10 @@ use rashomon_report::Verdict;
 use super::in_folder_beside;
 use crate::cli::Failure;
 use crate::cli::tries::{Tries, TryResults};
-use crate::plan_file::PlanFile;
-use crate::process::ChildRuns;
 use crate::repeat::{Rate, Search, find_simulated, shrink, size};
-use crate::results::{RunFolder, write_json};
+use rashomon_run::plan_file::PlanFile;
+use rashomon_run::process::ChildRuns;
+use rashomon_run::results::{RunFolder, write_json};
 
 /// How often the smallest plan is repeated at the end, in new runs.
 const FINAL_TRIES: u64 = 10;

@@ -6,20 +6,20 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use clap::Args;
-use rashomon_clients::system_error;
 use rashomon_plan::{Environment, Finding, Plan, quote};
 use rashomon_report::printable;
-use rashomon_simulation::swarm::all_cores;
+use rashomon_run::system_error;
+use rashomon_search::old_swarm::all_cores;
 
 use super::{REAL_TIME, ShrinkArgs, in_folder_beside, print_summary};
 use crate::cli::Failure;
 use crate::cli::foreign_commands::confirm_plan;
-use crate::plan_file::PlanFile;
-use crate::results::{no_links, write_json};
-use crate::virtual_time::bisect::bisect;
-use crate::virtual_time::shrink::{describe, shrink};
-use crate::virtual_time::variations::Variations;
-use crate::virtual_time::{RunOptions, VirtualRun, simulate};
+use crate::repeat::virtual_bisect::bisect;
+use crate::repeat::virtual_shrink::{describe, shrink};
+use crate::repeat::virtual_variations::Variations;
+use rashomon_run::plan_file::PlanFile;
+use rashomon_run::results::{no_links, write_json};
+use rashomon_run::virtual_time::{RunOptions, VirtualRun, simulate};
 
 const BISECT_HELP: &str = "\
 The run is repeated up to some time. It then continues with other latencies, thread schedules and faults. The report plots the share of
@@ -37,7 +37,7 @@ pub(crate) struct BisectArgs {
 
 /// Repeats the run in a folder beside it, and adds the time at which it went wrong to the verdict and the report there.
 pub(crate) fn run_bisect(args: &BisectArgs) -> Result<ExitCode, Failure> {
-    let plan = PlanFile::read(&args.search.run).map_err(Failure::Input)?.plan;
+    let plan = PlanFile::read(&args.search.run, &crate::BuiltInSystems).map_err(Failure::Input)?.plan;
     if plan.environment != Environment::VirtualTime {
         return Err(Failure::Input(anyhow!(
             "the run was not in virtual time: test a described system with --simulate"

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use anyhow::anyhow;
 use clap::{ArgGroup, Args};
-use rashomon_clients::new_key_suffix;
 use rashomon_plan::{Driver, DriverKind, HostCommands, Hosts, SshServer, TargetName};
+use rashomon_run::new_key_suffix;
 
 use crate::cli::Failure;
 

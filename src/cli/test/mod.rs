@@ -11,17 +11,17 @@ use anyhow::anyhow;
 use clap::{Args, Command, FromArgMatches};
 use rashomon_checker::transactions::Consistency;
 use rashomon_plan::{Environment, LongRun, Plan, PlanError, SystemRef, TestOptions, parse_duration, similar};
-use rashomon_simulation::swarm::{SwarmOptions, random_plan};
+use rashomon_search::old_swarm::{SwarmOptions, random_plan};
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
 use crate::cli::named::parse_named;
 use crate::cli::output::{Output, OutputArgs};
 use crate::cli::{Failure, install, many, real_run, simulated_run, virtual_run};
-use crate::process::receive_plan;
 use crate::systems;
 use fault_args::FaultArgs;
 pub(super) use fault_args::select_faults;
 use host_args::HostArgs;
+use rashomon_run::process::receive_plan;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -175,7 +175,7 @@ pub(super) fn run_with(arguments: &[String], output: OutputArgs) -> Result<ExitC
 
 /// Runs the plan that the parent process has handed over.
 pub(crate) fn run_received_plan() -> Result<ExitCode, Failure> {
-    let (plan, output) = receive_plan().map_err(Failure::Internal)?;
+    let (plan, output) = receive_plan(&crate::BuiltInSystems).map_err(Failure::Internal)?;
     run_plan(&plan, &output)
 }
 

@@ -1,0 +1,122 @@
+//! Makes each run in a child process. That gives it a sandbox of its own, and protects the caller from its crashes and hangs.
+
+use std::ffi::OsString;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, anyhow, bail};
+use rashomon_plan::{Environment, Plan};
+use rashomon_report::Verdict;
+use rashomon_report::describe::{clip, duration};
+
+use super::{Backend, Capabilities, CheckedRun, Foreground, Location, RunOutcome, RunRequest, run_in_foreground};
+use crate::process::{CapturedOutput, ChildRuns, command, receive_plan};
+use crate::results::{RunFolder, read_verdict};
+use crate::{Progress, Systems, system_error, with_new_keys};
+
+/// How much of the messages of a child that has crashed is quoted, in characters.
+const MAX_MESSAGE_CHARS: usize = 1000;
+
+/// The last line that the child prints, as JSON. It arrives even if the disk is full.
+type ChildResult = Result<CheckedRun, String>;
+
+/// The backend for real time. It also runs plans of the other environments.
+pub struct ChildProcess {
+    /// The environment of the plans.
+    pub environment: Environment,
+    /// Starts and stops the processes.
+    pub children: ChildRuns,
+    /// How long a run may take, including its build, its start and its checks.
+    pub timeout: Option<Duration>,
+}
+
+impl Backend for ChildProcess {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities { can_branch: false, ..Capabilities::of(self.environment) }
+    }
+
+    fn prepare(&self, plan: &Plan) -> Result<()> {
+        if !plan.environment.starts_processes() {
+            return Ok(());
+        }
+        plan.prepare().map_err(|error| system_error(&error))
+    }
+
+    fn run(&self, plan: &Plan, request: &RunRequest) -> RunOutcome {
+        RunOutcome::in_new_folder(self, plan, request, |folder| {
+            let mut run = self.run_within_timeout(plan, folder)?;
+            if request.keep.accepts(&run.verdict) {
+                run.folder = Some(folder.clone());
+            }
+            Ok(run)
+        })
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.children.is_stopped()
+    }
+}
+
+impl ChildProcess {
+    fn run_within_timeout(&self, plan: &Plan, folder: &RunFolder) -> Result<CheckedRun> {
+        let start = Instant::now();
+        let result = self.run_child(plan, folder);
+        let is_decided = result.as_ref().is_ok_and(|run| run.verdict.verdict != Verdict::Unknown);
+        match self.timeout {
+            Some(timeout) if !is_decided && start.elapsed() >= timeout => {
+                let limit = duration(u64::try_from(timeout.as_nanos()).unwrap_or(u64::MAX));
+                bail!("the run was stopped because it took longer than the run-timeout of {limit}")
+            }
+            Some(_) | None => result,
+        }
+    }
+
+    fn run_child(&self, plan: &Plan, folder: &RunFolder) -> Result<CheckedRun> {
+        let output = CapturedOutput::new().context("starting a run")?;
+        let messages = CapturedOutput::new().context("starting a run")?;
+        // Hosts of the user still have the keys of earlier runs.
+        let plan = with_new_keys(plan.clone());
+        let mut child = command(&["run-for-parent"], &plan, &folder.path().as_os_str()).context("starting a run")?;
+        child.stdout(output.writer()?).stderr(messages.writer()?);
+        // Ctrl-C only reaches this process, which then decides what happens to its runs.
+        child.process_group(0);
+        let status = match self.timeout {
+            Some(timeout) => self.children.run_within(&mut child, timeout),
+            None => self.children.run(&mut child),
+        };
+        let status = status.context("starting a run")?;
+
+        let output = output.read();
+        if let Ok(result) = serde_json::from_str::<ChildResult>(output.lines().last().unwrap_or_default()) {
+            return result.map_err(|reason| anyhow!(reason));
+        }
+        // A violation counts even if the run was killed after it had been saved.
+        if let Ok(verdict) = read_verdict(folder.path())
+            && verdict.verdict == Verdict::Invalid
+        {
+            return Ok(CheckedRun::of_verdict(verdict));
+        }
+        match status.signal() {
+            Some(signal) => bail!("the run was killed by signal {signal}"),
+            None => bail!("the run ended without a verdict ({status})\n{}", clip(&messages.read(), MAX_MESSAGE_CHARS)),
+        }
+    }
+}
+
+/// The main function of the child: runs the plan on standard input, and prints the result.
+///
+/// # Errors
+/// The input is not that of [`ChildProcess`].
+pub fn run_for_parent(systems: &dyn Systems) -> Result<ExitCode> {
+    // Not a `PathBuf`: that can only be serialized if it is UTF-8.
+    let (plan, folder): (Plan, OsString) = receive_plan(systems)?;
+    let result: ChildResult = match run_in_foreground(&plan, Location::At(folder.into()), Progress::quiet) {
+        Ok(Foreground::Exit(code)) => return Ok(ExitCode::from(code)),
+        Ok(Foreground::Ran(outcome)) => outcome.into_result().map_err(|error| error.reason),
+        Err(error) => Err(format!("{error:#}")),
+    };
+    // A build may have left an incomplete line.
+    outln!("\n{}", serde_json::to_string(&result)?);
+    Ok(ExitCode::SUCCESS)
+}

@@ -1,0 +1,56 @@
+//! The only run of a process. In real time, the process itself is the controller: it shows the progress, and handles Ctrl-C.
+
+use anyhow::{Context, Result};
+use rashomon_plan::{Environment, Plan};
+use rashomon_sandbox::{Entered, Inside, enter, enter_with_subordinate_ids};
+
+use super::{CheckedRun, Location, RunOutcome, RunRequest, backend};
+use crate::phases::run_in;
+use crate::process::ChildRuns;
+use crate::{Progress, system_error};
+
+/// The result of [`run_in_foreground`].
+pub enum Foreground {
+    /// This process has made the run.
+    Ran(RunOutcome),
+    /// A copy of this process has made the run in a sandbox, and has ended with this exit code. This process must end with it, too.
+    Exit(u8),
+}
+
+/// Prepares and runs the plan, and keeps its files. Must be called while this process has one thread, and may return in two processes.
+///
+/// # Errors
+/// A program is missing, or this machine can't run the plan.
+pub fn run_in_foreground(plan: &Plan, location: Location, progress: fn() -> Progress) -> Result<Foreground> {
+    let outcome = match plan.environment {
+        Environment::Hosts => control(plan, &location, None, progress())?,
+        Environment::Sandbox => {
+            plan.prepare().map_err(|error| system_error(&error))?;
+            let entered = if plan.images().is_empty() { enter() } else { enter_with_subordinate_ids() };
+            match entered.context("creating a sandbox")? {
+                Entered::Finished(code) => return Ok(Foreground::Exit(code)),
+                // The progress line has a thread, so it starts after the sandbox.
+                Entered::Inside(inside) => control(plan, &location, Some(&inside), progress())?,
+            }
+        }
+        // There is nothing to shut down, so a signal may end the process.
+        Environment::Simulation => {
+            backend(plan.environment, &ChildRuns::default()).run(plan, &RunRequest::saved(location))
+        }
+        Environment::VirtualTime => {
+            // Signals are only caught after the build, so that they end a build that hangs.
+            backend(plan.environment, &ChildRuns::default()).prepare(plan)?;
+            backend(plan.environment, &ChildRuns::new()?).run(plan, &RunRequest::saved(location))
+        }
+    };
+    Ok(Foreground::Ran(outcome))
+}
+
+/// Runs the clients and the nemesis in real time.
+fn control(plan: &Plan, location: &Location, inside: Option<&Inside>, progress: Progress) -> Result<RunOutcome> {
+    let folder = location.create(plan)?;
+    let runtime = tokio::runtime::Runtime::new().context("starting the controller's threads")?;
+    let result = runtime.block_on(run_in(plan, &folder, inside, progress));
+    let result = result.map(|(run, written)| CheckedRun::from(run).with_files(Some(folder.clone()), written));
+    Ok(RunOutcome::of(result, Some(folder)))
+}

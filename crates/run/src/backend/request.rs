@@ -1,0 +1,106 @@
+//! What the caller wants from a run besides its verdict.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result};
+use rashomon_plan::Plan;
+use rashomon_report::VerdictFile;
+use rashomon_supervisor::Branch;
+
+use crate::results::{RunFolder, no_links};
+
+/// How long the processes of a killed run may take to disappear.
+const LEFTOVER_TIMEOUT: Duration = Duration::from_secs(10);
+const LEFTOVER_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// How to run a plan. By default, no files are kept.
+#[derive(Clone, Default)]
+pub struct RunRequest {
+    /// Where the files go.
+    pub location: Location,
+    /// Whether they stay there.
+    pub keep: Keep,
+    /// Other random choices from some time on. It needs [`can_branch`](crate::Capabilities::can_branch).
+    pub branch: Option<Branch>,
+    /// Whether a simulated run records every message, which only suits small runs. It does not change the run.
+    pub records_messages: bool,
+}
+
+/// The folder of a run.
+#[derive(Clone, Debug, Default)]
+pub enum Location {
+    /// A new folder among the temporary files of the machine.
+    #[default]
+    Temporary,
+    /// A new folder below this folder of results. The link `latest` then points to it.
+    Below(PathBuf),
+    /// This folder. Files in it stay, or are overwritten.
+    At(PathBuf),
+    /// This folder. What an earlier try has left in it is removed first.
+    Replacing(PathBuf),
+}
+
+/// Which runs keep their files. Those without a verdict do, unless it is `Nothing`.
+#[derive(Clone, Default)]
+pub enum Keep {
+    /// No run.
+    #[default]
+    Nothing,
+    /// Every run.
+    All,
+    /// Those that this function accepts. It is called once for each run with a verdict.
+    If(Arc<dyn Fn(&VerdictFile) -> bool + Send + Sync>),
+}
+
+impl RunRequest {
+    /// A run that keeps its files.
+    #[must_use]
+    pub fn saved(location: Location) -> Self {
+        Self { location, keep: Keep::All, ..Self::default() }
+    }
+}
+
+impl Keep {
+    pub(super) fn accepts(&self, verdict: &VerdictFile) -> bool {
+        match self {
+            Self::Nothing => false,
+            Self::All => true,
+            Self::If(accepts) => accepts(verdict),
+        }
+    }
+}
+
+impl Location {
+    pub(super) fn create(&self, plan: &Plan) -> Result<RunFolder> {
+        match self {
+            Self::Temporary => {
+                let folder = tempfile::TempDir::with_prefix("rashomon-").context("creating a temporary folder")?;
+                RunFolder::create_at(&folder.keep())
+            }
+            Self::Below(results) => RunFolder::create(results, plan),
+            Self::At(folder) => RunFolder::create_at(folder),
+            Self::Replacing(folder) => {
+                remove_leftovers(folder)?;
+                RunFolder::create_at(folder)
+            }
+        }
+    }
+}
+
+/// Removes the folder of a killed run. Its processes may still write to it for a moment.
+fn remove_leftovers(folder: &Path) -> Result<()> {
+    let start = Instant::now();
+    loop {
+        match no_links::remove_folder(folder) {
+            Ok(()) => return Ok(()),
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+            Err(error) if start.elapsed() > LEFTOVER_TIMEOUT => {
+                return Err(error).with_context(|| format!("removing the incomplete run {}", folder.display()));
+            }
+            Err(_) => std::thread::sleep(LEFTOVER_POLL_INTERVAL),
+        }
+    }
+}

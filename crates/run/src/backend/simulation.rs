@@ -1,0 +1,47 @@
+//! Runs servers without I/O on the calling thread.
+
+use anyhow::{Context, Result};
+use jiff::Timestamp;
+use rashomon_plan::{Environment, Plan};
+
+use super::{Backend, Capabilities, CheckedRun, RunDetails, RunOutcome, RunRequest};
+use crate::Logs;
+use crate::phases::save_simulated;
+use crate::process::ChildRuns;
+
+pub(super) struct Simulation {
+    pub(super) children: ChildRuns,
+}
+
+impl Backend for Simulation {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::of(Environment::Simulation)
+    }
+
+    fn prepare(&self, _: &Plan) -> Result<()> {
+        Ok(())
+    }
+
+    fn run(&self, plan: &Plan, request: &RunRequest) -> RunOutcome {
+        RunOutcome::of(simulate(plan, request), None)
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.children.is_stopped()
+    }
+}
+
+fn simulate(plan: &Plan, request: &RunRequest) -> Result<CheckedRun> {
+    let simulator = plan.system.simulator().with_context(|| format!("{} can't be simulated", plan.system.name()))?;
+    let run = simulator.simulate(plan, request.records_messages);
+    let verdict = run.verdict()?.explain(&run, Timestamp::now());
+    let mut folder = None;
+    let mut written = Ok(());
+    if request.keep.accepts(&verdict) {
+        written = match request.location.create(plan) {
+            Ok(created) => save_simulated(&run, &verdict, folder.insert(created)),
+            Err(error) => Err(error),
+        };
+    }
+    Ok(CheckedRun::new(verdict, RunDetails { run, logs: Logs::default() }).with_files(folder, written))
+}

@@ -1,0 +1,72 @@
+//! Runs real servers below the supervisor, and checks them on the calling thread.
+
+use std::fs::File;
+
+use anyhow::{Result, bail};
+use rashomon_nemesis::{FaultKind, Selection};
+use rashomon_plan::{Environment, Plan};
+
+use super::{Backend, Capabilities, CheckedRun, Keep, RunOutcome, RunRequest};
+use crate::process::ChildRuns;
+use crate::results::RunFolder;
+use crate::system_error;
+use crate::virtual_time::{RunOptions, simulate};
+
+pub(super) struct VirtualTime {
+    pub(super) children: ChildRuns,
+}
+
+impl Backend for VirtualTime {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::of(Environment::VirtualTime)
+    }
+
+    fn prepare(&self, plan: &Plan) -> Result<()> {
+        check_disks(plan)?;
+        plan.prepare().map_err(|error| system_error(&error))
+    }
+
+    fn run(&self, plan: &Plan, request: &RunRequest) -> RunOutcome {
+        RunOutcome::in_new_folder(self, plan, request, |folder| self.run_in(plan, request, folder))
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.children.is_stopped()
+    }
+}
+
+impl VirtualTime {
+    fn run_in(&self, plan: &Plan, request: &RunRequest, folder: &RunFolder) -> Result<CheckedRun> {
+        // Other seeds have other faults than the plan that was prepared.
+        check_disks(plan)?;
+        // Details take time. A failure gets them from its repetition.
+        let keeps_details = request.records_messages || matches!(request.keep, Keep::All);
+        let mut run = simulate(&self.children, plan, &RunOptions { branch: request.branch, keeps_details }, folder)?;
+        run.checked.run.ended_at = run.ended_at;
+        if !request.keep.accepts(&run.checked.verdict) {
+            return Ok(run.checked.into());
+        }
+        if request.branch.is_none() {
+            run = run.repeat_if_invalid(&self.children, plan, folder);
+        }
+        let written = run.save(folder);
+        Ok(CheckedRun::from(run.checked).with_files(Some(folder.clone()), written))
+    }
+}
+
+/// A seed has the same plan on every machine, so faults that this one lacks are not left out silently.
+fn check_disks(plan: &Plan) -> Result<()> {
+    if !plan.schedule.entries.iter().any(|entry| entry.fault.needs_disk()) {
+        return Ok(());
+    }
+    let Err(error) = File::options().read(true).write(true).open("/dev/fuse") else { return Ok(()) };
+    let mut kinds = plan.system.abilities().configuration.faults(plan.workload, plan.environment);
+    kinds.retain(|kind| !kind.info().is_opt_in && kind.min_nodes(plan.environment) <= plan.layout().servers);
+    kinds.retain(|kind| ![FaultKind::Power, FaultKind::Disk].contains(kind));
+    bail!(
+        "seed {} has power or disk faults, but opening /dev/fuse failed: {error}; run `sudo chmod 666 /dev/fuse`, or test without \
+         them: --nemesis {}",
+        plan.seed,
+        Selection { kinds, variants: Vec::new() }
+    )
+}

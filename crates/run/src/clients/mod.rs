@@ -1,0 +1,20 @@
+//! The clients of a run with real servers: they send the operations of a workload, and record them in the history.
+//!
+//! A [`RunClient`] wraps a client of the system under test. A [`WorkloadRun`] lets all of them send requests until the time is up or a
+//! [`Stop`] is requested.
+
+mod acknowledged;
+mod client;
+mod old_reads;
+mod renamed_keys;
+mod stop;
+mod traffic;
+mod workload_run;
+
+pub(crate) use acknowledged::Acknowledged;
+pub use client::system_error;
+pub(crate) use client::{CLIENT_LOG, ClientPauses, Nodes, RunClient, health_probes, invariants, is_invalid, node_name};
+pub use renamed_keys::{new_key_suffix, with_new_keys};
+pub(crate) use stop::Stop;
+pub(crate) use traffic::Traffic;
+pub(crate) use workload_run::WorkloadRun;

@@ -1,0 +1,377 @@
+//! The clients of a run. Each one sends a request, waits for the response, records both, and repeats.
+
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow};
+use rashomon_core::{NodeId, Time};
+use rashomon_history::{Call, Outcome, ProcessId, Recorder, Value};
+use rashomon_plan::{FinalRead, Plan};
+use rashomon_workloads::{Generator, Pace, Role};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
+
+use crate::clients::old_reads::OldReads;
+use crate::clients::{Acknowledged, RunClient, Stop, Traffic, is_invalid};
+
+/// How long a client without a rate waits after a failed request. Otherwise it would waste CPU time on failures.
+const RETRY_PAUSE: Duration = Duration::from_millis(5);
+/// The pause before a final read is repeated doubles up to this.
+const MAX_RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// The number of invalid responses after which a final read is not repeated.
+const INVALID_RESPONSES_MAX: u32 = 5;
+/// Timers round up to whole milliseconds, and the times of a script were recorded after such a timer.
+const TIMER_ROUNDING_US: u64 = 999;
+
+/// The state that all clients of a run share.
+pub(crate) struct WorkloadRun {
+    recorder: Arc<Recorder>,
+    generator: Mutex<Box<dyn Generator>>,
+    /// By process: the number of its client.
+    clients: Mutex<Vec<u64>>,
+    operation_deadline: Duration,
+    /// Reads the complete state of a node at the end, to compare the nodes, whatever the workload.
+    copy_read: Option<Call>,
+    /// The final reads, if the plan has a script.
+    scripted_reads: Option<Vec<FinalRead>>,
+    started_at: OnceLock<Time>,
+    /// For the progress bar.
+    pub(crate) counts: Counts,
+    /// Shows whether a fault takes effect.
+    pub(crate) traffic: Traffic,
+    /// What the final reads must contain.
+    pub(crate) acknowledged: Acknowledged,
+}
+
+/// Operations so far, by outcome.
+#[derive(Default)]
+pub(crate) struct Counts {
+    ok: AtomicU64,
+    fail: AtomicU64,
+    info: AtomicU64,
+}
+
+impl Counts {
+    fn count(&self, outcome: &Outcome) {
+        let counter = match outcome {
+            Outcome::Ok(_) => &self.ok,
+            Outcome::Fail(_) => &self.fail,
+            Outcome::Info(_) => &self.info,
+        };
+        counter.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// The numbers of `ok`, `fail` and `info`.
+    pub(crate) fn read(&self) -> [u64; 3] {
+        [&self.ok, &self.fail, &self.info].map(|counter| counter.load(Ordering::Relaxed))
+    }
+}
+
+impl WorkloadRun {
+    /// Takes operations from the script or the generator of the plan, and writes them to `recorder`.
+    pub(crate) fn new(plan: &Plan, recorder: Arc<Recorder>) -> Self {
+        Self {
+            recorder,
+            generator: Mutex::new(plan.generator()),
+            clients: Mutex::new((0..plan.clients.into()).collect()),
+            operation_deadline: Duration::from_millis(plan.operation_deadline_ms),
+            copy_read: plan.system.abilities().final_reads.copy_read(plan),
+            scripted_reads: plan.script.as_ref().map(|script| script.final_reads.clone()),
+            started_at: OnceLock::new(),
+            counts: Counts::default(),
+            traffic: Traffic::default(),
+            acknowledged: Acknowledged::default(),
+        }
+    }
+
+    /// Lets all clients send requests until `ended` is true or the run is stopped. Each client finishes its last
+    /// operation.
+    pub(crate) async fn run(
+        self: &Arc<Self>,
+        plan: &Plan,
+        clients: Vec<RunClient>,
+        ended: &watch::Receiver<bool>,
+        stop: &Stop,
+    ) -> Result<()> {
+        let mut tasks = JoinSet::new();
+        self.started_at.get_or_init(|| self.recorder.now());
+        let start = Instant::now();
+        for (number, client) in clients.into_iter().enumerate() {
+            let (role, process) = (plan.role_of(number), ProcessId(number as u64));
+            let (calls, timeout) = match &plan.script {
+                Some(script) => {
+                    let own = script.operations.iter().filter(|operation| usize::from(operation.client) == number);
+                    let due = |at_us: u64| start + Duration::from_micros(at_us.saturating_sub(TIMER_ROUNDING_US));
+                    let calls = own.map(|operation| (due(operation.at_us), operation.call.clone()));
+                    (Calls::Scripted(calls.collect()), Duration::from_millis(script.clients[number].timeout_ms))
+                }
+                None => {
+                    let mut pace = Box::new(Pace::new(plan.seed, number as u64, plan.clients.into(), plan.rate.into()));
+                    let due = start + Duration::from_micros(pace.next_gap_us());
+                    (Calls::Generated { role, pace, due }, plan.timeout(role))
+                }
+            };
+            // The reads of a client of locks depend on what it holds.
+            let old_reads =
+                (plan.is_long() && plan.script.is_none() && !plan.workload.has_leases()).then(OldReads::new);
+            let client_loop = ClientLoop { old_reads, process, client, number, calls, timeout, ended: ended.clone() };
+            tasks.spawn(client_loop.run(Arc::clone(self), stop.clone()));
+        }
+        join_all(tasks).await
+    }
+
+    /// When the clients started, in the time of the history; zero before that.
+    pub(crate) fn started_at(&self) -> Time {
+        self.started_at.get().copied().unwrap_or_default()
+    }
+
+    /// The final reads at this node, or those at any node, each once. Only in a script do they differ between nodes.
+    pub(crate) fn planned_final_reads(&self, node: Option<NodeId>) -> Result<Vec<Call>> {
+        let Some(scripted) = &self.scripted_reads else { return self.generate(|generator| generator.final_reads()) };
+        let mut reads = Vec::new();
+        for read in scripted.iter().filter(|read| node.is_none_or(|node| node.0 == read.node)) {
+            if !reads.contains(&read.call) {
+                reads.push(read.call.clone());
+            }
+        }
+        Ok(reads)
+    }
+
+    /// Sends the final reads to each node. Each read is repeated until it succeeds or `deadline` has passed. Returns
+    /// how many reads succeeded, and how many there were.
+    pub(crate) async fn final_reads(
+        self: &Arc<Self>,
+        clients: Vec<RunClient>,
+        deadline: Instant,
+        is_wanted: impl Fn(&Call) -> bool,
+    ) -> Result<(u64, u64)> {
+        let (mut wanted, completed) = (0, Arc::new(AtomicU64::new(0)));
+        let mut tasks = JoinSet::new();
+        let reads_at = |node| -> Result<_> {
+            let mut reads = self.planned_final_reads(node)?;
+            reads.extend(self.copy_read.clone());
+            reads.retain(&is_wanted);
+            Ok(Arc::new(reads))
+        };
+        // A long run has millions of keys, so clients share the list.
+        let all_reads = reads_at(None)?;
+        for mut client in clients {
+            let is_scripted = self.scripted_reads.is_some();
+            let reads = if is_scripted { reads_at(Some(client.node_id()))? } else { Arc::clone(&all_reads) };
+            wanted += reads.len() as u64;
+            let (workload, completed) = (Arc::clone(self), Arc::clone(&completed));
+            tasks.spawn(async move {
+                let mut process = workload.process_of_new_client();
+                // Calls with an effect, such as a drain or a poll, keep their position.
+                for calls in reads.chunk_by(|one, next| one.only_reads() && next.only_reads()) {
+                    let count = workload.read_in_any_order(&mut process, &mut client, calls, deadline).await?;
+                    completed.fetch_add(count, Ordering::Relaxed);
+                }
+                Ok(())
+            });
+        }
+        join_all(tasks).await?;
+        Ok((completed.load(Ordering::Relaxed), wanted))
+    }
+
+    /// Repeats reads until they have succeeded or `deadline` has passed. One that fails waits behind the others. Returns how many
+    /// succeeded.
+    async fn read_in_any_order(
+        &self,
+        process: &mut ProcessId,
+        client: &mut RunClient,
+        calls: &[Call],
+        deadline: Instant,
+    ) -> Result<u64> {
+        let (timeout, due) = (self.operation_deadline, Instant::now());
+        let mut unsent = calls.iter().map(|call| PendingRead { call, timeout, due, pause: RETRY_PAUSE, invalid: 0 });
+        let (mut failed, mut completed) = (VecDeque::new(), 0);
+        while let Some(mut read) = unsent.next().or_else(|| failed.pop_front()).filter(|_| Instant::now() < deadline) {
+            if read.due > Instant::now() {
+                sleep_until(read.due).await;
+            }
+            let start = Instant::now();
+            let outcome = self.operation(process, client, read.call, read.timeout, true).await?;
+            if matches!(outcome, Outcome::Ok(_)) {
+                completed += 1;
+                continue;
+            }
+            if start.elapsed() >= read.timeout {
+                read.timeout = next_timeout(read.timeout, deadline.saturating_duration_since(Instant::now()));
+            }
+            (read.due, read.pause) = (Instant::now() + read.pause, MAX_RETRY_PAUSE.min(read.pause * 2));
+            read.invalid += u32::from(is_invalid(&outcome));
+            failed.extend((read.invalid < INVALID_RESPONSES_MAX).then_some(read));
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
+        Ok(completed)
+    }
+
+    /// The next write of the workload whose effect a read can show. Not for locks, whose calls depend on each other.
+    /// `None` if the workload has no such writes.
+    pub(crate) fn next_write(&self) -> Result<Option<Call>> {
+        self.generate(|generator| {
+            let mut calls = (0..10_000).map(|_| generator.next_call(0, Role::Writer));
+            calls.find(|call| call.is_write() && !matches!(call, Call::Write { value: Value::Nil, .. }))
+        })
+    }
+
+    /// The recorder of the history. The nemesis writes to it, too.
+    pub(crate) fn recorder(&self) -> Arc<Recorder> {
+        Arc::clone(&self.recorder)
+    }
+
+    /// Uses the generator, while all clients wait. Fails if the generator is a program that has failed.
+    pub(crate) fn generate<T>(&self, use_generator: impl FnOnce(&mut dyn Generator) -> T) -> Result<T> {
+        let mut generator = self.generator.lock().unwrap_or_else(PoisonError::into_inner);
+        let generated = use_generator(&mut **generator);
+        generator.error().map_or(Ok(generated), |error| Err(anyhow!(error)))
+    }
+
+    /// The number of the client of each process.
+    pub(crate) fn clients(&self) -> Vec<u64> {
+        self.clients.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// The first process of a client that does not belong to the workload.
+    pub(crate) fn process_of_new_client(&self) -> ProcessId {
+        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
+        let process = clients.len() as u64;
+        clients.push(process);
+        ProcessId(process)
+    }
+
+    /// The process with which a client continues after an operation of unknown outcome.
+    fn process_after(&self, process: ProcessId) -> ProcessId {
+        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
+        let client = usize::try_from(process.0).ok().and_then(|index| clients.get(index)).copied();
+        clients.push(client.unwrap_or(process.0));
+        ProcessId(clients.len() as u64 - 1)
+    }
+
+    /// Runs one operation. Records it before the request is sent, and when it completes.
+    pub(crate) async fn operation(
+        &self,
+        process: &mut ProcessId,
+        client: &mut RunClient,
+        call: &Call,
+        deadline: Duration,
+        is_final: bool,
+    ) -> Result<Outcome> {
+        let assigned = client.assigned_node();
+        self.recorder.invoke(*process, Some(&assigned), is_final, call).context("recording the history")?;
+        let invoked_at = self.traffic.invoke(&assigned, call);
+        let (outcome, node) = client.call(call, deadline).await;
+        if matches!(outcome, Outcome::Ok(_)) {
+            self.traffic.succeed(&assigned, &node, call, invoked_at);
+        }
+        self.recorder.complete(*process, Some(&node), is_final, call, outcome.clone());
+        self.counts.count(&outcome);
+        self.acknowledged.record(call, &outcome);
+        if matches!(outcome, Outcome::Info(_)) {
+            *process = self.process_after(*process);
+        }
+        Ok(outcome)
+    }
+}
+
+/// A final read that has not succeeded yet.
+struct PendingRead<'a> {
+    call: &'a Call,
+    timeout: Duration,
+    /// When it may be sent again.
+    due: Instant,
+    /// The pause after its next failure.
+    pause: Duration,
+    /// The number of its invalid responses.
+    invalid: u32,
+}
+
+/// The time limit of a final read after one that timed out. With a fixed limit, a node with much data would never
+/// finish.
+fn next_timeout(timeout: Duration, left: Duration) -> Duration {
+    timeout.max(left.min(timeout * 2))
+}
+
+async fn join_all(mut tasks: JoinSet<Result<()>>) -> Result<()> {
+    while let Some(ended) = tasks.join_next().await {
+        ended.context("a client of the harness died")??;
+    }
+    Ok(())
+}
+
+/// The state of one client during the run.
+struct ClientLoop {
+    process: ProcessId,
+    client: RunClient,
+    number: usize,
+    calls: Calls,
+    old_reads: Option<OldReads>,
+    timeout: Duration,
+    ended: watch::Receiver<bool>,
+}
+
+/// What a client sends, and when.
+enum Calls {
+    /// The calls of the generator. `due` is the time of the next one.
+    Generated { role: Role, pace: Box<Pace>, due: Instant },
+    /// The remaining calls of a script.
+    Scripted(VecDeque<(Instant, Call)>),
+}
+
+impl ClientLoop {
+    async fn run(mut self, workload: Arc<WorkloadRun>, stop: Stop) -> Result<()> {
+        loop {
+            let next_call = match &self.calls {
+                Calls::Generated { due, .. } => Some(*due),
+                Calls::Scripted(calls) => calls.front().map(|(due, _)| *due),
+            };
+            if next_call.is_none_or(|due| due > Instant::now()) {
+                tokio::select! {
+                    () = stop.requested() => return Ok(()),
+                    // If the sender is gone, the run is over as well.
+                    _ = self.ended.wait_for(|ended| *ended) => return Ok(()),
+                    // After its script, a client keeps its connection, as it did in the recorded run.
+                    () = sleep_until(next_call.unwrap_or_else(Instant::now)), if next_call.is_some() => {}
+                }
+            }
+            if stop.is_requested() || *self.ended.borrow() {
+                return Ok(());
+            }
+            self.client.pass().await;
+            let call = match &mut self.calls {
+                Calls::Generated { role, .. } => {
+                    workload.generate(|generator| generator.next_call(self.number, *role))?
+                }
+                Calls::Scripted(calls) => calls.pop_front().context("a script has no next call")?.1,
+            };
+            let outcome = workload.operation(&mut self.process, &mut self.client, &call, self.timeout, false).await?;
+            if let Calls::Generated { pace, due, .. } = &mut self.calls {
+                workload.generate(|generator| generator.observe(self.number, &call, &outcome))?;
+                // A delayed client does not catch up: bursts of requests would hide the effect of a fault on latency.
+                let mut gap = Duration::from_micros(pace.next_gap_us());
+                if gap.is_zero() && matches!(outcome, Outcome::Fail(_)) {
+                    gap = RETRY_PAUSE;
+                }
+                *due = Instant::now().max(*due + gap);
+            }
+            if let Some(read) = self.old_reads.as_mut().and_then(|reads| reads.after(call, &outcome)) {
+                workload.operation(&mut self.process, &mut self.client, &read, self.timeout, false).await?;
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_timeout_of_a_final_read_grows_up_to_the_remaining_time() {
+        let more = |timeout, left| next_timeout(Duration::from_secs(timeout), Duration::from_secs(left)).as_secs();
+        assert_eq!((more(1, 14), more(2, 12), more(4, 5), more(4, 1)), (2, 4, 5, 4));
+    }
+}

@@ -1,0 +1,331 @@
+//! The effect of fault commands on a cluster in the sandbox: on its processes, network and clocks here, on its disks and its
+//! members in files of their own.
+
+mod disks;
+mod members;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime};
+
+use crate::clients::ClientPauses;
+use nix::sys::signal::Signal;
+use rashomon_core::{NodeId, Rng, counted, list_nodes};
+use rashomon_nemesis::faults::{packet::LinkDisturbance, starve};
+use rashomon_nemesis::{Fault, FaultCommand, FaultInjector, FaultKind, InjectError, Links, NoEffect, Targets};
+use rashomon_plan::Membership;
+use rashomon_sandbox::{Disturbance, HostLink, Node, Sandbox, SandboxError, Starvation, WallClock};
+
+use super::administrator::Administrator;
+use super::damage::DamagedFile;
+
+/// How long a node may take to shut down before it is killed, as with `docker stop`.
+const STOP_DEADLINE: Duration = Duration::from_secs(10);
+
+/// Uses the signals, packet filters, clocks and disks of the sandbox, the API of the cluster, and the commands of its description.
+pub struct SandboxInjector {
+    sandbox: Arc<Sandbox>,
+    faults: Mutex<Faults>,
+}
+
+/// What the commands so far have done.
+struct Faults {
+    sandbox: Arc<Sandbox>,
+    clients: ClientPauses,
+    membership: Option<Box<dyn Membership>>,
+    administrator: Option<Administrator>,
+    rng: Rng,
+    /// By node: files that have not changed since then are its configuration.
+    prepared_at: BTreeMap<NodeId, SystemTime>,
+    /// By node: the writes that its disk had received before the workload.
+    writes_before: BTreeMap<NodeId, u64>,
+    /// The nodes that must stay down until a command starts them.
+    down: BTreeSet<NodeId>,
+    paused: BTreeSet<NodeId>,
+    excuses: BTreeSet<(NodeId, Excuse)>,
+    /// By node: the damaged file that was not repaired, and whether the server was started with it.
+    damaged: BTreeMap<NodeId, (DamagedFile, bool)>,
+    /// One entry for each time that a server has exited with a damaged file.
+    refusals: Vec<NodeId>,
+    /// The nodes whose commands for a removal have succeeded.
+    removed: BTreeSet<NodeId>,
+    /// The custom faults whose commands have begun.
+    custom: BTreeSet<(NodeId, String)>,
+}
+
+/// Why a server may exit, or log errors.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Excuse {
+    FailingDisk,
+    /// It lasts until the end of the run: a server may read the file at any time.
+    DamagedFile,
+    Removed,
+    Custom(String),
+}
+
+impl SandboxInjector {
+    /// An injector for a sandbox without a plan and without clients, to try whether faults work on this machine.
+    #[must_use]
+    pub fn for_trial(sandbox: Arc<Sandbox>) -> Self {
+        Self::new(sandbox, 0, ClientPauses::default(), None, None)
+    }
+
+    /// `seed` determines which files and sectors faults hit.
+    pub(crate) fn new(
+        sandbox: Arc<Sandbox>,
+        seed: u64,
+        clients: ClientPauses,
+        membership: Option<Box<dyn Membership>>,
+        administrator: Option<Administrator>,
+    ) -> Self {
+        let faults = Faults {
+            sandbox: Arc::clone(&sandbox),
+            clients,
+            membership,
+            administrator,
+            rng: Rng::stream(seed, "disks"),
+            prepared_at: sandbox.nodes().map(|node| (node, SystemTime::now())).collect(),
+            writes_before: sandbox.nodes().map(|node| (node, disks::writes(&sandbox, node))).collect(),
+            down: BTreeSet::new(),
+            paused: BTreeSet::new(),
+            excuses: BTreeSet::new(),
+            damaged: BTreeMap::new(),
+            refusals: Vec::new(),
+            removed: BTreeSet::new(),
+            custom: BTreeSet::new(),
+        };
+        Self { sandbox, faults: Mutex::new(faults) }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Faults> {
+        self.faults.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl FaultInjector for SandboxInjector {
+    fn apply(&self, command: &FaultCommand) -> Result<String, InjectError> {
+        self.lock().apply(command)
+    }
+
+    fn counter(&self, fault: &Fault, targets: &Targets) -> Option<u64> {
+        let requests = |node: &NodeId| Some(self.sandbox.node(*node).ok()?.disk().ok()?.affected_requests());
+        match fault.kind() {
+            FaultKind::Partition => self.sandbox.dropped_packets(&targets.grudge.edges().collect()).ok(),
+            FaultKind::Packet => {
+                Some(targets.links.0.iter().map(|link| self.sandbox.disturbed_packets(host_link(*link))).sum())
+            }
+            FaultKind::Starve => {
+                targets.nodes.iter().map(|node| Some(self.sandbox.node(*node).ok()?.starved_threads())).sum()
+            }
+            _ if fault.needs_disk() => targets.nodes.iter().map(requests).sum(),
+            _ => None,
+        }
+    }
+}
+
+impl Faults {
+    fn apply(&mut self, command: &FaultCommand) -> Result<String, InjectError> {
+        match command {
+            FaultCommand::Cut(grudge) => return Ok(self.sandbox.drop_packets(&grudge.edges().collect())?),
+            FaultCommand::Kill(nodes) => return self.kill(nodes),
+            FaultCommand::Stop(nodes) => return self.stop(nodes),
+            FaultCommand::Start(nodes) => return self.start(nodes),
+            FaultCommand::Pause(nodes) => return self.pause(nodes),
+            FaultCommand::Resume(nodes) => return self.resume(nodes),
+            FaultCommand::PauseClients(clients) => return Ok(self.clients.set(clients)),
+            FaultCommand::PowerOff { nodes, is_torn } => return self.power_off(nodes, *is_torn),
+            FaultCommand::Damage { nodes, damage } => return self.damage(nodes, damage),
+            FaultCommand::FlipBit(_) => return Err("only simulated servers support this; use disk:bit-flip".into()),
+            FaultCommand::RemoveMember(node) => return self.remove_member(*node),
+            FaultCommand::AddMember(node) => return self.add_member(*node),
+            FaultCommand::Erase(node) => return self.erase(*node),
+            FaultCommand::Upgrade(node) => return self.administer(|admin, sandbox| admin.upgrade(sandbox, *node)),
+            FaultCommand::BeginCustom { name, node } => return self.begin_custom(name, *node),
+            FaultCommand::EndCustom { name, node } => return self.end_custom(name, *node),
+            FaultCommand::JumpClocks { nodes, ahead_ms } => {
+                let jump = |node, clock: WallClock| if nodes.contains(&node) { clock.jumped(*ahead_ms) } else { clock };
+                return Ok(format!(
+                    "clocks of {} jumped by {ahead_ms} ms, adjusted processes: {}",
+                    list_nodes(nodes),
+                    self.change_clocks(jump)?
+                ));
+            }
+            FaultCommand::ClockRates(rates) => {
+                self.change_clocks(|node, clock| clock.at_rate(rates.get(&node).copied().unwrap_or(0)))?;
+            }
+            FaultCommand::StrobeClocks(strobes) => {
+                let strobe = |node| strobes.get(&node).copied().unwrap_or_default();
+                self.change_clocks(|node, clock| clock.with_strobe(strobe(node).ahead_ms, strobe(node).every_ms))?;
+            }
+            FaultCommand::Packets(links) => {
+                let of_hosts = links.iter().map(|(link, disturbance)| (host_link(*link), disturbance_of(*disturbance)));
+                self.sandbox.disturb_packets(&of_hosts.collect())?;
+                return Ok(format!("disturbed: {}", Links(links.keys().copied().collect())));
+            }
+            FaultCommand::Starve(nodes) => self.starve(nodes)?,
+            FaultCommand::Disks(disks) => {
+                self.disturb_disks(disks)?;
+                return Ok(if disks.is_empty() {
+                    "all disks work".into()
+                } else {
+                    format!("disturbed: {}", list_nodes(disks.keys()))
+                });
+            }
+        }
+        Ok(command.to_string())
+    }
+
+    fn kill(&mut self, nodes: &BTreeSet<NodeId>) -> Result<String, InjectError> {
+        self.down.extend(nodes);
+        let processes: usize = self.on_running(nodes, Node::kill)?.into_iter().sum();
+        let plural = if processes == 1 { "" } else { "es" };
+        Ok(format!("{} {} dead ({processes} process{plural})", list_nodes(nodes), are(nodes)))
+    }
+
+    /// Like systemd, it signals all processes of a node: a wrapper may not pass the signal on.
+    fn stop(&mut self, nodes: &BTreeSet<NodeId>) -> Result<String, InjectError> {
+        self.down.extend(nodes);
+        let killed = self.on_running(nodes, |node| {
+            node.expect_exit();
+            // A paused process handles SIGTERM only when it runs again.
+            node.signal(|processes| processes.signal(Signal::SIGTERM).and_then(|()| processes.resume()))?;
+            if node.wait_for_exit(STOP_DEADLINE) { Ok(None) } else { node.kill().map(|_| Some(node.id())) }
+        })?;
+        if let Some(node) = killed.into_iter().flatten().next() {
+            let seconds = STOP_DEADLINE.as_secs();
+            return Err(format!(
+                "{node} still ran {seconds} s after SIGTERM and was killed; use --nemesis kill instead"
+            )
+            .into());
+        }
+        Ok(format!("{} ended after SIGTERM", list_nodes(nodes)))
+    }
+
+    fn start(&mut self, nodes: &BTreeSet<NodeId>) -> Result<String, InjectError> {
+        let mut started = Vec::new();
+        for id in nodes {
+            self.down.remove(id);
+            // If a kill has failed, some of its nodes may still run.
+            let is_running = self.sandbox.node(*id)?.is_running();
+            // The end of a custom fault starts a server that it has stopped.
+            let is_held = self.excuses.iter().any(|excuse| excuse.0 == *id && matches!(excuse.1, Excuse::Custom(_)));
+            if !is_running && !is_held {
+                self.paused.remove(id);
+                // A server may also refuse a damaged file by answering with errors. It gets the file back at its next start.
+                if self.damaged.get_mut(id).is_some_and(|(_, was_started)| std::mem::replace(was_started, true)) {
+                    self.repair(*id)?;
+                }
+                self.sandbox.node(*id)?.start()?;
+                started.push(id);
+            }
+        }
+        Ok(if started.is_empty() {
+            "no node was down".into()
+        } else {
+            format!("{} started again", list_nodes(started))
+        })
+    }
+
+    fn pause(&mut self, nodes: &BTreeSet<NodeId>) -> Result<String, InjectError> {
+        self.paused.extend(nodes);
+        let threads = self.on_running(nodes, Node::pause)?.into_iter().sum();
+        Ok(format!("{} paused ({})", list_nodes(nodes), counted(threads, "thread")))
+    }
+
+    fn resume(&mut self, nodes: &BTreeSet<NodeId>) -> Result<String, InjectError> {
+        self.paused.retain(|node| !nodes.contains(node));
+        // A node that has ended can't be resumed. The sandbox reports it as an unexpected exit.
+        self.sandbox.at_once(nodes.clone(), |node| {
+            node.resume().or_else(|error| if node.is_running() { Err(error) } else { Ok(()) })
+        })?;
+        Ok(format!("{} {} running again", list_nodes(nodes), are(nodes)))
+    }
+
+    fn starve(&self, nodes: &BTreeMap<NodeId, starve::Starvation>) -> Result<(), SandboxError> {
+        let of_sandbox = |&starve::Starvation { per_mille, max_delay_us }| Starvation {
+            per_mille,
+            max_delay: Duration::from_micros(max_delay_us.into()),
+        };
+        self.sandbox.nodes().try_for_each(|node| self.sandbox.node(node)?.starve(nodes.get(&node).map(of_sandbox)))
+    }
+
+    /// Returns the number of processes whose clock has changed.
+    fn change_clocks(&self, change: impl Fn(NodeId, WallClock) -> WallClock + Sync) -> Result<usize, SandboxError> {
+        let changed = self.sandbox.at_once(self.sandbox.nodes(), |node| {
+            node.change_clock(|clock| change(node.id(), clock))
+                .or_else(|error| self.unless_excused(node, error).map(|()| 0))
+        });
+        Ok(changed?.into_iter().sum())
+    }
+
+    /// Acts on those of these nodes that have not exited with an excuse.
+    fn on_running<T: Send>(
+        &self,
+        nodes: &BTreeSet<NodeId>,
+        act: impl Fn(&Node) -> Result<T, SandboxError> + Sync,
+    ) -> Result<Vec<T>, InjectError> {
+        let results = self.sandbox.at_once(nodes.clone(), |node| {
+            let result = node.check_running().and_then(|()| act(node));
+            result.map(Some).or_else(|error| self.unless_excused(node, error).map(|()| None))
+        })?;
+        let results = Vec::from_iter(results.into_iter().flatten());
+        if results.is_empty() {
+            return Err(NoEffect(format!("{} had exited because of another fault", list_nodes(nodes))).into());
+        }
+        Ok(results)
+    }
+
+    /// A node with an excuse may end at any time, also during a command.
+    fn unless_excused(&self, node: &Node, error: SandboxError) -> Result<(), SandboxError> {
+        if self.is_excused(node.id()) && node.wait_for_exit(Duration::from_secs(1)) { Ok(()) } else { Err(error) }
+    }
+
+    fn is_excused(&self, node: NodeId) -> bool {
+        self.excuses.iter().any(|(excused, _)| *excused == node)
+    }
+
+    fn set_excuse(&mut self, node: NodeId, excuse: Excuse, applies: bool) -> Result<(), SandboxError> {
+        if applies {
+            self.excuses.insert((node, excuse))
+        } else {
+            self.excuses.remove(&(node, excuse))
+        };
+        self.sandbox.node(node)?.tolerate_failures(self.is_excused(node));
+        Ok(())
+    }
+
+    /// Starts a node that has failed or was killed for a repair, as far as other faults allow that.
+    fn restore(&self, id: NodeId) -> Result<(), SandboxError> {
+        let node = self.sandbox.node(id)?;
+        if node.has_failed() {
+            node.kill()?;
+        }
+        if !node.is_running() && !self.down.contains(&id) {
+            node.start()?;
+            if self.paused.contains(&id) {
+                node.pause().map(drop).or_else(|error| self.unless_excused(node, error))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn host_link((from, to): (NodeId, NodeId)) -> HostLink {
+    let host = |end| (end != Links::CLIENTS).then_some(end);
+    (host(from), host(to))
+}
+
+fn disturbance_of(link: LinkDisturbance) -> Disturbance {
+    let LinkDisturbance { loss_per_mille, duplicate_per_mille, reset_per_mille, kbit_per_s, .. } = link;
+    Disturbance {
+        delay_us: (link.delay_min_us, link.delay_max_us),
+        loss_per_mille,
+        duplicate_per_mille,
+        reset_per_mille,
+        kbit_per_s,
+    }
+}
+
+fn are(nodes: &BTreeSet<NodeId>) -> &'static str {
+    if nodes.len() == 1 { "is" } else { "are" }
+}

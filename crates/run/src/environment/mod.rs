@@ -1,0 +1,11 @@
+//! Where the nodes of a real run are: in a sandbox, or on hosts that the user runs.
+
+mod administrator;
+mod cluster;
+mod damage;
+mod hosts;
+mod injector;
+mod setup;
+
+pub(crate) use cluster::RunningCluster;
+pub use injector::SandboxInjector;

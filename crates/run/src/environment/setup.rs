@@ -1,0 +1,200 @@
+//! The steps from empty data folders to a working cluster.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
+use std::time::{Duration, Instant};
+
+use crate::clients::system_error;
+use anyhow::{Context, Result, bail};
+use futures_util::future::try_join_all;
+use rashomon_core::NodeId;
+use rashomon_nemesis::{Event, FaultKind, ScheduledFault};
+use rashomon_plan::{
+    Access, Cluster, Environment, Host, Plan, SetupCommand, StartAction, StartTask, http_client, version_in,
+};
+use rashomon_sandbox::{NodeCommand, Sandbox, check_clocks, last_lines};
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+/// How often a condition is checked.
+pub(super) const CHECK_EVERY: Duration = Duration::from_millis(10);
+/// The pause before a command or a connection is tried again.
+const RETRY_AFTER: Duration = Duration::from_millis(250);
+/// How long the other nodes wait for the first one.
+const FIRST_NODE_DEADLINE: Duration = Duration::from_secs(5);
+/// How much of the output of a command is searched for the version.
+const MAX_VERSION_BYTES: u64 = 4096;
+
+/// Sets up what the faults of the plan need. A fault that this machine can't inject is an error now, before any server runs.
+pub(super) fn prepare_faults(plan: &Plan, sandbox: &Sandbox) -> Result<()> {
+    // In virtual time, the supervisor sees syncs without a disk.
+    let waits_for_sync = |entry: &ScheduledFault| {
+        plan.environment != Environment::VirtualTime
+            && entry.when.as_ref().is_some_and(|when| when.event == Event::Sync)
+    };
+    if plan.schedule.entries.iter().any(|entry| entry.fault.needs_disk() || waits_for_sync(entry)) {
+        sandbox.nodes().try_for_each(|node| sandbox.node(node)?.mount_disk())?;
+    }
+    let kinds = plan.schedule.kinds();
+    if plan.environment == Environment::VirtualTime {
+        return Ok(());
+    }
+    if kinds.contains(&FaultKind::Packet) {
+        sandbox.start_packet_queues(plan.seed)?;
+    }
+    if kinds.contains(&FaultKind::Clock) {
+        check_clocks()?;
+    }
+    Ok(())
+}
+
+/// Starts each node as soon as its own steps are done.
+pub(super) async fn start_nodes(cluster: &Cluster<'_>, sandbox: &Sandbox) -> Result<()> {
+    let setup = cluster.plan.system.abilities().setup;
+    let url = setup.map_or(Ok(None), |setup| setup.first_node_url(cluster)).map_err(|error| system_error(&error))?;
+    let tasks =
+        setup.map_or(Ok(Vec::new()), |setup| setup.start_tasks(cluster)).map_err(|error| system_error(&error))?;
+    let names = setup.map(|setup| setup.host_names(cluster.plan)).unwrap_or_default();
+    Sandbox::add_host_names(&names, cluster.folder)?;
+    let mut hosts =
+        cluster.hosts.iter().filter(|host| tasks.iter().all(|task| task.action != StartAction::Node(host.node)));
+    if let Some((url, first)) = url.and_then(|url| Some((url, hosts.next()?))) {
+        start_node(cluster, first, sandbox).await?;
+        await_response(&url).await?;
+    }
+    let others = try_join_all(hosts.map(|host| start_node(cluster, host, sandbox)));
+    tokio::try_join!(others, run_tasks(&tasks, cluster, sandbox)).map(drop)
+}
+
+/// Runs each task as soon as those that it waits for are done.
+async fn run_tasks(tasks: &[StartTask], cluster: &Cluster<'_>, sandbox: &Sandbox) -> Result<()> {
+    let done = &watch::Sender::new(BTreeSet::new());
+    let run = async |(index, task): (usize, &StartTask)| {
+        done.subscribe().wait_for(|done| task.after.iter().all(|earlier| done.contains(earlier))).await?;
+        match &task.action {
+            StartAction::Node(node) => start_node(cluster, &cluster.hosts[node.index()], sandbox).await?,
+            StartAction::Run { purpose, log, step } => {
+                drop(run_step(step, sandbox, log).await.context(purpose.clone())?)
+            }
+        }
+        done.send_if_modified(|done| done.insert(index));
+        Ok(())
+    };
+    try_join_all(tasks.iter().enumerate().map(run)).await.map(drop)
+}
+
+async fn start_node(cluster: &Cluster<'_>, host: &Host, sandbox: &Sandbox) -> Result<()> {
+    let command = prepare_node(cluster, host, sandbox).await?;
+    sandbox.launch(host.node, command).with_context(|| format!("starting {}", host.node))
+}
+
+/// Fills an empty data folder, and returns the command of the node. The output of the steps goes to `init.log` beside its log.
+pub(super) async fn prepare_node(cluster: &Cluster<'_>, host: &Host, sandbox: &Sandbox) -> Result<NodeCommand> {
+    let command = node_command(cluster, host)?;
+    let steps = cluster.plan.system.abilities().setup.map(|setup| setup.init_commands(cluster, host)).transpose();
+    let steps = steps.map_err(|error| system_error(&error)).with_context(|| format!("preparing {}", host.node))?;
+    for step in &steps.unwrap_or_default() {
+        run_step(step, sandbox, "init.log").await.with_context(|| format!("initializing {}", host.node))?;
+    }
+    Ok(command)
+}
+
+pub(super) fn node_command(cluster: &Cluster<'_>, host: &Host) -> Result<NodeCommand> {
+    let (plan, node) = (cluster.plan, host.node);
+    let command = plan.system.start(cluster, host).map_err(|error| system_error(&error));
+    Ok(NodeCommand {
+        client_port: Some(plan.system.port(plan, node)),
+        ..command.with_context(|| format!("preparing {node}"))?
+    })
+}
+
+/// If the URL never responds, the error is reported later, when all nodes should be ready.
+async fn await_response(url: &str) -> Result<()> {
+    let http = http_client(&Access::default()).build().context("creating an HTTP client")?;
+    let started_at = Instant::now();
+    while started_at.elapsed() < FIRST_NODE_DEADLINE && http.get(url).timeout(FIRST_NODE_DEADLINE).send().await.is_err()
+    {
+        sleep(CHECK_EVERY).await;
+    }
+    Ok(())
+}
+
+/// Runs the commands that join the nodes to a cluster, in order. Their output goes to `setup.log` beside the node's
+/// log.
+pub(super) async fn run_setup(cluster: &Cluster<'_>, sandbox: &Sandbox) -> Result<()> {
+    let Some(setup) = cluster.plan.system.abilities().setup else { return Ok(()) };
+    for step in &setup.commands(cluster).map_err(|error| system_error(&error))? {
+        run_step(step, sandbox, "setup.log").await?;
+    }
+    Ok(())
+}
+
+/// Runs the command that prints the version of the system, if there is one.
+pub(super) async fn read_version(cluster: &Cluster<'_>, sandbox: &Sandbox) -> Result<Option<String>> {
+    let Some(installation) = cluster.plan.system.abilities().installation else { return Ok(None) };
+    let command = installation.version_command(cluster).map_err(|error| system_error(&error))?;
+    let Some(command) = command else { return Ok(None) };
+    let log = run_step(&command, sandbox, "version.log").await?;
+    let mut output = Vec::new();
+    let read = File::open(&log).and_then(|file| file.take(MAX_VERSION_BYTES).read_to_end(&mut output));
+    read.with_context(|| format!("reading {}", log.display()))?;
+    Ok(version_in(&String::from_utf8_lossy(&output)))
+}
+
+/// Returns the path of the file with the output of the command.
+pub(super) async fn run_step(step: &SetupCommand, sandbox: &Sandbox, log_name: &str) -> Result<PathBuf> {
+    let SetupCommand { node, command, wait_for, retries, within } = step;
+    let (log, deadline, seconds) =
+        (sandbox.log(*node)?.with_file_name(log_name), Instant::now() + *within, within.as_secs());
+    for address in wait_for {
+        while let Err(error) =
+            timeout(*within, TcpStream::connect(address)).await.unwrap_or_else(|late| Err(late.into()))
+        {
+            if Instant::now() >= deadline {
+                bail!(
+                    "{address} did not accept a connection within {seconds} s: {error}; check `wait_for` and `within_s`"
+                );
+            }
+            sleep(RETRY_AFTER).await;
+        }
+    }
+    let Some(command) = command else { return Ok(log) };
+    let how = loop {
+        match run_until(deadline, *node, command, sandbox, &log).await? {
+            Some(status) if status.success() => return Ok(log),
+            // The codes of a shell for a program that can't be run.
+            Some(status) if matches!(status.code(), Some(126 | 127)) => break status.to_string(),
+            Some(_) if *retries && Instant::now() + RETRY_AFTER < deadline => sleep(RETRY_AFTER).await,
+            Some(status) => break status.to_string(),
+            None if *retries => break format!("no success after {seconds} s"),
+            None => break format!("still running after {seconds} s"),
+        }
+    };
+    let end: String = last_lines(&log).iter().map(|line| format!("\n  | {line}")).collect();
+    bail!("`{}` failed on {node}: {how}; end of {}:{end}", command.command_line(), log.display())
+}
+
+/// Returns `None` if the command was killed at the deadline.
+async fn run_until(
+    deadline: Instant,
+    node: NodeId,
+    command: &NodeCommand,
+    sandbox: &Sandbox,
+    log: &Path,
+) -> Result<Option<ExitStatus>> {
+    let mut child = sandbox.spawn_on_host(node, command, log)?;
+    while Instant::now() < deadline {
+        if let Some(status) = child.try_wait().with_context(|| format!("waiting for `{command}`"))? {
+            return Ok(Some(status));
+        }
+        sleep(CHECK_EVERY).await;
+    }
+    // It may have just ended.
+    let _ = child.kill();
+    let _ = child.wait();
+    Ok(None)
+}

@@ -1,0 +1,38 @@
+//! Turns one plan into one verdict, in any environment. This crate knows no system and no command line.
+//!
+//! [`backend`](fn@backend) returns the [`Backend`] of an environment, and [`Backend::run`] makes a run:
+//!
+//! ```
+//! use rashomon_plan::Environment;
+//! use rashomon_run::{backend, process::ChildRuns};
+//!
+//! let backend = backend(Environment::VirtualTime, &ChildRuns::default());
+//! assert!(backend.capabilities().repeats_exactly);
+//! ```
+//!
+//! Real servers go through `phases/`, with the nodes of `environment/` and the clients of `clients/`. `virtual_time/` does the same
+//! below the supervisor, and `results/` manages the files.
+
+#![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
+
+#[macro_use]
+pub mod print;
+
+mod backend;
+mod clients;
+mod environment;
+mod phases;
+pub mod plan_file;
+pub mod process;
+pub mod results;
+mod systems;
+pub mod virtual_time;
+
+pub use backend::{
+    Backend, Capabilities, CheckedRun, ChildProcess, Foreground, Keep, Location, RunDetails, RunError, RunOutcome,
+    RunRequest, backend, run_for_parent, run_in_foreground,
+};
+pub use clients::{new_key_suffix, system_error, with_new_keys};
+pub use environment::SandboxInjector;
+pub use phases::{Logs, NEVER_MS, ObservedRun, Progress, VerdictSoFar, check_and_save_simulated, run_in};
+pub use systems::Systems;

@@ -1,0 +1,129 @@
+//! The phase in which clients send requests while the nemesis injects faults.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::clients::{ClientPauses, RunClient};
+use anyhow::{Context, Result};
+use rashomon_core::Time;
+use rashomon_nemesis::{Nemesis, Schedule, ScheduledFault};
+use rashomon_plan::{Environment, Plan};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::{POLL_INTERVAL, Run};
+
+/// How much longer than planned a run may take on a busy machine.
+const LONGEST_EXTENSION: Duration = Duration::from_secs(30);
+/// How soon a server that refuses a damaged file gets it back.
+const REPAIR_INTERVAL: Duration = Duration::from_millis(200);
+/// A time of a schedule after the end of every run.
+pub const NEVER_MS: u64 = 30 * 24 * 3_600_000;
+
+impl Run<'_> {
+    /// Runs the clients while the nemesis follows its schedule. When this returns, all faults are healed, whatever the
+    /// clients do. Returns the time at which a violation ended the phase, if one did.
+    pub(super) async fn drive_under_faults(&self) -> Result<Option<Time>> {
+        let Self { plan, cluster, nodes, workload, stop, progress, .. } = self;
+        let _following = progress.follow(workload);
+        let pauses = ClientPauses::default();
+        let injector = cluster.injector(plan, pauses.clone())?;
+        let servers = plan.layout().servers;
+        let (observed_plan, observed) = (Plan::clone(plan), Arc::clone(workload));
+        let nemesis = Nemesis::new(schedule(plan), servers, injector, workload.recorder()).with_observer(Box::new(
+            move |active, since| observed.traffic.effect(&observed_plan, active.fault.kind(), &active.targets, since),
+        ));
+        let mut current = nemesis.current();
+        let show = async {
+            while current.changed().await.is_ok() {
+                progress.fault(&current.borrow());
+            }
+        };
+        let leader = || std::future::ready(self.leader());
+        let delay = nemesis.delay();
+        let (end, ended) = watch::channel(false);
+        let timing = async move {
+            let stopped_at = tokio::select! {
+                () = stop.requested() => None,
+                () = self.keep_repairing() => None,
+                () = self.long_enough(&delay) => None,
+                () = self.violated.requested(), if plan.is_long() && !plan.long_run.keep_going => Some(workload.recorder().now()),
+            };
+            // The clients may have ended already.
+            let _ = end.send(true);
+            stopped_at
+        };
+        let mut has_ended = ended.clone();
+        let ends = async move {
+            // If the sender is gone, the run is over as well.
+            let _ = has_ended.wait_for(|has_ended| *has_ended).await;
+        };
+        let client = |number| RunClient::new(plan, number, nodes, &pauses);
+        let clients = warm_up(plan, (0..plan.clients.into()).map(client).collect::<Result<_>>()?).await?;
+        let driving = async {
+            // Without its clients, the run shows nothing more.
+            workload.run(plan, clients, &ended, stop).await.inspect_err(|_| stop.request())
+        };
+        let (broken, driven, (), stopped_at) = tokio::join!(
+            nemesis.run(leader, |event, targets| self.watch_for(event, targets), ends),
+            driving,
+            show,
+            timing
+        );
+        broken.context("breaking the cluster")?;
+        driven.map(|()| stopped_at)
+    }
+
+    /// Never returns. After an error, the recovery tries again and reports it.
+    async fn keep_repairing(&self) {
+        while self.cluster.repair_damaged(false).is_ok() {
+            tokio::time::sleep(REPAIR_INTERVAL).await;
+        }
+        std::future::pending().await
+    }
+
+    /// Returns after the time limit and the delay of the schedule. On a busy machine the clients get more time, until enough operations have succeeded.
+    async fn long_enough(&self, delay: &watch::Receiver<Duration>) {
+        let limit = Duration::from_millis(self.plan.time_limit_ms);
+        let started_at = Instant::now();
+        let end = || started_at + limit + *delay.borrow();
+        while Instant::now() < end() {
+            tokio::time::sleep_until(end()).await;
+        }
+        let give_up = Instant::now() + limit.min(LONGEST_EXTENSION);
+        while self.workload.counts.read()[0] < rashomon_plan::min_successes(self.plan) && Instant::now() < give_up {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+/// In virtual time, the nemesis always waits for one more fault. Otherwise a branch with further faults would have another past.
+fn schedule(plan: &Plan) -> Schedule {
+    let last = plan.schedule.entries.last().filter(|_| plan.environment == Environment::VirtualTime);
+    let never = last.map(|last| ScheduledFault::new(NEVER_MS, 0, last.fault.clone()));
+    Schedule { entries: plan.schedule.entries.iter().cloned().chain(never).collect() }
+}
+
+/// Lets every client that the user wrote make one call, which is not recorded. Programs take time to start. That time
+/// must not count as latency of the system, and no fault should hit a client that has not started.
+pub(super) async fn warm_up(plan: &Plan, clients: Vec<RunClient>) -> Result<Vec<RunClient>> {
+    if !plan.system.info().has_custom_clients {
+        return Ok(clients);
+    }
+    let mut tasks = JoinSet::new();
+    for (number, mut client) in clients.into_iter().enumerate() {
+        let (call, timeout) = (plan.probe(), plan.timeout(plan.role_of(number)));
+        tasks.spawn(async move {
+            client.call(&call, timeout).await;
+            (number, client)
+        });
+    }
+    let mut clients = BTreeMap::new();
+    while let Some(started) = tasks.join_next().await {
+        let (number, client) = started.context("starting a client")?;
+        clients.insert(number, client);
+    }
+    Ok(clients.into_values().collect())
+}

@@ -1,0 +1,127 @@
+//! Checks the invariants of the user: repeatedly while clients run, and after the final reads.
+
+use std::path::Path;
+use std::time::Duration;
+
+use crate::clients::Stop;
+use futures_util::future::join_all;
+use rashomon_history::{Recorder, shortened};
+use rashomon_plan::{CheckResult, Invariant};
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+/// How often the last check is tried, and the pause in between. A pool may still have broken connections.
+const FINAL_TRIES: usize = 3;
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+const MAX_LISTED_VIOLATIONS: usize = 10;
+const MAX_VIOLATION_CHARS: usize = 300;
+
+/// The invariants of a run, and what their checks have shown so far.
+pub(super) struct Invariants<'a> {
+    all: Vec<Progress>,
+    recorder: &'a Recorder,
+    history: &'a Path,
+}
+
+struct Progress {
+    invariant: Invariant,
+    /// The checks during the run: all, and those in which it held.
+    tried: usize,
+    held: usize,
+    held_at_end: bool,
+    last_error: String,
+    violated: Option<CheckResult>,
+}
+
+impl<'a> Invariants<'a> {
+    pub(super) fn new(invariants: Vec<Invariant>, recorder: &'a Recorder, history: &'a Path) -> Self {
+        let progress = |invariant| {
+            let last_error = "the run ended before".into();
+            Progress { invariant, tried: 0, held: 0, held_at_end: false, last_error, violated: None }
+        };
+        Self { all: invariants.into_iter().map(progress).collect(), recorder, history }
+    }
+
+    /// Checks those with `every` until `phase` has ended.
+    pub(super) async fn check_during<T>(&mut self, phase: impl Future<Output = T>, violated: &Stop) -> T {
+        let (end, ended) = watch::channel(false);
+        let (recorder, history) = (self.recorder, self.history);
+        let repeat = async |progress: &mut Progress| {
+            let mut ended = ended.clone();
+            while let Some(pause) = progress.invariant.every.filter(|_| progress.violated.is_none()) {
+                tokio::select! {
+                    biased;
+                    _ = ended.wait_for(|ended| *ended) => return,
+                    () = sleep(pause) => progress.tried += 1,
+                }
+                progress.held += usize::from(progress.check(false, recorder, history).await);
+            }
+            if progress.violated.is_some() {
+                violated.request();
+            }
+        };
+        let phase = async {
+            let result = phase.await;
+            end.send_replace(true);
+            result
+        };
+        tokio::join!(phase, join_all(self.all.iter_mut().map(repeat))).0
+    }
+
+    pub(super) async fn check_at_end(&mut self) {
+        for progress in &mut self.all {
+            for pause in (0..FINAL_TRIES).map(|tried| RETRY_PAUSE * u32::from(tried > 0)) {
+                if !progress.held_at_end && progress.violated.is_none() {
+                    sleep(pause).await;
+                    progress.held_at_end = progress.check(true, self.recorder, self.history).await;
+                }
+            }
+        }
+    }
+
+    pub(super) fn results(self) -> Vec<CheckResult> {
+        let result = |Progress { invariant, tried, held, held_at_end, last_error, violated }| {
+            let held = match invariant.every {
+                _ if !held_at_end => Err(last_error),
+                None => Ok("It held at the end.".into()),
+                Some(_) if tried == 0 => Err("the run was shorter than `every`".into()),
+                Some(_) if held == 0 => {
+                    Err(format!("all {tried} checks during the run failed; the last one: {last_error}"))
+                }
+                Some(_) if held == tried => Ok(format!("It held in {held} checks during the run, and at the end.")),
+                Some(_) => Ok(format!(
+                    "It held in {held} checks during the run, and at the end; {} had no result, the last one: {last_error}",
+                    tried - held
+                )),
+            };
+            Option::unwrap_or_else(violated, || CheckResult::of_invariant(&invariant.name, invariant.method, held))
+        };
+        self.all.into_iter().map(result).collect()
+    }
+}
+
+impl Progress {
+    /// Returns whether the invariant is known to hold.
+    async fn check(&mut self, is_final: bool, recorder: &Recorder, history: &Path) -> bool {
+        // The run reports it if the history can't be written.
+        let _ = recorder.flush();
+        let Invariant { name, method, probe, .. } = &mut self.invariant;
+        let violations = match probe.violations(is_final, history).await {
+            Ok(violations) => violations,
+            Err(error) => {
+                self.last_error = error;
+                return false;
+            }
+        };
+        let when = if is_final { "after the final reads".into() } else { format!("at {}", recorder.now()) };
+        let finding = |(index, violation): (usize, &String)| {
+            let violation = shortened(violation, MAX_VIOLATION_CHARS);
+            let explanation =
+                format!("Violation {} of {}, found by {method} {when}: {violation}", index + 1, violations.len());
+            (violation, explanation)
+        };
+        let findings = violations.iter().enumerate().take(MAX_LISTED_VIOLATIONS).map(finding).collect();
+        self.violated = CheckResult::of_violated_invariant(name, method, findings);
+        violations.is_empty()
+    }
+}

@@ -1,0 +1,189 @@
+//! Checks the history while the clients write it. The check reads the files, so clients never wait for it.
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Cursor, Read, Take};
+use std::ops::ControlFlow;
+use std::os::unix::fs::FileExt;
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use crate::clients::Stop;
+use anyhow::{Context, Result, anyhow};
+use rashomon_command::masked;
+use rashomon_core::Time;
+use rashomon_history::segments::SegmentReader;
+use rashomon_history::{Format, History, ReadOptions, Recorder, shortened};
+use rashomon_plan::{CheckResult, Streamed};
+use rashomon_report::{Leadership, Verdict};
+use rashomon_stream::{Excerpt, Followed, Limits, Source, StreamCheck, follow};
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+
+use crate::phases::Run;
+use crate::results::RunFolder;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const BLOCK_BYTES: u64 = 128 << 10;
+/// The file is overwritten in place, which also works on a full disk.
+const FILE_BYTES: usize = 4096;
+const MAX_REASON_CHARS: usize = 900;
+
+/// The contents of `progress.json`.
+#[derive(Serialize, Deserialize)]
+pub struct VerdictSoFar {
+    /// The verdict of the part that is checked.
+    pub verdict: Verdict,
+    /// The time of the history up to which no violation was found.
+    pub valid_until_ns: Time,
+    /// The operations so far by outcome, also those that are not checked yet.
+    pub ok: u64,
+    /// Those that had no effect.
+    pub fail: u64,
+    /// Those with an unknown outcome.
+    pub info: u64,
+    /// The first violation, or why the verdict is unknown.
+    pub reason: Option<String>,
+}
+
+impl VerdictSoFar {
+    /// The name of its file in the folder of the run.
+    pub const FILE: &str = "progress.json";
+
+    fn of(check: &StreamCheck, [ok, fail, info]: [u64; 3]) -> Self {
+        let (verdict, reason) = match (check.violation(), check.doubt()) {
+            (Some(found), _) => (Verdict::Invalid, Some(format!("{}. {}", found.summary, found.checker.reason))),
+            (None, None) if check.valid_until() > Time::ZERO => (Verdict::Valid, None),
+            (None, doubt) => (Verdict::Unknown, doubt.map(Into::into)),
+        };
+        Self {
+            verdict,
+            ok,
+            fail,
+            info,
+            valid_until_ns: check.valid_until(),
+            reason: reason.map(|reason| shortened(reason, MAX_REASON_CHARS)),
+        }
+    }
+
+    fn write(&self, file: &File) -> io::Result<()> {
+        let mut json = serde_json::to_vec(self)?;
+        json.resize(FILE_BYTES - 1, b' ');
+        json.push(b'\n');
+        file.write_all_at(&json, 0)
+    }
+}
+
+pub(super) struct LiveCheck {
+    thread: JoinHandle<Result<(Excerpt, Vec<CheckResult>)>>,
+    ended: Stop,
+    valid_until: watch::Receiver<Time>,
+}
+
+impl LiveCheck {
+    pub(super) fn start(run: &Run<'_>, folder: &RunFolder) -> Result<Self> {
+        let file = File::create_new(folder.path().join(VerdictSoFar::FILE))
+            .context("creating the file for the verdict so far")?;
+        let (ended, (valid_so_far, valid_until)) = (Stop::default(), watch::channel(Time::ZERO));
+        let lines = BufReader::new(SegmentReader::new(folder.path()).take(0));
+        let tail = Tail {
+            lines,
+            recorder: run.workload.recorder(),
+            written_bytes: 0,
+            ended: ended.clone(),
+            block: Cursor::default(),
+        };
+        let options = ReadOptions { format: Some(Format::Jsonl), ..ReadOptions::default() };
+        let source = Source { path: folder.history(), options, head: Vec::new(), rest: Box::new(tail) };
+        let (workload, guarantees, folder) = (run.plan.workload, run.plan.guarantees(), folder.clone());
+        let (violated, stop, progress) = (run.violated.clone(), run.stop.clone(), run.progress.clone());
+        let clients = Arc::clone(&run.workload);
+        let check = move || {
+            // A model of the user would start its program for each check.
+            let checks = if workload.runs_programs() { Vec::new() } else { workload.all_checks(&guarantees) };
+            let (mut check, mut excerpt) =
+                (StreamCheck::new(checks, Limits::default(), folder.path()), Excerpt::default());
+            let mut reported = None;
+            let mut report = |check: &StreamCheck| {
+                let so_far = VerdictSoFar::of(check, clients.counts.read());
+                // The final verdict does not depend on the file.
+                let _ = so_far.write(&file);
+                valid_so_far.send_replace(so_far.valid_until_ns);
+                progress.valid_until(so_far.valid_until_ns);
+                check.violation().inspect(|_| violated.request());
+                if let Some(reason) = check.violation().map(|found| found.summary.as_str()).or(check.doubt())
+                    && reported.replace(so_far.verdict) != Some(so_far.verdict)
+                {
+                    progress.notice(&format!(
+                        "{} after {}: {}",
+                        so_far.verdict,
+                        so_far.valid_until_ns,
+                        shortened(reason, 300)
+                    ));
+                }
+            };
+            report(&check);
+            let followed = follow(source, &mut check, &mut |check, batch| {
+                match batch {
+                    Some(batch) => excerpt.add(batch, check.violation()),
+                    None => report(check),
+                }
+                ControlFlow::Continue(())
+            });
+            let _ = VerdictSoFar::of(&check, clients.counts.read()).write(&file);
+            if let Followed::Error(error) = followed {
+                stop.request();
+                return Err(error).context("reading back what was recorded");
+            }
+            Ok((excerpt, check.results()))
+        };
+        let thread = thread::Builder::new().name("check".into()).spawn(check).context("starting the check")?;
+        Ok(Self { thread, ended, valid_until })
+    }
+
+    pub(super) fn valid_until(&self) -> Time {
+        *self.valid_until.borrow()
+    }
+
+    pub(super) fn finish(self, leaders: &[Leadership]) -> Result<(History, Streamed)> {
+        self.ended.request();
+        let (excerpt, checks) = self.thread.join().map_err(|_| anyhow!("the check of the history panicked"))??;
+        Ok(excerpt.finish(History::default(), checks, leaders))
+    }
+}
+
+/// The lines that the recorder has written, without secrets. Waits for more until the run has ended.
+struct Tail {
+    lines: BufReader<Take<SegmentReader>>,
+    recorder: Arc<Recorder>,
+    written_bytes: u64,
+    ended: Stop,
+    block: Cursor<String>,
+}
+
+impl Read for Tail {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while self.block.fill_buf()?.is_empty() {
+            if self.lines.fill_buf()?.is_empty() {
+                if self.lines.get_ref().limit() > 0 {
+                    return Err(io::Error::other("another program has shortened the history"));
+                }
+                thread::sleep(POLL_INTERVAL);
+                let is_over = self.ended.is_requested();
+                // Completions would wait for the next invocation. Clients report it if the history can't be written.
+                let _ = self.recorder.flush();
+                let new_bytes = self.recorder.written_bytes() - self.written_bytes;
+                if is_over && new_bytes == 0 {
+                    return Ok(0);
+                }
+                self.written_bytes += new_bytes;
+                self.lines.get_mut().set_limit(new_bytes);
+            }
+            let mut block = Vec::with_capacity(2 * BLOCK_BYTES as usize);
+            self.lines.by_ref().take(BLOCK_BYTES).read_to_end(&mut block)?;
+            self.lines.read_until(b'\n', &mut block)?;
+            self.block = Cursor::new(masked(std::str::from_utf8(&block).map_err(io::Error::other)?).into());
+        }
+        self.block.read(buffer)
+    }
+}

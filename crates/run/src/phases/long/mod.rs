@@ -1,0 +1,107 @@
+//! What a long run does besides its phases: it checks the history as it grows, measures the nodes, and bounds its files.
+
+mod live_check;
+mod resources;
+mod rotation;
+
+use std::convert::Infallible;
+use std::fs::File;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use rashomon_core::NodeId;
+use rashomon_history::History;
+use rashomon_plan::Streamed;
+use rashomon_report::statistics::Curve;
+use rashomon_report::{Leadership, Remark};
+
+use super::Run;
+use super::server_checks::Inspection;
+use crate::results::RunFolder;
+use live_check::LiveCheck;
+pub use live_check::VerdictSoFar;
+use resources::Resources;
+use rotation::Rotation;
+
+const INTERVAL: Duration = Duration::from_millis(500);
+/// Disk space that is kept free for the verdict and the report.
+const RESERVED_BYTES: u64 = 4 << 20;
+
+pub(super) struct Monitor {
+    check: LiveCheck,
+    /// Used by a thread that may block.
+    files: Arc<Mutex<(Resources, Rotation)>>,
+    reserve: File,
+}
+
+/// What a long run adds to its observations.
+#[derive(Default)]
+pub(super) struct LongRunResult {
+    /// With an excerpt of the history. `None` if the history is one file, which is checked as a whole.
+    pub(super) streamed: Option<(History, Streamed)>,
+    pub(super) curves: Vec<Curve>,
+    pub(super) remark: Option<Remark>,
+}
+
+impl Monitor {
+    pub(super) fn start(run: &Run<'_>, folder: &RunFolder) -> Result<Self> {
+        let rotation = Rotation::new(run.plan, folder, run.workload.recorder());
+        if run.plan.needs_whole_history() {
+            run.progress.notice("your model, invariants or guards need the whole history: it stays one file, and is read into memory at the end");
+        }
+        let reserve = tempfile::tempfile_in(folder.path()).context("reserving disk space for the verdict")?;
+        // Some file systems can't do that.
+        let _ = rustix::fs::fallocate(&reserve, rustix::fs::FallocateFlags::empty(), 0, RESERVED_BYTES);
+        let files = Arc::new(Mutex::new((Resources::new(folder), rotation)));
+        Ok(Self { check: LiveCheck::start(run, folder)?, files, reserve })
+    }
+
+    pub(super) async fn watch(&self, run: &Run<'_>, inspection: &Inspection) -> Infallible {
+        loop {
+            let (files, time, valid_until) =
+                (Arc::clone(&self.files), run.workload.recorder().now(), self.check.valid_until());
+            let nodes = || NodeId::all(run.plan.nodes).filter_map(|node| run.cluster.node(node));
+            let processes = Vec::from_iter(nodes().map(|node| (node.id(), node.processes())));
+            let logs = Vec::from_iter(NodeId::all(run.plan.nodes).map(|node| (node, run.cluster.tolerated_log(node))));
+            let (violated, stop, progress) = (run.violated.clone(), run.stop.clone(), run.progress.clone());
+            let maintain = move || {
+                let (resources, rotation) = &mut *files.lock().unwrap_or_else(PoisonError::into_inner);
+                resources.measure(time, &processes);
+                rotation.rotate_logs(&logs, &violated);
+                rotation.compress_segments();
+                // What came before a violation explains it.
+                let valid_until = Some(valid_until).filter(|_| !violated.is_requested());
+                if let Err(reason) = rotation.keep_budget(valid_until)
+                    && !stop.is_requested()
+                {
+                    progress.notice(&format!("stopping: {reason}"));
+                    stop.request();
+                }
+            };
+            // After a panic, the next round tries again.
+            let _ = tokio::task::spawn_blocking(maintain).await;
+            if inspection.has_violation() || !run.cluster.unexpected_exits().is_empty() {
+                run.violated.request();
+            }
+            tokio::time::sleep(INTERVAL).await;
+        }
+    }
+
+    /// Lets the last lines, the verdict and the report be written, even if the disk is full.
+    pub(super) fn free_reserve(&self) {
+        let _ = self.reserve.set_len(0);
+    }
+
+    /// Waits until the check has reached the end of the history.
+    pub(super) fn finish(self, leaders: &[Leadership]) -> Result<LongRunResult> {
+        let (excerpt, streamed) = self.check.finish(leaders)?;
+        let (resources, rotation) = &mut *self.files.lock().unwrap_or_else(PoisonError::into_inner);
+        let curves = streamed.statistics.curves.iter().cloned().chain(resources.take_curves()).collect();
+        Ok(LongRunResult {
+            streamed: rotation.has_segments().then_some((excerpt, streamed)),
+            curves,
+            remark: rotation.remark(),
+        })
+    }
+}

@@ -1,0 +1,192 @@
+//! One run, from top to bottom: set up, run, heal, final reads, tear down, check.
+//!
+//! [`observe`] defines this order, so that no workload can skip a phase. All faults are healed before anything waits for a
+//! client. Every phase has a deadline, and a file of its own with the details.
+
+mod catch_up;
+mod events;
+mod faults;
+mod files;
+mod final_reads;
+mod invariants;
+mod log_times;
+mod long;
+mod observations;
+mod progress;
+mod recovery;
+mod server_checks;
+mod set_up;
+mod watch_nodes;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::clients::{Nodes, Stop, WorkloadRun};
+use anyhow::{Context, Result};
+use jiff::Timestamp;
+use rashomon_plan::{CheckResult, DamagedNode, Plan};
+use rashomon_sandbox::Inside;
+
+use crate::environment::RunningCluster;
+use crate::process::interrupt::stop_on_interrupt;
+use crate::results::{RunFolder, write_json};
+pub use faults::NEVER_MS;
+pub use files::check_and_save_simulated;
+pub(crate) use files::save_simulated;
+use invariants::Invariants;
+use log_times::LogWatch;
+pub use log_times::Logs;
+use long::Monitor;
+pub use long::VerdictSoFar;
+pub(crate) use observations::Observations;
+pub use observations::ObservedRun;
+pub use progress::Progress;
+use server_checks::Inspection;
+use watch_nodes::Watch;
+
+/// How often a condition is checked.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// A cluster that is ready, and everything that the phases of a run need.
+struct Run<'a> {
+    plan: &'a Plan,
+    cluster: RunningCluster,
+    nodes: Nodes,
+    watch: Watch,
+    log_watch: LogWatch,
+    workload: Arc<WorkloadRun>,
+    stop: &'a Stop,
+    /// Requested as soon as any check has found a violation.
+    violated: Stop,
+    progress: &'a Progress,
+}
+
+/// Runs the plan, and writes the files to the folder. Returns the verdict even if they can't be written.
+pub async fn run_in(
+    plan: &Plan,
+    folder: &RunFolder,
+    inside: Option<&Inside>,
+    progress: Progress,
+) -> Result<(ObservedRun, Result<()>)> {
+    let stop = stop_on_interrupt()?;
+    let _running = folder.mark_running();
+    let started_at = Timestamp::now();
+    let result = async {
+        write_json(&folder.plan(), plan)?;
+        let observations = observe(plan, folder, inside, &stop, &progress).await?;
+        let checked = observations.check(plan, folder, started_at)?;
+        let saved = checked.save(folder);
+        Ok((checked, saved))
+    }
+    .await;
+    progress.finish();
+    // This also covers a run that failed early, and the data of servers if it is kept.
+    folder.mask_secrets(usize::MAX);
+    result
+}
+
+/// All phases but the check. The history and the logs go to the folder.
+pub(crate) async fn observe(
+    plan: &Plan,
+    folder: &RunFolder,
+    inside: Option<&Inside>,
+    stop: &Stop,
+    progress: &Progress,
+) -> Result<Observations> {
+    progress.phase("set up");
+    let (run, ready_after) = Run::set_up(plan, folder, inside, stop, progress).await?;
+    let system_version = run.read_version(folder).await?;
+
+    let (recorder, history_path) = (run.workload.recorder(), folder.history());
+    let invariants = crate::clients::invariants(plan, &run.nodes).context("preparing the invariants")?;
+    let mut invariants = Invariants::new(invariants, &recorder, &history_path);
+    let inspection = Inspection::start(&run);
+    let (mut recovered_after_ms, mut not_recovered, mut final_reads) = (None, None, (0, 0));
+    let mut stopped_at = None;
+    let monitor = plan.is_long().then(|| Monitor::start(&run, folder)).transpose()?;
+    let phases = async {
+        progress.phase("run");
+        stopped_at = invariants.check_during(run.drive_under_faults(), &run.violated).await?;
+
+        inspection.stop();
+
+        progress.phase("heal");
+        match run.recover(ready_after).await? {
+            Ok(duration) => recovered_after_ms = u64::try_from(duration.as_millis()).ok(),
+            Err(problem) => not_recovered = Some(problem),
+        }
+
+        progress.phase("final reads");
+        if recovered_after_ms.is_some() {
+            run.let_replicas_catch_up().await?;
+        }
+        final_reads = run.final_reads(recovered_after_ms.is_some()).await?;
+        if recovered_after_ms.is_some() {
+            invariants.check_at_end().await;
+        }
+        Ok(())
+    };
+    let observed: Result<()> = match &monitor {
+        None => phases.await,
+        Some(monitor) => tokio::select! {
+            observed = phases => observed,
+            never = monitor.watch(&run, &inspection) => match never {},
+        },
+    };
+    let invariants = invariants.results();
+
+    progress.phase("tear down");
+    let Run { cluster, watch, log_watch, workload, .. } = run;
+    // What servers log while they are stopped is caused by the teardown, so it is no evidence.
+    let logs = log_watch.finish(&workload.recorder());
+    let mut violation = None;
+    let damaged = cluster.damaged_nodes();
+    let inspected = inspection.violation().await.context("inspecting the servers").map(|found| violation = found);
+    let describe = |node| DamagedNode { node, refusals: cluster.refusals(node), is_retired: watch.is_retired(node) };
+    let damaged_nodes = damaged.iter().copied().map(describe).collect();
+    let leaders = watch.leaders();
+    let statuses = if recovered_after_ms.is_some() { watch.latest() } else { Vec::new() };
+    drop(watch);
+    let stopped = cluster.stop().context("stopping the servers");
+    let exits = cluster.unexpected_exits();
+    monitor.iter().for_each(Monitor::free_reserve);
+    let recorded = files::retry_write(|| workload.recorder().flush()).context("recording the history");
+    let is_interrupted = stop.is_requested();
+    let harness_error = observed.and(inspected).and(stopped).and(recorded).err();
+
+    progress.phase("check");
+    let long_run = monitor.map(|monitor| monitor.finish(&leaders)).transpose()?.unwrap_or_default();
+    // The checks of the servers quote the logs.
+    folder.mask_secrets(1);
+    let is_disk_full = server_checks::is_disk_full(folder, &exits, harness_error.as_ref());
+    let server_checks = [
+        server_checks::check_crashes_and_recovery(plan, &exits, not_recovered.as_ref(), is_interrupted)
+            .filter(|_| !is_disk_full),
+        server_checks::check_logs(plan, folder, &logs, &cluster),
+        violation.as_ref().map(CheckResult::of_violation),
+        server_checks::check_stored_data(plan, folder, &statuses, &damaged),
+    ];
+    Ok(Observations {
+        clients: workload.clients(),
+        clients_started_at: workload.started_at(),
+        leaders,
+        server_checks: server_checks.into_iter().flatten().chain(invariants).collect(),
+        violated_at: violation.map(|violation| violation.at),
+        recovered_after_ms,
+        final_reads,
+        is_interrupted,
+        stopped_at,
+        long_run,
+        harness_error: harness_error.map(|error| format!("{error:#}")),
+        recovery_error: not_recovered.as_ref().map(ToString::to_string),
+        unexpected_exits: exits.iter().map(|exit| server_checks::with_cause(plan, exit)).collect(),
+        failed_helpers: cluster.failed_helpers(),
+        files_in_layers: cluster.files_in_layers(plan),
+        bypassed_nodes: workload.traffic.bypassed(),
+        damaged_nodes,
+        is_untraced: cluster.is_untraced(),
+        logs,
+        system_version,
+        rows: files::environment_rows(plan, &cluster, inside, ready_after),
+    })
+}

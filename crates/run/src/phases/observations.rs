@@ -1,0 +1,114 @@
+//! What a run of real servers has shown besides its history, and the last phase, which checks both.
+
+use std::path::PathBuf;
+
+use anyhow::{Context, Result};
+use jiff::Timestamp;
+use rashomon_core::{NodeId, Time};
+use rashomon_history::{History, HistoryError, read_history};
+use rashomon_plan::{CheckResult, DamagedNode, FinishedRun, Plan};
+use rashomon_report::{Leadership, Remark, VerdictFile};
+use serde::{Deserialize, Serialize};
+
+use super::files;
+use super::log_times::Logs;
+use super::long::LongRunResult;
+use crate::results::RunFolder;
+
+/// [`FinishedRun`] explains most fields. In virtual time they go to another process: time limits of checks mean nothing there.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Observations {
+    pub(super) clients: Vec<u64>,
+    pub(super) clients_started_at: Time,
+    pub(super) leaders: Vec<Leadership>,
+    pub(super) server_checks: Vec<CheckResult>,
+    pub(super) violated_at: Option<Time>,
+    pub(super) recovered_after_ms: Option<u64>,
+    pub(super) final_reads: (u64, u64),
+    pub(super) is_interrupted: bool,
+    pub(super) stopped_at: Option<Time>,
+    #[serde(skip)]
+    pub(super) long_run: LongRunResult,
+    pub(super) harness_error: Option<String>,
+    pub(super) recovery_error: Option<String>,
+    pub(super) unexpected_exits: Vec<String>,
+    pub(super) failed_helpers: Vec<String>,
+    pub(super) files_in_layers: Vec<(NodeId, Vec<PathBuf>)>,
+    pub(super) bypassed_nodes: Vec<String>,
+    pub(super) damaged_nodes: Vec<DamagedNode>,
+    pub(super) is_untraced: bool,
+    pub(super) logs: Logs,
+    /// What the command in `version` has printed.
+    pub(super) system_version: Option<String>,
+    pub(super) rows: Vec<(String, String)>,
+}
+
+/// A run of real servers, with its verdict.
+pub struct ObservedRun {
+    /// The plan, the history, and what was observed at the servers.
+    pub run: FinishedRun,
+    /// The contents of `verdict.json`.
+    pub verdict: VerdictFile,
+    /// Details of the environment, for the report.
+    pub(crate) rows: Vec<(String, String)>,
+    /// When the nodes wrote which part of their logs.
+    pub logs: Logs,
+}
+
+impl Observations {
+    /// Those of a run that was ended for this reason.
+    pub(crate) fn of_aborted(reason: String) -> Self {
+        Self { harness_error: Some(reason), ..Self::default() }
+    }
+
+    /// Checks the history in the folder. The history up to an error is checked, too.
+    pub(crate) fn check(mut self, plan: &Plan, folder: &RunFolder, started_at: Timestamp) -> Result<ObservedRun> {
+        let (excerpt, streamed) = self.long_run.streamed.unzip();
+        let history = match excerpt.map_or_else(|| read_history(&folder.history()), Ok) {
+            // The verdict reports why no operation was sent.
+            Err(HistoryError::Empty { .. }) if self.harness_error.is_some() => History::default(),
+            history => history.context("reading back what was recorded")?,
+        };
+        let run = FinishedRun {
+            clients: self.clients,
+            clients_started_at: self.clients_started_at,
+            leaders: self.leaders,
+            server_checks: self.server_checks,
+            violated_at: self.violated_at,
+            recovered_after_ms: self.recovered_after_ms,
+            final_reads: self.final_reads,
+            is_interrupted: self.is_interrupted,
+            stopped_at: self.stopped_at,
+            streamed,
+            harness_error: self.harness_error,
+            recovery_error: self.recovery_error,
+            unexpected_exits: self.unexpected_exits,
+            failed_helpers: self.failed_helpers,
+            files_in_layers: self.files_in_layers,
+            bypassed_nodes: self.bypassed_nodes,
+            damaged_nodes: self.damaged_nodes,
+            is_untraced: self.is_untraced,
+            ..FinishedRun::new(plan.clone(), history)
+        };
+        let mut verdict = run.verdict().context("checking the history")?.explain(&run, started_at);
+        verdict.statistics.curves = self.long_run.curves;
+        let stopped = self.stopped_at.map(|time| Remark {
+            title: "the run ended early".into(),
+            text: format!("Clients and faults stopped at {time}, after the first violation. --keep-going continues to the time limit."),
+            source: None,
+        });
+        verdict.remarks.extend(stopped.into_iter().chain(self.long_run.remark));
+        self.logs.move_to(&folder.nodes());
+        verdict.log_lines = verdict.anomalies.first().map_or_else(Vec::new, |first| self.logs.around(first));
+        verdict.system_version = self.system_version.or(verdict.system_version);
+        Ok(ObservedRun { run, verdict, rows: self.rows, logs: self.logs })
+    }
+}
+
+impl ObservedRun {
+    /// Writes the plan, the verdict and the report, and frees disk space.
+    pub(crate) fn save(&self, folder: &RunFolder) -> Result<()> {
+        let rows = Vec::from_iter(self.rows.iter().map(|(name, value)| (name.as_str(), value.clone())));
+        files::save_real(&self.run, &self.verdict, &rows, folder)
+    }
+}

@@ -1,0 +1,399 @@
+//! The phase after the last fault: wait until the cluster accepts a write and returns it.
+//!
+//! The writes are operations of the workload, and are in the history like all others.
+
+use std::fmt;
+use std::time::Duration;
+
+use crate::clients::{RunClient, is_invalid};
+use anyhow::Result;
+use rashomon_core::list_nodes;
+use rashomon_history::{Call, Key, MicroOp, Outcome, ProcessId, ReadValue, Returned, Value, shortened};
+use rashomon_workloads::{Interface, Role};
+use tokio::time::{Instant, sleep};
+
+use super::final_reads::is_quiet;
+use super::{POLL_INTERVAL, Run};
+
+/// How long a cluster may take to recover after a server ended by itself, or after Ctrl-C.
+const BROKEN_DEADLINE: Duration = Duration::from_secs(3);
+/// How long an acknowledged write may stay invisible.
+const RETURN_DEADLINE: Duration = Duration::from_secs(10);
+/// How long a node with a damaged file may take to recover, in addition to twice its first start.
+const DAMAGED_DEADLINE: Duration = Duration::from_secs(10);
+/// A generator of the user may have no more writes.
+const MAX_READS_BEFORE_WRITE: usize = 20;
+const MAX_RETRY_INTERVAL: Duration = Duration::from_millis(500);
+/// The number of the first lock that is acquired as a write. The workload never gets that far.
+const FIRST_LOCK: u64 = 1_000_000_000;
+
+/// Why a cluster has not recovered.
+pub(super) struct NotRecovered {
+    /// What does not work, in a few words: `no write succeeded`.
+    pub(super) problem: String,
+    /// The last errors, and what to do if they are by design.
+    pub(super) details: String,
+    /// Whether the system is to blame. Otherwise it may be the machine, the description or a command of the user.
+    pub(super) is_violation: bool,
+}
+
+impl fmt::Display for NotRecovered {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.details.trim() {
+            "" => f.write_str(&self.problem),
+            details => write!(f, "{}. {details}", self.problem),
+        }
+    }
+}
+
+/// The last response of a node to a read or a write.
+#[derive(Clone, PartialEq, Eq)]
+enum Response {
+    /// No definite response.
+    None(String),
+    /// The request certainly failed. A follower may reject requests by design.
+    Rejected(String),
+    Success,
+}
+
+impl Response {
+    fn of(outcome: &Outcome) -> Self {
+        match outcome {
+            Outcome::Fail(reason) => Self::Rejected(shortened(reason, 200)),
+            // A response that makes no sense has a guard of its own.
+            Outcome::Info(reason) if !is_invalid(outcome) => Self::None(shortened(reason, 200)),
+            Outcome::Ok(_) | Outcome::Info(_) => Self::Success,
+        }
+    }
+
+    fn is_none(&self) -> bool {
+        matches!(self, Self::None(_))
+    }
+
+    fn error(&self) -> Option<&str> {
+        match self {
+            Self::None(error) | Self::Rejected(error) => Some(error),
+            Self::Success => None,
+        }
+    }
+}
+
+/// Sends requests to one node.
+struct Probe {
+    client: RunClient,
+    process: ProcessId,
+    /// Doubled after each timeout: a slow node is not a dead one.
+    timeout: Duration,
+    read: Response,
+    write: Response,
+}
+
+/// The progress of a recovery.
+struct Recovery<'a> {
+    run: &'a Run<'a>,
+    deadline: Instant,
+    probes: Vec<Probe>,
+    /// Whether any write succeeded before. If not, there is nothing to come back.
+    needs_write: bool,
+    /// All writes to registers use the same one: the others must keep what the faults left in them.
+    register: Option<Key>,
+    /// The acknowledged values, each with the read that must return it. Empty as soon as one was returned.
+    unreturned: Vec<(Call, Value)>,
+    is_returned: bool,
+    first_acknowledged_at: Option<Instant>,
+    next_lock: u64,
+}
+
+impl Run<'_> {
+    /// Waits until the nodes agree on a leader, serve what they served before, and have no unfinished work. Returns how long that
+    /// took. `first_start` is how long the cluster took to become ready at the beginning.
+    pub(super) async fn recover(&self, first_start: Duration) -> Result<Result<Duration, NotRecovered>> {
+        let (started_at, limit) = (Instant::now(), self.plan.system.info().ready_deadline);
+        let damaged = self.cluster.damaged_nodes();
+        if damaged.is_empty() {
+            return self.recover_within(limit, first_start).await;
+        }
+        for repairs in [false, true] {
+            self.cluster.repair_damaged(repairs)?;
+            if self.recover_within(limit.min(DAMAGED_DEADLINE + first_start * 2), first_start).await?.is_ok() {
+                return Ok(Ok(started_at.elapsed()));
+            }
+        }
+        // A node may refuse to serve with a damaged file. The others must work without it, if the system can do without a node.
+        for node in &damaged {
+            self.cluster.retire(*node)?;
+            self.watch.retire(*node);
+        }
+        let recovered = self.recover_within(limit, first_start).await?;
+        Ok(recovered.map(|_| started_at.elapsed()).map_err(|problem| NotRecovered {
+            problem: format!("{} without {}, which had a damaged file", problem.problem, list_nodes(&damaged)),
+            is_violation: false,
+            ..problem
+        }))
+    }
+
+    async fn recover_within(&self, limit: Duration, first_start: Duration) -> Result<Result<Duration, NotRecovered>> {
+        let started_at = Instant::now();
+        let mut recovery = Recovery::new(self, started_at + limit)?;
+        let mut readers = self.readers()?;
+        let cpu_waits = self.cluster.cpu_waits();
+        let (mut interval, mut stalled) = (POLL_INTERVAL, Duration::ZERO);
+        loop {
+            self.cluster.repair_damaged(false)?;
+            let is_settled = self.watch.is_settled();
+            let is_broken = self.stop.is_requested() || !self.cluster.unexpected_exits().is_empty();
+            if is_broken {
+                recovery.deadline = recovery.deadline.min(started_at + BROKEN_DEADLINE);
+            }
+            // If the health probes never agree, requests show whether they are right.
+            if is_settled || started_at.elapsed() > limit / 2 {
+                recovery.send_requests().await?;
+                interval = (interval * 2).min(MAX_RETRY_INTERVAL);
+            }
+            let mut problem = recovery.problem();
+            if problem.is_none() && !is_quiet(self.plan, &mut readers).await {
+                problem = Some(violation("work is still unfinished", String::new()));
+            }
+            let Some(mut problem) = problem else { return Ok(Ok(started_at.elapsed())) };
+            if Instant::now() >= recovery.deadline || recovery.has_swallowed_writes() {
+                let waited =
+                    self.cluster.cpu_waits().into_iter().zip(cpu_waits).map(|(now, before)| now.saturating_sub(before));
+                if waited.fold(stalled, Duration::max) > limit / 2 || first_start > limit / 2 {
+                    problem.details += " This machine may be too slow for this limit: increase ready_s.";
+                    problem.is_violation = false;
+                }
+                if is_broken {
+                    let reason = "the wait was cut short, because a server had ended or the run was stopped";
+                    problem = NotRecovered { is_violation: false, ..violation(reason, String::new()) };
+                }
+                return Ok(Err(problem));
+            }
+            let slept_at = Instant::now();
+            sleep(interval).await;
+            stalled += slept_at.elapsed().saturating_sub(interval + POLL_INTERVAL);
+        }
+    }
+}
+
+impl<'a> Recovery<'a> {
+    fn new(run: &'a Run<'a>, deadline: Instant) -> Result<Self> {
+        let probe = |client| Probe {
+            client,
+            process: run.workload.process_of_new_client(),
+            timeout: Duration::from_millis(run.plan.operation_deadline_ms),
+            read: Response::None("not ready".into()),
+            write: Response::None("not ready".into()),
+        };
+        let probes: Vec<Probe> = run.readers()?.into_iter().map(probe).collect();
+        let has_written = |probe: &Probe| run.workload.traffic.of(&probe.client.assigned_node()).has_written;
+        Ok(Self {
+            run,
+            deadline,
+            // A script lists all writes of its run. The generator would repeat their values.
+            needs_write: run.plan.script.is_none() && probes.iter().any(has_written),
+            probes,
+            register: None,
+            unreturned: Vec::new(),
+            is_returned: false,
+            first_acknowledged_at: None,
+            next_lock: FIRST_LOCK,
+        })
+    }
+
+    /// Sends each node the requests that have not succeeded there yet.
+    async fn send_requests(&mut self) -> Result<()> {
+        let mut probes = std::mem::take(&mut self.probes);
+        let read = self.run.plan.probe();
+        for probe in &mut probes {
+            if Instant::now() >= self.deadline {
+                break;
+            }
+            let started_at = Instant::now();
+            if probe.read != Response::Success {
+                probe.read = Response::of(&probe.client.call(&read, probe.timeout).await.0);
+            }
+            if self.needs_write && !probe.read.is_none() && (probe.write != Response::Success || !self.is_returned) {
+                let response = self.write(probe).await?;
+                if probe.write != Response::Success {
+                    probe.write = response;
+                }
+            }
+            self.read_back(probe).await;
+            if started_at.elapsed() >= probe.timeout {
+                let remaining = self.deadline.saturating_duration_since(Instant::now());
+                probe.timeout = probe.timeout.max(remaining.min(probe.timeout * 2));
+            }
+        }
+        self.probes = probes;
+        Ok(())
+    }
+
+    async fn write(&mut self, probe: &mut Probe) -> Result<Response> {
+        if let Interface::Locks { key_prefix, .. } = self.run.plan.workload.requirements().interface {
+            self.is_returned = true;
+            return Ok(self.acquire(probe, key_prefix).await);
+        }
+        let workload = &self.run.workload;
+        if !workload.generate(|generator| generator.can_skip_calls())? {
+            return self.continue_until_write(probe).await;
+        }
+        let mut call = workload.next_write()?.unwrap_or_else(|| self.run.plan.probe());
+        if let Call::Write { key, .. } = &mut call {
+            *key = self.register.get_or_insert_with(|| key.clone()).clone();
+            // The write would hide a value that was lost.
+            let read = Call::Read { key: key.clone() };
+            workload.operation(&mut probe.process, &mut probe.client, &read, probe.timeout, false).await?;
+        }
+        let outcome = workload.operation(&mut probe.process, &mut probe.client, &call, probe.timeout, false).await?;
+        let response = Response::of(&outcome);
+        if response == Response::Success && !self.is_returned {
+            self.first_acknowledged_at.get_or_insert_with(Instant::now);
+            match written_value(&call) {
+                Some(written) => self.unreturned.push(written),
+                // No read can name this change. The checks of the final reads cover it.
+                None => self.is_returned = true,
+            }
+        }
+        Ok(response)
+    }
+
+    /// Sends the calls of client 0 until one of them is a write, or does not succeed. The final reads show whether it was lost.
+    async fn continue_until_write(&mut self, probe: &mut Probe) -> Result<Response> {
+        let workload = &self.run.workload;
+        for _ in 0..MAX_READS_BEFORE_WRITE {
+            let call = workload.generate(|generator| generator.next_call(0, Role::Writer))?;
+            let outcome =
+                workload.operation(&mut probe.process, &mut probe.client, &call, probe.timeout, false).await?;
+            workload.generate(|generator| generator.observe(0, &call, &outcome))?;
+            if Response::of(&outcome) != Response::Success {
+                return Ok(Response::of(&outcome));
+            }
+            if call.is_write() {
+                break;
+            }
+        }
+        self.is_returned = true;
+        Ok(Response::Success)
+    }
+
+    /// Acquires a lock that is not in the history. The locks of the workload may be held by clients that have ended.
+    async fn acquire(&mut self, Probe { client, timeout, .. }: &mut Probe, key_prefix: char) -> Response {
+        self.next_lock += 1;
+        let key = Key::from(format!("{key_prefix}{}", self.next_lock));
+        let owner = Value::from(format!("rashomon-probe-{}", self.next_lock));
+        let mut outcome = client.call(&Call::OpenSession { owner: owner.clone() }, *timeout).await.0;
+        if matches!(outcome, Outcome::Ok(_)) {
+            outcome =
+                client.call(&Call::Acquire { key: key.clone(), owner: owner.clone(), permits: 1 }, *timeout).await.0;
+            client.call(&Call::Release { key, owner, permits: 1 }, *timeout).await;
+        }
+        Response::of(&outcome)
+    }
+
+    /// Reads the first and the last value that were written: a replica may lag, and a single write may be lost.
+    async fn read_back(&mut self, probe: &mut Probe) {
+        for (read, _) in [self.unreturned.last(), self.unreturned.first()].into_iter().flatten() {
+            let Some(returned) = probe.client.result_of(read, probe.timeout).await else { continue };
+            if self.unreturned.iter().any(|(of, value)| of == read && contains(&returned, value)) {
+                self.is_returned = true;
+                break;
+            }
+        }
+        if self.is_returned {
+            self.unreturned.clear();
+        }
+    }
+
+    fn has_swallowed_writes(&self) -> bool {
+        !self.is_returned && self.first_acknowledged_at.is_some_and(|at| at.elapsed() > RETURN_DEADLINE)
+    }
+
+    /// The most serious problem that is left.
+    fn problem(&self) -> Option<NotRecovered> {
+        let Run { plan, watch, workload, nodes, .. } = self.run;
+        let hint = if plan.system.info().has_custom_clients {
+            " If a node rejects requests by design, their outcome must be `fail`: see `status` in docs/guides/your-server.md."
+        } else {
+            ""
+        };
+        let errors = |response: fn(&Probe) -> &Response| {
+            let error = |probe: &Probe| Some(format!("{}: {}", probe.client.assigned_node(), response(probe).error()?));
+            format!("The last errors: {}.", self.probes.iter().filter_map(error).collect::<Vec<_>>().join("; "))
+        };
+        let doubt = |problem: String, details| NotRecovered { problem, details, is_violation: false };
+        let traffic = |probe: &Probe| workload.traffic.of(&probe.client.assigned_node());
+
+        if let Some(node) = watch.first_down() {
+            let problem = format!("{node} does not answer");
+            let is_serving =
+                self.probes.iter().any(|probe| probe.client.assigned_node() == node && probe.read == Response::Success);
+            return Some(match &plan.hosts {
+                Some(_) => doubt(problem, "Check the commands that end faults.".into()),
+                None if is_serving => doubt(format!("{problem} its health probe"), String::new()),
+                None => violation(problem, String::new()),
+            });
+        }
+        if !self.probes.iter().any(|probe| probe.read == Response::Success) {
+            return Some(violation("no read succeeds", errors(|probe| &probe.read)));
+        }
+        if self.needs_write && !self.probes.iter().any(|probe| probe.write == Response::Success) {
+            return Some(violation("no write succeeds", errors(|probe| &probe.write)));
+        }
+        if let Some(probe) = self.probes.iter().find(|probe| probe.read.is_none() && traffic(probe).has_served) {
+            let node = probe.client.assigned_node();
+            let problem = violation(format!("{node} no longer serves reads"), errors(|probe| &probe.read) + hint);
+            // A former leader may answer with an error that only its authors know to be a rejection.
+            let is_former_leader = watch.leaders().iter().any(|leader| leader.node == node);
+            return Some(NotRecovered {
+                is_violation: !(is_former_leader && plan.system.info().has_custom_clients),
+                ..problem
+            });
+        }
+        let has_stopped_writing = |probe: &&Probe| probe.write.is_none() && traffic(probe).has_written;
+        if let Some(probe) = self.probes.iter().find(has_stopped_writing).filter(|_| self.needs_write) {
+            let problem = format!("{} no longer accepts writes", probe.client.assigned_node());
+            return Some(doubt(problem, errors(|probe| &probe.write) + hint));
+        }
+        if self.needs_write && !self.is_returned {
+            return Some(doubt("writes are acknowledged, but no node returns them".into(), String::new()));
+        }
+        (!watch.is_settled()).then(|| {
+            let details = format!("Requests succeed, but {}.", watch.not_ready(&nodes.addresses));
+            doubt("the health probes (`ready`, `leader`) do not report a working cluster".into(), details)
+        })
+    }
+}
+
+fn violation(problem: impl Into<String>, details: String) -> NotRecovered {
+    NotRecovered { problem: problem.into(), details, is_violation: true }
+}
+
+/// The read that returns what a call has written, and the value.
+fn written_value(call: &Call) -> Option<(Call, Value)> {
+    match call {
+        Call::Write { key, value } | Call::Append { key, value } | Call::Add { key, value } => {
+            Some((Call::Read { key: key.clone() }, value.clone()))
+        }
+        Call::Txn { ops } => ops.iter().rev().find_map(|op| match op {
+            MicroOp::Write { key, value } | MicroOp::Append { key, value } => {
+                Some((Call::Txn { ops: vec![MicroOp::Read { key: key.clone(), observed: None }] }, value.clone()))
+            }
+            _ => None,
+        }),
+        _ => None,
+    }
+}
+
+fn contains(returned: &Returned, value: &Value) -> bool {
+    match returned {
+        Returned::Value(read) => read == value,
+        Returned::List(elements) => elements.contains(value),
+        Returned::Versioned { returned, .. } => contains(returned, value),
+        Returned::Txn(ops) => ops.iter().any(|op| match op {
+            MicroOp::Read { observed: Some(ReadValue::Value(read)), .. } => read == value,
+            MicroOp::Read { observed: Some(ReadValue::List(elements)), .. } => elements.contains(value),
+            _ => false,
+        }),
+        _ => false,
+    }
+}

@@ -1,0 +1,158 @@
+//! The first phase: start the nodes, wait until they are a cluster, and try a client.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::clients::{CLIENT_LOG, RunClient, Stop, WorkloadRun, health_probes, node_name};
+use anyhow::{Context, Result, bail};
+use rashomon_description::logs::scan;
+use rashomon_history::{ErrorCode, Outcome, Recorder};
+use rashomon_plan::{HealthProbe, Hosts, Plan};
+use rashomon_sandbox::{Inside, last_lines};
+use tokio::time::Instant;
+
+use super::log_times::LogWatch;
+use super::server_checks::job_hint;
+use super::watch_nodes::Watch;
+use super::{POLL_INTERVAL, Progress, Run};
+use crate::environment::RunningCluster;
+use crate::results::RunFolder;
+
+/// How long servers may take to open their ports before they are first listed, and between two polls.
+const PORTS_EVERY: Duration = Duration::from_secs(2);
+/// How long a server may take to open the port for clients after another one, and the same as a part of the time limit for slow servers.
+const NEXT_PORT: Duration = Duration::from_secs(10);
+const NEXT_PORT_PART: u32 = 6;
+
+impl<'a> Run<'a> {
+    /// Starts the cluster, and waits until it is ready. Returns how long that took.
+    pub(super) async fn set_up(
+        plan: &'a Plan,
+        folder: &RunFolder,
+        inside: Option<&Inside>,
+        stop: &'a Stop,
+        progress: &'a Progress,
+    ) -> Result<(Self, Duration)> {
+        if let Some(definition) = plan.system.abilities().definition.filter(|_| plan.hosts.is_none()) {
+            definition.notices().iter().for_each(|notice| progress.notice(notice));
+        }
+        let cluster =
+            RunningCluster::start(plan, &folder.nodes(), inside, stop).await.context("setting up the cluster")?;
+        let started_at = Instant::now();
+        let nodes = cluster.nodes();
+        let recorder = Arc::new(Recorder::create(&folder.history())?);
+        rashomon_supervisor::Control::current().map(rashomon_supervisor::Control::start_clock).transpose()?;
+        let mut probes = health_probes(plan, &nodes)?;
+        if let Some(hosts) = &plan.hosts {
+            tokio::select! {
+                checked = check_access(&mut probes, hosts) => checked?,
+                () = stop.requested() => {}
+            }
+        }
+        let log_watch = LogWatch::start(&folder.nodes(), plan.nodes, &recorder);
+        let watch = Watch::start(probes, &recorder);
+        let workload = Arc::new(WorkloadRun::new(plan, recorder));
+        let run = Self { plan, cluster, nodes, watch, log_watch, workload, stop, violated: Stop::default(), progress };
+        run.get_ready(folder).await?;
+        Ok((run, started_at.elapsed()))
+    }
+
+    /// Waits until all servers respond, joins them to a cluster if they don't do that themselves, and waits until it is
+    /// ready.
+    async fn get_ready(&self, folder: &RunFolder) -> Result<()> {
+        self.wait_until(Watch::all_respond).await?;
+        let nodes = folder.nodes();
+        tokio::select! {
+            joined = self.cluster.set_up(self.plan, &nodes) => joined.context("running a [[setup]] step")?,
+            () = self.stop.requested() => bail!("stopped before the cluster was ready"),
+        }
+        self.wait_until(Watch::is_settled).await?;
+        // A generator that fails has no call to try. The next phase reports its error.
+        let has_call = !self.plan.workload.runs_programs() || self.plan.workload.probe().is_some();
+        if has_call && self.plan.system.info().has_custom_clients { self.try_client().await } else { Ok(()) }
+    }
+
+    /// The version that the system's command prints, if it has one.
+    pub(super) async fn read_version(&self, folder: &RunFolder) -> Result<Option<String>> {
+        self.cluster.read_version(self.plan, &folder.nodes()).await.context("running the command in `version`")
+    }
+
+    async fn wait_until(&self, holds: impl Fn(&Watch) -> bool) -> Result<()> {
+        let (started_at, deadline) = (Instant::now(), self.plan.system.info().ready_deadline);
+        let mut give_up = started_at + deadline;
+        // Built-in systems have the right ports, but may open others first.
+        let may_be_user_code = match self.plan.system.abilities().definition {
+            Some(definition) => !definition.foreign_effects().is_empty(),
+            None => self.plan.system.info().has_custom_clients,
+        };
+        let mut ports_at = may_be_user_code.then(|| Instant::now() + PORTS_EVERY);
+        let mut wrong = None;
+        while !holds(&self.watch) {
+            if ports_at.is_some_and(|at| Instant::now() >= at) {
+                let before = std::mem::replace(&mut wrong, self.cluster.wrong_ports().into_iter().next());
+                if wrong != before {
+                    let next_port = Instant::now() + NEXT_PORT.max(deadline / NEXT_PORT_PART);
+                    give_up = match &wrong {
+                        None => started_at + deadline,
+                        Some(port) if port.is_final => Instant::now(),
+                        Some(_) => next_port.min(started_at + deadline),
+                    };
+                }
+                ports_at = Some(Instant::now() + PORTS_EVERY);
+            }
+            if let Some(death) = self.cluster.unexpected_exits().first() {
+                let hint = job_hint(self.plan, death).map(|hint| format!("\n{hint}")).unwrap_or_default();
+                // A long stack trace follows the reason of a crash.
+                let errors = scan(&death.log, u64::MAX, &[], self.plan.system.info().fail_on_log).unwrap_or_default();
+                let error = errors.first().map(|error| format!("\nline {} is: {}", error.line, error.text));
+                bail!("a server ended before the cluster was ready: {death}{}{hint}", error.unwrap_or_default());
+            }
+            if self.stop.is_requested() {
+                bail!("stopped before the cluster was ready");
+            }
+            if Instant::now() >= give_up {
+                let wrong = self.cluster.wrong_ports().into_iter().map(|port| port.problem).collect();
+                let reason = [vec![self.watch.not_ready(&self.nodes.addresses)], wrong].concat();
+                let (seconds, reason, ends) =
+                    ((give_up - started_at).as_secs(), reason.join("; "), self.cluster.ends_of_logs());
+                bail!("the cluster was not ready after {seconds} s: {reason}; the ends of the logs:{ends}");
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    /// Makes one call before the run begins, so that a broken client ends the run with the reason.
+    async fn try_client(&self) -> Result<()> {
+        let plan = self.plan;
+        let (mut client, call) = (RunClient::reader(plan, plan.assigned_node(0), &self.nodes)?, plan.probe());
+        let give_up = Instant::now() + plan.system.info().ready_deadline;
+        loop {
+            let (outcome, _) = client.call(&call, Duration::from_millis(plan.operation_deadline_ms)).await;
+            let code = outcome.error_code();
+            let (Outcome::Fail(reason) | Outcome::Info(reason)) = outcome else { return Ok(()) };
+            if code == Some(ErrorCode::InvalidResponse) && !client.is_broken() {
+                self.progress.notice(&format!("the first response is invalid, so this run can't be valid: {reason}"));
+                return Ok(());
+            }
+            if client.is_broken() || Instant::now() >= give_up || self.stop.is_requested() {
+                let log = self.nodes.folder.join(client.assigned_node()).join(CLIENT_LOG);
+                let end: String = last_lines(&log).iter().map(|line| format!("\n  | {line}")).collect();
+                let end = if end.is_empty() { end } else { format!("; end of {}:{end}", log.display()) };
+                let reason = if reason.is_empty() { "the client gave no reason (\"error\")" } else { &reason };
+                let hint = if code == Some(ErrorCode::Timeout) { " (see --operation-deadline)" } else { "" };
+                bail!("all nodes are ready, but the call `{call}` failed: {reason}{hint}{end}");
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+/// Reports a rejected login or certificate now. Otherwise the run would wait for the cluster until the deadline.
+async fn check_access(probes: &mut [Box<dyn HealthProbe>], hosts: &Hosts) -> Result<()> {
+    for (node, probe) in probes.iter_mut().enumerate() {
+        let host_address = hosts.addresses.get(node).or(hosts.resource.as_ref()).map_or("?", String::as_str);
+        probe.check_access().await.with_context(|| format!("{} ({host_address})", node_name(node)))?;
+    }
+    Ok(())
+}

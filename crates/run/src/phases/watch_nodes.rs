@@ -1,0 +1,182 @@
+//! Polls the status of every node: for faults that target the leader, for the report, and to know when the cluster is ready.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use crate::clients::node_name;
+use rashomon_core::NodeId;
+use rashomon_history::Recorder;
+use rashomon_plan::{HealthProbe, NodeRole, NodeStatus};
+use rashomon_report::Leadership;
+use rashomon_sandbox::is_in_virtual_time;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+const POLL_EVERY: Duration = Duration::from_millis(50);
+/// In virtual time, polls would otherwise cost more than the requests of the clients.
+const VIRTUAL_POLL_EVERY: Duration = Duration::from_millis(250);
+/// Some probes send requests to several servers.
+const PROBE_DEADLINE: Duration = Duration::from_secs(1);
+
+/// The results so far.
+#[derive(Default)]
+struct Observed {
+    leaders: Vec<Leadership>,
+    latest: Vec<Option<NodeStatus>>,
+    /// The nodes that nothing waits for any more, by index.
+    retired: BTreeSet<usize>,
+}
+
+impl Observed {
+    /// Without real terms, a deposed leader that wakes up looks like the latest one, until it follows its successor.
+    fn is_new_leader(&self, node: usize, term: u64) -> bool {
+        let Some(last) = self.leaders.last() else { return true };
+        let follows_node = |(other, status): (usize, &Option<NodeStatus>)| {
+            other != node && node_name(other) == last.node && status.as_ref().and_then(followed) == Some(node)
+        };
+        term > last.term || self.latest.iter().enumerate().any(follows_node)
+    }
+}
+
+/// Polls all nodes until it is dropped.
+pub(crate) struct Watch {
+    observed: Arc<Mutex<Observed>>,
+    tasks: Vec<JoinHandle<()>>,
+}
+
+impl Watch {
+    pub(crate) fn start(probes: Vec<Box<dyn HealthProbe>>, recorder: &Arc<Recorder>) -> Self {
+        let observed = Arc::new(Mutex::new(Observed { latest: vec![None; probes.len()], ..Observed::default() }));
+        let tasks = probes
+            .into_iter()
+            .enumerate()
+            .map(|(node, probe)| tokio::spawn(poll(node, probe, Arc::clone(&observed), Arc::clone(recorder))))
+            .collect();
+        Self { observed, tasks }
+    }
+
+    pub(crate) fn latest(&self) -> Vec<Option<NodeStatus>> {
+        self.observed.lock().unwrap_or_else(PoisonError::into_inner).latest.clone()
+    }
+
+    /// From now on, the node counts as ready.
+    pub(crate) fn retire(&self, node: NodeId) {
+        let mut observed = self.observed.lock().unwrap_or_else(PoisonError::into_inner);
+        observed.retired.insert(node.index());
+        let ready = NodeStatus { commit_index: 0, role: NodeRole::Standalone, term: 0, leader: None, is_ready: true };
+        observed.latest[node.index()] = Some(ready);
+    }
+
+    pub(crate) fn is_retired(&self, node: NodeId) -> bool {
+        self.observed.lock().unwrap_or_else(PoisonError::into_inner).retired.contains(&node.index())
+    }
+
+    /// The index of the leader of the latest term among the nodes that answered the last poll.
+    pub(crate) fn leader(&self) -> Option<usize> {
+        let latest = self.latest();
+        let leads = |(node, status): (usize, &Option<NodeStatus>)| {
+            let status = status.filter(|status| matches!(status.role, NodeRole::Leader | NodeRole::Coordinator))?;
+            Some((status.term, node))
+        };
+        latest.iter().enumerate().filter_map(leads).max_by_key(|(term, _)| *term).map(|(_, node)| node)
+    }
+
+    /// Whether every node answers.
+    pub(crate) fn all_respond(&self) -> bool {
+        self.first_down().is_none()
+    }
+
+    /// The name of the first node that does not answer.
+    pub(crate) fn first_down(&self) -> Option<String> {
+        self.latest().iter().position(Option::is_none).map(node_name)
+    }
+
+    /// Whether every node answers and is ready, and all that follow a leader follow the same one.
+    pub(crate) fn is_settled(&self) -> bool {
+        let latest = self.latest();
+        let is_ready = |status: &Option<NodeStatus>| {
+            status.is_some_and(|status| status.is_ready && status.role != NodeRole::Candidate)
+        };
+        let leaders: BTreeSet<usize> = latest.iter().flatten().filter_map(followed).collect();
+        latest.iter().all(is_ready) && leaders.len() <= 1
+    }
+
+    /// Which nodes are not ready, and why.
+    pub(crate) fn not_ready(&self, addresses: &[SocketAddr]) -> String {
+        let reason = |(number, status): (usize, &Option<NodeStatus>)| {
+            let node = node_name(number);
+            match status {
+                None => Some(match addresses.get(number) {
+                    Some(address) => format!("{node} does not answer at {address}"),
+                    None => format!("{node} does not answer"),
+                }),
+                Some(status) if !status.is_ready => Some(format!("{node} is not ready")),
+                Some(status) if status.role == NodeRole::Candidate => Some(format!("{node} has no leader")),
+                Some(status) => followed(status).map(|leader| format!("{node} follows {}", node_name(leader))),
+            }
+        };
+        self.latest().iter().enumerate().filter_map(reason).collect::<Vec<_>>().join(", ")
+    }
+
+    /// The elected leaders, by time.
+    pub(crate) fn leaders(&self) -> Vec<Leadership> {
+        self.observed.lock().unwrap_or_else(PoisonError::into_inner).leaders.clone()
+    }
+}
+
+/// The leader that a node follows, including itself.
+fn followed(status: &NodeStatus) -> Option<usize> {
+    match status.role {
+        NodeRole::Leader | NodeRole::Coordinator | NodeRole::Follower => status.leader,
+        NodeRole::Candidate | NodeRole::Standalone => None,
+    }
+}
+
+impl Drop for Watch {
+    fn drop(&mut self) {
+        for task in &self.tasks {
+            task.abort();
+        }
+    }
+}
+
+async fn poll(node: usize, mut probe: Box<dyn HealthProbe>, observed: Arc<Mutex<Observed>>, recorder: Arc<Recorder>) {
+    loop {
+        let status = timeout(PROBE_DEADLINE, probe.status()).await.ok().flatten();
+        {
+            let mut observed = observed.lock().unwrap_or_else(PoisonError::into_inner);
+            if observed.retired.contains(&node) {
+                return;
+            }
+            if let Some(status) = status
+                && status.role == NodeRole::Leader
+                && observed.is_new_leader(node, status.term)
+            {
+                let leader = Leadership { time_ns: recorder.now(), node: node_name(node), term: status.term };
+                observed.leaders.push(leader);
+            }
+            observed.latest[node] = status;
+        }
+        tokio::time::sleep(if is_in_virtual_time() { VIRTUAL_POLL_EVERY } else { POLL_EVERY }).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rashomon_core::Time;
+
+    use super::*;
+
+    #[test]
+    fn a_leader_with_an_older_term_counts_once_the_last_one_follows_it() {
+        let is_new = |role, leader| {
+            let status = NodeStatus { role, term: 9, commit_index: 0, leader: Some(leader), is_ready: true };
+            let leaders = vec![Leadership { time_ns: Time::ZERO, node: "n1".into(), term: 9 }];
+            Observed { leaders, latest: vec![Some(status), None], ..Observed::default() }.is_new_leader(1, 5)
+        };
+        assert!(!is_new(NodeRole::Leader, 0));
+        assert!(is_new(NodeRole::Follower, 1));
+    }
+}

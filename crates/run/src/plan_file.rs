@@ -1,0 +1,229 @@
+//! Reads saved plans, and explains why a plan can't be run here.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::clients::system_error;
+use anyhow::{Context, Result, bail, ensure};
+use rashomon_core::NodeId;
+use rashomon_history::history_file;
+use rashomon_nemesis::FaultKind;
+use rashomon_plan::{Environment, PLAN_VERSION, Plan, SavedPlan, Script};
+use rashomon_report::VerdictFile;
+use serde_json::Value;
+
+use crate::Systems;
+use crate::results::{MANY_RUNS, read_verdict};
+
+/// A plan, and the path of its file.
+#[derive(Clone, Debug)]
+pub struct PlanFile {
+    /// Its parts fit together, but its commands may come from a stranger.
+    pub plan: Plan,
+    /// In virtual time: the hash of each program that the run executed, by file name.
+    pub binaries: BTreeMap<String, String>,
+    path: PathBuf,
+}
+
+impl PlanFile {
+    /// Reads the plan of a run, from its folder or from the file itself.
+    ///
+    /// # Errors
+    /// The reason, in one sentence: there is no plan, this version does not know the format or a name, or the numbers
+    /// are impossible.
+    pub fn read(run: &Path, systems: &dyn Systems) -> Result<Self> {
+        let path = if run.is_dir() { run.join("plan.json") } else { run.to_owned() };
+        if run.join(MANY_RUNS).exists() {
+            bail!("{} is the summary of many runs, and none of them failed: there is no plan to repeat", run.display());
+        }
+        let campaigns = run.with_file_name("campaigns");
+        if run.ends_with("latest") && !run.exists() && campaigns.is_dir() {
+            bail!(
+                "there is no {}: choose a run of a campaign, {}/NAME/latest/runs/COMBINATION/SEED, or use the command in its report",
+                run.display(),
+                campaigns.display()
+            );
+        }
+        if run.is_dir() && !path.exists() {
+            bail!("{} has no plan.json; use the folder of a run, or a plan", run.display());
+        }
+        let text = fs::read_to_string(&path).with_context(|| format!("reading the plan {}", path.display()))?;
+        // A replay changes `latest`, so the link is resolved now.
+        let path = path.canonicalize().with_context(|| format!("finding {}", path.display()))?;
+        let plan =
+            parse(&text, systems).with_context(|| format!("{} is not a plan that can be run", path.display()))?;
+        let binaries = serde_json::from_str::<Value>(&text)?.get("binaries").cloned().map(serde_json::from_value);
+        let binaries = binaries.transpose().with_context(|| format!("reading the binaries in {}", path.display()))?;
+        Ok(Self { plan, binaries: binaries.unwrap_or_default(), path })
+    }
+
+    /// The path of another file of the run that created the plan.
+    pub fn beside(&self, name: &str) -> PathBuf {
+        self.path.with_file_name(name)
+    }
+
+    /// The history of the run that created the plan, if it is still beside the plan. It may be compressed.
+    pub fn history(&self) -> Option<PathBuf> {
+        history_file(self.path.parent()?).ok()
+    }
+
+    /// The verdict of that run, if it is still beside the plan.
+    pub fn verdict(&self) -> Result<Option<VerdictFile>> {
+        let folder = self.path.parent().filter(|folder| folder.join("verdict.json").is_file());
+        folder.map(read_verdict).transpose()
+    }
+
+    /// The version of Rashomon that created the plan, if it is not this one.
+    pub fn other_version(&self) -> Option<&str> {
+        Some(self.plan.rashomon_version.as_str()).filter(|version| *version != env!("CARGO_PKG_VERSION"))
+    }
+}
+
+/// Reads the text of a plan.
+pub fn parse(text: &str, systems: &dyn Systems) -> Result<Plan> {
+    let value: Value = serde_json::from_str(text).context("it is not JSON")?;
+    check_version(&value)?;
+    check_names(&value, systems)?;
+    let system = systems.restore(value.get("system").unwrap_or(&Value::Null))?;
+    let saved: SavedPlan = serde_json::from_value(value).context("it is incomplete")?;
+    let plan = saved.with_system(system)?;
+    check(&plan)?;
+    Ok(plan)
+}
+
+/// Fails if the parts of a plan do not fit together.
+pub fn check(plan: &Plan) -> Result<()> {
+    check_system(plan)?;
+    check_numbers(plan)?;
+    check_faults(plan)
+}
+
+fn check_version(plan: &Value) -> Result<()> {
+    let version = plan.get("plan_version").and_then(Value::as_u64).context("it has no plan_version")?;
+    let writer = plan.get("rashomon_version").and_then(Value::as_str).unwrap_or("?");
+    ensure!(
+        version == u64::from(PLAN_VERSION),
+        "it has plan_version {version}, and rashomon {} reads only {PLAN_VERSION}; it was created by rashomon {writer}",
+        env!("CARGO_PKG_VERSION")
+    );
+    Ok(())
+}
+
+/// Checks names before the rest, so that the error for an unknown name lists the known names.
+fn check_names(plan: &Value, systems: &dyn Systems) -> Result<()> {
+    let name = |field: &str| plan.get(field).and_then(Value::as_str);
+    name("environment").map(str::parse::<Environment>).transpose()?;
+    name("bug").map(|id| systems.with_bug(id)).transpose()?;
+    let kinds = plan.get("nemesis").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
+    let entries = plan.get("schedule").and_then(Value::as_array).into_iter().flatten();
+    let faults = entries.filter_map(|entry| entry.get("fault")?.as_object()).flat_map(|fault| fault.keys());
+    for kind in kinds.chain(faults.map(String::as_str)) {
+        kind.parse::<FaultKind>()?;
+    }
+    Ok(())
+}
+
+/// Checks that the system runs in this environment, has these settings and supports the workload.
+fn check_system(plan: &Plan) -> Result<()> {
+    let system = &plan.system;
+    let name = system.name();
+    plan.settings.check(name, &system.settings())?;
+    ensure!(system.workloads().contains(&plan.workload), "{name} does not support {}", plan.workload);
+    ensure!(
+        plan.environment != Environment::Simulation || system.simulator().is_some(),
+        "{name} can't be simulated: it runs as real processes"
+    );
+    let is_on_hosts = plan.environment == Environment::Hosts;
+    ensure!(is_on_hosts == plan.hosts.is_some(), "the environment hosts and the addresses of hosts belong together");
+    let extra = system.sizes(plan.workload, &plan.settings).extra_nodes;
+    ensure!(plan.nodes > extra, "it has {} nodes, and {name} needs more than {extra}", plan.nodes);
+    if let Some(hosts) = &plan.hosts {
+        let addresses = hosts.addresses.len() + usize::from(hosts.resource.is_some());
+        ensure!(addresses == usize::from(plan.nodes), "it has {} nodes and {addresses} addresses", plan.nodes);
+        ensure!(hosts.resource.is_some() == (extra > 0), "locks and the store that they guard belong together");
+        hosts.check_driver().map_err(anyhow::Error::msg)?;
+    }
+    Ok(())
+}
+
+fn check_numbers(plan: &Plan) -> Result<()> {
+    let layout = plan.layout();
+    let max = plan.system.sizes(plan.workload, &plan.settings).max_nodes.max(9);
+    ensure!((1..=max).contains(&layout.servers), "it has {} nodes, not 1 to {max}", layout.servers);
+    let (nodes, min_nodes, name) = (plan.nodes, layout.min_nodes, plan.system.name());
+    ensure!(nodes >= min_nodes, "it has {nodes} nodes, and {name} needs at least {min_nodes}");
+    match &plan.script {
+        Some(script) => check_script(plan, script)?,
+        None => ensure!((1..=1000).contains(&plan.clients), "it has {} clients, not 1 to 1000", plan.clients),
+    }
+    ensure!(plan.operation_deadline_ms > 0, "operation_deadline_ms is 0: operations have no time");
+    if let Some(simulator) = plan.system.simulator().filter(|_| plan.environment == Environment::Simulation) {
+        simulator.check(plan).map_err(|error| system_error(&error)).context("its settings do not fit together")?;
+    }
+    Ok(())
+}
+
+/// Checks a script. It may have no clients: some failures need none.
+fn check_script(plan: &Plan, script: &Script) -> Result<()> {
+    let clients = script.clients.len();
+    ensure!(
+        plan.environment == Environment::Simulation || clients == usize::from(plan.clients) && clients <= 1000,
+        "it has {} clients, and its script has {clients}: they must be equal, and at most 1000",
+        plan.clients
+    );
+    let client_nodes = plan.layout().client_nodes;
+    let serves_clients = |number: u16| client_nodes.contains(&NodeId(number));
+    let count = client_nodes.len();
+    for (number, client) in script.clients.iter().enumerate() {
+        let assigned_node = client.assigned_node;
+        ensure!(
+            serves_clients(assigned_node),
+            "client {number} stays with n{assigned_node}, and clients can stay with {count} nodes"
+        );
+    }
+    for operation in &script.operations {
+        let client = operation.client;
+        ensure!(
+            usize::from(client) < clients,
+            "an operation uses client {client}, but there are only {clients} clients"
+        );
+    }
+    for read in &script.final_reads {
+        ensure!(
+            serves_clients(read.node),
+            "n{} is read from at the end, and {count} nodes can be read from",
+            read.node
+        );
+    }
+    Ok(())
+}
+
+fn check_faults(plan: &Plan) -> Result<()> {
+    for (number, entry) in plan.schedule.entries.iter().enumerate() {
+        let kind = entry.fault.kind();
+        let has_description = plan.system.abilities().administration.is_some();
+        ensure!(
+            has_description || !kind.info().needs_description,
+            "fault {number} is of the kind {kind}, which {} does not support",
+            plan.system.name()
+        );
+        let needs_real_servers = entry.fault.needs_real_servers() || entry.when.is_some();
+        ensure!(
+            !needs_real_servers || plan.environment != Environment::Simulation,
+            "fault {number} only works for real servers"
+        );
+        let needs_virtual_time =
+            kind.info().needs_virtual_time || entry.when.as_ref().is_some_and(|when| when.event.needs_virtual_time());
+        ensure!(
+            !needs_virtual_time || plan.environment == Environment::VirtualTime,
+            "fault {number} only works in virtual time"
+        );
+        if let Some(node) =
+            entry.fault.targets(None, plan.nodes).nodes.into_iter().find(|node| node.0 == 0 || node.0 > plan.nodes)
+        {
+            bail!("fault {number} is done to {node}, and there are {} nodes", plan.nodes);
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,195 @@
+//! Starts runs in child processes, which end when this process ends, for whatever reason.
+//!
+//! A child gets its plan as JSON on standard input. It is only kept in memory, since settings may contain secrets.
+
+mod captured_output;
+pub mod interrupt;
+
+use std::fs::File;
+use std::io::{self, Seek, Write};
+use std::os::unix::process::CommandExt;
+use std::process::{Command, ExitStatus};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use nix::sys::memfd::{MFdFlags, memfd_create};
+use nix::sys::prctl;
+use nix::sys::signal::{Signal, kill};
+use nix::sys::wait::{Id, WaitPidFlag, waitid};
+use nix::unistd::{Pid, getppid};
+use rashomon_plan::{Plan, SavedPlan};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::Systems;
+pub use captured_output::CapturedOutput;
+use interrupt::on_interrupts_do;
+
+/// How long a run may take to shut down in order.
+const SHUTDOWN: Duration = Duration::from_secs(30);
+
+/// A child process that runs the plan, in a sandbox of its own. Its exit code is that of the verdict.
+pub fn run_command(plan: &Plan, output: &impl Serialize) -> io::Result<Command> {
+    command(&["run-plan"], plan, output)
+}
+
+/// A child process that builds the system of the plan, and prints its version.
+pub fn version_command(plan: &Plan) -> io::Result<Command> {
+    command(&["campaign", "print-version"], plan, &())
+}
+
+/// This program, with the plan and these options on standard input.
+pub fn command(subcommand: &[&str], plan: &Plan, options: &impl Serialize) -> io::Result<Command> {
+    command_with_input(subcommand, &serde_json::to_vec(&(plan, options))?)
+}
+
+/// This program, with these bytes on standard input.
+pub fn command_with_input(subcommand: &[&str], bytes: &[u8]) -> io::Result<Command> {
+    let mut input = File::from(memfd_create("plan", MFdFlags::MFD_CLOEXEC)?);
+    input.write_all(bytes)?;
+    input.rewind()?;
+    let mut command = Command::new("/proc/self/exe");
+    command.args(subcommand).stdin(input);
+    Ok(command)
+}
+
+/// In a child process: the plan and the options that its parent has handed over. The parent has checked them, and the user has agreed
+/// to the commands in the plan.
+pub fn receive_plan<T: DeserializeOwned>(systems: &dyn Systems) -> Result<(Plan, T)> {
+    let (plan, options): (SavedPlan, T) = receive()?;
+    let system = systems.restore(&plan.system)?;
+    Ok((plan.with_system(system)?, options))
+}
+
+/// In a child process: what its parent has handed over. The number of system calls does not depend on its size, which would change a run
+/// in virtual time.
+pub fn receive<T: DeserializeOwned>() -> Result<T> {
+    let read = || Ok::<_, anyhow::Error>(serde_json::from_slice(&std::fs::read("/proc/self/fd/0")?)?);
+    read().context("reading the plan from the parent process")
+}
+
+/// Starts runs, also several at the same time. SIGINT and SIGTERM are passed on to them, and they shut down in order. A second signal
+/// ends them at once, so that the caller can still write its results. Clones share their runs.
+///
+/// The default value does not listen for signals, as befits a library.
+#[derive(Clone, Default)]
+pub struct ChildRuns {
+    is_stopped: Arc<AtomicBool>,
+    current: Current,
+}
+
+/// The runs that have not ended yet.
+#[derive(Clone, Default)]
+struct Current(Arc<Mutex<Vec<Run>>>);
+
+struct Run {
+    pid: Pid,
+    /// The signal that the run gets when this process dies.
+    at_our_death: Signal,
+}
+
+impl Current {
+    fn lock(&self) -> MutexGuard<'_, Vec<Run>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Asks all runs to shut down.
+    fn stop(&self) {
+        for run in self.lock().iter() {
+            // The run may have just ended.
+            let _ = kill(run.pid, Signal::SIGTERM);
+        }
+    }
+
+    /// Ends all runs, as the death of this process does.
+    fn abort(&self) {
+        for run in self.lock().iter() {
+            let _ = kill(run.pid, run.at_our_death);
+        }
+    }
+}
+
+impl ChildRuns {
+    /// Listens for signals from now on.
+    pub fn new() -> Result<Self> {
+        let current = Current::default();
+        let (stopped, aborted) = (current.clone(), current.clone());
+        let is_stopped = on_interrupts_do(move || stopped.stop(), move || aborted.abort())?;
+        Ok(Self { is_stopped, current })
+    }
+
+    /// Whether this process received SIGINT or SIGTERM, or the runs were stopped.
+    pub fn is_stopped(&self) -> bool {
+        self.is_stopped.load(Ordering::Relaxed)
+    }
+
+    /// Stops all runs, as SIGTERM does.
+    pub fn stop(&self) {
+        self.is_stopped.store(true, Ordering::Relaxed);
+        self.current.stop();
+    }
+
+    /// Runs the command to its end. If this process dies, the kernel kills the command.
+    pub fn run(&self, command: &mut Command) -> io::Result<ExitStatus> {
+        self.run_until(command, Signal::SIGKILL, None)
+    }
+
+    /// Like `run`, but if this process dies, the command gets a SIGTERM, so that it can clean up.
+    pub fn run_to_clean_up(&self, command: &mut Command) -> io::Result<ExitStatus> {
+        self.run_until(command, Signal::SIGTERM, None)
+    }
+
+    /// Like `run`, but after the time limit the command gets a SIGTERM, and it is killed if it does not shut down.
+    pub fn run_within(&self, command: &mut Command, limit: Duration) -> io::Result<ExitStatus> {
+        self.run_until(command, Signal::SIGKILL, Some(limit))
+    }
+
+    fn run_until(
+        &self,
+        command: &mut Command,
+        at_our_death: Signal,
+        limit: Option<Duration>,
+    ) -> io::Result<ExitStatus> {
+        end_with_this_process(command, at_our_death);
+        let mut child = command.spawn()?;
+        let pid = Pid::from_raw(i32::try_from(child.id()).map_err(io::Error::other)?);
+        self.current.lock().push(Run { pid, at_our_death });
+        if self.is_stopped() {
+            let _ = kill(pid, Signal::SIGTERM);
+        }
+        // The process id is not reused before `child.wait`.
+        thread::scope(|scope| {
+            let (_running, ended) = mpsc::channel::<()>();
+            if let Some(limit) = limit {
+                scope.spawn(move || {
+                    for (wait, signal) in [(limit, Signal::SIGTERM), (SHUTDOWN, Signal::SIGKILL)] {
+                        if ended.recv_timeout(wait) == Err(RecvTimeoutError::Timeout) {
+                            let _ = kill(pid, signal);
+                        }
+                    }
+                });
+            }
+            while waitid(Id::Pid(pid), WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT) == Err(nix::errno::Errno::EINTR) {}
+        });
+        self.current.lock().retain(|run| run.pid != pid);
+        child.wait()
+    }
+}
+
+/// Lets the kernel send the signal to the new process when the thread that starts it ends, even after `kill -9`.
+pub fn end_with_this_process(command: &mut Command, signal: Signal) {
+    let parent = Pid::this();
+    let tie = move || {
+        prctl::set_pdeathsig(signal)?;
+        if getppid() == parent { Ok(()) } else { Err(io::ErrorKind::Interrupted.into()) }
+    };
+    // SAFETY: between fork and exec, the closure makes two system calls. It neither allocates nor locks.
+    #[expect(unsafe_code, reason = "a process can only tie itself to its parent")]
+    unsafe {
+        command.pre_exec(tie);
+    }
+}

@@ -1,0 +1,27 @@
+//! The first process below the supervisor. It does what the controller of a real run does, except for the check.
+
+use std::path::Path;
+use std::process::ExitCode;
+
+use crate::clients::{Stop, system_error};
+use anyhow::{Context, Result};
+
+use super::{OBSERVATIONS_FILE, RUN_FOLDER};
+use crate::Systems;
+use crate::phases::{Progress, observe};
+use crate::process::receive_plan;
+use crate::results::RunFolder;
+
+/// Runs the plan on standard input.
+pub fn control(systems: &dyn Systems) -> Result<ExitCode> {
+    let inside = rashomon_sandbox::inside_virtual_time()?;
+    let (plan, ()) = receive_plan(systems)?;
+    plan.prepare().map_err(|error| system_error(&error))?;
+    let folder = RunFolder::create_at(Path::new(RUN_FOLDER))?;
+    // Each switch to another thread costs system calls.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("starting the runtime")?;
+    let observations = runtime.block_on(observe(&plan, &folder, Some(&inside), &Stop::default(), &Progress::quiet()));
+    runtime.shutdown_background();
+    std::fs::write(folder.path().join(OBSERVATIONS_FILE), serde_json::to_vec(&observations?)?)?;
+    Ok(ExitCode::SUCCESS)
+}

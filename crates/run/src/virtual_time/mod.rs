@@ -1,0 +1,147 @@
+//! A run of unmodified servers in virtual time.
+//!
+//! ```text
+//! this process          prepares the programs, and checks the history in real time
+//!   └─ supervisor       in a sandbox with private files, on one core
+//!        └─ controller  the clients and the nemesis of a real run
+//!             └─ n1, n2, ...
+//! ```
+
+mod controller;
+mod messages;
+pub mod replay;
+mod supervisor;
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use jiff::Timestamp;
+use rashomon_core::Time;
+use rashomon_plan::Plan;
+pub use rashomon_supervisor::{Branch, Message, RunHash, Trace};
+use rashomon_supervisor::{Ending, Options, Report};
+
+use crate::phases::{Observations, ObservedRun};
+use crate::process::{ChildRuns, command_with_input};
+use crate::results::RunFolder;
+pub use controller::control;
+use supervisor::Job;
+pub use supervisor::supervise;
+
+/// The folder of the run, as its processes see it.
+const RUN_FOLDER: &str = "/tmp/.rashomon/run";
+/// The files with which the other two processes report to this one.
+const REPORT_FILE: &str = ".supervisor";
+const OBSERVATIONS_FILE: &str = ".observations";
+const CONTROLLER_LOG: &str = ".controller";
+/// Each phase has a deadline of its own. This one only ends a run if the harness has a bug.
+const EXTRA_TIME: Duration = Duration::from_secs(2 * 3600);
+
+/// How a plan is simulated. Times are those of the history.
+#[derive(Default)]
+pub struct RunOptions {
+    /// Other random choices from some time on.
+    pub branch: Option<Branch>,
+    /// Whether to record the messages, and to keep the data of the servers. It does not change the run.
+    pub keeps_details: bool,
+}
+
+/// A finished run, with its verdict.
+pub struct VirtualRun {
+    /// The history, the verdict and the logs.
+    pub checked: ObservedRun,
+    /// It covers every step of the supervisor, and the history.
+    pub hash: RunHash,
+    /// The steps, to find where two runs begin to differ.
+    pub trace: Trace,
+    /// The programs that were executed.
+    pub programs: Vec<PathBuf>,
+    /// When the run ended.
+    pub ended_at: Time,
+}
+
+/// Simulates a [prepared](Plan::prepare) plan in a child process, on one core, and checks it. The history and the logs go to `folder`.
+/// Several threads may call this at the same time.
+pub fn simulate(children: &ChildRuns, plan: &Plan, options: &RunOptions, folder: &RunFolder) -> Result<VirtualRun> {
+    let started_at = Timestamp::now();
+    let status =
+        children.run(&mut supervisor_command(plan, options, None, folder)?).context("starting the supervisor")?;
+    ensure!(!children.is_stopped() || status.success(), "the run was stopped");
+    folder.mask_secrets(usize::MAX);
+    let take = |name| {
+        let path = folder.path().join(name);
+        fs::read(&path).and_then(|bytes| fs::remove_file(&path).map(|()| bytes)).unwrap_or_default()
+    };
+    // Messages must name the files that the user has.
+    let text = |name| {
+        String::from_utf8_lossy(&take(name))
+            .replace(RUN_FOLDER, &folder.path().to_string_lossy().replace(['"', '\\'], "?"))
+    };
+    let (observations, log) = (text(OBSERVATIONS_FILE), text(CONTROLLER_LOG));
+    let Some(Report { ending, ended_at, hash, trace, messages, programs, rejected }) =
+        Report::from_bytes(&take(REPORT_FILE))
+    else {
+        bail!("the supervisor failed ({status})");
+    };
+    let rejected = Some(rejected.join(", ")).filter(|calls| !calls.is_empty());
+    let hint = rejected.iter().map(|calls| format!("\nthese system calls failed because of virtual time: {calls}"));
+    let hint = String::from_iter(hint);
+    let observations = match ending {
+        Ending::Exited { status: 0 } => {
+            serde_json::from_str(&observations).context("reading the results of the controller")?
+        }
+        Ending::Exited { .. } if !log.is_empty() => bail!("{}{hint}", log.trim().trim_start_matches("rashomon: ")),
+        Ending::Exited { .. } => bail!("{ending}"),
+        _ => Observations::of_aborted(format!("{ending}; leave out --simulate")),
+    };
+    let history = fs::OpenOptions::new()
+        .append(true)
+        .create(true)
+        .open(folder.history())
+        .and_then(|_| fs::read(folder.history()));
+    let hash = hash.with(&history.context("reading back what was recorded")?);
+    let mut checked = observations.check(plan, folder, started_at)?;
+    checked.run.lamport = messages::diagram(&checked, &messages);
+    checked.rows.push(("virtual time".into(), ended_at.to_string()));
+    checked.rows.extend(rejected.map(|calls| ("rejected system calls".into(), calls)));
+    let moved = supervisor::moved_folders();
+    let outside = |path: PathBuf| {
+        moved.iter().find_map(|(real, seen)| Some(real.join(path.strip_prefix(seen).ok()?))).unwrap_or(path)
+    };
+    let programs = programs.into_iter().map(outside).collect();
+    Ok(VirtualRun { checked, hash, trace, programs, ended_at })
+}
+
+/// Simulates the plan up to this time, lists its stopped processes, and keeps them until Ctrl-C. Returns `false` if the run ends earlier.
+pub fn stop_at(children: &ChildRuns, plan: &Plan, until: Time, folder: &RunFolder) -> Result<bool> {
+    let mut command = supervisor_command(plan, &RunOptions::default(), Some(until), folder)?;
+    let status = children.run(&mut command).context("starting the supervisor")?;
+    folder.mask_secrets(usize::MAX);
+    [REPORT_FILE, OBSERVATIONS_FILE, CONTROLLER_LOG]
+        .into_iter()
+        .for_each(|name| drop(fs::remove_file(folder.path().join(name))));
+    ensure!(children.is_stopped() || status.success(), "the supervisor failed ({status})");
+    Ok(children.is_stopped())
+}
+
+fn supervisor_command(plan: &Plan, options: &RunOptions, until: Option<Time>, folder: &RunFolder) -> Result<Command> {
+    // This writes the package to the cache, which is read-only for the run.
+    rashomon_description::provide_python_package(&mut Command::new("python3"));
+    let job = Job {
+        plan: serde_json::to_string(&(plan, ()))?,
+        options: Options {
+            branch: options.branch,
+            until,
+            time_limit: Duration::from_millis(plan.time_limit_ms) * 2 + EXTRA_TIME,
+            records_messages: options.keeps_details,
+            ..Options::new(plan.seed)
+        },
+        has_images: !plan.images().is_empty(),
+        keeps_data: options.keeps_details,
+        folder: folder.path().into(),
+    };
+    Ok(command_with_input(&["supervise"], &serde_json::to_vec(&job)?)?)
+}

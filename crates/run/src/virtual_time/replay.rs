@@ -1,0 +1,112 @@
+//! The evidence that a run repeats exactly: its hash, its trace, and the hashes of its programs.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{Read, Write};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result};
+use flate2::Compression;
+use flate2::read::GzDecoder;
+use flate2::write::GzEncoder;
+use rashomon_plan::Plan;
+use rashomon_report::{Replay, Verdict};
+use serde::Serialize;
+
+use super::{RunOptions, Trace, VirtualRun, simulate};
+use crate::process::ChildRuns;
+use crate::results::{RunFolder, no_links, write_bytes, write_json};
+
+/// The file with the steps of a run.
+pub const TRACE_FILE: &str = "trace.gz";
+/// The folder below that of a run with the files of a second run that had another hash.
+const REPETITION: &str = "repetition";
+/// Traces may come from others.
+const MAX_TRACE_BYTES: u64 = 1 << 30;
+
+/// The hash of a run, and its trace if that was kept.
+pub struct Fingerprint {
+    /// In hexadecimal, as in `verdict.json`.
+    pub hash: String,
+    /// `None` if its file is gone.
+    pub trace: Option<Trace>,
+}
+
+/// The hashes are not part of [`Plan`], because the plan is an input of the run.
+#[derive(Serialize)]
+struct PlanWithBinaries<'a> {
+    #[serde(flatten)]
+    plan: &'a Plan,
+    binaries: BTreeMap<String, String>,
+}
+
+impl VirtualRun {
+    /// Compares this run with another run of the same plan.
+    pub fn compare(&self, other: &Fingerprint) -> Replay {
+        let hash = self.hash.to_string();
+        let trace = other.trace.as_ref().filter(|_| other.hash != hash);
+        let first_difference = trace.and_then(|trace| self.trace.first_difference(trace));
+        Replay { hash, other_hash: Some(other.hash.clone()), first_difference }
+    }
+
+    /// Runs the plan once more if this run is invalid, and notes in the verdict whether the hashes match. If they do, the result has
+    /// the [details](RunOptions::keeps_details) of the second run. The violation counts even if the second run fails.
+    pub fn repeat_if_invalid(mut self, children: &ChildRuns, plan: &Plan, folder: &RunFolder) -> Self {
+        if self.checked.verdict.verdict == Verdict::Invalid
+            && let Err(error) = self.repeat(children, plan, folder)
+            && !children.is_stopped()
+        {
+            errln!("seed {}: repeating the failure failed: {error:#}", plan.seed);
+        }
+        self
+    }
+
+    fn repeat(&mut self, children: &ChildRuns, plan: &Plan, folder: &RunFolder) -> Result<()> {
+        let second = RunFolder::create_at(&folder.path().join(REPETITION))?;
+        let again = simulate(children, plan, &RunOptions { keeps_details: true, ..RunOptions::default() }, &second);
+        if children.is_stopped() {
+            return second.remove();
+        }
+        let VirtualRun { hash, trace, checked, .. } = again?;
+        self.checked.verdict.replay = Some(self.compare(&Fingerprint { hash: hash.to_string(), trace: Some(trace) }));
+        if hash != self.hash {
+            return second.forget_data();
+        }
+        self.checked.run.lamport = checked.run.lamport;
+        no_links::remove_folder(&folder.nodes())?;
+        fs::rename(second.nodes(), folder.nodes()).context("keeping the data of the servers")?;
+        second.remove()
+    }
+
+    /// Writes the files of the run, with all that a replay is compared with.
+    pub fn save(&mut self, folder: &RunFolder) -> Result<()> {
+        let hash = self.hash.to_string();
+        self.checked.verdict.replay.get_or_insert(Replay { hash, other_hash: None, first_difference: None });
+        self.checked.save(folder)?;
+        write_json(&folder.plan(), &PlanWithBinaries { plan: &self.checked.run.plan, binaries: self.binaries() })?;
+        let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
+        packed.write_all(&self.trace.to_bytes())?;
+        write_bytes(&folder.path().join(TRACE_FILE), &packed.finish()?)
+    }
+
+    /// The BLAKE3 hash of this program and of those that the run executed, by file name. Programs that are gone are left out.
+    pub fn binaries(&self) -> BTreeMap<String, String> {
+        let hash = |path: &Path| {
+            Some(blake3::Hasher::new().update_reader(File::open(path).ok()?).ok()?.finalize().to_string())
+        };
+        let named = |path: &PathBuf| Some((path.file_name()?.to_string_lossy().into_owned(), hash(path)?));
+        let this = Path::new("/proc/self/exe");
+        let others = self.programs.iter().filter(|path| path.canonicalize().ok() != this.canonicalize().ok());
+        others.filter_map(named).chain(hash(this).map(|hash| ("rashomon".into(), hash))).collect()
+    }
+}
+
+/// Reads a [`TRACE_FILE`].
+pub fn read_trace(path: &Path) -> Result<Trace> {
+    let read = || -> Result<Trace> {
+        let mut bytes = Vec::new();
+        GzDecoder::new(no_links::open_file(path)?).take(MAX_TRACE_BYTES).read_to_end(&mut bytes)?;
+        Trace::from_bytes(&bytes).context("it is incomplete, or of another version")
+    };
+    read().with_context(|| format!("reading the trace {}", path.display()))
+}

@@ -1,0 +1,149 @@
+//! The process that supervises a run. It gives the run the same paths and variables for each user and each output folder.
+
+use std::env;
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, SeekFrom};
+use std::os::fd::AsRawFd;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::{Context, Result};
+use nix::unistd::{Whence, lseek};
+use rashomon_sandbox::{Entered, enter_for_supervisor};
+use rashomon_supervisor::{Core, Ending, Options, PrivateFiles};
+use serde::{Deserialize, Serialize};
+
+use super::{CONTROLLER_LOG, REPORT_FILE, RUN_FOLDER};
+use crate::process::{command_with_input, receive};
+
+/// Where the run sees the home folder and the cache of the user.
+const HOME: &str = "/tmp/.rashomon/home";
+const CACHE: &str = "/tmp/.rashomon/cache";
+
+/// What the supervisor gets on standard input.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Job {
+    /// The input of the controller.
+    pub(super) plan: String,
+    pub(super) options: Options,
+    pub(super) has_images: bool,
+    pub(super) keeps_data: bool,
+    /// Not a `PathBuf`: that can only be serialized if it is UTF-8.
+    pub(super) folder: std::ffi::OsString,
+}
+
+/// Runs the job, and leaves the files of the run and the report of the supervisor in its folder.
+pub fn supervise() -> Result<ExitCode> {
+    let job: Job = receive()?;
+    let _core = Core::claim();
+    // Both stay reachable when the mounts change.
+    let (folder, processes) = (File::open(&job.folder).context("opening the run's folder")?, File::open("/proc")?);
+    if let Entered::Finished(code) = enter_for_supervisor(job.has_images).context("creating a sandbox")? {
+        return Ok(ExitCode::from(code));
+    }
+    let current = env::current_dir().unwrap_or_default();
+    private_files(&job.plan, &current).mount()?;
+    nix::unistd::sethostname("controller").context("setting the host name")?;
+    let log = fs::create_dir_all(RUN_FOLDER).and_then(|()| File::create(Path::new(RUN_FOLDER).join(CONTROLLER_LOG)))?;
+    let mut command = command_with_input(&["run-supervised"], job.plan.as_bytes())?;
+    command.stdout(log.try_clone()?).stderr(log).current_dir(if current.is_dir() { &current } else { Path::new("/") });
+    command.envs([
+        ("HOME", HOME),
+        ("XDG_CACHE_HOME", CACHE),
+        ("USER", "root"),
+        ("LOGNAME", "root"),
+        ("TZ", "UTC"),
+        ("LANG", "C.UTF-8"),
+    ]);
+    for name in ["TMPDIR", "LC_ALL", "LC_CTYPE"] {
+        command.env_remove(name);
+    }
+    let report = rashomon_supervisor::supervise(&mut command, &job.options)?;
+    let folder = path_of(&folder);
+    // Of the folders of a node, only that with its data is of interest.
+    let is_wanted = |path: &Path| match path.iter().nth(2) {
+        Some(name) if name == "data" => job.keeps_data,
+        Some(_) => !Path::new(RUN_FOLDER).join(path).is_dir(),
+        None => true,
+    };
+    copy(Path::new(""), &folder, &is_wanted).context("copying the files of the run")?;
+    fs::write(folder.join(REPORT_FILE), report.to_bytes()).context("writing the report of the supervisor")?;
+    if let Ending::Stopped { processes: stopped } = &report.ending {
+        wait_for_debuggers(stopped, &path_of(&processes));
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn private_files(plan: &str, current: &Path) -> PrivateFiles {
+    let mut files = PrivateFiles::default();
+    let variables =
+        env::vars_os().filter(|(name, _)| name != "TMPDIR" && name != "OLDPWD").map(|(_, value)| PathBuf::from(value));
+    let paths = variables.chain([current.into(), env::current_exe().unwrap_or_default()]);
+    files.keep_named_in(&paths.fold(plan.to_owned(), |text, path| format!("{text}\n{}", path.display())));
+    files.visible.extend(moved_folders());
+    files
+}
+
+/// The folders of the user, each with the path at which the run sees it.
+pub(super) fn moved_folders() -> Vec<(PathBuf, PathBuf)> {
+    let home = env::var_os("HOME").map(|home| (home.into(), HOME.into()));
+    let cache = rashomon_description::Installer::new().ok().map(|installer| installer.cache().to_owned());
+    home.into_iter().chain(cache.map(|cache| (cache, Path::new(CACHE).join("rashomon")))).collect()
+}
+
+fn path_of(file: &File) -> PathBuf {
+    format!("/proc/self/fd/{}", file.as_raw_fd()).into()
+}
+
+/// Copies the folders and regular files below a folder of the run. Links could lead anywhere.
+fn copy(folder: &Path, target: &Path, is_wanted: &impl Fn(&Path) -> bool) -> io::Result<()> {
+    for entry in fs::read_dir(Path::new(RUN_FOLDER).join(folder))? {
+        let (entry, kind) = entry.and_then(|entry| entry.file_type().map(|kind| (entry, kind)))?;
+        let path = folder.join(entry.file_name());
+        if kind.is_dir() && is_wanted(&path) {
+            fs::create_dir_all(target.join(&path)).and_then(|()| copy(&path, target, is_wanted))?;
+        } else if kind.is_file() && is_wanted(&path) {
+            copy_with_holes(&File::open(entry.path())?, &File::create(target.join(&path))?)?;
+        }
+    }
+    Ok(())
+}
+
+/// Logs of servers are often large and mostly empty.
+fn copy_with_holes(mut from: &File, mut to: &File) -> io::Result<()> {
+    let mut end = 0;
+    while let Ok(start) = lseek(from, end, Whence::SeekData) {
+        end = lseek(from, start, Whence::SeekHole)?;
+        let position = SeekFrom::Start(start.cast_unsigned());
+        from.seek(position).and(to.seek(position))?;
+        io::copy(&mut from.take((end - start).cast_unsigned()), &mut to)?;
+    }
+    to.set_len(from.metadata()?.len())
+}
+
+/// Lists the processes with their numbers on the machine, which has the folder `proc`. They end with this process.
+fn wait_for_debuggers(stopped: &[(i32, String, String)], proc: &Path) {
+    let own = fs::read_link("/proc/self/ns/pid").ok();
+    let numbers = fs::read_dir(proc).into_iter().flatten().flatten().filter_map(|entry| {
+        let status = fs::read_to_string(entry.path().join("status"))
+            .ok()
+            .filter(|_| fs::read_link(entry.path().join("ns/pid")).ok() == own)?;
+        let numbers = Vec::from_iter(status.lines().find_map(|line| line.strip_prefix("NSpid:"))?.split_whitespace());
+        Some((numbers.last()?.parse::<i32>().ok()?, (*numbers.first()?).to_owned()))
+    });
+    let numbers = std::collections::BTreeMap::from_iter(numbers);
+    outln!("{:<8} {:<16} host", "process", "program");
+    for (process, host, program) in stopped {
+        outln!(
+            "{:<8} {:<16} {host}",
+            numbers.get(process).map_or("?", String::as_str),
+            rashomon_report::printable(program)
+        );
+    }
+    outln!(
+        "They are stopped. Use `gdb -p PROCESS` or `gcore PROCESS`; their files are in /proc/PROCESS/root{RUN_FOLDER}. Ctrl-C ends them."
+    );
+    loop {
+        std::thread::park();
+    }
+}

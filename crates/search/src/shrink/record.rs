@@ -1,0 +1,79 @@
+//! Turns a recorded run into a script with the same operations.
+
+use anyhow::{Context, Result};
+use rashomon_core::NodeId;
+use rashomon_history::Operation;
+
+use crate::old_swarm::simulate;
+use crate::shrink::search::Search;
+use crate::shrink::smaller_plan;
+use rashomon_plan::{FinalRead, FinishedRun, Plan, Script, ScriptedClient, ScriptedOperation};
+
+/// The plan with every recorded operation instead of the generator.
+///
+/// # Errors
+/// An operation without a client, or too many clients for a script, which are bugs of Rashomon.
+pub fn script_of(run: &FinishedRun) -> Result<Plan> {
+    let final_reads = run.plan.script.as_ref().map_or_else(|| final_reads(&run.plan, run), |it| it.final_reads.clone());
+    Ok(smaller_plan::scripted(&script_with(run, |_| true)?, |script| script.final_reads = final_reads))
+}
+
+/// The plan with some of the operations and final reads that took place. The writes that tested the recovery are left out.
+///
+/// # Errors
+/// As for [`script_of`].
+pub fn script_with(run: &FinishedRun, is_kept: impl Fn(&Operation) -> bool) -> Result<Plan> {
+    let plan = &run.plan;
+    let generated = || (0..plan.clients).map(|number| client(plan, number)).collect();
+    let clients = plan.script.as_ref().map_or_else(generated, |script| script.clients.clone());
+    let mut script = Script { clients, ..Script::default() };
+    for operation in run.operations().iter().filter(|operation| is_kept(operation)) {
+        let node =
+            NodeId::all(plan.nodes).find(|node| operation.is_final && operation.node == Some(node.to_string().into()));
+        match node.map(|node| FinalRead { node: node.0, call: operation.call.clone() }) {
+            Some(read) => script.final_reads.extend((!script.final_reads.contains(&read)).then_some(read)),
+            None => script.operations.push(scripted(operation, run)?),
+        }
+    }
+    script.operations.retain(|operation| usize::from(operation.client) < script.clients.len());
+    script.final_reads.sort_by_key(|read| read.node);
+    let clients = u16::try_from(script.clients.len()).context("counting the clients of a script")?;
+    Ok(Plan { clients, script: Some(script), ..plan.clone() })
+}
+
+/// Sets the time of each operation to when it really started, if its client was busy before. Then it does not move when
+/// an earlier one is removed. Operations that never started are removed.
+pub(super) fn use_actual_start_times(plan: &mut Plan, search: &Search<'_>) {
+    let recorded = simulate(plan).and_then(|run| script_of(&run));
+    if let Ok(recorded) = recorded
+        && recorded != *plan
+        && let Some(found) = search.any_seed(&recorded)
+    {
+        *plan = found;
+    }
+}
+
+/// The client of this number, as the generator would use it.
+fn client(plan: &Plan, number: u16) -> ScriptedClient {
+    let timeout = plan.timeout(plan.role_of(number.into()));
+    ScriptedClient {
+        assigned_node: plan.assigned_node(number.into()).0,
+        timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(plan.operation_deadline_ms),
+    }
+}
+
+fn scripted(operation: &Operation, run: &FinishedRun) -> Result<ScriptedOperation> {
+    let index = usize::try_from(operation.process.0).ok();
+    let client = index.and_then(|index| run.clients.get(index)).copied();
+    let client = client.and_then(|client| u16::try_from(client).ok()).context("finding whose an operation is")?;
+    let at_us = (operation.invoked.0 / 1000).saturating_sub(run.clients_started_at.as_micros());
+    Ok(ScriptedOperation { client, at_us, call: operation.call.clone() })
+}
+
+/// The final reads of each node, even if the run ended before them.
+fn final_reads(plan: &Plan, run: &FinishedRun) -> Vec<FinalRead> {
+    let at = |assigned_node: NodeId| {
+        run.planned_final_reads.iter().map(move |call| FinalRead { node: assigned_node.0, call: call.clone() })
+    };
+    plan.layout().client_nodes.into_iter().flat_map(at).collect()
+}
