@@ -44,10 +44,7 @@ pub fn run(options: &TestOptions, seed: u64, out: &Path) -> Result<VerdictFile> 
         return folder.map(|_| verdict);
     }
     if options.environment == Environment::VirtualTime {
-        bail!(
-            "only the program rashomon can run real servers in virtual time: use `{}`",
-            options.simulation_command(seed)
-        );
+        bail!("only the program rashomon can run real servers in virtual time: use `{}`", options.command(seed));
     }
     let plan = options.plan(seed)?;
     if plan.hosts.is_some() {

@@ -1,8 +1,6 @@
 //! Campaigns: checks their combinations, and runs each one in child processes. The crate `rashomon-campaign` has everything that needs no
 //! processes and files.
 
-mod arguments;
-mod check;
 mod code_files;
 mod folder;
 mod run;
@@ -10,7 +8,6 @@ mod runner;
 mod store;
 mod version;
 
-pub(crate) use check::check;
 pub(crate) use folder::{CampaignFolder, unfinished};
 pub(crate) use runner::{Limits, PendingRuns, Runner};
 pub(crate) use store::Store;

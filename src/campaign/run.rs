@@ -16,7 +16,6 @@ use rashomon_report::describe::clip;
 use rashomon_report::{LostWrites, Verdict, VerdictFile, checked_guarantees};
 
 use super::Store;
-use super::arguments::{command, plan};
 use crate::cli::Output;
 use rashomon_run::process::{ChildRuns, run_command};
 use rashomon_run::results::{no_links, read_verdict};
@@ -56,7 +55,11 @@ impl PendingRun<'_> {
         remove(&folder)?;
         let mut messages = Messages::new().context("starting a run")?;
         let start = Instant::now();
-        let status = match plan(combination, seed, context.file_folder) {
+        let options = combination.test_options(context.file_folder, &crate::BuiltInSystems);
+        let plan = options
+            .clone()
+            .and_then(|options| rashomon_search::random_plan(&options, seed).map_err(|error| error.to_string()));
+        let status = match plan {
             Ok(plan) => {
                 let mut child = run_command(&plan, &Output::at(&folder).quiet()).context("starting a run")?;
                 child.stdout(Stdio::null()).stderr(messages.writer().context("starting a run")?);
@@ -80,7 +83,9 @@ impl PendingRun<'_> {
             seed,
             folder: folder.exists().then_some(relative),
             seconds: took.as_secs_f64(),
-            ..result(status, verdict, &messages.read(), || command(combination, seed, context.file_folder))
+            ..result(status, verdict, &messages.read(), || {
+                options.as_ref().map(|options| options.command(seed)).unwrap_or_default()
+            })
         };
         if is_idle {
             result.outcome = RunOutcome::Idle;

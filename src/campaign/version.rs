@@ -9,11 +9,10 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use rashomon_campaign::{CampaignFile, Combination};
+use rashomon_campaign::{CampaignFile, Combination, is_file};
 use rashomon_plan::Plan;
 use serde_json::Value;
 
-use super::arguments::{arguments, is_file, plan};
 use super::code_files::CodeFiles;
 use super::run::Messages;
 use crate::systems;
@@ -29,16 +28,14 @@ pub(crate) fn set_versions(
 ) -> Result<()> {
     let mut versions: HashMap<Vec<String>, String> = HashMap::new();
     for combination in &mut file.combinations {
-        let arguments = arguments(combination, usize::MAX, file_folder);
         let is_described = is_file(&combination.system);
-        // Only these arguments can name files, and finding a version takes time.
-        let names_files = |word: &&String| match word.split('=').next().unwrap_or_default() {
-            "--set" => is_described,
-            option => {
-                !option.starts_with("--") || ["--binary", "--hosts"].contains(&option) || option.ends_with("-command")
-            }
-        };
-        let key: Vec<String> = arguments.iter().filter(names_files).cloned().collect();
+        // Only these options can name files, and finding a version takes time.
+        let with_files = combination.options.iter().filter(|option| match option.name.as_str() {
+            "set" => is_described,
+            name => ["binary", "hosts"].contains(&name) || name.ends_with("-command"),
+        });
+        let mut key = vec![combination.system.clone()];
+        key.extend(with_files.map(ToString::to_string));
         combination.version = match (tested_version, versions.get(&key)) {
             (Some(version), _) if is_described || key.len() > 1 => version.to_owned(),
             (_, Some(version)) => version.clone(),
@@ -58,7 +55,9 @@ fn version_in_child(
     timeout: Duration,
     children: &ChildRuns,
 ) -> io::Result<String> {
-    let Ok(plan) = plan(combination, combination.first_seed, file_folder) else { return Ok("unknown".into()) };
+    let options = combination.test_options(file_folder, &crate::BuiltInSystems);
+    let plan = options.map(|options| rashomon_search::random_plan(&options, combination.first_seed));
+    let Ok(Ok(plan)) = plan else { return Ok("unknown".into()) };
     let mut output = Messages::new()?;
     let mut child = version_command(&plan)?;
     child.stdout(output.writer()?).stderr(Stdio::null()).process_group(0);
@@ -144,7 +143,11 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::cli::plan_of;
+
+    fn default_plan(system: impl AsRef<Path>) -> Plan {
+        let system = systems::find(system.as_ref().to_str().unwrap()).unwrap();
+        rashomon_plan::TestOptions::new(system).plan(1).unwrap()
+    }
 
     const DESCRIPTION: &str = r#"
         name = "kv"
@@ -199,8 +202,7 @@ mod tests {
 
     #[test]
     fn the_version_changes_with_every_file_that_is_run_and_with_no_other() {
-        let version_in =
-            |folder: &Path| version(&plan_of(&[folder.join("kv/kv.toml").display().to_string()], 1).unwrap());
+        let version_in = |folder: &Path| version(&default_plan(folder.join("kv/kv.toml")));
         let folder = project();
         let first = version_in(folder.path());
         assert_eq!(version_in(project().path()), first, "on another machine");
@@ -219,7 +221,7 @@ mod tests {
         let folder = project();
         let words = format!(r#""../bin/server-{{{{ node }}}}", "PYTHONPATH={}/lib""#, folder.path().display());
         write(folder.path(), "kv/kv.toml", &DESCRIPTION.replace(r#""./generated""#, &words));
-        let current = || version(&plan_of(&[folder.path().join("kv/kv.toml").display().to_string()], 1).unwrap());
+        let current = || version(&default_plan(folder.path().join("kv/kv.toml")));
         for file in ["bin/server-1", "lib/store.py"] {
             write(folder.path(), file, "#!first");
             let first = current();
@@ -235,7 +237,7 @@ mod tests {
             write(folder.path(), name, &format!("#!/bin/sh\necho etcd Version: 3.4.23 # {name}"));
             let program = folder.path().join(name);
             fs::set_permissions(&program, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
-            version(&plan_of(&["etcd".into(), format!("--binary=etcd={}", program.display())], 1).unwrap())
+            version(&Plan { programs: [("etcd".into(), program.clone())].into(), ..default_plan("etcd") })
         };
         assert_ne!(version_with("first"), version_with("second"));
     }

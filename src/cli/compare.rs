@@ -2,19 +2,19 @@
 
 use std::path::{Component, Path, PathBuf};
 use std::process::{ExitCode, Stdio};
-use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use jiff::Timestamp;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use rashomon_nemesis::FaultKind;
-use rashomon_plan::{FaultSettings, FaultTarget, Plan, SystemRef, TestOptions, parse_duration};
+use rashomon_plan::{FaultTarget, Plan};
 use rashomon_report::{comparison_page, comparison_table};
+use rashomon_run::args::{Length, Millis, RunArgs};
+use rashomon_search::random_plan;
 
-use crate::cli::test::{find_workload, parse_length, parse_pair, random_seed, select_faults, whole_millis};
+use crate::cli::test::random_seed;
 use crate::cli::{Failure, Output, exit, install};
-use crate::systems;
 use rashomon_run::process::{ChildRuns, run_command};
 use rashomon_run::results::saved_runs::SavedRuns;
 use rashomon_run::results::{check_page, write_page};
@@ -32,7 +32,8 @@ the same times. Add settings to the name of a system with a plus sign. Folders o
 Prints a table and writes a page with diagrams (comparison.html, or --page).";
 
 #[derive(Args)]
-#[command(after_help = EXAMPLES)]
+// The help lists the options of a run first.
+#[command(after_help = EXAMPLES, next_display_order = 100)]
 pub(crate) struct CompareArgs {
     /// Systems with their settings, such as `etcd+reads=serializable`, or folders of runs
     #[arg(required = true, value_name = "SYSTEM|RUN")]
@@ -40,27 +41,6 @@ pub(crate) struct CompareArgs {
     /// Measure what the systems keep during long partitions: consistency, availability, or neither
     #[arg(long)]
     cap: bool,
-    /// What the clients do
-    #[arg(long)]
-    workload: Option<String>,
-    /// Faults to inject, separated by commas
-    #[arg(long)]
-    nemesis: Option<String>,
-    /// Number of servers of each system [default: depends on the system]
-    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=9))]
-    nodes: Option<u16>,
-    /// Number of concurrent clients
-    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1000))]
-    clients: Option<u16>,
-    /// Total request rate in operations per second
-    #[arg(long)]
-    rate: Option<u32>,
-    /// How long to send requests and inject faults, such as 30s
-    #[arg(long, value_parser = parse_duration)]
-    time_limit: Option<Duration>,
-    /// Time after which the outcome of an operation counts as unknown, such as 1s
-    #[arg(long, value_parser = parse_length)]
-    operation_deadline: Option<Duration>,
     /// Random seed of all runs [default: random]
     #[arg(long)]
     seed: Option<u64>,
@@ -76,6 +56,8 @@ pub(crate) struct CompareArgs {
     /// Whether the verdict `unknown` exits with 2 instead of 0
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set)]
     fail_on_unknown: bool,
+    #[command(flatten)]
+    run: RunArgs,
 }
 
 /// Compares the runs. The worst verdict determines the exit code.
@@ -129,10 +111,9 @@ impl CompareArgs {
         let parent = self.out.join(format!("comparison-{time}"));
         let seed = self.seed.unwrap_or_else(random_seed);
         let plan = |system: &String| {
-            self.plan(system, seed).map_err(|failure| {
-                failure.report();
-                Failure::Input(anyhow!("{system} can't be run with these options"))
-            })
+            self.plan(system, seed)
+                .with_context(|| format!("{system} can't be run with these options"))
+                .map_err(Failure::Input)
         };
         let plans = self.what.iter().map(plan).collect::<Result<Vec<_>, _>>()?;
         plans.iter().try_for_each(|plan| install::offer(&plan.system, &plan.programs))?;
@@ -164,46 +145,30 @@ impl CompareArgs {
     }
 
     /// The plan for a system with its settings: `etcd+reads=serializable`.
-    fn plan(&self, system_and_settings: &str, seed: u64) -> Result<Plan, Failure> {
+    fn plan(&self, system_and_settings: &str, seed: u64) -> Result<Plan> {
         let mut parts = system_and_settings.split('+');
-        let system = systems::find(parts.next().unwrap_or_default()).map_err(Failure::Input)?;
-        let setting =
-            |text| parse_pair(text).map_err(|reason| Failure::Input(anyhow!("invalid setting {text:?}: {reason}")));
-        let workload = self.workload.as_ref().map(|name| find_workload(name, &system)).transpose()?;
-        let defaults = if self.cap { long_partitions(system) } else { TestOptions::new(system) };
-        let mut options = TestOptions {
-            settings: parts.map(setting).collect::<Result<_, _>>()?,
-            workload: workload.or(defaults.workload),
-            nodes: self.nodes,
-            clients: self.clients,
-            rate: self.rate.or(defaults.rate),
-            time_limit_ms: self.time_limit.map(whole_millis).transpose()?.or(defaults.time_limit_ms),
-            operation_deadline_ms: self.operation_deadline.map(whole_millis).transpose()?,
-            ..defaults
-        };
-        if let Some(names) = &self.nemesis {
-            select_faults(names, &mut options)?;
+        let system = parts.next().unwrap_or_default();
+        let mut run = self.run.clone();
+        for setting in parts {
+            run.set.push(setting.parse().map_err(|reason| anyhow!("invalid setting {setting:?}: {reason}"))?);
         }
-        options.plan(seed).map_err(|error| Failure::Input(error.into()))
+        if self.cap {
+            add_long_partitions(&mut run);
+        }
+        Ok(random_plan(&run.test_options(system, seed, &crate::BuiltInSystems)?, seed)?)
     }
 }
 
 /// The defaults of `--cap`: partitions that cut off the leader and its clients for longer than any election takes.
-fn long_partitions(system: SystemRef) -> TestOptions {
-    TestOptions {
-        workload: Some(rashomon_workloads::REGISTER),
-        nemesis: Some(vec![FaultKind::Partition]),
-        faults: FaultSettings {
-            target: FaultTarget::Leader,
-            duration_ms: Some(12_000),
-            gap_ms: Some(4_000),
-            cuts_clients: true,
-            ..FaultSettings::default()
-        },
-        rate: Some(200),
-        time_limit_ms: Some(50_000),
-        ..TestOptions::new(system)
-    }
+fn add_long_partitions(run: &mut RunArgs) {
+    run.workload.get_or_insert_with(|| rashomon_workloads::REGISTER.to_string());
+    run.rate.get_or_insert(200);
+    run.time_limit.get_or_insert(Millis(50_000));
+    run.faults.nemesis.get_or_insert_with(|| FaultKind::Partition.to_string());
+    run.faults.fault_target.get_or_insert(FaultTarget::Leader);
+    run.faults.fault_duration.get_or_insert(Length(12_000));
+    run.faults.fault_gap.get_or_insert(Millis(4_000));
+    run.faults.partition_clients = true;
 }
 
 /// The relative link from a page to a file; `None` if one of them can't be found.

@@ -8,6 +8,8 @@ use clap::Args;
 use rashomon_checker::transactions::Consistency;
 use rashomon_core::NodeId;
 use rashomon_report::printable;
+use rashomon_run::args::{Assignment, FaultArgs, Level, Millis, Program, RunArgs, UpTo};
+use rashomon_workloads::RequestedConsistency;
 
 use super::output::OutputArgs;
 use super::{Failure, test};
@@ -21,6 +23,7 @@ Examples:
 The nodes run in virtual time: the same seed gives the same run. `rashomon replay` and `rashomon shrink` work as for other runs.";
 
 const DEFAULT_NODES: u16 = 5;
+const SECONDS_PER_YEAR: i64 = 365 * 24 * 60 * 60;
 const TRANSACTIONS: &[&str] = &["txn-list-append", "txn-rw-register"];
 const WITH_KEYS: &[&str] = &["txn-list-append", "txn-rw-register", "kafka"];
 
@@ -49,7 +52,7 @@ pub(crate) struct MaelstromArgs {
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
     rate: u32,
     /// How long to send requests and inject faults
-    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..=SECONDS_PER_YEAR))]
     time_limit: u32,
     /// Faults to inject, separated by commas: partition, kill, pause, clock
     #[arg(long, value_name = "FAULTS", default_value = "none")]
@@ -94,7 +97,7 @@ pub(crate) struct MaelstromArgs {
     #[arg(long, visible_alias = "count", value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     test_count: u64,
     /// Number of simulated runs at the same time [default: all cores]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     threads: Option<u16>,
     /// Random seed [default: random]
     #[arg(long, value_name = "N")]
@@ -112,9 +115,17 @@ fn parse_availability(text: &str) -> Result<String, &'static str> {
 }
 
 pub(crate) fn run(args: MaelstromArgs) -> Result<ExitCode, Failure> {
-    let arguments = args.test_arguments().map_err(Failure::Input)?;
-    let (nodes, process) = (args.output.out.join("latest/nodes"), std::process::id());
-    let code = test::run_with(&arguments, args.output)?;
+    let run = args.run_args().map_err(Failure::Input)?;
+    let nodes = args.output.out.join("latest/nodes");
+    let process = std::process::id();
+    let code = test::run(&test::TestArgs {
+        system: "maelstrom".into(),
+        seed: args.seed,
+        count: args.test_count,
+        threads: args.threads,
+        output: args.output,
+        run,
+    })?;
     // A run in real time returns in two processes.
     if args.log_stderr && std::process::id() == process {
         for node in NodeId::all(args.node_count.unwrap_or(DEFAULT_NODES)) {
@@ -129,32 +140,29 @@ pub(crate) fn run(args: MaelstromArgs) -> Result<ExitCode, Failure> {
 }
 
 impl MaelstromArgs {
-    fn test_arguments(&self) -> Result<Vec<String>> {
+    fn run_args(&self) -> Result<RunArgs> {
         let program = std::path::absolute(&self.bin).ok().filter(|path| path.is_file());
         let program = program.with_context(|| format!("--bin: there is no file {}", self.bin.display()))?;
         let nodes = self.node_count.unwrap_or(DEFAULT_NODES);
-        let mut arguments = vec![
-            "maelstrom".to_owned(),
-            format!("--binary=node={}", program.display()),
-            format!("--workload={}", self.workload),
-            format!("--nodes={nodes}"),
-            format!("--clients={}", self.clients(nodes)?),
-            format!("--rate={}", self.rate),
-            format!("--time-limit={}s", self.time_limit),
-            format!("--nemesis={}", self.nemesis),
-            format!("--count={}", self.test_count),
-        ];
-        arguments.extend((!self.real_time).then(|| "--simulate".into()));
-        arguments.extend(self.threads.map(|threads| format!("--threads={threads}")));
-        arguments.extend(self.seed.map(|seed| format!("--seed={seed}")));
-        arguments.extend(self.consistency()?.map(|level| format!("--consistency={}", level.name())));
+        let mut run = RunArgs {
+            binary: vec![Program { name: "node".into(), path: program }],
+            workload: Some(self.workload.clone()),
+            simulate: !self.real_time,
+            nodes: Some(nodes),
+            clients: Some(UpTo(self.clients(nodes)?)),
+            rate: Some(self.rate),
+            time_limit: Some(Millis(u64::from(self.time_limit) * 1000)),
+            consistency: self.consistency()?.map(|level| Level(RequestedConsistency::Transactions(level))),
+            faults: FaultArgs { nemesis: Some(self.nemesis.clone()), ..FaultArgs::default() },
+            ..RunArgs::default()
+        };
         for (name, value, workloads) in self.settings()? {
             let Some(value) = value else { continue };
             let is_used = workloads.is_empty() || workloads.contains(&self.workload.as_str());
             ensure!(is_used, "--{} only works with the workload {}", name.replace('_', "-"), workloads.join(" or "));
-            arguments.push(format!("--set={name}={value}"));
+            run.set.push(Assignment { name: name.into(), value });
         }
-        Ok(arguments)
+        Ok(run)
     }
 
     fn settings(&self) -> Result<[ChosenSetting; 12]> {

@@ -14,7 +14,6 @@ mod install;
 mod list;
 mod maelstrom;
 mod many;
-pub(crate) mod named;
 mod node;
 mod output;
 mod real_run;
@@ -34,7 +33,6 @@ use clap::{Parser, Subcommand};
 use crate::systems;
 pub(crate) use exit::Failure;
 pub(crate) use output::Output;
-pub(crate) use test::plan_of;
 
 const EXIT_CODES: &str = "\
 Exit codes:
@@ -69,7 +67,7 @@ enum Command {
     /// Find the time at which a run in virtual time went wrong
     Bisect(shrink::BisectArgs),
     /// Compare systems, or runs: verdict, availability, throughput, latency
-    Compare(compare::CompareArgs),
+    Compare(Box<compare::CompareArgs>),
     /// Run a matrix of tests from a TOML file, for nightly CI
     Campaign(campaign::CampaignArgs),
     /// Browse results in the browser

@@ -84,7 +84,7 @@ pub(super) fn conclude(
         files = show_first(*seed);
     }
     let verdict = verdict(options, report, is_stopped);
-    let command = options.simulation_command(first_seed) + &format!(" --count {}", swarm.count);
+    let command = options.command(first_seed) + &format!(" --count {}", swarm.count);
     let summary = json!({
         "verdict": verdict,
         "runs": report.runs,
@@ -163,10 +163,10 @@ pub(super) fn print_report(options: &TestOptions, first_seed: u64, report: &Swar
     }
     outln!("speed       {speed}");
     for (seed, finding) in report.violations.iter().take(PRINTED_SEEDS) {
-        outln!("seed {seed}: {finding}\n  {}", options.simulation_command(*seed));
+        outln!("seed {seed}: {finding}\n  {}", options.command(*seed));
     }
     for (seed, reason) in report.unknown.iter().take(PRINTED_SEEDS) {
-        outln!("seed {seed}: unknown: {reason}\n  {}", options.simulation_command(*seed));
+        outln!("seed {seed}: unknown: {reason}\n  {}", options.command(*seed));
     }
 }
 

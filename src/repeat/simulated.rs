@@ -32,7 +32,7 @@ pub(crate) fn find_simulated(
     };
     let swarm = SwarmOptions { count: MAX_RUNS, keep_going: true, threads: None };
     let report = run_all(&options, 1, &swarm, &stop, watch)?;
-    Ok(report.violations.iter().find(is_alike).map(|(seed, _)| options.simulation_command(*seed)))
+    Ok(report.violations.iter().find(is_alike).map(|(seed, _)| options.command(*seed)))
 }
 
 /// The choices of the plan. Its other sizes are those of a long run; the simulation chooses better ones at random.

@@ -35,6 +35,7 @@ mod load_balancing;
 mod long_runs;
 mod maelstrom;
 mod models;
+mod options;
 mod own_locks;
 mod own_server;
 mod own_systems;

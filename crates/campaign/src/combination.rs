@@ -166,17 +166,6 @@ impl Combination {
     }
 }
 
-impl TestOption {
-    /// The option as one argument: `--workload=register`.
-    #[must_use]
-    pub fn argument(&self) -> String {
-        match &self.value {
-            OptionValue::Flag(_) => format!("--{}", self.name),
-            OptionValue::Text(value) => format!("--{}={value}", self.name),
-        }
-    }
-}
-
 impl fmt::Display for TestOption {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.value {

@@ -7,11 +7,12 @@
 //! use rashomon_campaign::CampaignFile;
 //!
 //! let text = "[[runs]]\nsystem = ['redis', 'etcd']\ncount = 10";
-//! let file = CampaignFile::parse(text, "nightly.toml", &[], 1)?;
+//! let file = CampaignFile::parse(text, "nightly.toml", 1)?;
 //! assert_eq!(file.combinations.len(), 2);
 //! # Ok::<(), rashomon_campaign::FileError>(())
 //! ```
 
+mod check;
 mod combination;
 mod file;
 mod github;
@@ -26,10 +27,12 @@ mod records;
 mod scheduler;
 mod shard;
 mod summary;
+mod test_options;
 
 #[cfg(test)]
 mod tests;
 
+pub use check::check;
 pub use combination::{Combination, Expectation, OptionValue, TestOption};
 pub use file::{CampaignFile, FileError, Problem};
 pub use github::annotations;
@@ -44,3 +47,4 @@ pub use records::Records;
 pub use scheduler::{SchedulerError, detect_shard, group_seed};
 pub use shard::{Shard, ShardError};
 pub use summary::{CombinationSummary, Counts, Outcome, RunCounts, Stopped, Summary, elapsed};
+pub use test_options::is_file;

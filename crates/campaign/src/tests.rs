@@ -9,7 +9,7 @@ use rashomon_report::LostWrites;
 /// A campaign with one combination and three seeds.
 fn plan(expect: Expectation) -> Plan {
     let text = format!("[[runs]]\nsystem = 'redis'\ncount = 3\nexpect = '{}'", expect.name());
-    let file = CampaignFile::parse(&text, "nightly.toml", &[], 7).unwrap();
+    let file = CampaignFile::parse(&text, "nightly.toml", 7).unwrap();
     Plan {
         schema_version: Plan::SCHEMA_VERSION,
         rashomon_version: "0.1.0".into(),
@@ -133,7 +133,7 @@ fn a_huge_matrix_is_rejected_before_it_is_built() {
         (format!("set = {{ {lists} last = 1 }}"), "more than 10000 combinations"),
         (format!("count = {}", i64::MAX), "count must be at most"),
     ] {
-        let file = CampaignFile::parse(&format!("[[runs]]\nsystem = 'a'\n{line}"), "a.toml", &["set".into()], 1);
+        let file = CampaignFile::parse(&format!("[[runs]]\nsystem = 'a'\n{line}"), "a.toml", 1);
         assert!(file.unwrap_err().to_string().contains(problem), "{line}");
     }
     assert!("1/9000000000".parse::<Shard>().is_err());
@@ -183,7 +183,7 @@ fn runs_without_a_verdict_are_tried_again() {
 #[test]
 fn shards_have_the_same_size_and_together_all_runs() {
     let text = "[[runs]]\nsystem = ['a', 'b', 'c']\nsimulate = true\n[[runs]]\nsystem = ['a', 'b']\ncount = 7";
-    let file = CampaignFile::parse(text, "nightly.toml", &["simulate".into()], 3).unwrap();
+    let file = CampaignFile::parse(text, "nightly.toml", 3).unwrap();
     let whole = Plan { combinations: file.combinations, ..plan(Expectation::Valid) };
     let runs = |plan: &Plan| -> Vec<(String, u64)> {
         let of = |combination: &crate::Combination| {

@@ -8,7 +8,7 @@ use std::str::FromStr;
 use rashomon_nemesis::{Event, FaultKind, NodeGroup, RangeMs, ScheduleOptions, Storms, UnknownEvent, Variant};
 use serde::{Deserialize, Serialize};
 
-use crate::quote;
+use crate::options::Arguments;
 use crate::text::duration_argument;
 
 /// The settings of faults, besides their kinds.
@@ -84,20 +84,19 @@ impl FaultTarget {
 impl FaultSettings {
     /// Whether the simulation lacks one of the settings.
     pub(crate) fn needs_real_servers(&self) -> bool {
-        !self.variants.is_empty() || !self.timing_options().is_empty()
+        !self.variants.is_empty() || self.timing_arguments().first_name().is_some()
     }
 
-    fn timing_options(&self) -> String {
+    fn timing_arguments(&self) -> Arguments {
         let storms =
             |storms: Storms| format!("{}/{}", duration_argument(storms.storm_ms), duration_argument(storms.quiet_ms));
-        let options = [
-            ("fault-when", self.when.as_ref().map(ToString::to_string)),
-            ("fault-overlap", self.overlap.map(|overlap| overlap.to_string())),
-            ("fault-storms", self.storms.map(storms)),
-            ("schedule", self.schedule_file.as_ref().map(|path| path.display().to_string())),
-            ("upgrade-to", self.upgrade_to.clone()),
-        ];
-        options.into_iter().filter_map(|(name, value)| Some(format!(" --{name} {}", quote(&value?)))).collect()
+        let mut arguments = Arguments::default();
+        arguments.add_optional("fault-when", self.when.as_ref());
+        arguments.add_optional("fault-overlap", self.overlap);
+        arguments.add_optional("fault-storms", self.storms.map(storms));
+        arguments.add_optional("schedule", self.schedule_file.as_ref().map(|path| path.display()));
+        arguments.add_optional("upgrade-to", self.upgrade_to.as_ref());
+        arguments
     }
 
     /// Whether nothing was chosen.
@@ -106,20 +105,17 @@ impl FaultSettings {
         *self == Self::default()
     }
 
-    /// The options on the command line, each with a space before it. Defaults and variants are omitted.
-    pub fn options(&self) -> String {
-        let target = match &self.target {
-            FaultTarget::Any => String::new(),
-            target => format!(" --fault-target {target}"),
-        };
-        let option =
-            |name: &str, ms: Option<u64>| ms.map_or(String::new(), |ms| format!(" --{name} {}", duration_argument(ms)));
-        let clients = if self.cuts_clients { " --partition-clients" } else { "" };
-        target
-            + &option("fault-duration", self.duration_ms)
-            + &option("fault-gap", self.gap_ms)
-            + clients
-            + &self.timing_options()
+    /// The options on the command line. Defaults and variants are omitted.
+    pub(crate) fn arguments(&self) -> Arguments {
+        let mut arguments = Arguments::default();
+        if self.target != FaultTarget::Any {
+            arguments.add("fault-target", &self.target);
+        }
+        arguments.add_optional("fault-duration", self.duration_ms.map(duration_argument));
+        arguments.add_optional("fault-gap", self.gap_ms.map(duration_argument));
+        arguments.add_flag("partition-clients", self.cuts_clients);
+        arguments.append(self.timing_arguments());
+        arguments
     }
 
     /// The minimum time before the first fault, if the settings determine it; otherwise 0.
@@ -176,9 +172,9 @@ impl fmt::Display for FaultSettings {
         if let Some(ms) = self.gap_ms {
             write!(f, ", {ms} ms apart")?;
         }
-        match self.timing_options().as_str() {
+        match self.timing_arguments().to_string().as_str() {
             "" => Ok(()),
-            options => write!(f, ", with{options}"),
+            options => write!(f, ", with {options}"),
         }
     }
 }
@@ -237,7 +233,7 @@ mod tests {
     fn faults_have_the_requested_target_and_duration() {
         let settings =
             FaultSettings { target: FaultTarget::Leader, duration_ms: Some(4_000), ..FaultSettings::default() };
-        assert_eq!(settings.options(), " --fault-target leader --fault-duration 4s");
+        assert_eq!(settings.arguments().to_string(), "--fault-target leader --fault-duration 4s");
         for kind in [FaultKind::Kill, FaultKind::Pause, FaultKind::Partition] {
             let options = settings.apply(ScheduleOptions::new(5, vec![kind], 20_000));
             for seed in 0..50 {
@@ -254,7 +250,7 @@ mod tests {
     #[test]
     fn short_faults_have_the_requested_gap() {
         let settings = FaultSettings { duration_ms: Some(100), gap_ms: Some(2_000), ..FaultSettings::default() };
-        assert_eq!(settings.options(), " --fault-duration 100ms --fault-gap 2s");
+        assert_eq!(settings.arguments().to_string(), "--fault-duration 100ms --fault-gap 2s");
         assert_eq!(settings.min_time_ms(), 2_100);
         let options = settings.apply(ScheduleOptions::new(3, vec![FaultKind::Kill], 21_000));
         let entries = Schedule::random(&options, 1).unwrap().entries;
@@ -266,7 +262,7 @@ mod tests {
     fn unset_options_change_nothing() {
         let options = ScheduleOptions::new(5, FaultKind::ALL.to_vec(), 20_000);
         assert_eq!(FaultSettings::default().apply(options.clone()), options);
-        assert_eq!(FaultSettings::default().options(), "");
+        assert_eq!(FaultSettings::default().arguments().to_string(), "");
         assert_eq!("leader".parse(), Ok(FaultTarget::Leader));
         assert_eq!("witness".parse(), Ok(FaultTarget::Role("witness".into())));
     }

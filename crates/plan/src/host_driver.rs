@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::quote;
+use crate::options::Arguments;
 
 /// A built-in driver, and the nodes as it knows them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -54,17 +54,32 @@ impl Driver {
     /// The options on the command line, such as `--ssh a,b --service etcd`.
     #[must_use]
     pub fn options(&self) -> String {
+        self.arguments().to_string()
+    }
+
+    pub(crate) fn arguments(&self) -> Arguments {
         let names = Vec::from_iter(self.names.iter().map(|name| &**name)).join(",");
+        let mut arguments = Arguments::default();
         match &self.kind {
-            DriverKind::Docker { image } => format!("--docker {names} --helper-image {image}"),
-            DriverKind::Podman => format!("--podman {names}"),
-            DriverKind::Kubernetes { image } => format!("--kubernetes {names} --helper-image {image}"),
-            DriverKind::Ssh(SshServer::Service(service)) => format!("--ssh {names} --service {service}"),
-            DriverKind::Ssh(SshServer::Listener { start: None }) => format!("--ssh {names}"),
-            DriverKind::Ssh(SshServer::Listener { start: Some(start) }) => {
-                format!("--ssh {names} --ssh-start {}", quote(start))
+            DriverKind::Docker { image } => {
+                arguments.add("docker", names);
+                arguments.add("helper-image", image);
+            }
+            DriverKind::Podman => arguments.add("podman", names),
+            DriverKind::Kubernetes { image } => {
+                arguments.add("kubernetes", names);
+                arguments.add("helper-image", image);
+            }
+            DriverKind::Ssh(SshServer::Service(service)) => {
+                arguments.add("ssh", names);
+                arguments.add("service", service);
+            }
+            DriverKind::Ssh(SshServer::Listener { start }) => {
+                arguments.add("ssh", names);
+                arguments.add_optional("ssh-start", start.as_ref());
             }
         }
+        arguments
     }
 
     /// Whether it can start a server that it has killed.

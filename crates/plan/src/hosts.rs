@@ -7,6 +7,7 @@ use rashomon_nemesis::FaultKind;
 use serde::{Deserialize, Serialize};
 
 use crate::Driver;
+use crate::options::Arguments;
 
 /// Hosts that the user runs.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -105,27 +106,22 @@ impl Hosts {
         repeated.map_or(Ok(()), |(_, name)| Err(format!("{name} is named twice: each node needs its own")))
     }
 
-    /// The options on the command line, each with a space before it.
-    pub fn options(&self) -> String {
-        let mut options = format!(" --hosts {}", self.addresses.join(","));
-        if let Some(resource) = &self.resource {
-            options.push_str(&format!(" --resource {resource}"));
-        }
-        if let Some(user) = &self.user {
-            options.push_str(&format!(" --user {}", crate::quote(user)));
-        }
-        if let Some(path) = &self.tls_ca {
-            options.push_str(&format!(" --tls-ca {}", crate::quote(&path.to_string_lossy())));
-        }
+    /// The options on the command line.
+    pub(crate) fn arguments(&self) -> Arguments {
+        let mut arguments = Arguments::default();
+        arguments.add("hosts", self.addresses.join(","));
+        arguments.add_optional("resource", self.resource.as_ref());
+        arguments.add_optional("user", self.user.as_ref());
+        arguments.add_optional("tls-ca", self.tls_ca.as_ref().map(|path| path.display()));
         if let Some(driver) = &self.driver {
-            options.push_str(&format!(" {}", driver.options()));
+            arguments.append(driver.arguments());
         }
-        for (name, command) in self.commands.named() {
-            if let Some(command) = command {
-                options.push_str(&format!(" --{name}-command {}", crate::quote(command)));
-            }
-        }
-        options
+        arguments.add_optional("kill-command", self.commands.kill.as_ref());
+        arguments.add_optional("start-command", self.commands.start.as_ref());
+        arguments.add_optional("pause-command", self.commands.pause.as_ref());
+        arguments.add_optional("resume-command", self.commands.resume.as_ref());
+        arguments.add_optional("partition-command", self.commands.partition.as_ref());
+        arguments
     }
 }
 

@@ -4,6 +4,7 @@ use rashomon_history::Operation;
 use rashomon_report::Statistics;
 use serde::{Deserialize, Serialize};
 
+use crate::options::Arguments;
 use crate::{CheckResult, Environment, Plan};
 
 /// Shorter runs are only checked at their end.
@@ -24,14 +25,15 @@ impl LongRun {
         *self == Self::default()
     }
 
-    /// The settings as options of `rashomon test`, each after a blank.
-    pub(crate) fn options(self) -> String {
-        let budget = match self.disk_budget_bytes {
-            None => String::new(),
-            Some(bytes) if bytes.is_multiple_of(1 << 20) => format!(" --disk-budget {}MiB", bytes >> 20),
-            Some(bytes) => format!(" --disk-budget {bytes}"),
-        };
-        budget + if self.keep_going { " --keep-going" } else { "" }
+    /// The options on the command line.
+    pub(crate) fn arguments(self) -> Arguments {
+        const MIB: u64 = 1 << 20;
+        let size =
+            |bytes: u64| if bytes.is_multiple_of(MIB) { format!("{}MiB", bytes / MIB) } else { bytes.to_string() };
+        let mut arguments = Arguments::default();
+        arguments.add_optional("disk-budget", self.disk_budget_bytes.map(size));
+        arguments.add_flag("keep-going", self.keep_going);
+        arguments
     }
 }
 

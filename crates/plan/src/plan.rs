@@ -11,10 +11,9 @@ use rashomon_workloads::{Generator, Parameters, RequestedConsistency, Role, Unkn
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::text::duration_argument;
 use crate::{
     Environment, FaultSettings, Hosts, Installation, Layout, LongRun, Script, Setting, Settings, Simulation,
-    SystemError, SystemRef, quote,
+    SystemError, SystemRef, TestOptions,
 };
 
 /// The version of the format of `plan.json`. It increases if older versions would misunderstand a plan.
@@ -139,32 +138,30 @@ impl Plan {
         if let Some(command) = self.command.as_ref().filter(|command| only_runs_rashomon(command)) {
             return command.clone();
         }
-        let mut command =
-            format!("rashomon test {} --workload {}", quote(self.system.argument()), self.workload.name());
-        if self.faults.schedule_file.is_none() {
-            command.push_str(&format!(" --nemesis {}", quote(&self.nemesis_text())));
+        self.options().command(self.seed)
+    }
+
+    /// Options that name all sizes, so that a command keeps its meaning when a default changes.
+    fn options(&self) -> TestOptions {
+        let extra_nodes = self.system.sizes(self.workload, &self.settings).extra_nodes;
+        TestOptions {
+            environment: self.environment,
+            settings: self.changed_settings().into_iter().map(|(name, value)| (name, value.to_owned())).collect(),
+            programs: self.programs.clone(),
+            hosts: self.hosts.clone(),
+            bug: self.bug.clone(),
+            workload: Some(self.workload),
+            consistency: self.consistency.as_ref().and_then(|level| level.parse().ok()),
+            nemesis: Some(self.nemesis.clone()),
+            faults: self.faults.clone(),
+            nodes: self.hosts.is_none().then(|| self.nodes - extra_nodes),
+            clients: Some(self.clients),
+            rate: Some(self.rate),
+            time_limit_ms: Some(self.time_limit_ms),
+            operation_deadline_ms: Some(self.operation_deadline_ms),
+            long_run: self.long_run,
+            ..TestOptions::new(self.system.clone())
         }
-        let sizes = self.system.sizes(self.workload, &self.settings);
-        match &self.hosts {
-            Some(hosts) => command.push_str(&hosts.options()),
-            None => command.push_str(&format!(" --nodes {}", self.nodes - sizes.extra_nodes)),
-        }
-        let Self { clients, rate, time_limit_ms, operation_deadline_ms, seed, .. } = self;
-        command.push_str(&format!(
-            " --clients {clients} --rate {rate} --time-limit {} --operation-deadline {} --seed {seed}",
-            duration_argument(*time_limit_ms),
-            duration_argument(*operation_deadline_ms)
-        ));
-        for (name, value) in self.changed_settings() {
-            command.push_str(&format!(" --set {}", quote(&format!("{name}={value}"))));
-        }
-        for (name, path) in &self.programs {
-            command.push_str(&format!(" --binary {}", quote(&format!("{name}={}", path.display()))));
-        }
-        for (option, value) in [("bug", &self.bug), ("consistency", &self.consistency)] {
-            command.extend(value.iter().map(|value| format!(" --{option} {}", quote(value))));
-        }
-        command + &self.faults.options() + &self.long_run.options()
     }
 
     /// Names and values of the settings that differ from their default.

@@ -18,6 +18,7 @@
 #[macro_use]
 pub mod print;
 
+pub mod args;
 mod backend;
 mod clients;
 mod environment;

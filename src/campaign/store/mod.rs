@@ -282,7 +282,7 @@ mod tests {
 
     #[test]
     fn a_retry_on_another_machine_replaces_neither_the_record_nor_the_files_of_a_violation() {
-        let file = CampaignFile::parse("[[runs]]\nsystem = 'a'", "nightly.toml", &[], 1).unwrap();
+        let file = CampaignFile::parse("[[runs]]\nsystem = 'a'", "nightly.toml", 1).unwrap();
         let plan = json!({ "schema_version": 1, "rashomon_version": "", "name": "", "file": "", "began": "", "seed": 1, "combinations": file.combinations });
         let plan: Plan = serde_json::from_value(plan).unwrap();
         let [location, machine] = [(); 2].map(|()| tempfile::tempdir().unwrap());

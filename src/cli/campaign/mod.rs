@@ -14,9 +14,8 @@ use anyhow::{Context, Result, anyhow};
 use clap::{Args, Subcommand};
 use rashomon_campaign::{CampaignFile, FileError, Records, Shard, Stopped};
 
-use crate::campaign::{CampaignFolder, Limits, PendingRuns, Runner, check, version};
+use crate::campaign::{CampaignFolder, Limits, PendingRuns, Runner, version};
 use crate::cli::Failure;
-use crate::cli::test::run_options;
 use files::Files;
 use print::Printer;
 use rashomon_run::process::{ChildRuns, receive_plan};
@@ -143,8 +142,8 @@ impl RunArgs {
     fn read(&self, seed: u64) -> Result<CampaignFile> {
         let path = self.file.display().to_string();
         let text = fs::read_to_string(&self.file).with_context(|| format!("reading the campaign {path}"))?;
-        let mut file = CampaignFile::parse(&text, &path, &run_options(), seed)?;
-        let problems = check(&mut file.combinations, self.file_folder());
+        let mut file = CampaignFile::parse(&text, &path, seed)?;
+        let problems = rashomon_campaign::check(&mut file.combinations, self.file_folder(), &crate::BuiltInSystems);
         if problems.is_empty() { Ok(file) } else { Err(anyhow!(FileError::new(&path, &text, problems))) }
     }
 

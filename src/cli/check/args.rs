@@ -9,6 +9,7 @@ use rashomon_checker::{Algorithm as Method, Options};
 use rashomon_history as history;
 use rashomon_history::{CallName, CallNames, IndependentKeys, ReadBudget, ReadOptions, Value};
 use rashomon_plan::parse_duration;
+use rashomon_run::args::parse_bytes;
 use rashomon_workloads::{Model, Parameters, RequestedConsistency};
 
 const EXAMPLES: &str = "\
@@ -228,36 +229,4 @@ fn parse_threads(text: &str) -> Result<usize, String> {
 
 fn parse_value(text: &str) -> Result<Value, String> {
     serde_json::from_str(text).map_err(|error| format!("{text:?} is not a value ({error}): write null, 7 or \"text\""))
-}
-
-pub(in crate::cli) fn parse_bytes(text: &str) -> Result<usize, String> {
-    let digits = text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let factor: usize = match unit.trim() {
-        "" | "B" => 1,
-        "KiB" | "K" => 1 << 10,
-        "MiB" | "M" => 1 << 20,
-        "GiB" | "G" => 1 << 30,
-        "kB" => 1_000,
-        "MB" => 1_000_000,
-        "GB" => 1_000_000_000,
-        _ => return Err(format!("{text:?} is not a size: write 512MiB or 4GiB")),
-    };
-    let number: usize = number.parse().map_err(|_| format!("{text:?} is not a size: write 512MiB or 4GiB"))?;
-    number.checked_mul(factor).ok_or_else(|| format!("{text:?} is more than this machine can count"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn sizes_are_read_with_their_units() {
-        assert_eq!(parse_bytes("512MiB"), Ok(512 << 20));
-        assert_eq!(parse_bytes("4GiB"), Ok(4 << 30));
-        assert_eq!(parse_bytes("1000"), Ok(1000));
-        for malformed in ["", "GiB", "4 apples", "-1", "99999999999999999999", "99999999999GiB"] {
-            assert!(parse_bytes(malformed).is_err(), "{malformed}");
-        }
-    }
 }

@@ -25,7 +25,6 @@ use rashomon_workloads::{Checked, Model, ModelError, Parameters};
 use crate::cli::foreign_commands::confirm_plan;
 use crate::cli::{Failure, exit};
 pub(crate) use args::CheckArgs;
-pub(super) use args::parse_bytes;
 use page::page;
 use rashomon_run::plan_file::PlanFile;
 use rashomon_run::results::write_page;

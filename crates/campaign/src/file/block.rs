@@ -19,7 +19,7 @@ const OWN: [&str; 6] = [SYSTEM, "count", "seed", "expect", "reason", "exclude"];
 /// The keys and values of a block, by name.
 pub(super) type Entries<'a, 'i> = BTreeMap<&'a str, (&'a Key<'i>, &'a Value<'i>)>;
 
-impl Reader<'_> {
+impl Reader {
     /// The combinations of a block.
     pub(super) fn combinations(&self, entries: &Entries<'_, '_>, at: usize) -> Result<Vec<Combination>, Problem> {
         let get = |name: &str| entries.get(name).map(|(_, value)| *value);
@@ -65,8 +65,8 @@ impl Reader<'_> {
         let mut options: Vec<_> = entries.iter().filter(|(name, _)| **name == SYSTEM || !OWN.contains(name)).collect();
         options.sort_by_key(|(name, _)| FIRST.iter().position(|first| first == *name).unwrap_or(FIRST.len()));
         let values = options.into_iter().map(|(name, (key, value))| {
-            if ![SYSTEM, VERSION].contains(name) && !self.options.iter().any(|known| known == name) {
-                let known: Vec<&str> = self.options.iter().map(String::as_str).chain(OWN).chain([VERSION]).collect();
+            if ![SYSTEM, VERSION].contains(name) && !self.options.contains(name) {
+                let known: Vec<&str> = self.options.iter().copied().chain(OWN).chain([VERSION]).collect();
                 return Err(unknown_key(key, &known));
             }
             alternatives(name, value)

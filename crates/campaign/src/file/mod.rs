@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rashomon_plan::parse_duration;
+use rashomon_run::args::RunArgs;
 use toml::de::{DeTable, DeValue};
 
 use crate::Combination;
@@ -33,26 +34,25 @@ pub struct CampaignFile {
 }
 
 /// What is needed to read a block.
-struct Reader<'a> {
+struct Reader {
     /// The options of `rashomon test`.
-    options: &'a [String],
+    options: Vec<&'static str>,
     default_seed: u64,
 }
 
 impl CampaignFile {
-    /// Reads the text of the file with this path. `options` are the names of the options of `rashomon test`. Blocks without a seed use
-    /// `default_seed`.
+    /// Reads the text of the file with this path. Blocks without a seed use `default_seed`.
     ///
     /// # Errors
     /// The mistakes, with line and column.
-    pub fn parse(text: &str, path: &str, options: &[String], default_seed: u64) -> Result<Self, FileError> {
+    pub fn parse(text: &str, path: &str, default_seed: u64) -> Result<Self, FileError> {
         let mut problems = Vec::new();
-        let file = read(text, &Reader { options, default_seed }, &mut problems);
+        let file = read(text, &Reader { options: RunArgs::names(), default_seed }, &mut problems);
         if problems.is_empty() { Ok(file) } else { Err(FileError::new(path, text, problems)) }
     }
 }
 
-fn read(source: &str, reader: &Reader<'_>, problems: &mut Vec<Problem>) -> CampaignFile {
+fn read(source: &str, reader: &Reader, problems: &mut Vec<Problem>) -> CampaignFile {
     let mut file = CampaignFile { time_budget: None, run_timeout: DEFAULT_RUN_TIMEOUT, combinations: Vec::new() };
     let table = match DeTable::parse(source) {
         Ok(table) => table,

@@ -1,18 +1,19 @@
 //! Turns the options of the user into a plan.
 
 mod check;
+mod command;
 mod schedule;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use rashomon_nemesis::{ExactFault, FaultKind, Schedule, ScheduleOptions, Selection};
+use rashomon_nemesis::{ExactFault, FaultKind, Schedule, ScheduleOptions};
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
-use crate::text::duration_argument;
-use crate::{Environment, FaultSettings, Hosts, LongRun, PLAN_VERSION, Plan, Settings, SystemRef, quote};
+use crate::{Environment, FaultSettings, Hosts, LongRun, PLAN_VERSION, Plan, Settings, SystemRef};
 pub use check::PlanError;
 use check::impossible;
+pub(crate) use command::Arguments;
 
 /// The faults that are injected by default.
 const DEFAULT_FAULTS: [FaultKind; 3] = [FaultKind::Partition, FaultKind::Kill, FaultKind::Pause];
@@ -185,33 +186,5 @@ impl TestOptions {
             command: None,
         };
         check::check_plan(self.with_schedule(plan, &sizes, vary)?)
-    }
-
-    /// The command that creates the simulated plan of this seed.
-    #[must_use]
-    pub fn simulation_command(&self, seed: u64) -> String {
-        let mut command = format!("rashomon test {} --simulate", quote(self.system.argument()));
-        let mut option = |name: &str, value: Option<String>| {
-            if let Some(value) = value {
-                command.push_str(&format!(" --{name} {}", quote(&value)));
-            }
-        };
-        let names = |kinds| Selection { kinds, variants: self.faults.variants.clone() }.to_string();
-        option("workload", self.workload.map(|workload| workload.to_string()));
-        option("nemesis", self.nemesis.clone().filter(|_| self.faults.schedule_file.is_none()).map(names));
-        option("nodes", self.nodes.map(|nodes| nodes.to_string()));
-        option("clients", self.clients.map(|clients| clients.to_string()));
-        option("rate", self.rate.map(|rate| rate.to_string()));
-        option("time-limit", self.time_limit_ms.map(duration_argument));
-        option("operation-deadline", self.operation_deadline_ms.map(duration_argument));
-        for (name, value) in self.settings.iter() {
-            option("set", Some(format!("{name}={value}")));
-        }
-        for (name, path) in &self.programs {
-            option("binary", Some(format!("{name}={}", path.display())));
-        }
-        option("consistency", self.consistency.map(|level| level.to_string()));
-        option("bug", self.bug.clone());
-        command + &self.faults.options() + &format!(" --seed {seed}")
     }
 }

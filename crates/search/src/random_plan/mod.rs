@@ -122,6 +122,6 @@ fn simulation_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
         simulation: Some(Simulation { network, disk, consensus, traffic, worst_majority, tuning, triggers, batch_us }),
         max_keys: None,
         long_run: options.long_run,
-        command: Some(options.simulation_command(seed)),
+        command: Some(options.command(seed)),
     })
 }

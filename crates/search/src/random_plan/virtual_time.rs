@@ -21,7 +21,7 @@ pub(super) fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, Plan
     let stream = |label: &str| Rng::stream(seed, &format!("swarm: {label}"));
     let system = &options.system;
     if !system.abilities().configuration.varies_defaults() {
-        return Ok(Plan { command: Some(options.simulation_command(seed)), ..options.plan(seed)? });
+        return Ok(Plan { command: Some(options.command(seed)), ..options.plan(seed)? });
     }
     let workload = options.workload()?.unwrap_or(system.workloads()[0]);
     let sizes = system.sizes(workload, &options.settings.complete(system.name(), &system.settings())?);
@@ -46,7 +46,7 @@ pub(super) fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, Plan
     }
     // With few keys, clients conflict more often.
     let max_keys = stream("keys").pick(&[None, None, Some(1), Some(2)]);
-    Ok(Plan { max_keys, command: Some(options.simulation_command(seed)), ..plan })
+    Ok(Plan { max_keys, command: Some(options.command(seed)), ..plan })
 }
 
 /// May slow down the syncs or the threads of all nodes for the whole run. Otherwise a crash rarely hits between two steps.

@@ -3,18 +3,21 @@
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
-use rashomon_campaign::{Combination, Problem};
 use rashomon_plan::Environment;
+use rashomon_run::Systems;
+use rashomon_search::random_plan;
 
-use super::arguments::{arguments, is_file};
-use crate::cli::plan_of;
+use crate::{Combination, Problem, is_file};
 
 /// Checks all combinations, and sets their workloads and the names of their systems. Returns what can't be run, with the position of the
 /// value that is the reason.
-pub(crate) fn check(combinations: &mut [Combination], file_folder: &Path) -> Vec<Problem> {
+pub fn check(combinations: &mut [Combination], file_folder: &Path, systems: &dyn Systems) -> Vec<Problem> {
     let mut problems = Vec::new();
     for combination in &mut *combinations {
-        let try_first = |options: usize| plan_of(&arguments(combination, options, file_folder), combination.first_seed);
+        let try_first = |count: usize| {
+            let options = combination.first_test_options(count, file_folder, systems)?;
+            random_plan(&options, combination.first_seed).map_err(|error| error.to_string())
+        };
         let options = combination.options.len();
         match try_first(options) {
             Ok(plan) => {
@@ -58,35 +61,4 @@ fn repeated(combinations: &[Combination]) -> Vec<Problem> {
         Some(Problem { at: combination.at, text })
     });
     repeats.collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use std::fs;
-
-    use rashomon_campaign::CampaignFile;
-
-    use super::*;
-
-    #[test]
-    fn systems_have_their_names_unless_two_have_the_same() {
-        let folder = tempfile::tempdir().unwrap();
-        let text = "protocol = 'redis'\nworkloads = ['register']\nport = 1\ncommand = ['true']\nname = ";
-        let versioned = "'log'\ninstall = { versions = ['3.6.1'], conda = ['log={{ version }}'] }";
-        for (file, name) in [("a.toml", "'kv'"), ("b.toml", "'kv'"), ("c.toml", "'cache'"), ("d.toml", versioned)] {
-            fs::write(folder.path().join(file), format!("{text}{name}")).unwrap();
-        }
-        let titles = |systems: &str| -> Vec<String> {
-            let file = CampaignFile::parse(&format!("[[runs]]\nsystem = {systems}"), "nightly.toml", &[], 1);
-            let mut combinations = file.unwrap().combinations;
-            assert!(check(&mut combinations, folder.path()).is_empty());
-            combinations.iter().map(Combination::title).collect()
-        };
-        assert_eq!(titles("['a.toml', 'c.toml']"), ["kv --workload register", "cache --workload register"]);
-        assert_eq!(
-            titles("['etcd', 'd.toml']\nversion = ['3.6', 3.10]"),
-            ["etcd@3.6", "etcd@3.10", "log@3.6.1", "log@3.10"].map(|system| format!("{system} --workload register"))
-        );
-        assert_eq!(titles("['a.toml', 'b.toml']"), ["a.toml --workload register", "b.toml --workload register"]);
-    }
 }

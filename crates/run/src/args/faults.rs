@@ -1,75 +1,83 @@
 //! The options that choose faults, and the file with an exact schedule.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, ensure};
-use clap::Args;
-use rashomon_nemesis::{Event, ExactFault, FaultKind, Selection, Storms};
-use rashomon_plan::{FaultSettings, FaultTarget, FaultTrigger, TestOptions, parse_duration, similar};
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use rashomon_nemesis::{Event, ExactFault, FaultKind, Selection};
+use rashomon_plan::{FaultSettings, FaultTarget, FaultTrigger, TestOptions};
 use serde::Deserialize;
 
-use super::{parse_length, whole_millis};
-use crate::cli::Failure;
+use super::deserialize::parsed;
+use super::{Length, Millis, StormPeriods, UpTo, did_you_mean, given};
 
-#[derive(Args)]
-#[command(next_help_heading = "Faults")]
-pub(super) struct FaultArgs {
+/// The options that choose faults.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+#[cfg_attr(feature = "clap", derive(clap::Args), command(next_help_heading = "Faults"))]
+pub struct FaultArgs {
     /// Faults to inject, separated by commas, such as kill,packet:delay=50ms (`rashomon list faults`), or `all`, or `none` [default: partition,kill,pause; random with --simulate]
-    #[arg(long, value_name = "FAULTS")]
-    nemesis: Option<String>,
-    /// Nodes to target: any, leader, one, minority, majority, all, rolling (one after the other), clients (their links), or a role of the system
-    #[arg(long, value_name = "NODES", default_value = "any")]
-    fault_target: FaultTarget,
+    #[cfg_attr(feature = "clap", arg(long, value_name = "FAULTS"))]
+    pub nemesis: Option<String>,
+    /// Nodes to target: any, leader, one, minority, majority, all, rolling (one after the other), clients (their links), or a role of the system [default: any]
+    #[cfg_attr(feature = "clap", arg(long, value_name = "NODES"))]
+    #[serde(deserialize_with = "parsed")]
+    pub fault_target: Option<FaultTarget>,
     /// Duration of each fault [default: 1.5s to 3.5s, or that of the system]
-    #[arg(long, value_name = "DURATION", value_parser = parse_length)]
-    fault_duration: Option<Duration>,
+    #[cfg_attr(feature = "clap", arg(long, value_name = "DURATION"))]
+    #[serde(deserialize_with = "parsed")]
+    pub fault_duration: Option<Length>,
     /// Time without faults before each fault [default: a quarter to half of --fault-duration if that is given; otherwise 0.7s to 1.5s, or that of the system]
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
-    fault_gap: Option<Duration>,
+    #[cfg_attr(feature = "clap", arg(long, value_name = "DURATION"))]
+    #[serde(deserialize_with = "parsed")]
+    pub fault_gap: Option<Millis>,
     /// Event that each fault waits for: log:TEXT, leader-change, sync, and with --simulate after-sync, after-burst or after-response; with FAULT= in front, only that kind of fault waits
-    #[arg(long, value_name = "[FAULT=]EVENT")]
-    fault_when: Option<FaultTrigger>,
+    #[cfg_attr(feature = "clap", arg(long, value_name = "[FAULT=]EVENT"))]
+    #[serde(deserialize_with = "parsed")]
+    pub fault_when: Option<FaultTrigger>,
     /// Maximum number of faults at the same time, 1 to 8 [default: 1]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=8))]
-    fault_overlap: Option<u16>,
+    #[cfg_attr(feature = "clap", arg(long, value_name = "N"))]
+    #[serde(deserialize_with = "parsed")]
+    pub fault_overlap: Option<UpTo<8>>,
     /// Alternate between periods with faults and without, such as 20s/10s
-    #[arg(long, value_name = "STORM/QUIET", value_parser = parse_storms)]
-    fault_storms: Option<Storms>,
+    #[cfg_attr(feature = "clap", arg(long, value_name = "STORM/QUIET"))]
+    #[serde(deserialize_with = "parsed")]
+    pub fault_storms: Option<StormPeriods>,
     /// TOML file with the exact faults and their times, instead of random ones
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["nemesis", "fault_target", "fault_duration", "fault_gap", "fault_when", "fault_overlap", "fault_storms"])]
-    schedule: Option<PathBuf>,
+    #[cfg_attr(feature = "clap", arg(long, value_name = "FILE"))]
+    pub schedule: Option<PathBuf>,
     /// Upgrade one node after the other under load, to this version or to another program
-    #[arg(long, value_name = "VERSION|NAME=PATH")]
-    upgrade_to: Option<String>,
+    #[cfg_attr(feature = "clap", arg(long, value_name = "VERSION|NAME=PATH"))]
+    pub upgrade_to: Option<String>,
     /// Partitions also cut off the clients of a node, not only the node: clients only reach the servers on their side
-    #[arg(long)]
-    partition_clients: bool,
+    #[cfg_attr(feature = "clap", arg(long))]
+    pub partition_clients: bool,
 }
 
 impl FaultArgs {
     /// Adds the faults to the other options.
-    pub(super) fn apply(&self, options: TestOptions) -> Result<TestOptions, Failure> {
-        let millis = |duration: Option<Duration>| duration.map(whole_millis).transpose();
+    pub(super) fn apply(&self, options: TestOptions) -> Result<TestOptions> {
+        self.check_conflicts()?;
         let faults = FaultSettings {
-            target: self.fault_target.clone(),
-            duration_ms: millis(self.fault_duration)?,
-            gap_ms: millis(self.fault_gap)?,
+            target: self.fault_target.clone().unwrap_or_default(),
+            duration_ms: self.fault_duration.map(|Length(ms)| ms),
+            gap_ms: self.fault_gap.map(|Millis(ms)| ms),
             cuts_clients: self.partition_clients,
             variants: Vec::new(),
             when: self.fault_when.clone(),
-            overlap: self.fault_overlap,
-            storms: self.fault_storms,
+            overlap: self.fault_overlap.map(|UpTo(overlap)| overlap),
+            storms: self.fault_storms.map(|StormPeriods(storms)| storms),
             schedule_file: self.schedule.clone(),
-            upgrade_to: self.upgrade_to.as_deref().map(upgrade_target).transpose().map_err(Failure::Input)?,
+            upgrade_to: self.upgrade_to.as_deref().map(upgrade_target).transpose()?,
         };
         let mut options = TestOptions { faults, ..options };
         if let Some(names) = &self.nemesis {
-            select_faults(names, &mut options)?;
+            let selection = select_faults(names, &options)?;
+            options.nemesis = Some(selection.kinds);
+            options.faults.variants = selection.variants;
         }
         if let Some(path) = &self.schedule {
             let faults = read_schedule(path, &options).with_context(|| format!("--schedule {}", path.display()));
-            options.exact_faults = faults.map_err(Failure::Input)?;
+            options.exact_faults = faults?;
             let kinds = options.exact_faults.iter().flat_map(|fault| &fault.selection.kinds);
             options.nemesis =
                 Some(FaultKind::ALL.into_iter().filter(|kind| kinds.clone().any(|used| used == kind)).collect());
@@ -80,19 +88,31 @@ impl FaultArgs {
         }
         Ok(options)
     }
+
+    /// A schedule leaves nothing to the options for random faults.
+    fn check_conflicts(&self) -> Result<()> {
+        let for_random_faults = given([
+            ("nemesis", self.nemesis.is_some()),
+            ("fault-target", self.fault_target.is_some()),
+            ("fault-duration", self.fault_duration.is_some()),
+            ("fault-gap", self.fault_gap.is_some()),
+            ("fault-when", self.fault_when.is_some()),
+            ("fault-overlap", self.fault_overlap.is_some()),
+            ("fault-storms", self.fault_storms.is_some()),
+        ]);
+        if let (Some(_), Some(option)) = (&self.schedule, for_random_faults.first()) {
+            bail!("--schedule cannot be used with --{option}");
+        }
+        Ok(())
+    }
 }
 
-/// Applies the value of `--nemesis`.
-pub(crate) fn select_faults(names: &str, options: &mut TestOptions) -> Result<(), Failure> {
-    let Selection { kinds, variants } = match names.trim() {
-        "all" => Selection {
-            kinds: options.all_faults().map_err(|error| Failure::Input(error.into()))?,
-            variants: Vec::new(),
-        },
-        _ => parse_faults(names, options).context("--nemesis").map_err(Failure::Input)?,
-    };
-    (options.nemesis, options.faults.variants) = (Some(kinds), variants);
-    Ok(())
+/// The faults of `--nemesis`.
+fn select_faults(names: &str, options: &TestOptions) -> Result<Selection> {
+    match names.trim() {
+        "all" => Ok(Selection { kinds: options.all_faults()?, variants: Vec::new() }),
+        _ => parse_faults(names, options).context("--nemesis"),
+    }
 }
 
 fn parse_faults(names: &str, options: &TestOptions) -> Result<Selection> {
@@ -101,8 +121,8 @@ fn parse_faults(names: &str, options: &TestOptions) -> Result<Selection> {
         let known =
             Vec::from_iter(FaultKind::ALL.map(FaultKind::name).into_iter().chain(custom.iter().map(String::as_str)));
         let mut kinds = names.split(',').filter_map(|name| name.trim().split(':').next());
-        let hint = kinds.find(|name| !known.contains(name)).and_then(|name| similar(name, known.iter().copied()));
-        anyhow!("{error}{}", hint.map_or(String::new(), |known| format!("; did you mean {known:?}?")))
+        let unknown = kinds.find(|name| !known.contains(name));
+        anyhow!("{error}{}", unknown.map_or(String::new(), |name| did_you_mean(name, known)))
     })
 }
 
@@ -111,12 +131,6 @@ fn upgrade_target(text: &str) -> Result<String> {
     let Some((name, path)) = text.split_once('=') else { return Ok(text.into()) };
     ensure!(Path::new(path).is_file(), "--upgrade-to: there is no file {path:?}");
     Ok(format!("{name}={}", std::path::absolute(path)?.display()))
-}
-
-fn parse_storms(text: &str) -> Result<Storms, String> {
-    let (storm, quiet) = text.split_once('/').ok_or("it must be two durations, such as 20s/10s")?;
-    let millis = |text| parse_length(text).map(|length| length.as_millis() as u64);
-    Ok(Storms { storm_ms: millis(storm)?, quiet_ms: millis(quiet)? })
 }
 
 #[derive(Deserialize)]
@@ -142,8 +156,8 @@ fn read_schedule(path: &Path, options: &TestOptions) -> Result<Vec<ExactFault>> 
         let selection = parse_faults(&name, options)?;
         ensure!(!name.contains(','), "name exactly one fault");
         Ok(ExactFault {
-            at_ms: parse_duration(&at).map_err(anyhow::Error::msg)?.as_millis() as u64,
-            duration_ms: parse_length(&duration).map_err(anyhow::Error::msg)?.as_millis() as u64,
+            at_ms: at.parse::<Millis>().map_err(anyhow::Error::msg)?.0,
+            duration_ms: duration.parse::<Length>().map_err(anyhow::Error::msg)?.0,
             selection,
             targets: target.map(|target| target.parse()).transpose().map_err(|problem: String| anyhow!(problem))?,
             when,

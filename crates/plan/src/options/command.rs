@@ -1,0 +1,91 @@
+//! Prints options as a command of `rashomon test`.
+
+use std::fmt;
+
+use rashomon_nemesis::Selection;
+
+use super::TestOptions;
+use crate::text::duration_argument;
+use crate::{Environment, quote};
+
+/// Long options without their dashes, each with its value unless it is a flag.
+#[derive(Default)]
+pub(crate) struct Arguments(Vec<(&'static str, Option<String>)>);
+
+impl Arguments {
+    pub(crate) fn add(&mut self, name: &'static str, value: impl fmt::Display) {
+        self.0.push((name, Some(value.to_string())));
+    }
+
+    pub(crate) fn add_optional(&mut self, name: &'static str, value: Option<impl fmt::Display>) {
+        if let Some(value) = value {
+            self.add(name, value);
+        }
+    }
+
+    pub(crate) fn add_flag(&mut self, name: &'static str, is_set: bool) {
+        if is_set {
+            self.0.push((name, None));
+        }
+    }
+
+    pub(crate) fn append(&mut self, other: Self) {
+        self.0.extend(other.0);
+    }
+
+    pub(crate) fn first_name(&self) -> Option<&'static str> {
+        self.0.first().map(|(name, _)| *name)
+    }
+}
+
+impl fmt::Display for Arguments {
+    /// As words for a shell.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let options = self.0.iter().map(|(name, value)| match value {
+            Some(value) => format!("--{name} {}", quote(value)),
+            None => format!("--{name}"),
+        });
+        f.write_str(&Vec::from_iter(options).join(" "))
+    }
+}
+
+impl TestOptions {
+    /// What was chosen besides the system: the long options of `rashomon test` without their dashes. Flags have no value.
+    #[must_use]
+    pub fn arguments(&self) -> Vec<(&'static str, Option<String>)> {
+        let mut arguments = Arguments::default();
+        arguments.add_flag("simulate", matches!(self.environment, Environment::Simulation | Environment::VirtualTime));
+        arguments.add_optional("workload", self.workload);
+        // A schedule names its faults itself.
+        if let (Some(kinds), None) = (&self.nemesis, &self.faults.schedule_file) {
+            arguments.add("nemesis", Selection { kinds: kinds.clone(), variants: self.faults.variants.clone() });
+        }
+        if let Some(hosts) = &self.hosts {
+            arguments.append(hosts.arguments());
+        }
+        arguments.add_optional("nodes", self.nodes);
+        arguments.add_optional("clients", self.clients);
+        arguments.add_optional("rate", self.rate);
+        arguments.add_optional("time-limit", self.time_limit_ms.map(duration_argument));
+        arguments.add_optional("operation-deadline", self.operation_deadline_ms.map(duration_argument));
+        for (name, value) in self.settings.iter() {
+            arguments.add("set", format!("{name}={value}"));
+        }
+        for (name, path) in &self.programs {
+            arguments.add("binary", format!("{name}={}", path.display()));
+        }
+        arguments.add_optional("consistency", self.consistency);
+        arguments.add_optional("bug", self.bug.as_ref());
+        arguments.append(self.faults.arguments());
+        arguments.append(self.long_run.arguments());
+        arguments.0
+    }
+
+    /// The shell command that makes the run of this seed.
+    #[must_use]
+    pub fn command(&self, seed: u64) -> String {
+        let mut arguments = Arguments(self.arguments());
+        arguments.add("seed", seed);
+        format!("rashomon test {} {arguments}", quote(self.system.argument()))
+    }
+}

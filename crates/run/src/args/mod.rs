@@ -1,0 +1,162 @@
+//! The options of a run as the user writes them: on the command line (with the feature `clap`), or in a campaign file.
+//!
+//! The type of each option checks its value. [`RunArgs::test_options`] checks which options can be combined.
+
+mod deserialize;
+mod faults;
+mod hosts;
+mod values;
+
+use anyhow::{Context, Result, anyhow, ensure};
+use rashomon_plan::{Environment, LongRun, SystemRef, TestOptions, similar};
+use rashomon_workloads::WorkloadRef;
+use serde::Deserialize;
+
+use crate::Systems;
+use deserialize::{field_names, parsed, read_fields, repeated};
+pub use faults::FaultArgs;
+pub use hosts::HostArgs;
+pub use values::{Assignment, DiskBudget, Length, Level, Millis, Program, StormPeriods, UpTo, parse_bytes};
+
+/// The options of a run, besides its system and its seed.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+#[cfg_attr(feature = "clap", derive(clap::Args), command(next_display_order = 0))]
+pub struct RunArgs {
+    /// What the clients do (`rashomon list workloads`) [default: the first one of the system]
+    #[cfg_attr(feature = "clap", arg(long, value_name = "NAME"))]
+    pub workload: Option<String>,
+    /// Run in virtual time, where the seed repeats a run exactly
+    #[cfg_attr(feature = "clap", arg(long))]
+    pub simulate: bool,
+    /// Number of servers, 1 to 9 [default: depends on the system]
+    #[cfg_attr(feature = "clap", arg(long, value_name = "N"))]
+    #[serde(deserialize_with = "parsed")]
+    pub nodes: Option<u16>,
+    /// Number of concurrent clients, 1 to 1000 [default: 10; with locks 4]
+    #[cfg_attr(feature = "clap", arg(long, value_name = "N"))]
+    #[serde(deserialize_with = "parsed")]
+    pub clients: Option<UpTo<1000>>,
+    /// Total request rate in operations per second; 0 = unlimited [default: 800; with locks 80, with clients of your own 200; real servers with --simulate 50]
+    #[cfg_attr(feature = "clap", arg(long, value_name = "N"))]
+    #[serde(deserialize_with = "parsed")]
+    pub rate: Option<u32>,
+    /// How long to send requests and inject faults [default: 30s]
+    #[cfg_attr(feature = "clap", arg(long, value_name = "DURATION"))]
+    #[serde(deserialize_with = "parsed")]
+    pub time_limit: Option<Millis>,
+    /// Time after which the outcome of an operation counts as unknown [default: 1s]
+    #[cfg_attr(feature = "clap", arg(long, value_name = "DURATION"))]
+    #[serde(deserialize_with = "parsed")]
+    pub operation_deadline: Option<Length>,
+    /// Setting of the system, such as appendfsync=no (`rashomon list systems`); may be repeated
+    #[cfg_attr(feature = "clap", arg(long, value_name = "NAME=VALUE"))]
+    #[serde(deserialize_with = "repeated")]
+    pub set: Vec<Assignment>,
+    /// Consistency level to check against [default: what the system guarantees]
+    #[cfg_attr(feature = "clap", arg(long, value_name = "LEVEL"))]
+    #[serde(deserialize_with = "parsed")]
+    pub consistency: Option<Level>,
+    /// Planted bug to enable (`rashomon list bugs`)
+    #[cfg_attr(feature = "clap", arg(long, value_name = "ID"))]
+    pub bug: Option<String>,
+    /// Program to use instead of the installed one; may be repeated
+    #[cfg_attr(feature = "clap", arg(long, value_name = "NAME=PATH"))]
+    #[serde(deserialize_with = "repeated")]
+    pub binary: Vec<Program>,
+    /// Continue after the first violation: in a run of more than a minute, and with the next simulated run
+    #[cfg_attr(feature = "clap", arg(long))]
+    pub keep_going: bool,
+    /// Disk space for the history and the logs, such as 2GiB; old parts that were valid are removed [default: unlimited]
+    #[cfg_attr(feature = "clap", arg(long, value_name = "SIZE"))]
+    #[serde(deserialize_with = "parsed")]
+    pub disk_budget: Option<DiskBudget>,
+    /// Which faults to inject, and when.
+    #[cfg_attr(feature = "clap", command(flatten))]
+    #[serde(skip)]
+    pub faults: FaultArgs,
+    /// Servers that the user runs.
+    #[cfg_attr(feature = "clap", command(flatten))]
+    #[serde(skip)]
+    pub hosts: HostArgs,
+}
+
+impl RunArgs {
+    /// The names of all options, without dashes.
+    #[must_use]
+    pub fn names() -> Vec<&'static str> {
+        [field_names::<Self>(), field_names::<FaultArgs>(), field_names::<HostArgs>()].concat()
+    }
+
+    /// Reads options by their names. Flags have no value.
+    ///
+    /// # Errors
+    /// An option does not exist, or can't have its value.
+    pub fn read(options: &[(&str, Option<String>)]) -> Result<Self> {
+        let names = Self::names();
+        for (name, _) in options {
+            ensure!(names.contains(name), "there is no option --{name}");
+        }
+        // `serde(flatten)` would hide the names and the types of the fields from the deserializer.
+        Ok(Self { faults: read_fields(options)?, hosts: read_fields(options)?, ..read_fields(options)? })
+    }
+
+    /// Finds the system, and its workload, bug and faults. `seed` only becomes part of the keys on hosts of the user.
+    ///
+    /// # Errors
+    /// A name is unknown, or options conflict with each other. [`TestOptions::check`] checks whether they fit the system.
+    pub fn test_options(&self, system: &str, seed: u64, systems: &dyn Systems) -> Result<TestOptions> {
+        ensure!(!self.simulate || self.disk_budget.is_none(), "--disk-budget cannot be used with --simulate");
+        let hosts = self.hosts.hosts(seed)?;
+        let system = systems.find(system)?;
+        let options = TestOptions {
+            environment: if hosts.is_some() { Environment::Hosts } else { Environment::Sandbox },
+            settings: self.set.iter().map(|setting| (setting.name.clone(), setting.value.clone())).collect(),
+            programs: self.binary.iter().map(|program| (program.name.clone(), program.path.clone())).collect(),
+            hosts,
+            bug: self.bug.as_ref().map(|id| self.find_bug(id, &system, systems)).transpose()?,
+            workload: self.workload.as_ref().map(|name| find_workload(name, &system)).transpose()?,
+            consistency: self.consistency.map(|Level(level)| level),
+            nodes: self.nodes,
+            clients: self.clients.map(|UpTo(clients)| clients),
+            rate: self.rate,
+            time_limit_ms: self.time_limit.map(|Millis(ms)| ms),
+            operation_deadline_ms: self.operation_deadline.map(|Length(ms)| ms),
+            long_run: LongRun {
+                keep_going: self.keep_going && !self.simulate,
+                disk_budget_bytes: self.disk_budget.map(|DiskBudget(bytes)| bytes),
+            },
+            ..TestOptions::new(system)
+        };
+        self.faults.apply(if self.simulate { options.simulated() } else { options })
+    }
+
+    /// The exact id of a planted bug. It is an error if another system has this bug.
+    fn find_bug(&self, id: &str, system: &SystemRef, systems: &dyn Systems) -> Result<String> {
+        let owner = systems.with_bug(id)?;
+        let bug = owner.bugs().into_iter().find(|bug| bug.id.eq_ignore_ascii_case(id));
+        let id = bug.with_context(|| format!("there is no planted bug {id:?}"))?.id;
+        let owner = owner.name();
+        let mode = if self.simulate { " --simulate" } else { "" };
+        ensure!(owner == system.name(), "{id} is a bug of {owner}: rashomon test {owner}{mode} --bug {id}");
+        Ok(id.to_owned())
+    }
+}
+
+/// A workload that the system defines, or a built-in one.
+fn find_workload(name: &str, system: &SystemRef) -> Result<WorkloadRef> {
+    rashomon_workloads::find(name, system.workloads()).map_err(|error| {
+        let known = system.workloads().iter().chain(rashomon_workloads::ALL).map(|workload| workload.name());
+        anyhow!("{error}{}", did_you_mean(name, known))
+    })
+}
+
+/// The end of the error for an unknown name. It is empty if no known name is similar.
+fn did_you_mean<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+    similar(name, known).map_or(String::new(), |known| format!("; did you mean {known:?}?"))
+}
+
+/// The names of the options that the user has given.
+fn given<const N: usize>(options: [(&'static str, bool); N]) -> Vec<&'static str> {
+    options.into_iter().filter(|(_, is_given)| *is_given).map(|(name, _)| name).collect()
+}
