@@ -17,6 +17,7 @@ mod chart;
 mod comparison;
 mod context;
 pub mod describe;
+mod failure;
 mod html;
 pub mod lamport;
 mod page;
@@ -30,6 +31,7 @@ mod tests;
 
 pub use comparison::{Compared, comparison_page, comparison_table};
 pub use context::FaultContext;
+pub use failure::{Failure, Signature};
 pub use html::{GENERATOR, STYLES, command, document, verdict_class};
 pub use page::{ReportInput, render};
 pub use statistics::{Leadership, Statistics};

@@ -9,6 +9,7 @@ use rashomon_history::{Operation, Outcome, ProcessId};
 use serde::{Deserialize, Serialize};
 
 use crate::describe;
+use crate::failure::Failure;
 use crate::statistics::Statistics;
 use crate::terminal::text::clipped;
 
@@ -122,6 +123,9 @@ pub struct VerdictFile {
     pub summary: String,
     /// The reason for the verdict, in one paragraph.
     pub reason: String,
+    /// Every violated property once, the main one first. Empty unless the run is invalid.
+    #[serde(default)]
+    pub failures: Vec<Failure>,
     /// Background that is needed to interpret the verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remarks: Vec<Remark>,

@@ -48,6 +48,7 @@ fn long_runs_have_small_reports() {
         verdict: Verdict::Invalid,
         summary: String::new(),
         reason: String::new(),
+        failures: Vec::new(),
         remarks: Vec::new(),
         started_at: None,
         command: String::new(),

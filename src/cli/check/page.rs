@@ -18,7 +18,7 @@ pub(super) fn page(
     alternatives: &[Alternative],
     ttl: Duration,
 ) -> String {
-    let CheckResult { summary, checker, anomalies } = result;
+    let CheckResult { summary, checker, anomalies, failures } = result;
     let note = |text: &String| Remark { title: "how the file was read".into(), text: text.clone(), source: None };
     let verdict = VerdictFile {
         schema_version: SCHEMA_VERSION,
@@ -32,6 +32,7 @@ pub(super) fn page(
             "" => format!("All {} operations fit the model {model}.", checker.operations),
             reason => reason.into(),
         },
+        failures,
         remarks: alternatives.iter().map(remark).chain(history.notes().iter().map(note)).collect(),
         started_at: None,
         command: format!("rashomon check --model {model} {file}"),

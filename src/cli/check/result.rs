@@ -63,7 +63,7 @@ impl FileResult {
         alternatives: Vec<Alternative>,
         parameters: &Parameters,
     ) -> Self {
-        let CheckResult { summary, checker, anomalies } = result;
+        let CheckResult { summary, checker, anomalies, .. } = result;
         Self {
             file: file.into(),
             verdict: checker.verdict,

@@ -51,6 +51,7 @@ pub(super) fn linearizability(
             verified: None,
             reason,
         },
+        failures: Vec::new(),
         anomalies: anomaly.into_iter().collect(),
     }
 }

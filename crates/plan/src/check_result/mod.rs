@@ -3,6 +3,7 @@
 mod linearizability;
 mod mixed_keys;
 mod property;
+mod signatures;
 mod transactions;
 
 use rashomon_checker::verify::Verification;
@@ -11,7 +12,8 @@ use rashomon_core::Time;
 use rashomon_history::Operation;
 use rashomon_report::describe::sentence;
 use rashomon_report::{
-    Anomaly, CheckerReport, FaultContext, LostWrites, Missing, MissingStatus, OperationRecord, OutcomeKind, Verdict,
+    Anomaly, CheckerReport, Failure, FaultContext, LostWrites, Missing, MissingStatus, OperationRecord, OutcomeKind,
+    Signature, Verdict,
 };
 use rashomon_workloads::{Checked as ModelCheck, Model, ModelReport, RequestedConsistency};
 
@@ -29,6 +31,8 @@ pub struct CheckResult {
     pub checker: CheckerReport,
     /// The violations found, the most informative one first.
     pub anomalies: Vec<Anomaly>,
+    /// The violations by signature, the main one first.
+    pub failures: Vec<Failure>,
 }
 
 impl CheckResult {
@@ -47,6 +51,7 @@ impl CheckResult {
         if let Some(first) = result.anomalies.first_mut() {
             first.lost_writes = damage(&check.result).and_then(lost_writes);
         }
+        result.failures = signatures::history_failures(&result);
         result.verified(check.verification.as_ref())
     }
 
@@ -63,6 +68,7 @@ impl CheckResult {
             );
             self.checker.verdict = Verdict::Unknown;
             self.anomalies.clear();
+            self.failures.clear();
         }
         self
     }
@@ -83,7 +89,12 @@ impl CheckResult {
             Check::StoredData => ". It was found in the data folders of the nodes, which are kept".into(),
         };
         let reason = format!("This breaks the rule {kind}{when}.");
+        let signature = match violation.check {
+            Check::Invariants => Signature::new(format!("invariant {kind}")),
+            check => Signature::new(format!("{}: {kind}", check.name())),
+        };
         Self {
+            failures: vec![Failure { signature, description: summary.clone() }],
             summary: summary.clone(),
             checker: from_outside(violation.check, Verdict::Invalid, reason.clone()),
             anomalies: vec![Anomaly {
@@ -125,14 +136,25 @@ impl CheckResult {
         };
         let anomaly =
             |(summary, explanation)| Anomaly { kind: kind.into(), summary, explanation, ..Anomaly::default() };
-        Some(Self { summary, checker, anomalies: findings.into_iter().map(anomaly).collect() })
+        let signature = Signature::new(if name == kind { name.into() } else { format!("{name}: {kind}") });
+        let failures = vec![Failure { signature, description: summary.clone() }];
+        Some(Self { summary, checker, failures, anomalies: findings.into_iter().map(anomaly).collect() })
     }
 
     /// The result of an invariant of the user; `None` without findings. They are as for [`of_findings`](Self::of_findings).
     pub fn of_violated_invariant(name: &str, method: &str, findings: Vec<(String, String)>) -> Option<Self> {
         let with_name =
             |(summary, explanation)| (format!("the invariant {name:?} is violated: {summary}"), explanation);
-        Self::of_findings(name, method, name, findings.into_iter().map(with_name).collect())
+        let result = Self::of_findings(name, method, name, findings.into_iter().map(with_name).collect())?;
+        Some(result.with_signatures([Signature::new(format!("invariant {name}"))]))
+    }
+
+    /// Replaces the signatures. They belong to the anomalies in the same order.
+    #[must_use]
+    pub fn with_signatures(mut self, signatures: impl IntoIterator<Item = Signature>) -> Self {
+        let failure = |(anomaly, signature): (&Anomaly, _)| Failure { signature, description: anomaly.summary.clone() };
+        self.failures = Failure::distinct(self.anomalies.iter().zip(signatures).map(failure));
+        self
     }
 
     /// The result of an invariant of the user without a violation: how often it held, or why it was not checked.
@@ -168,6 +190,7 @@ impl CheckResult {
             summary,
             checker: CheckerReport { name: name.into(), algorithm: method.into(), ..checker },
             anomalies: Vec::new(),
+            failures: Vec::new(),
         }
     }
 
@@ -177,6 +200,7 @@ impl CheckResult {
             summary: NO_VIOLATION.into(),
             checker: from_outside(check, Verdict::Valid, String::new()),
             anomalies: Vec::new(),
+            failures: Vec::new(),
         }
     }
 

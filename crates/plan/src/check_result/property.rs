@@ -52,6 +52,7 @@ pub(super) fn property(report: &PropertyReport, operations: &[Operation]) -> Che
             verified: None,
             reason,
         },
+        failures: Vec::new(),
         anomalies: report.anomalies.iter().map(anomaly).collect(),
     }
 }

@@ -36,6 +36,7 @@ pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &
             verified: None,
             reason,
         },
+        failures: Vec::new(),
         anomalies: forbidden().map(|anomaly| transaction_anomaly(anomaly, operations)).collect(),
     }
 }

@@ -23,6 +23,7 @@ impl RunVerdict {
         let context = FaultContext::new(&run.history, &run.clients);
         self.checks = self.checks.into_iter().map(|check| check.with_faults(&context)).collect();
         let summary = self.summary();
+        let failures = self.failures();
         let Self { verdict, checks, idle_checks, guards } = self;
         let (checkers, anomalies): (Vec<_>, Vec<_>) =
             checks.into_iter().map(|check| (check.checker, check.anomalies)).unzip();
@@ -37,6 +38,7 @@ impl RunVerdict {
             verdict,
             summary,
             reason: reason(plan, verdict, &checkers, &guards, &statistics),
+            failures,
             remarks: Vec::new(),
             started_at: Some(started_at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()),
             command: plan.command(),
@@ -54,7 +56,8 @@ impl RunVerdict {
     }
 
     /// The result of the run in one sentence: the summary of the first check with the worst result.
-    fn summary(&self) -> String {
+    #[must_use]
+    pub fn summary(&self) -> String {
         let failed = self.guards.iter().find(|guard| !guard.held);
         // A check may have no result because too little has happened. Then the guard names the cause.
         let unknown = self.first_check(Verdict::Unknown).filter(|check| failed.is_none() || !check.depends_on_guards());

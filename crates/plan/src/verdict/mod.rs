@@ -9,8 +9,8 @@ use std::fmt;
 use std::time::Duration;
 
 use rashomon_checker::{Kind, Options};
-use rashomon_history::Operation;
-use rashomon_report::{CheckerReport, Guard, KnownKind, Verdict, VerdictFile};
+use rashomon_history::{Operation, Outcome};
+use rashomon_report::{CheckerReport, Failure, Guard, KnownKind, Signature, Verdict, VerdictFile};
 use rashomon_workloads::ModelError;
 
 use crate::{CheckResult, Environment, FinishedRun, Plan};
@@ -71,6 +71,20 @@ impl FinishedRun {
         let verdict = checks.iter().fold(guarded, |verdict, check| verdict.worse(check.checker.verdict));
         Ok(RunVerdict { verdict, checks, idle_checks, guards })
     }
+
+    /// Checks the run, and returns [`RunVerdict::failures`].
+    ///
+    /// # Errors
+    /// As for [`FinishedRun::verdict`].
+    pub fn failures(&self) -> Result<Vec<Failure>, ModelError> {
+        Ok(self.verdict()?.failures())
+    }
+
+    /// What the run did not test, as in [`VerdictFile::not_tested`].
+    #[must_use]
+    pub fn not_tested(&self) -> Vec<String> {
+        not_tested::not_tested(self)
+    }
 }
 
 /// Checks a history, also that of a run in progress. Returns the results, the most informative one first, and the checks for which a
@@ -110,6 +124,38 @@ pub fn check_history(
 }
 
 impl RunVerdict {
+    /// Every violated property once, the main one first. It is empty exactly if the run is not invalid.
+    #[must_use]
+    pub fn failures(&self) -> Vec<Failure> {
+        let mut failures = Vec::new();
+        for check in self.checks.iter().filter(|check| check.checker.verdict == Verdict::Invalid) {
+            failures.extend_from_slice(&check.failures);
+            // A check may know that there is a violation, but have no time left to find an example.
+            if check.failures.is_empty() {
+                let signature = Signature::new(format!("{}: violation", check.checker.name));
+                failures.push(Failure { signature, description: check.summary.clone() });
+            }
+        }
+        Failure::distinct(failures)
+    }
+
+    /// All guards, as in [`VerdictFile::guards`]. Their names are the same in all runs; the numbers are in the details.
+    #[must_use]
+    pub fn guards(&self) -> &[Guard] {
+        &self.guards
+    }
+
+    /// The same as [`VerdictFile::shows_too_little`], without computing statistics.
+    #[must_use]
+    pub fn shows_too_little(&self, run: &FinishedRun) -> bool {
+        let has_success = || run.sample().iter().any(|operation| matches!(operation.outcome, Outcome::Ok(_)));
+        let is_checked =
+            self.passed_all_checks() && self.idle_checks.iter().all(|check| check.verdict == Verdict::Valid);
+        self.verdict == Verdict::Unknown
+            && (is_checked || !has_success())
+            && self.guards.iter().all(|guard| guard.held || guard.is_coverage)
+    }
+
     /// The first violation, if the run is invalid.
     #[must_use]
     pub fn finding(&self) -> Option<Finding> {

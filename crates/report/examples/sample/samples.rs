@@ -157,6 +157,7 @@ fn verdict(statistics: &Statistics, witness: Vec<OperationRecord>) -> VerdictFil
         verdict,
         summary: summary.into(),
         reason,
+        failures: Vec::new(),
         remarks: Vec::new(),
         started_at: Some("2026-11-21T10:00:00Z".into()),
         command: "rashomon test raft --workload register --nemesis partition,kill,pause --nodes 5 --clients 10 \

@@ -1,0 +1,75 @@
+//! What went wrong in a run, in a form that can be compared between runs.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::printable;
+
+/// One violated property of a run.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Failure {
+    /// What all occurrences of this failure have in common.
+    pub signature: Signature,
+    /// One sentence about this occurrence.
+    pub description: String,
+}
+
+impl Failure {
+    /// Keeps the first failure with each signature.
+    #[must_use]
+    pub fn distinct(failures: impl IntoIterator<Item = Self>) -> Vec<Self> {
+        let mut distinct: Vec<Self> = Vec::new();
+        for failure in failures {
+            if distinct.iter().all(|earlier| earlier.signature != failure.signature) {
+                distinct.push(failure);
+            }
+        }
+        distinct
+    }
+}
+
+/// One line that names a failure without the nodes, keys and times of a run: `linearizability: stale read`.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(from = "String")]
+pub struct Signature(String);
+
+impl Signature {
+    /// Makes the text one printable line with single spaces.
+    pub fn new(text: impl Into<String>) -> Self {
+        let text = text.into();
+        let words: Vec<&str> = text.split_whitespace().collect();
+        Self(printable(&words.join(" ")).to_string())
+    }
+
+    /// The line as it is shown to users.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl From<String> for Signature {
+    fn from(text: String) -> Self {
+        Self::new(text)
+    }
+}
+
+impl fmt::Display for Signature {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_signature_from_a_file_is_one_printable_line() {
+        let signature: Signature = serde_json::from_str(r#"" crash:\n  x\u001b[2J""#).unwrap();
+        assert!(signature.as_str().starts_with("crash: x"));
+        assert!(!signature.as_str().contains(char::is_control));
+        assert_eq!(Signature::new(signature.as_str()), signature);
+    }
+}
