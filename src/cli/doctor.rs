@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 use nix::sys::statvfs::statvfs;
 use nix::unistd::geteuid;
 use rashomon_core::NodeId;
-use rashomon_description::install::missing_tools;
-use rashomon_description::{Description, Installer};
+use rashomon_description::Description;
+use rashomon_install::{Installer, missing_tools};
 use rashomon_nemesis::{FaultCommand, FaultInjector, InjectError};
 use rashomon_sandbox::{
     Entered, Inside, Node, NodeCommand, SUBORDINATE_IDS_ADVICE, Sandbox, SandboxError, enter_with_subordinate_ids,

@@ -13,8 +13,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use rashomon_command::masked;
-use rashomon_description::description::Install;
-use rashomon_description::{Installer, Progress};
+use rashomon_install::{Install, Installer, Progress};
 use rashomon_plan::{Definition, SystemRef};
 use rashomon_report::{printable, printable_lines};
 

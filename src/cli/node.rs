@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use anyhow::{Result, anyhow};
 use clap::{Args, Subcommand};
-use rashomon_description::{Supervisor, exec_in_container};
+use rashomon_description::{NodeInit, exec_in_container};
 use rashomon_driver::node::NodeError;
 use tracing::Level;
 use tracing_subscriber::filter::Targets;
@@ -72,11 +72,11 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode, Failure> {
             Ok(if is_lasting { ExitCode::from(127) } else { code })
         }
         NodeSystem::Processes { file } => {
-            let mut supervisor = Supervisor::default();
+            let mut node_init = NodeInit::default();
             // The controller may read the log as soon as one of the others is killed, so the reason comes first.
-            let code = Failure::Internal(anyhow!(supervisor.run(&file))).report();
-            supervisor.kill_all();
-            Ok(if supervisor.has_succeeded() { ExitCode::SUCCESS } else { code })
+            let code = Failure::Internal(anyhow!(node_init.run(&file))).report();
+            node_init.kill_all();
+            Ok(if node_init.has_succeeded() { ExitCode::SUCCESS } else { code })
         }
     }
 }

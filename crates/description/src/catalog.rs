@@ -1,21 +1,17 @@
 //! Finds described systems: by name, in a file, or in a saved plan.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, Permissions};
-use std::io::{self, Read};
-use std::os::unix::fs::PermissionsExt;
+use std::fs;
 use std::path::{Path, PathBuf};
 
-use rashomon_plan::{SystemError, split_version};
+use rashomon_plan::split_version;
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::limited_file::read_limited;
 use crate::lock::GuardedStore;
-use crate::process::create_atomically;
 use crate::system::SavedSystem;
-use crate::{DescribedSystem, Description, DescriptionError, NativeProtocol};
-
-const MAX_FILE_BYTES: u64 = 1 << 20;
+use crate::{BuiltInFolder, DescribedSystem, Description, DescriptionError, NativeProtocol};
 
 /// The native protocols that descriptions can use, and their built-in systems. The default has none.
 #[derive(Debug, Default)]
@@ -25,33 +21,6 @@ pub struct Catalog {
     /// The folders of built-in systems, by the name of the system.
     folders: BTreeMap<String, &'static BuiltInFolder>,
     guarded_store: Option<GuardedStore>,
-}
-
-/// A folder with descriptions and their clients that is part of the binary.
-#[derive(Debug)]
-pub struct BuiltInFolder {
-    /// The name of its copy in the cache. It must change with the content.
-    pub name: &'static str,
-    /// The name and the content of each file. Those that end with `.toml` are descriptions.
-    pub files: &'static [(&'static str, &'static str)],
-}
-
-impl BuiltInFolder {
-    /// Creates the folder, unless it exists. Scripts are executable.
-    pub(crate) fn write_to(&self, folder: &Path) -> Result<(), SystemError> {
-        if folder.is_dir() {
-            return Ok(());
-        }
-        create_atomically(folder, |fresh| {
-            for (name, content) in self.files {
-                let (path, mode) = (fresh.join(name), if content.starts_with("#!") { 0o755 } else { 0o644 });
-                let written =
-                    fs::write(&path, content).and_then(|()| fs::set_permissions(&path, Permissions::from_mode(mode)));
-                written.map_err(|error| format!("writing {}: {error}", path.display()))?;
-            }
-            Ok(())
-        })
-    }
 }
 
 impl Catalog {
@@ -215,12 +184,6 @@ impl Catalog {
 
 fn parse_built_in(text: &str) -> Description {
     Description::parse_unchecked(text, "a built-in file").unwrap_or_else(|error| panic!("{error}"))
-}
-
-pub(crate) fn read_limited(path: &Path) -> io::Result<String> {
-    let mut text = String::new();
-    File::open(path)?.take(MAX_FILE_BYTES + 1).read_to_string(&mut text)?;
-    if text.len() as u64 > MAX_FILE_BYTES { Err(io::Error::other("it is larger than 1 MiB")) } else { Ok(text) }
 }
 
 /// The description in a folder: `kv/kv.toml`, as `rashomon init kv` creates it.

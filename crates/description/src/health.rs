@@ -8,6 +8,7 @@ use std::time::Duration;
 use minijinja::Value;
 use rashomon_core::NodeId;
 use rashomon_plan::{Access, ClientConfig, Future, HealthProbe, NodeRole, NodeStatus, SystemError, http_client};
+use rashomon_template::fill;
 use serde_json::Value as Json;
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, watch};
@@ -15,11 +16,11 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::Description;
+use crate::container_helper::on_machine;
 use crate::description::Probe;
 use crate::http::{body, of_node};
 use crate::process::{ClientTools, Program};
-use crate::system::on_machine;
-use crate::template::{Command, Target, fill};
+use crate::template::{Command, Target};
 
 /// The time between two runs of a command.
 const COMMAND_EVERY: Duration = Duration::from_millis(250);

@@ -26,32 +26,38 @@
 //! # Ok::<(), rashomon_description::DescriptionError>(())
 //! ```
 
+mod atomic_folder;
+mod built_in_folder;
 mod catalog;
+mod check;
+mod container_helper;
 pub mod description;
 mod health;
 pub mod http;
-pub mod install;
+mod limited_file;
 pub mod lock;
 pub mod logs;
+mod node_init;
 mod outcome;
 mod process;
 mod protocol;
-pub mod rules;
+mod rules;
+mod schema;
 pub mod stream;
-mod supervisor;
 mod system;
 pub mod template;
 #[cfg(feature = "testing")]
 pub mod testing;
 
-pub use catalog::{BuiltInFolder, Catalog};
-pub use description::{Description, DescriptionError};
-pub use install::{InstallError, Installer, Programs, Progress};
+pub use built_in_folder::BuiltInFolder;
+pub use catalog::Catalog;
+pub use container_helper::exec_in_container;
+pub use description::{Description, DescriptionError, Protocol};
+pub use node_init::NodeInit;
 pub use outcome::{Certainty, short_reason};
 pub use process::provide_python_package;
-pub use protocol::{NativeProtocol, Protocol};
-pub use supervisor::Supervisor;
-pub use system::{DescribedSystem, exec_in_container};
+pub use protocol::NativeProtocol;
+pub use system::DescribedSystem;
 
 #[cfg(test)]
 mod test_config;

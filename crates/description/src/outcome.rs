@@ -5,8 +5,6 @@ use std::fmt::Display;
 use rashomon_history::{Outcome, shortened};
 use serde_json::{Map, Value as Json};
 
-use crate::lock::{LockError, Rejection};
-
 /// What is certain about a request that writes and did not succeed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Certainty {
@@ -22,14 +20,6 @@ impl Certainty {
         match self {
             Self::Fail => Outcome::Fail(reason),
             Self::Info => Outcome::Info(reason),
-        }
-    }
-
-    /// The outcome of a command of a lock service, with the reason.
-    pub fn lock_error(self, reason: String) -> LockError {
-        match self {
-            Self::Fail => LockError::rejected(Rejection::Other, reason),
-            Self::Info => LockError::Unknown(reason),
         }
     }
 }

@@ -1,28 +1,13 @@
-//! How clients talk to a described system, and the client and the health probe of each protocol.
+//! The client and the health probe of each protocol.
 
 use rashomon_plan::{Client, ClientConfig, HealthProbe, SystemError};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
-use crate::Description;
 use crate::health::NodeProbe;
 use crate::http::HttpClient;
 use crate::lock::{DescribedLocks, LockClient};
 use crate::process::{ClientTools, ProcessClient};
 use crate::template::Target;
-
-/// The field `protocol` of a description.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case", expecting = "expected the name of a protocol, such as \"http\"")]
-pub enum Protocol {
-    /// By a program of the user, which reads calls and writes outcomes as JSON lines.
-    Process,
-    /// By HTTP requests that the description defines.
-    Http,
-    /// By the [`NativeProtocol`] with this name.
-    #[serde(untagged)]
-    Native(String),
-}
+use crate::{Description, Protocol};
 
 /// A protocol whose client is written in Rust, and the built-in systems that use it.
 #[derive(Clone, Copy, Debug)]

@@ -80,7 +80,7 @@ impl Description {
         })
     }
 
-    pub(super) fn check_containers(&self) -> Result<(), String> {
+    pub(crate) fn check_containers(&self) -> Result<(), String> {
         let lacks_image = |process: &Process| {
             let Process { image, entrypoint, user, workdir, hostname, volumes, tmpfs, .. } = process;
             let has_text = user.is_some() || workdir.is_some() || hostname.is_some();

@@ -6,9 +6,10 @@ use std::env;
 use std::ffi::OsString;
 
 use rashomon_command::{OWN_SECRETS, named_variables};
+use rashomon_install::Install;
 use rashomon_plan::quote;
 
-use super::{Description, Install, Probe};
+use super::{Description, Probe};
 
 impl Description {
     /// What `rashomon install` does, as one line each.
@@ -100,7 +101,7 @@ impl Description {
     }
 
     /// The models, generators and invariants that are programs, each with its purpose.
-    pub(super) fn own_programs(&self) -> impl Iterator<Item = (&'static str, &Vec<String>)> {
+    pub(crate) fn own_programs(&self) -> impl Iterator<Item = (&'static str, &Vec<String>)> {
         let workloads =
             self.custom_workloads.values().flat_map(|it| [("a model", &it.model), ("a generator", &it.generator)]);
         let invariants = self.invariants.iter().map(|rule| ("an invariant", &rule.program));

@@ -1,10 +1,11 @@
 //! Faults that a description defines by commands: changes of members, and faults of the user.
 
 use rashomon_nemesis::FaultKind;
+use rashomon_template::command_line;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::parts::{command_line, half_a_minute};
+use super::parts::half_a_minute;
 use super::{Description, Step};
 
 /// The commands of the fault `membership`. They run on the host of the member, and are repeated until they succeed.
@@ -99,7 +100,7 @@ impl Description {
     }
 
     /// Returns what is wrong, as a sentence.
-    pub(super) fn check_faults(&self) -> Result<(), String> {
+    pub(crate) fn check_faults(&self) -> Result<(), String> {
         for (index, CustomFault { name, begin, role, .. }) in self.custom_faults.iter().enumerate() {
             let is_taken = ["all", "none"].contains(&name.as_str())
                 || name.parse::<FaultKind>().is_ok()

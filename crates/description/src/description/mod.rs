@@ -3,18 +3,17 @@
 //! Users write it as a TOML file; `docs/reference/description.md` lists all fields. A plan contains the whole description, so that a run
 //! can be repeated without the file.
 
-mod check;
 pub mod compose;
 mod container;
 mod defaults;
 mod effects;
 mod faults;
 pub mod http;
-mod install;
 mod parts;
 mod promises;
+mod protocol;
 mod roles;
-mod schema;
+mod rules;
 mod setting;
 mod workloads;
 
@@ -27,22 +26,26 @@ use std::time::Duration;
 
 use rashomon_command::{RunError, masked, remove_own_secrets, run_watched};
 use rashomon_custom::WorkloadDefinition;
+use rashomon_install::Install;
 use rashomon_nemesis::FaultKind;
+use rashomon_template::command_line;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::rules::{GuardRule, InvariantRule};
-use crate::{Protocol, logs};
+use crate::logs;
 pub(crate) use container::{Volume, VolumeSource, is_host_path};
 pub use defaults::Defaults;
 pub use faults::{CustomFault, Membership};
-pub use install::{Install, Version};
-pub(crate) use install::{Source, go_parts, is_within, maven_parts};
 pub use parts::{File, Probe, Process, Restart, Step, SystemVersion};
 pub use promises::Documented;
+pub use protocol::Protocol;
 pub use roles::Role;
+pub(crate) use rules::applies;
+pub use rules::{GuardRule, InvariantRule};
 pub use setting::{Setting, SettingType};
 
+/// The largest number of nodes in a sandbox.
+pub(crate) const MAX_NODES: u16 = 9;
 const DEFAULT_BUILD_SECONDS: u64 = 600;
 
 /// A system under test.
@@ -146,10 +149,10 @@ pub struct Description {
     #[serde(default, rename = "role", skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<Role>,
     /// A command that compiles the client into the folder `{{ build }}`. It only runs again if it or its files change.
-    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "parts::command_line")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "command_line")]
     pub client_build: Vec<String>,
     /// The program of one client, for `protocol = "process"`. Templates can use `root` and `build`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "parts::command_line")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "command_line")]
     pub client: Vec<String>,
     /// The request of each operation, for `protocol = "http"`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -170,7 +173,7 @@ pub struct Description {
     #[serde(default, rename = "file", skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<File>,
     /// The program and the arguments of a node. It is short for a single `[[process]]`, and empty after the file was read.
-    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "parts::command_line")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "command_line")]
     command: Vec<String>,
     /// Like `command`, these are short for the fields of a single process.
     #[serde(default, skip_serializing)]

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use minijinja::{Value, context};
 use rashomon_report::Remark;
+use rashomon_template::{fill, parse_condition};
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Description;
-use crate::template::{fill, parse_condition};
 
 /// Behavior that looks like a bug, but is in the documentation of the system.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]

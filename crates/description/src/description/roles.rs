@@ -90,7 +90,7 @@ impl Description {
         }
     }
 
-    pub(super) fn check_roles(&self) -> Result<(), String> {
+    pub(crate) fn check_roles(&self) -> Result<(), String> {
         let is_known = |name: &&String| self.roles.iter().any(|role| role.name == **name);
         let steps = self.init.iter().chain(&self.setup).map(|step| &step.role);
         let used = self.processes.iter().map(|process| &process.role).chain(self.files.iter().map(|file| &file.role));

@@ -1,29 +1,13 @@
 //! The workloads of a description: built-in ones, and those that it defines.
 
-use std::collections::BTreeMap;
-use std::io;
-use std::sync::{Arc, OnceLock};
-
-use rashomon_custom::{CustomWorkload, Launcher};
 use rashomon_workloads::WorkloadRef;
 
-use super::Description;
-use crate::process::{ClientTools, Program};
-use crate::{Installer, Protocol};
+use super::{Description, Protocol};
 
 impl Description {
     /// The supported workloads that are built in.
     pub(crate) fn built_in_workloads(&self) -> impl Iterator<Item = WorkloadRef> {
         self.workloads.iter().filter_map(|name| name.parse().ok())
-    }
-
-    /// Creates all supported workloads, the default first.
-    pub(crate) fn create_workloads(&self) -> Vec<WorkloadRef> {
-        let create = |name: &String| match self.custom_workloads.get(name) {
-            Some(definition) => Some(CustomWorkload::leak(name, definition, self.launcher())),
-            None => name.parse().ok(),
-        };
-        self.workloads.iter().filter_map(create).collect()
     }
 
     /// Whether a workload of this description defines an operation with this name.
@@ -38,22 +22,7 @@ impl Description {
         self.workloads.extend(unlisted);
     }
 
-    /// Starts models and generators like clients, but without a cluster.
-    fn launcher(&self) -> Launcher {
-        let (description, tools) = (self.clone(), OnceLock::new());
-        Arc::new(move |argv| {
-            let prepare = || {
-                let installed =
-                    Installer::new().and_then(|installer| installer.find(&description.install, &BTreeMap::new()));
-                ClientTools::prepare(&description, installed.ok()).map_err(|error| error.to_string())
-            };
-            let tools = tools.get_or_init(prepare).as_ref().map_err(|error| io::Error::other(error.as_str()))?;
-            let argv = tools.fill("the command", argv).map_err(io::Error::other)?;
-            Ok(Program::without_cluster(&description, tools, &argv).command_without_timeout())
-        })
-    }
-
-    pub(super) fn check_workloads(&self) -> Result<(), String> {
+    pub(crate) fn check_workloads(&self) -> Result<(), String> {
         if self.workloads.is_empty() {
             return Err(
                 "workloads is empty: list at least one workload that it supports, or define one in [workload.NAME]"

@@ -4,13 +4,13 @@ use std::net::SocketAddr;
 
 use minijinja::Value;
 use rashomon_history::Call;
+use rashomon_template::fill;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Method, Url};
 use serde_json::Value as Json;
 
 use super::values;
 use crate::description::http::{HttpApi, Request};
-use crate::template::fill;
 
 /// A request that is ready to be sent, also a second time to another node.
 #[derive(Clone, PartialEq, Debug)]

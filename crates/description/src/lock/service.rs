@@ -7,6 +7,8 @@ use rashomon_history::{ErrorCode, Key, Outcome};
 use rashomon_plan::Future;
 use tokio::time::Instant;
 
+use crate::outcome::Certainty;
+
 /// The connection of one client to a lock service, with at most one session at a time. Requests are never repeated.
 pub trait LockService: Send {
     /// Opens a session with this unique name. The locks of an earlier session are left to expire. A service without
@@ -89,6 +91,16 @@ pub enum Rejection {
     Busy,
     /// Nothing about either: the client may try again.
     Other,
+}
+
+impl Certainty {
+    /// The outcome of a command of a lock service, with the reason.
+    pub fn lock_error(self, reason: String) -> LockError {
+        match self {
+            Self::Fail => LockError::rejected(Rejection::Other, reason),
+            Self::Info => LockError::Unknown(reason),
+        }
+    }
 }
 
 impl LockError {

@@ -27,7 +27,7 @@ use crate::outcome::{parse_numbers, short_reason};
 use pipe::{Pipe, Reply};
 pub(crate) use program::{Program, Running};
 pub use python::provide_python_package;
-pub(crate) use tools::{ClientTools, create_atomically};
+pub(crate) use tools::ClientTools;
 
 /// A program that gives up at the deadline has this much time to report it, and keeps running.
 const GRACE: Duration = Duration::from_millis(250);

@@ -10,12 +10,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rashomon_command::{Guard, Namespace, clean_environment};
+use rashomon_install::Programs;
 use rashomon_plan::ClientConfig;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::{Child, Command};
 
 use super::{ClientTools, provide_python_package};
-use crate::{Description, Programs};
+use crate::Description;
 
 /// How to start it.
 #[derive(Clone, Debug)]

@@ -7,8 +7,9 @@ use std::process::Command;
 use std::sync::LazyLock;
 
 use rashomon_custom::PYTHON_PACKAGE;
+use rashomon_install::Installer;
 
-use crate::{BuiltInFolder, Installer};
+use crate::BuiltInFolder;
 
 /// `None` if the cache can't be written. Then programs need the wheel.
 static FOLDER: LazyLock<Option<PathBuf>> = LazyLock::new(|| {

@@ -1,17 +1,18 @@
 //! What client programs and probes can use: the installed programs, and the output of `client_build`.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
+use std::{fs, io};
 
 use minijinja::{Value, context};
 use rashomon_command::remove_own_secrets;
+use rashomon_install::{Installer, Programs};
 use rashomon_plan::SystemError;
+use rashomon_template::fill;
 
-use crate::template::fill;
-use crate::{Description, Installer, Programs};
+use crate::Description;
+use crate::atomic_folder::create_atomically;
 
 /// The default has nothing that is installed or built.
 #[derive(Clone, Debug, Default)]
@@ -85,22 +86,6 @@ impl ClientTools {
             format!("in {field}: {problem}; there are root and build, and a client finds all other values in its environment variables")
         })
     }
-}
-
-/// Lets `write` fill a new folder, and renames that. Of several processes that do so at the same time, the first one wins.
-pub(crate) fn create_atomically(
-    folder: &Path,
-    write: impl FnOnce(&Path) -> Result<(), SystemError>,
-) -> Result<(), SystemError> {
-    let fresh = PathBuf::from(format!("{}.{}.unfinished", folder.display(), std::process::id()));
-    fs::create_dir_all(&fresh).map_err(|error| format!("creating {}: {error}", fresh.display()))?;
-    let created = write(&fresh).and_then(|()| match fs::rename(&fresh, folder) {
-        Err(error) if !folder.is_dir() => Err(format!("creating {}: {error}", folder.display()).into()),
-        _ => Ok(()),
-    });
-    // If it was renamed, there is nothing to remove.
-    let _ = fs::remove_dir_all(&fresh);
-    created
 }
 
 /// Adds the content of a file, or the names and contents of all files below a folder.

@@ -5,11 +5,11 @@ use rashomon_custom::WorkloadDefinition;
 use rashomon_history::{Operation, Outcome, shortened};
 use rashomon_plan::CheckResult;
 use rashomon_report::{Guard, OperationRecord};
+use rashomon_template::{compile_expression, within_limits};
 use serde_json::Value as Json;
 
-use super::{GuardRule, InvariantRule, applies};
 use crate::Description;
-use crate::template::{compile_expression, within_limits};
+use crate::description::{GuardRule, InvariantRule, applies};
 
 const VARIABLES: [&str; 8] = ["f", "key", "value", "outcome", "result", "error", "node", "null"];
 const METHOD: &str = "a condition on each successful operation";

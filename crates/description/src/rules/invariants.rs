@@ -9,13 +9,13 @@ use percent_encoding::percent_decode_str;
 use rashomon_custom::{InvariantProgram, Launcher};
 use rashomon_history::{Call, Outcome, Returned, Value};
 use rashomon_plan::{Client, ClientConfig, Future, Invariant, InvariantProbe, Login, SystemError, parse_duration};
+use rashomon_template::fill;
 use reqwest::Url;
 use tokio::time::Instant;
 
-use super::InvariantRule;
+use crate::description::InvariantRule;
 use crate::http::{example_nodes, of_node};
 use crate::process::{ClientTools, Program};
-use crate::template::fill;
 use crate::{Description, NativeProtocol, Protocol};
 
 const DEFAULT_SECONDS: u16 = 10;

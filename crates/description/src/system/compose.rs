@@ -7,7 +7,8 @@ use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
 use rashomon_plan::{Cluster, Host, Plan, SetupCommand, StartAction, StartTask, SystemError};
 
-use super::{DescribedSystem, on_machine};
+use super::DescribedSystem;
+use crate::container_helper::on_machine;
 use crate::description::Process;
 use crate::description::compose::{Condition, Service, health_command};
 

@@ -1,66 +1,23 @@
 //! Creates the containers of a node: the options of the description on top of those of the image.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
+use std::{fs, io};
 
 use rashomon_core::NodeId;
+use rashomon_install::{Image, Installer};
 use rashomon_plan::{Host, SystemError};
 use rashomon_sandbox::{
-    Container, Layer, Mount, Owner, PinnedPath, SandboxError, User, copy_helper, copy_tree, mount_memory, resolve_in,
+    Container, Layer, Mount, Owner, PinnedPath, User, copy_helper, copy_tree, mount_memory, resolve_in,
 };
 
 use super::DescribedSystem;
-use crate::Installer;
+use crate::container_helper::{HELPER, STARTS_CONTAINER, container_file, on_machine};
 use crate::description::{Volume, VolumeSource};
-use crate::install::Image;
 use crate::template::{Command, DATA_IN_CONTAINER, FilledContainer, Target};
 
-/// The helper that enters a container passes on the variables with this prefix, without it.
-const VARIABLE_PREFIX: &str = "RASHOMON_CONTAINER_";
-/// It is set for the helper of a process, but not for that of a step or a probe.
-const STARTS_CONTAINER: &str = "RASHOMON_STARTS_CONTAINER";
-/// The name of the helper beside the layers.
-const HELPER: &str = "rashomon";
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-
-/// Replaces this process by a program in the container that `file` describes. Returns why that failed.
-#[must_use]
-pub fn exec_in_container(file: &Path, argv: &[String]) -> SandboxError {
-    let passed = |(name, value): (std::ffi::OsString, std::ffi::OsString)| {
-        Some((name.to_str()?.strip_prefix(VARIABLE_PREFIX)?.into(), value.into_string().ok()?))
-    };
-    match fs::read(file).and_then(|json| Ok(serde_json::from_slice::<Container>(&json)?)) {
-        Ok(container) => {
-            if let Some(Err(error)) = std::env::var_os(STARTS_CONTAINER).map(|_| container.empty_tmpfs()) {
-                return SandboxError::Io { doing: "empty a tmpfs".into(), error };
-            }
-            let Err(error) = container.exec(argv, &std::env::vars_os().filter_map(passed).collect());
-            error
-        }
-        Err(error) => SandboxError::Io { doing: format!("read {}", file.display()), error },
-    }
-}
-
-/// The command for this machine that runs `command` where it belongs.
-pub(crate) fn on_machine(command: Command, node: NodeId) -> Result<Command, SystemError> {
-    let Target::Container(index) = command.target else { return Ok(command) };
-    let file = container_file(node, index)?;
-    let program = file.with_file_name(HELPER);
-    let helper = [&program.to_string_lossy(), "node", "container", &file.to_string_lossy(), "--"].map(String::from);
-    let environment = command.environment.into_iter().map(|(name, value)| (format!("{VARIABLE_PREFIX}{name}"), value));
-    Ok(Command {
-        argv: helper.into_iter().chain(command.argv).collect(),
-        environment: environment.collect(),
-        target: Target::Machine,
-    })
-}
-
-fn container_file(node: NodeId, index: usize) -> Result<PathBuf, SystemError> {
-    Ok(Installer::new()?.containers().join(format!("{node}-{index}.json")))
-}
 
 impl DescribedSystem {
     /// The command for this machine that starts a process.

@@ -5,13 +5,13 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use rashomon_install::{Image, InstallError, Installer, Progress};
 use rashomon_plan::{Plan, SystemError, is_version};
 
 use super::DescribedSystem;
+use crate::Description;
 use crate::description::is_host_path;
-use crate::install::Image;
 use crate::template::{NodeValues, Template};
-use crate::{Description, InstallError, Installer, Progress};
 
 /// The images that were last found, by their path or name. They are found before a run: the sandbox can't reach their sources.
 static FOUND: Mutex<BTreeMap<String, Arc<Image>>> = Mutex::new(BTreeMap::new());

@@ -6,6 +6,7 @@ mod containers;
 mod images;
 mod remarks;
 mod start;
+mod workloads;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -27,14 +28,13 @@ use rashomon_workloads::{DISCOVERY, Parameters, WorkloadRef};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use containers::exec_in_container;
-pub(crate) use containers::on_machine;
+use rashomon_install::{InstallError, Installer, Programs};
 
 use crate::description::{Role, SystemVersion};
 use crate::lock::GuardedStore;
 use crate::process::ClientTools;
 use crate::template::{FilledStep, NodeValues, Template};
-use crate::{BuiltInFolder, Description, InstallError, Installer, NativeProtocol, Programs, Protocol};
+use crate::{BuiltInFolder, Description, NativeProtocol, Protocol};
 
 /// The time limit for the command that prints the version.
 const VERSION_DEADLINE: Duration = Duration::from_secs(30);

@@ -6,13 +6,14 @@ use std::io::{ErrorKind, Write};
 use std::path::Path;
 
 use rashomon_command::NodeCommand;
+use rashomon_install::Programs;
 use rashomon_plan::{Cluster, Host, SetupCommand, SystemError};
 use rashomon_sandbox::PinnedPath;
 
-use super::{DescribedSystem, on_machine};
-use crate::Programs;
+use super::DescribedSystem;
+use crate::container_helper::on_machine;
 use crate::description::Restart;
-use crate::supervisor::Supervised;
+use crate::node_init::NodeProcess;
 use crate::template::{Command, FilledStep, NodeValues, Target, Template};
 
 impl DescribedSystem {
@@ -42,16 +43,16 @@ impl DescribedSystem {
         };
         let later = template.for_restarts().commands()?;
         let supervised = |((first, restart), later): ((Command, Option<&Restart>), Command)| {
-            Ok(Supervised { first: with_path(first)?, later: with_path(later)?, restart: restart.cloned() })
+            Ok(NodeProcess { first: with_path(first)?, later: with_path(later)?, restart: restart.cloned() })
         };
         let processes = template.processes()?;
         if processes.len() != later.len() {
             return Err("`on` of a process depends on first_start: use [[init]] for commands that run once".into());
         }
-        let processes: Vec<Supervised> =
+        let processes: Vec<NodeProcess> =
             processes.into_iter().zip(later).map(supervised).collect::<Result<_, SystemError>>()?;
         let command = match processes.as_slice() {
-            [Supervised { first, later, restart: None }] if first == later => {
+            [NodeProcess { first, later, restart: None }] if first == later => {
                 self.node_command(programs, first, &host.data)
             }
             _ => self.supervisor_command(programs, &processes, &host.data)?,
@@ -100,11 +101,11 @@ impl DescribedSystem {
         Ok(SetupCommand { node: host.node, command, wait_for, retries, within })
     }
 
-    /// The command that runs the processes below a [`Supervisor`](crate::Supervisor).
+    /// The command that runs the processes below a [`NodeInit`](crate::NodeInit).
     fn supervisor_command(
         &self,
         programs: &Programs,
-        processes: &[Supervised],
+        processes: &[NodeProcess],
         data: &Path,
     ) -> Result<NodeCommand, SystemError> {
         let file = data.with_file_name("processes.json");

@@ -1,8 +1,6 @@
 //! The files and commands of a description, filled in for each node.
 
 mod containers;
-mod limited;
-mod simple;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -12,10 +10,10 @@ use std::time::Duration;
 use minijinja::{Value, context};
 use rashomon_history::shortened;
 use rashomon_plan::LockSettings;
+use rashomon_template::{fill, parse_condition};
 use serde::Serialize;
 
 pub(crate) use containers::{DATA_IN_CONTAINER, FilledContainer, Target};
-pub(crate) use limited::{compile_expression, fill, within_limits};
 
 use crate::description::{CustomFault, Description, Process, Restart, Step};
 
@@ -78,15 +76,6 @@ pub struct TemplateError {
 /// How long the leases of locks last in a run with these settings, in milliseconds.
 pub(crate) fn ttl_ms(settings: &BTreeMap<String, String>) -> u64 {
     LockSettings::of(&settings.clone().into_iter().collect()).ttl_ms
-}
-
-/// Reads a filled-in template of `on`.
-pub(crate) fn parse_condition(text: &str) -> Result<bool, String> {
-    match text.trim() {
-        "true" | "True" => Ok(true),
-        "false" | "False" => Ok(false),
-        other => Err(format!("`on` must be true or false, not {other:?}")),
-    }
 }
 
 impl NodeValues {
@@ -344,7 +333,7 @@ impl<'a> Template<'a> {
     }
 
     fn fill(&self, field: &str, template: &str) -> Result<String, TemplateError> {
-        limited::fill(template, &self.values).map_err(|problem| TemplateError {
+        fill(template, &self.values).map_err(|problem| TemplateError {
             field: field.into(),
             problem: format!(
                 "{problem} of {:?}; there are node, name, ip, data, port, role, nodes, roles, settings, first_start, replaced, ttl_ms and root",

@@ -87,7 +87,7 @@ fn private_files(plan: &str, current: &Path) -> PrivateFiles {
 /// The folders of the user, each with the path at which the run sees it.
 pub(super) fn moved_folders() -> Vec<(PathBuf, PathBuf)> {
     let home = env::var_os("HOME").map(|home| (home.into(), HOME.into()));
-    let cache = rashomon_description::Installer::new().ok().map(|installer| installer.cache().to_owned());
+    let cache = rashomon_install::Installer::new().ok().map(|installer| installer.cache().to_owned());
     home.into_iter().chain(cache.map(|cache| (cache, Path::new(CACHE).join("rashomon")))).collect()
 }
 

@@ -6,8 +6,9 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rashomon_description::Catalog;
 use rashomon_description::testing::Process;
-use rashomon_description::{Catalog, Installer};
+use rashomon_install::Installer;
 use rashomon_plan::{Client, ClientConfig, NodeStatus};
 use rashomon_testing::or_not_run;
 use tempfile::TempDir;

@@ -6,9 +6,10 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rashomon_description::Catalog;
 use rashomon_description::testing::Process;
-use rashomon_description::{Catalog, Installer, Programs, description::Install};
 use rashomon_history::{Call, Outcome};
+use rashomon_install::{Install, Installer, Programs};
 use rashomon_plan::{Client, ClientConfig};
 use rashomon_testing::or_not_run;
 use tempfile::TempDir;

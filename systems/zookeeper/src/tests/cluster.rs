@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use rashomon_description::template::{NodeValues, Template};
 use rashomon_description::testing::Process;
-use rashomon_description::{Catalog, Description, Installer, Programs};
+use rashomon_description::{Catalog, Description};
+use rashomon_install::{Installer, Programs};
 use rashomon_plan::{Client, ClientConfig, Future, NodeStatus, PauseGate};
 use rashomon_testing::or_not_run;
 use tempfile::TempDir;

@@ -10,13 +10,12 @@ use std::mem::take;
 use std::path::Path;
 
 use rashomon_plan::FaultTarget;
+use rashomon_template::fill;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::check::MAX_NODES;
-use super::{Description, DescriptionError, File, Probe, Process, Role, Setting};
-use crate::catalog::read_limited;
-use crate::template::fill;
+use super::{Description, DescriptionError, File, MAX_NODES, Probe, Process, Role, Setting};
+use crate::limited_file::read_limited;
 pub(crate) use service::health_command;
 use service::{Definition, Project, Source};
 use variables::Variables;

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use super::variables::literal;
 use super::yaml::Entry;
 use super::{Condition, Service, ServiceOptions};
-use crate::catalog::read_limited;
 use crate::description::{File, Process, Restart, is_host_path};
+use crate::limited_file::read_limited;
 
 /// What services have in common.
 pub(super) struct Project<'a> {

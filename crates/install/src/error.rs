@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::description::Install;
+use crate::packages::Install;
 
 /// Programs are missing or can't be installed.
 #[derive(Debug, thiserror::Error)]
@@ -130,7 +130,7 @@ impl InstallError {
     }
 
     /// The error for a program that has to come from this machine.
-    pub(super) fn missing_on_machine(program: &str) -> Self {
+    pub(crate) fn missing_on_machine(program: &str) -> Self {
         let advice = match program {
             "micromamba" => {
                 "it is one file that needs no root: see \
@@ -152,7 +152,7 @@ impl InstallError {
     }
 
     /// Adds the packages and advice to the failure of a package manager.
-    pub(super) fn of_download(self, packages: &[String], install: &Install) -> Self {
+    pub(crate) fn of_download(self, packages: &[String], install: &Install) -> Self {
         let Self::Failed { command, problem } = self else { return self };
         let advice = match install.selected.as_ref().filter(|version| !install.versions.contains(version)) {
             _ if problem.to_lowercase().contains("no space left on device") => {
@@ -168,7 +168,7 @@ impl InstallError {
     }
 
     /// Adds the operation to an error of the operating system.
-    pub(super) fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
+    pub(crate) fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
         move |error| Self::Io { doing: doing.into(), error }
     }
 }

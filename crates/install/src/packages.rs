@@ -1,12 +1,9 @@
 //! The table `[install]`: the versions of a system, and the packages that they come from.
 
 use minijinja::context;
-use rashomon_plan::is_version;
+use rashomon_template::{command_line, fill};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use super::parts::command_line;
-use crate::template::fill;
 
 /// Where the programs of a system come from. Packages and `version` are templates with `version`; empty packages are
 /// left out.
@@ -63,18 +60,24 @@ pub struct Version {
 
 /// A kind of package. They are installed in this order, because micromamba needs a new folder and may bring Python.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Source {
+pub enum Source {
+    /// A package of conda-forge.
     Conda,
+    /// A Debian package, with its dependencies.
     Debian,
+    /// A wheel that contains programs.
     Pypi,
+    /// A main package of Go, which is built.
     Go,
+    /// A jar, with its dependencies.
     Maven,
+    /// A library of the client.
     Python,
 }
 
 impl Source {
     /// What installing a package does.
-    pub(crate) fn action(self) -> &'static str {
+    pub fn action(self) -> &'static str {
         match self {
             Self::Conda => "install the conda-forge package",
             Self::Debian => "unpack the Debian package",
@@ -142,14 +145,14 @@ impl Install {
     }
 
     /// Selects the first tested version that begins like this, or else exactly this version.
-    pub(crate) fn select(&mut self, version: &str) -> &str {
+    pub fn select(&mut self, version: &str) -> &str {
         let exact = self.versions.iter().find(|tested| *tested == version);
         let tested = exact.or_else(|| self.versions.iter().find(|tested| is_within(tested, version)));
         self.selected.insert(tested.map_or(version, String::as_str).into())
     }
 
     /// The kinds of packages that are used, each with its packages.
-    pub(crate) fn sources(&self) -> Vec<(Source, &[String])> {
+    pub fn sources(&self) -> Vec<(Source, &[String])> {
         let all = [
             (Source::Conda, self.conda.as_slice()),
             (Source::Debian, &self.debian),
@@ -162,12 +165,12 @@ impl Install {
     }
 
     /// The packages of all kinds.
-    pub(crate) fn packages(&self) -> Vec<&str> {
+    pub fn packages(&self) -> Vec<&str> {
         self.sources().into_iter().flat_map(|(_, packages)| packages).map(String::as_str).collect()
     }
 
     /// Fills in the templates for the selected version, and checks the result.
-    pub(crate) fn filled(&self) -> Result<Self, String> {
+    pub fn filled(&self) -> Result<Self, String> {
         let values = self.selected_version().map_or_else(|| context! {}, |version| context! { version });
         let fill_one = |template: &String| {
             fill(template, &values).map_err(|problem| {
@@ -198,12 +201,9 @@ impl Install {
     }
 
     /// Returns what is wrong, as a sentence.
-    pub(crate) fn check(&self, has_images: bool) -> Result<(), String> {
+    pub fn check(&self, has_images: bool) -> Result<(), String> {
         if self.is_empty() {
             return Ok(());
-        }
-        if let Some(odd) = self.versions.iter().chain(&self.selected).find(|version| !is_version(version)) {
-            return Err(format!("install has the version {odd:?}: write a version such as \"3.6.17\""));
         }
         if let Some(odd) = self.binaries.iter().chain(&self.client_library).find(|name| !is_word(name, ":")) {
             return Err(format!("install names {odd:?}, which is not the name of a package or a program"));

@@ -1,12 +1,11 @@
 //! Symbolic links in unpacked packages.
 
-use std::fs;
-use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 /// Makes absolute links relative if their target was unpacked, too: `/etc/java-17-openjdk/net.properties`.
-pub(super) fn keep_inside(root: &Path) -> io::Result<()> {
+pub(crate) fn keep_inside(root: &Path) -> io::Result<()> {
     let mut folders = vec![root.to_owned()];
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(&folder)? {

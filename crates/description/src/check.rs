@@ -4,19 +4,18 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path};
 
 use rashomon_command::OWN_SECRETS;
-use rashomon_plan::Sizes;
+use rashomon_install::on_machine;
+use rashomon_plan::{Sizes, is_version};
+use rashomon_template::{fill, within_limits};
 use reqwest::Url;
 
-use super::http::{HttpApi, Request};
-use super::{Description, Probe, SystemVersion};
+use crate::description::http::{HttpApi, Request};
+use crate::description::{Description, MAX_NODES, Probe, SystemVersion};
 use crate::http::{example_nodes, of_node, try_requests};
-use crate::install::on_machine;
 use crate::process::ClientTools;
-use crate::template::{NodeValues, Template, fill, within_limits};
+use crate::template::{NodeValues, Template};
 use crate::{NativeProtocol, Protocol};
 
-/// The largest number of nodes in a sandbox.
-pub(super) const MAX_NODES: u16 = 9;
 /// The longest time limit: a day.
 const MAX_SECONDS: u64 = 86_400;
 
@@ -74,6 +73,11 @@ impl Description {
         }
         if self.processes.is_empty() {
             return Err("there is no command: add one that starts a node, such as command = [\"./server\"]".into());
+        }
+        if let Some(odd) =
+            self.install.versions.iter().chain(&self.install.selected).find(|version| !is_version(version))
+        {
+            return Err(format!("install has the version {odd:?}: write a version such as \"3.6.17\""));
         }
         self.install.check(self.has_images())?;
         if matches!(self.version, Some(SystemVersion::Text(_))) && self.selected_version().is_some() {

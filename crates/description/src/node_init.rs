@@ -23,7 +23,7 @@ const LOG: &str = "/proc/self/fd/1";
 
 /// A process of a node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct Supervised {
+pub(crate) struct NodeProcess {
     /// The command for the first start of the node.
     pub(crate) first: Command,
     pub(crate) later: Command,
@@ -32,7 +32,7 @@ pub(crate) struct Supervised {
 
 /// Runs the processes of a node.
 #[derive(Debug, Default)]
-pub struct Supervisor {
+pub struct NodeInit {
     running: Vec<Running>,
 }
 
@@ -43,7 +43,7 @@ struct Running {
     log_offset: u64,
 }
 
-impl Supervisor {
+impl NodeInit {
     /// Runs the processes in a file until one ends, unless that is by design. Returns what happened; the others still run.
     pub fn run(&mut self, file: &Path) -> String {
         self.run_until_one_ends(file).unwrap_or_else(|error| error.to_string())
@@ -65,13 +65,13 @@ impl Supervisor {
 
     fn run_until_one_ends(&mut self, file: &Path) -> io::Result<String> {
         let text = fs::read(file).map_err(|error| io::Error::other(format!("reading {}: {error}", file.display())))?;
-        let processes: Vec<Supervised> = serde_json::from_slice(&text)?;
+        let processes: Vec<NodeProcess> = serde_json::from_slice(&text)?;
         let is_first_start = File::create_new(file.with_extension("started")).is_ok();
-        for Supervised { first, later, .. } in &processes {
+        for NodeProcess { first, later, .. } in &processes {
             self.running.push(start(if is_first_start { first } else { later })?);
         }
         loop {
-            for (running, Supervised { later, restart, .. }) in self.running.iter_mut().zip(&processes) {
+            for (running, NodeProcess { later, restart, .. }) in self.running.iter_mut().zip(&processes) {
                 let Some(status) = running.child.try_wait()? else { continue };
                 let name = later.argv.join(" ");
                 if !restart.as_ref().is_some_and(|restart| is_by_design(restart, status, running.log_offset)) {

@@ -4,8 +4,7 @@ use rashomon_nemesis::FaultKind;
 use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 
-use super::Description;
-use crate::NativeProtocol;
+use crate::{Description, NativeProtocol};
 
 impl Description {
     /// Draft 7, the newest one that all editors of TOML understand.

@@ -10,64 +10,40 @@ use std::time::Duration;
 use nix::fcntl::{Flock, FlockArg};
 use rashomon_command::{RunError, remove_own_secrets};
 
-use super::programs::on_path;
-use super::{InstallError, Progress, links};
-use crate::description::{Install, Source};
+use crate::search_path::on_path;
+use crate::{InstallError, Progress, links};
 
 const LAST_LINES: usize = 8;
 const STEP_DEADLINE: Duration = Duration::from_secs(30 * 60);
 
 /// One installation in progress.
-pub(super) struct Job<'a> {
-    pub(super) cache: &'a Path,
+pub(crate) struct Job<'a> {
+    pub(crate) cache: &'a Path,
     /// The folder that gets the packages. It does not exist at first.
-    pub(super) into: &'a Path,
+    pub(crate) into: &'a Path,
     /// Where `into` is moved when it is complete.
-    pub(super) root: &'a Path,
+    pub(crate) root: &'a Path,
     /// The working directory of all commands. In the user's folder, apt and pip would take a file with the name of a
     /// package, and Python would import a `pip.py`.
-    pub(super) scratch: &'a Path,
-    pub(super) report: &'a mut dyn FnMut(Progress<'_>),
+    pub(crate) scratch: &'a Path,
+    pub(crate) report: &'a mut dyn FnMut(Progress<'_>),
 }
 
 impl Job<'_> {
-    /// Installs all packages, and returns them and their dependencies as `NAME=VERSION`.
-    pub(super) fn install(&mut self, install: &Install) -> Result<Vec<String>, InstallError> {
-        make_folder(self.scratch)?;
-        let sources = install.sources();
-        let mut installed = Vec::new();
-        for (done, &(source, packages)) in sources.iter().enumerate() {
-            (self.report)(Progress::Step { done, total: sources.len(), packages });
-            if source != Source::Conda {
-                make_folder(self.into)?;
-            }
-            let result = match source {
-                Source::Conda => self.install_conda(packages),
-                Source::Debian => self.install_debian(packages),
-                Source::Pypi => self.install_pypi(packages, &install.binaries),
-                Source::Go => self.install_go(packages),
-                Source::Maven => self.install_maven(packages),
-                Source::Python => self.install_python(packages),
-            };
-            installed.extend(result.map_err(|error| error.of_download(packages, install))?);
-        }
-        Ok(installed)
-    }
-
     /// Runs a step of the installation, and returns its output.
-    pub(super) fn run(&mut self, command: &mut Command) -> Result<String, InstallError> {
+    pub(crate) fn run(&mut self, command: &mut Command) -> Result<String, InstallError> {
         output_of(command.current_dir(self.scratch), STEP_DEADLINE, &mut |line| (self.report)(Progress::Output(line)))
     }
 
     /// The folder in which a package manager keeps its downloads, locked against other installations.
-    pub(super) fn shared_folder(&mut self, name: &str) -> Result<(PathBuf, Flock<File>), InstallError> {
+    pub(crate) fn shared_folder(&mut self, name: &str) -> Result<(PathBuf, Flock<File>), InstallError> {
         let folder = self.cache.join(name);
         make_folder(&folder)?;
         Ok((folder, lock(self.cache, name, self.report)?))
     }
 
     /// Unpacks these packages and their missing dependencies.
-    fn install_debian(&mut self, packages: &[String]) -> Result<Vec<String>, InstallError> {
+    pub(crate) fn install_debian(&mut self, packages: &[String]) -> Result<Vec<String>, InstallError> {
         // The machine's own package lists first. If they are missing or old, lists of our own, because only root may
         // update the machine's.
         let fetched = self.download_debian(packages, &[]).or_else(|_| {
@@ -97,7 +73,11 @@ impl Job<'_> {
     }
 
     /// Unpacks the wheels of these PyPI packages without their dependencies.
-    fn install_pypi(&mut self, packages: &[String], binaries: &[String]) -> Result<Vec<String>, InstallError> {
+    pub(crate) fn install_pypi(
+        &mut self,
+        packages: &[String],
+        binaries: &[String],
+    ) -> Result<Vec<String>, InstallError> {
         let pip = ["-m", "pip", "download", "--no-deps", "--only-binary", ":all:", "--dest", "."];
         self.run(tool("python3")?.args(pip).args(packages))?;
         let wheels = files_in(self.scratch, "whl")?;
@@ -112,7 +92,7 @@ impl Job<'_> {
 }
 
 /// Waits until no other process holds the lock with this name. The kernel releases it if this process dies.
-pub(super) fn lock(
+pub(crate) fn lock(
     cache: &Path,
     name: &str,
     report: &mut dyn FnMut(Progress<'_>),
@@ -130,7 +110,7 @@ pub(super) fn lock(
 }
 
 /// Takes the lock with this name if it is free.
-pub(super) fn try_lock(cache: &Path, name: &str) -> Option<Flock<File>> {
+pub(crate) fn try_lock(cache: &Path, name: &str) -> Option<Flock<File>> {
     let folder = cache.join("locks");
     make_folder(&folder).ok()?;
     Flock::lock(File::create(folder.join(name)).ok()?, FlockArg::LockExclusiveNonblock).ok()
@@ -173,15 +153,15 @@ fn make_executable(names: &[String], folder: &Path) -> Result<(), InstallError> 
     Ok(())
 }
 
-pub(super) fn make_folder(folder: &Path) -> Result<(), InstallError> {
+pub(crate) fn make_folder(folder: &Path) -> Result<(), InstallError> {
     fs::create_dir_all(folder).map_err(InstallError::io(format!("make {}", folder.display())))
 }
 
-pub(super) fn write(file: &Path, text: &str) -> Result<(), InstallError> {
+pub(crate) fn write(file: &Path, text: &str) -> Result<(), InstallError> {
     fs::write(file, text).map_err(InstallError::io(format!("write {}", file.display())))
 }
 
-pub(super) fn files_in(folder: &Path, extension: &str) -> Result<Vec<PathBuf>, InstallError> {
+pub(crate) fn files_in(folder: &Path, extension: &str) -> Result<Vec<PathBuf>, InstallError> {
     let entries = fs::read_dir(folder).map_err(InstallError::io(format!("read {}", folder.display())))?;
     let paths = entries.flatten().map(|entry| entry.path());
     let mut files: Vec<PathBuf> =
@@ -191,19 +171,19 @@ pub(super) fn files_in(folder: &Path, extension: &str) -> Result<Vec<PathBuf>, I
 }
 
 /// A package manager of this machine.
-pub(super) fn tool(name: &str) -> Result<Command, InstallError> {
+pub(crate) fn tool(name: &str) -> Result<Command, InstallError> {
     on_path(name).map(|path| program(&path)).ok_or_else(|| InstallError::missing_on_machine(name))
 }
 
 /// A package manager needs the user's settings for proxies and mirrors.
-pub(super) fn program(path: &Path) -> Command {
+pub(crate) fn program(path: &Path) -> Command {
     let mut command = Command::new(path);
     remove_own_secrets(&mut command, &[]);
     command
 }
 
 /// Runs a command, and returns its output.
-pub(super) fn output_of(
+pub(crate) fn output_of(
     command: &mut Command,
     deadline: Duration,
     on_line: &mut dyn FnMut(&str),

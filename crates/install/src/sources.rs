@@ -6,16 +6,39 @@ use std::path::Path;
 use std::process::Command;
 use std::{env, fs};
 
-use super::InstallError;
-use super::fetch::{Job, files_in, make_folder, program, tool, write};
-use crate::description::{go_parts, maven_parts};
+use crate::fetch::{Job, files_in, make_folder, program, tool, write};
+use crate::packages::{Install, Source, go_parts, maven_parts};
+use crate::{InstallError, Progress};
 
 /// The folder of the Python libraries in an installation.
-pub(super) const PYTHON_LIBRARIES: &str = "python";
+pub(crate) const PYTHON_LIBRARIES: &str = "python";
 const DEPENDENCY_PLUGIN: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1";
 
 impl Job<'_> {
-    pub(super) fn install_conda(&mut self, packages: &[String]) -> Result<Vec<String>, InstallError> {
+    /// Installs all packages, and returns them and their dependencies as `NAME=VERSION`.
+    pub(crate) fn install(&mut self, install: &Install) -> Result<Vec<String>, InstallError> {
+        make_folder(self.scratch)?;
+        let sources = install.sources();
+        let mut installed = Vec::new();
+        for (done, &(source, packages)) in sources.iter().enumerate() {
+            (self.report)(Progress::Step { done, total: sources.len(), packages });
+            if source != Source::Conda {
+                make_folder(self.into)?;
+            }
+            let result = match source {
+                Source::Conda => self.install_conda(packages),
+                Source::Debian => self.install_debian(packages),
+                Source::Pypi => self.install_pypi(packages, &install.binaries),
+                Source::Go => self.install_go(packages),
+                Source::Maven => self.install_maven(packages),
+                Source::Python => self.install_python(packages),
+            };
+            installed.extend(result.map_err(|error| error.of_download(packages, install))?);
+        }
+        Ok(installed)
+    }
+
+    fn install_conda(&mut self, packages: &[String]) -> Result<Vec<String>, InstallError> {
         let mut command = tool("micromamba")?;
         let (folder, _lock) = self.shared_folder("conda")?;
         if self.root.exists() {
@@ -31,7 +54,7 @@ impl Job<'_> {
         Ok(records.iter().filter_map(|record| name_and_version(record.rsplit_once('-')?.0)).collect())
     }
 
-    pub(super) fn install_go(&mut self, packages: &[String]) -> Result<Vec<String>, InstallError> {
+    fn install_go(&mut self, packages: &[String]) -> Result<Vec<String>, InstallError> {
         let programs = self.into.join("bin");
         make_folder(&programs)?;
         let go = || -> Result<Command, InstallError> {
@@ -49,7 +72,7 @@ impl Job<'_> {
         Ok(go_modules(&self.run(go()?.args(["version", "-m"]).arg(&programs))?))
     }
 
-    pub(super) fn install_maven(&mut self, packages: &[String]) -> Result<Vec<String>, InstallError> {
+    fn install_maven(&mut self, packages: &[String]) -> Result<Vec<String>, InstallError> {
         if env::var_os("JAVA_HOME").is_none() {
             tool("java")?;
         }
@@ -65,7 +88,7 @@ impl Job<'_> {
         Ok(maven_artifacts(&list))
     }
 
-    pub(super) fn install_python(&mut self, packages: &[String]) -> Result<Vec<String>, InstallError> {
+    fn install_python(&mut self, packages: &[String]) -> Result<Vec<String>, InstallError> {
         // Wheels must fit the Python that clients will find first.
         let installed = self.into.join("bin/python3");
         let mut command = if installed.is_file() { program(&installed) } else { tool("python3")? };

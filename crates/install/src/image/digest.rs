@@ -9,14 +9,16 @@ use serde::Deserialize;
 /// It is written as `sha256:` and 64 hexadecimal digits, so it is safe as a file name.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 #[serde(try_from = "String")]
-pub(crate) struct Digest(String);
+pub struct Digest(String);
 
 impl Digest {
     pub(super) fn of(bytes: &[u8]) -> Self {
         ring::digest::digest(&SHA256, bytes).into()
     }
 
-    pub(crate) fn hex(&self) -> &str {
+    /// The digits without `sha256:`.
+    #[must_use]
+    pub fn hex(&self) -> &str {
         &self.0
     }
 }

@@ -8,13 +8,12 @@ use std::sync::LazyLock;
 
 use minijinja::value::ValueKind;
 use minijinja::{Environment, Error, ErrorKind, Expression, Output, State, UndefinedBehavior, Value, escape_formatter};
-use rashomon_command::{LimitError, with_limits};
+use rashomon_command::{LimitError, quote, with_limits};
 use rashomon_history::shortened;
-use rashomon_plan::quote;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::simple::is_simple;
+use crate::simple::is_simple;
 
 /// The longest text that a template may create.
 const TEXT_BYTES_MAX: usize = 1 << 20;
@@ -36,7 +35,7 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
 });
 
 /// Fills in a template. The error explains what is wrong with the template.
-pub(crate) fn fill(template: &str, values: &Value) -> Result<String, String> {
+pub fn fill(template: &str, values: &Value) -> Result<String, String> {
     if is_simple(template) {
         return render(template, values);
     }
@@ -44,12 +43,12 @@ pub(crate) fn fill(template: &str, values: &Value) -> Result<String, String> {
 }
 
 /// Compiles an expression such as `result >= 0`. Evaluating it has no limits.
-pub(crate) fn compile_expression(text: &str) -> Result<Expression<'static, 'static>, String> {
+pub fn compile_expression(text: &str) -> Result<Expression<'static, 'static>, String> {
     ENVIRONMENT.compile_expression_owned(text.to_owned()).map_err(|error| shortened(error, 500))
 }
 
 /// Fills in any number of templates within the limits of one.
-pub(crate) fn within_limits<T: Serialize + DeserializeOwned>(fill_all: impl FnOnce() -> T) -> Result<T, LimitError> {
+pub fn within_limits<T: Serialize + DeserializeOwned>(fill_all: impl FnOnce() -> T) -> Result<T, LimitError> {
     LazyLock::force(&ENVIRONMENT);
     with_limits(fill_all)
 }

@@ -1,53 +1,19 @@
-//! The programs of servers: those of this machine, or packages in a cache folder.
-//!
-//! Nothing outside of that folder is installed. So no service is started or changed, no special rights are needed, and
-//! several versions can coexist.
-
-mod error;
-mod fetch;
-mod image;
-mod links;
-mod programs;
-mod sources;
+//! Finds programs, and installs missing ones into the cache.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-pub use error::InstallError;
-pub(crate) use image::Image;
-pub use programs::Programs;
-pub(crate) use programs::on_machine;
-
-use crate::description::{Install, Source};
-use fetch::Job;
-
-/// What an installation is doing.
-#[derive(Clone, Copy, Debug)]
-pub enum Progress<'a> {
-    /// It starts to get the packages of one package manager.
-    Step {
-        /// The number of finished steps.
-        done: usize,
-        /// The number of all steps.
-        total: usize,
-        /// The packages, without their dependencies.
-        packages: &'a [String],
-    },
-    /// The package manager printed this line.
-    Output(&'a str),
-    /// It waits for another installation.
-    Waiting,
-}
+use crate::fetch::{self, Job};
+use crate::packages::{Install, Source};
+use crate::programs::{MANIFEST, is_server_replaced};
+use crate::{InstallError, Programs, Progress};
 
 /// Finds and unpacks programs.
 #[derive(Clone, Debug)]
 pub struct Installer {
     cache: PathBuf,
 }
-
-/// The file that lists the packages in an unpacked folder. It is written last.
-const MANIFEST: &str = "packages";
 
 impl Installer {
     /// Uses the cache folder of the user: `$XDG_CACHE_HOME/rashomon`, or `~/.cache/rashomon`.
@@ -192,11 +158,6 @@ pub fn missing_tools() -> Vec<InstallError> {
 fn needs_cache(install: &Install) -> bool {
     let is_on_machines = |(source, _): &(Source, &[String])| matches!(source, Source::Debian | Source::Pypi);
     install.selected_version().is_some() || !install.sources().iter().all(is_on_machines)
-}
-
-/// Whether `--binary` replaces the server. Another `java` runs the same jars.
-fn is_server_replaced(install: &Install, own: &BTreeMap<String, PathBuf>) -> bool {
-    own.keys().any(|name| install.maven.is_empty() || !["java", "javac"].contains(&name.as_str()))
 }
 
 /// The lock that a process holds while it installs into the folder with this name.

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -10,9 +9,10 @@ use std::{env, fmt, fs};
 
 use rashomon_command::clean_environment;
 
-use super::sources::PYTHON_LIBRARIES;
-use super::{InstallError, MANIFEST, is_server_replaced};
-use crate::description::{Install, Version, is_within};
+use crate::InstallError;
+use crate::packages::{Install, Version, is_within};
+use crate::search_path::{FOLDERS, is_here, is_program, on_machine};
+use crate::sources::PYTHON_LIBRARIES;
 
 /// The programs of a system on this machine.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -27,8 +27,8 @@ pub struct Programs {
     packages: Vec<(String, String)>,
 }
 
-/// The folders of programs in a Debian package, in the order of the search.
-const FOLDERS: [&str; 6] = ["usr/local/bin", "usr/bin", "bin", "usr/local/sbin", "usr/sbin", "sbin"];
+/// The file that lists the packages in an unpacked folder. It is written last.
+pub(crate) const MANIFEST: &str = "packages";
 /// Programs may be in deeper folders: `usr/lib/jvm/java-17-openjdk-amd64/bin`.
 const DEEPEST: usize = 6;
 /// Programs of the machine that run a server from the packages.
@@ -90,7 +90,7 @@ impl Programs {
     }
 
     /// Finds programs and files in this root, and programs also on the machine.
-    pub(super) fn seek(install: &Install, own: &BTreeMap<String, PathBuf>, root: &Path) -> Result<Self, InstallError> {
+    pub(crate) fn seek(install: &Install, own: &BTreeMap<String, PathBuf>, root: &Path) -> Result<Self, InstallError> {
         let mut paths = BTreeMap::new();
         for name in &install.binaries {
             let found = match own.get(name) {
@@ -159,13 +159,13 @@ impl Programs {
     }
 
     /// Checks the version. A program given by `--binary` may have any.
-    pub(super) fn checked(mut self, install: &Install, own: &BTreeMap<String, PathBuf>) -> Result<Self, InstallError> {
+    pub(crate) fn checked(mut self, install: &Install, own: &BTreeMap<String, PathBuf>) -> Result<Self, InstallError> {
         let Some(Version { command, wants }) = &install.version else { return Ok(self) };
         let Some((program, arguments)) = command.split_first() else { return Ok(self) };
         let path = self.path(program);
         let mut command = Command::new(&path);
         clean_environment(&mut command).args(arguments).envs(self.environment());
-        let said = super::fetch::output_of(&mut command, VERSION_DEADLINE, &mut |_| {})?;
+        let said = crate::fetch::output_of(&mut command, VERSION_DEADLINE, &mut |_| {})?;
         // MariaDB prints its own path, which may contain another version, and differs between machines.
         let said = said.replace(&path.display().to_string(), program);
         if !own.contains_key(program) && !says_version(&said, wants) {
@@ -193,6 +193,11 @@ impl fmt::Display for Programs {
     }
 }
 
+/// Whether `--binary` replaces the server. Another `java` runs the same jars.
+pub(crate) fn is_server_replaced(install: &Install, own: &BTreeMap<String, PathBuf>) -> bool {
+    own.keys().any(|name| install.maven.is_empty() || !["java", "javac"].contains(&name.as_str()))
+}
+
 /// Python changes the spelling of the names of packages.
 fn normalized(name: &str) -> String {
     name.to_lowercase().replace('_', "-")
@@ -207,10 +212,6 @@ fn runnable(name: &str, path: &Path) -> Result<PathBuf, InstallError> {
     if is_program(&meta) { Ok(absolute) } else { Err(problem("it is not executable".into())) }
 }
 
-fn is_program(meta: &fs::Metadata) -> bool {
-    meta.is_file() && meta.permissions().mode() & 0o111 != 0
-}
-
 fn seek_program(name: &str, root: &Path) -> Option<PathBuf> {
     if root != Path::new("/") {
         let found = FOLDERS.iter().map(|folder| root.join(folder).join(name)).find(|path| is_here(path));
@@ -219,21 +220,6 @@ fn seek_program(name: &str, root: &Path) -> Option<PathBuf> {
         }
     }
     on_machine(name)
-}
-
-/// The path of a program that is installed on this machine.
-pub(crate) fn on_machine(name: &str) -> Option<PathBuf> {
-    // The PATH of ordinary users often lacks the folders of the administrator.
-    on_path(name)
-        .or_else(|| FOLDERS.iter().map(|folder| Path::new("/").join(folder).join(name)).find(|path| is_here(path)))
-}
-
-pub(super) fn on_path(name: &str) -> Option<PathBuf> {
-    env::split_paths(&env::var_os("PATH")?).map(|folder| folder.join(name)).find(|path| is_here(path))
-}
-
-fn is_here(path: &Path) -> bool {
-    path.metadata().is_ok_and(|meta| is_program(&meta))
 }
 
 /// The first program with this name, in the order of folder names.

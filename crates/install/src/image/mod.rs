@@ -17,10 +17,11 @@ use std::time::Duration;
 
 use rashomon_sandbox::Owner;
 
-use super::fetch::{lock, output_of, tool};
-use super::{InstallError, Installer, Progress};
-use digest::Digest;
-use layout::{Configuration, Layout, RunOptions};
+use crate::fetch::{lock, output_of, tool};
+use crate::{InstallError, Installer, Progress};
+pub use digest::Digest;
+use layout::{Configuration, Layout};
+pub use layout::{HealthCheck, RunOptions};
 use unpack::Unpacker;
 
 /// The programs that have a local store of images, in the order of the search, and what `image inspect` should print.
@@ -33,19 +34,21 @@ type Attempt<T> = Result<T, Box<dyn Error>>;
 
 /// An unpacked image.
 #[derive(Debug)]
-pub(crate) struct Image {
+pub struct Image {
     /// The digest of its configuration, which Docker calls the image ID.
-    pub(crate) digest: Digest,
-    pub(crate) root: PathBuf,
+    pub digest: Digest,
+    /// The folder with its files.
+    pub root: PathBuf,
     /// The files that don't belong to root. In the cache, all belong to the user.
-    pub(crate) owners: BTreeMap<String, Owner>,
-    pub(crate) options: RunOptions,
+    pub owners: BTreeMap<String, Owner>,
+    /// The defaults of its containers.
+    pub options: RunOptions,
 }
 
 impl Installer {
     /// Finds an image by its absolute path or its name, and unpacks it if that is necessary. Only with `pulls` it asks a
     /// registry, and then also for a name that was pulled before.
-    pub(crate) fn image(&self, name: &str, pulls: bool, report: Report<'_>) -> Result<Image, InstallError> {
+    pub fn image(&self, name: &str, pulls: bool, report: Report<'_>) -> Result<Image, InstallError> {
         let found = self.find_image(name, pulls, report).and_then(|digest| digest.map(|it| self.load(it)).transpose());
         found
             .map_err(|error| InstallError::Image { name: name.into(), problem: error.to_string() })?
@@ -53,22 +56,22 @@ impl Installer {
     }
 
     /// The image with this digest, if [`Self::image`] has unpacked it.
-    pub(crate) fn unpacked_image(&self, digest: &str) -> Option<Image> {
+    pub fn unpacked_image(&self, digest: &str) -> Option<Image> {
         self.load(Digest::try_from(digest.to_owned()).ok()?).ok()
     }
 
     /// An empty folder, on which each sandbox mounts the layers of its own containers.
-    pub(crate) fn containers(&self) -> PathBuf {
+    pub fn containers(&self) -> PathBuf {
         self.images().join("containers")
     }
 
     fn images(&self) -> PathBuf {
-        self.cache.join("images")
+        self.cache().join("images")
     }
 
     fn find_image(&self, name: &str, pulls: bool, report: Report<'_>) -> Attempt<Option<Digest>> {
         // Images contain folders that everyone may write to.
-        fs::create_dir_all(&self.cache)?;
+        fs::create_dir_all(self.cache())?;
         DirBuilder::new().recursive(true).mode(0o700).create(self.containers())?;
         if name.starts_with('/') {
             return self.read_path(name.as_ref(), report).map(Some);
@@ -96,7 +99,7 @@ impl Installer {
     fn read_path(&self, path: &Path, report: Report<'_>) -> Attempt<Digest> {
         let file = fs::metadata(path)?;
         if file.is_dir() {
-            let _lock = lock(&self.cache, "images", report)?;
+            let _lock = lock(self.cache(), "images", report)?;
             return self.unpack_image(&Layout::read(path)?);
         }
         let source = format!("{} {} {}.{}", path.display(), file.len(), file.ctime(), file.ctime_nsec());
@@ -129,7 +132,7 @@ impl Installer {
         report: Report<'_>,
         get: impl FnOnce(&Path, Report<'_>) -> Attempt<()>,
     ) -> Attempt<Digest> {
-        let _lock = lock(&self.cache, "images", report)?;
+        let _lock = lock(self.cache(), "images", report)?;
         self.with_scratch("download", |scratch| {
             let (layout, record) = (scratch.join("layout"), scratch.join("source"));
             get(&layout, report)?;

@@ -32,22 +32,29 @@ pub(super) struct RootFs {
 /// How an image wants to be run.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(crate) struct RunOptions {
-    pub(crate) entrypoint: Option<Vec<String>>,
-    pub(crate) cmd: Option<Vec<String>>,
+pub struct RunOptions {
+    /// The words before the command.
+    pub entrypoint: Option<Vec<String>>,
+    /// The default command.
+    pub cmd: Option<Vec<String>>,
     /// Each is `NAME=VALUE`.
-    pub(crate) env: Option<Vec<String>>,
-    pub(crate) user: Option<String>,
-    pub(crate) working_dir: Option<String>,
-    pub(crate) volumes: Option<BTreeMap<String, IgnoredAny>>,
-    pub(crate) healthcheck: Option<HealthCheck>,
+    pub env: Option<Vec<String>>,
+    /// `USER[:GROUP]`, as names or numbers.
+    pub user: Option<String>,
+    /// A path in the image.
+    pub working_dir: Option<String>,
+    /// The keys are the paths of the folders with data.
+    pub volumes: Option<BTreeMap<String, IgnoredAny>>,
+    /// `HEALTHCHECK` of its Dockerfile.
+    pub healthcheck: Option<HealthCheck>,
 }
 
+/// How an image checks that its server is ready.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(crate) struct HealthCheck {
+pub struct HealthCheck {
     /// For example `["CMD", "true"]`.
-    pub(crate) test: Option<Vec<String>>,
+    pub test: Option<Vec<String>>,
 }
 
 #[derive(Deserialize)]
