@@ -61,7 +61,7 @@ pub struct FinishedRun {
     /// The first wrong request or response. It only counts if the run shows no other violation, since the harm to a client is
     /// easier to understand.
     pub wrong_exchange: Option<Violation>,
-    /// The virtual time at which the run ended.
+    /// The simulated time at which the run ended.
     pub ended_at: Time,
     /// The final reads that the workload makes at each node, even if the run ended before them.
     pub planned_final_reads: Vec<Call>,

@@ -1,7 +1,7 @@
 //! The kit for servers without I/O: the [`Server`] trait, a write-ahead log, simulated disks and client sessions.
 //!
 //! A server is a state machine that turns inputs into outputs. The same code then runs on real sockets and disks
-//! (`rashomon-driver`) and in virtual time (`rashomon-simulation`). Servers that replicate a [`StateMachine`] also share
+//! (`rashomon-driver`) and in simulated time (`rashomon-simulation`). Servers that replicate a [`StateMachine`] also share
 //! their settings, their HTTP [`api`] and their [`session`]s.
 //!
 //! A synced write survives a power loss of the simulated disk:

@@ -1,4 +1,4 @@
-//! Runs any server without I/O in virtual time: thousands of small runs that differ in everything, on a simulated network,
+//! Runs any server without I/O in simulated time: thousands of small runs that differ in everything, on a simulated network,
 //! simulated disks and clocks. A failing run is repeated from its seed, byte for byte, and shrunk to a few operations.
 //!
 //! A server implements [`Server`](server::Server); [`SimulatedSystem`] says how to build it and how clients talk to it.

@@ -21,7 +21,7 @@ struct Entry {
 impl Kv<'_> {
     pub(crate) async fn transact(&self, ops: &[MicroOp]) -> CallResult<Returned> {
         let mut entries = self.read_all(ops).await?;
-        let done = carry_out(ops, &mut entries)?;
+        let done = run_ops(ops, &mut entries)?;
         if entries.values().any(|entry| entry.is_written) {
             let (compare, writes) = guards_and_writes(&entries);
             self.guarded(compare, writes).await?;
@@ -49,7 +49,7 @@ impl Kv<'_> {
 }
 
 /// Applies the transaction to the values that were read. Reads see the writes before them.
-fn carry_out(ops: &[MicroOp], entries: &mut BTreeMap<&Key, Entry>) -> CallResult<Vec<MicroOp>> {
+fn run_ops(ops: &[MicroOp], entries: &mut BTreeMap<&Key, Entry>) -> CallResult<Vec<MicroOp>> {
     let mut done = Vec::with_capacity(ops.len());
     for op in ops {
         let Some(entry) = entries.get_mut(op.key()) else { continue };
@@ -119,7 +119,7 @@ mod tests {
         ];
         let list = Stored::Many(vec![1.into(), 2.into()]);
         let mut entries = BTreeMap::from([(&x, entry_at(Some(list), 7)), (&y, entry_at(None, 0))]);
-        let done = carry_out(&ops, &mut entries).unwrap();
+        let done = run_ops(&ops, &mut entries).unwrap();
         let observed = |index: usize| match &done[index] {
             MicroOp::Read { observed: Some(observed), .. } => observed.to_string(),
             other => panic!("{other}"),
@@ -136,7 +136,7 @@ mod tests {
         let ops =
             [MicroOp::Read { key: x.clone(), observed: None }, MicroOp::Write { key: y.clone(), value: Value::Int(1) }];
         let mut entries = BTreeMap::from([(&x, entry_at(None, 0)), (&y, entry_at(None, 0))]);
-        carry_out(&ops, &mut entries).unwrap();
+        run_ops(&ops, &mut entries).unwrap();
         let (compare, writes) = guards_and_writes(&entries);
         assert_eq!((compare.len(), writes.len()), (2, 1));
     }

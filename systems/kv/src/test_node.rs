@@ -27,7 +27,7 @@ pub struct TestNode<S: SimulatedSystem> {
     pub server: S::Server,
     /// The invariants, which have observed every step so far.
     pub invariants: S::Invariants,
-    /// Virtual time. Only [`TestNode::wait`] advances it.
+    /// Simulated time. Only [`TestNode::wait`] advances it.
     pub now: Time,
     /// All records that the server has written.
     pub disk: Recovered,

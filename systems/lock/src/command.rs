@@ -80,7 +80,9 @@ impl fmt::Display for Command {
             Self::InSession { session, sequence, action, .. } => {
                 write!(f, "command {sequence} of {session}: ")?;
                 match action {
-                    Action::Acquire { key, permits, of, .. } => write!(f, "acquire {key}, permits: {permits} of {of}"),
+                    Action::Acquire { key, permits, capacity, .. } => {
+                        write!(f, "acquire {key}, permits: {permits} of {capacity}")
+                    }
                     Action::Release { key, permits } => write!(f, "release {key}, permits: {permits}"),
                 }
             }
@@ -110,7 +112,7 @@ pub enum Action {
         /// The number of permits.
         permits: u32,
         /// The permits of the lock. All its users must agree on the number.
-        of: u32,
+        capacity: u32,
         /// How long to wait, in the time of the log; 0 to only try once.
         wait_us: u64,
     },
@@ -177,7 +179,8 @@ pub struct LockView {
     /// The log index of the last change; 0 if the lock is not used.
     pub version: u64,
     /// The permits of the lock; 0 if the lock is not used.
-    pub of: u32,
+    #[serde(rename = "of")]
+    pub capacity: u32,
     /// The holders, by session.
     pub holders: Vec<HolderView>,
     /// The waiting sessions, in order.
@@ -236,8 +239,8 @@ pub enum LockError {
     #[error("at most {max} permits can be held; nothing was acquired")]
     TooManyPermits { max: u32 },
     /// Other sessions use the lock with another number of permits.
-    #[error("others use it as one of {of} permits; nothing was acquired")]
-    OtherSize { of: u32 },
+    #[error("others use it as one of {capacity} permits; nothing was acquired")]
+    OtherSize { capacity: u32 },
     /// The command is invalid.
     #[error("the command makes no sense; nothing was changed")]
     Malformed,

@@ -66,12 +66,12 @@ impl Session {
         if rng.chance(30) {
             self.awaiting = rng.between(self.awaiting, sequence);
         }
-        let of = if rng.chance(5) { 2 } else { SIZES[lock] };
+        let capacity = if rng.chance(5) { 2 } else { SIZES[lock] };
         let (permits, wait_ms) = (rng.pick(&[1, 1, 1, 2, 2, 3, 4]), rng.pick(&[0, 1, ttl_ms / 4, 3 * ttl_ms]));
-        let (kind, action, body) = match (of, rng.chance(60)) {
+        let (kind, action, body) = match (capacity, rng.chance(60)) {
             (1, true) => ("locks", "acquire", json!({ "wait_ms": wait_ms })),
             (1, false) => ("locks", "release", json!({ "permits": permits.min(2) })),
-            (_, true) => ("semaphores", "acquire", json!({ "permits": permits, "of": of, "wait_ms": wait_ms })),
+            (_, true) => ("semaphores", "acquire", json!({ "permits": permits, "of": capacity, "wait_ms": wait_ms })),
             (_, false) => ("semaphores", "release", json!({ "permits": permits })),
         };
         let Self { id, awaiting, .. } = self;

@@ -14,7 +14,7 @@ const MAX_DEPTH: u32 = 65_535;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(super) struct Lock {
     /// The permits of the lock. A lock with one permit is re-entrant.
-    pub(super) of: u32,
+    pub(super) capacity: u32,
     /// The permits that are held.
     pub(super) in_use: u32,
     pub(super) holds: BTreeMap<SessionId, Hold>,
@@ -43,8 +43,8 @@ pub(super) struct Waiter {
 }
 
 impl Lock {
-    pub(super) fn new(of: u32) -> Self {
-        Self { of, in_use: 0, holds: BTreeMap::new(), queue: VecDeque::new(), version: 0 }
+    pub(super) fn new(capacity: u32) -> Self {
+        Self { capacity, in_use: 0, holds: BTreeMap::new(), queue: VecDeque::new(), version: 0 }
     }
 
     pub(super) fn is_idle(&self) -> bool {
@@ -52,7 +52,7 @@ impl Lock {
     }
 
     fn is_reentrant(&self) -> bool {
-        self.of == 1
+        self.capacity == 1
     }
 
     /// Whether the session already holds the lock, so that an acquire does not have to wait.
@@ -61,13 +61,13 @@ impl Lock {
     }
 
     /// Whether it is possible at all to hold these permits.
-    pub(super) fn check(&self, session: SessionId, permits: u32, of: u32) -> Result<(), LockError> {
-        if self.of != of {
-            return Err(LockError::OtherSize { of: self.of });
+    pub(super) fn check(&self, session: SessionId, permits: u32, capacity: u32) -> Result<(), LockError> {
+        if self.capacity != capacity {
+            return Err(LockError::OtherSize { capacity: self.capacity });
         }
         let held = self.holds.get(&session).map_or(0, |hold| hold.permits);
-        let max = if self.is_reentrant() { MAX_DEPTH } else { of };
-        if permits > of || held.saturating_add(permits) > max {
+        let max = if self.is_reentrant() { MAX_DEPTH } else { capacity };
+        if permits > capacity || held.saturating_add(permits) > max {
             return Err(LockError::TooManyPermits { max });
         }
         Ok(())
@@ -75,7 +75,7 @@ impl Lock {
 
     /// Whether this many permits are free.
     pub(super) fn fits(&self, permits: u32) -> bool {
-        self.in_use.saturating_add(permits) <= self.of
+        self.in_use.saturating_add(permits) <= self.capacity
     }
 
     /// The session acquires these permits, with this token if it holds none yet. Returns the token of the hold.
@@ -98,7 +98,7 @@ impl Lock {
             self.holds.remove(&session);
         }
         if is_over || !self.is_reentrant() {
-            self.in_use -= permits.min(self.of);
+            self.in_use -= permits.min(self.capacity);
         }
         Ok(())
     }
@@ -106,7 +106,7 @@ impl Lock {
     /// Frees everything that the session holds.
     pub(super) fn drop_hold(&mut self, session: SessionId) {
         if let Some(hold) = self.holds.remove(&session) {
-            self.in_use = self.in_use.saturating_sub(hold.permits.min(self.of));
+            self.in_use = self.in_use.saturating_sub(hold.permits.min(self.capacity));
         }
     }
 
@@ -131,7 +131,7 @@ impl Lock {
         let waiter = |waiter: &Waiter| WaiterView { session: waiter.session, permits: waiter.permits };
         LockView {
             version: self.version,
-            of: self.of,
+            capacity: self.capacity,
             holders: self.holds.iter().map(holder).collect(),
             queue: self.queue.iter().map(waiter).collect(),
         }

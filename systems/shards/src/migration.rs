@@ -63,7 +63,7 @@ impl ShardNode {
             let (last, count) = self.migration.tried.get(&task).copied().unwrap_or_default();
             if count == 0 || self.now.micros_since(last) >= self.retry_us() {
                 self.migration.tried.insert(task, (self.now, count + 1));
-                self.carry_out(task, count);
+                self.run_task(task, count);
             }
         }
     }
@@ -89,7 +89,7 @@ impl ShardNode {
         tasks
     }
 
-    fn carry_out(&mut self, task: Task, tries: u32) {
+    fn run_task(&mut self, task: Task, tries: u32) {
         match task {
             Task::Fetch { shard, epoch, to, .. }
                 if tries > MAX_FETCH_ATTEMPTS && self.config.has(Bug::TakeOverWithoutHandoff) =>

@@ -252,10 +252,10 @@ impl<'a> LongFork<'a> {
         let mut first: FxHashMap<(u32, u32), u32> = FxHashMap::default();
         for snapshot in &self.snapshots {
             let reads = self.reads(snapshot);
-            let of = |bit: u32| reads.iter().filter(move |read| **read & 1 == bit).map(|read| read >> 1);
+            let reads_with_bit = |bit: u32| reads.iter().filter(move |read| **read & 1 == bit).map(|read| read >> 1);
             let mut opposite = None;
-            for observed in of(1) {
-                for unobserved in of(0) {
+            for observed in reads_with_bit(1) {
+                for unobserved in reads_with_bit(0) {
                     run.step()?;
                     if first.len() == first.capacity() {
                         run.hold(first.len().max(4) * 2 * size_of::<((u32, u32), u32)>())?;

@@ -62,24 +62,24 @@ pub enum Damage {
 impl fmt::Display for Damage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let were = |number: u64| if number == 1 { "was" } else { "were" };
-        let of = |part: u64, all: u64| format!("{} of {}", count(part), count(all));
+        let fraction = |part: u64, all: u64| format!("{} of {}", count(part), count(all));
         match self {
             Self::LostElements { lost, acknowledged } => {
-                write!(f, "{} acknowledged elements {} lost", of(*lost, *acknowledged), were(*lost))
+                write!(f, "{} acknowledged elements {} lost", fraction(*lost, *acknowledged), were(*lost))
             }
             Self::OldValues { old, reads } => {
                 write!(
                     f,
                     "{} reads returned {}",
-                    of(*old, *reads),
+                    fraction(*old, *reads),
                     if *old == 1 { "an old value" } else { "old values" }
                 )
             }
             Self::IncompleteReads { incomplete, reads } => {
-                write!(f, "{} reads lacked acknowledged elements", of(*incomplete, *reads))
+                write!(f, "{} reads lacked acknowledged elements", fraction(*incomplete, *reads))
             }
             Self::LostIncrements { lost, acknowledged } => {
-                write!(f, "{} acknowledged increments {} lost", of(*lost, *acknowledged), were(*lost))
+                write!(f, "{} acknowledged increments {} lost", fraction(*lost, *acknowledged), were(*lost))
             }
             Self::WrongSum { key, read, sum } => {
                 write!(f, "the last read of {key} returned {read}, but all increments add up to {sum}")

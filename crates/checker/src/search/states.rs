@@ -36,14 +36,14 @@ impl<'m, C, R> States<'m, C, R> {
     }
 
     /// The state after an operation of the class, if it is legal.
-    pub(crate) fn step(&mut self, state: StateId, class: ClassId, of: &Class<'_, C, R>) -> Option<StateId> {
+    pub(crate) fn step(&mut self, state: StateId, class: ClassId, definition: &Class<'_, C, R>) -> Option<StateId> {
         let index = mix(u64::from(state), u64::from(class)) as usize & (self.steps.len() - 1);
         let cached = self.steps[index];
         let next = if cached.state == state && cached.class == class {
             cached.next
         } else {
             self.model_steps += 1;
-            let next = self.table.step(state, of.call, of.returned, of.is_pure).unwrap_or(NONE);
+            let next = self.table.step(state, definition.call, definition.returned, definition.is_pure).unwrap_or(NONE);
             self.steps[index] = CachedStep { state, class, next };
             next
         };

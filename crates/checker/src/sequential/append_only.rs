@@ -14,8 +14,8 @@ use crate::recorded::{Change, HistoryModel, Shape};
 /// to the search.
 pub(super) fn add_edges<M: HistoryModel>(model: &M, program: &mut Program<'_>, graph: &mut Graph) {
     let mut by_object: Vec<Vec<OpId>> = vec![Vec::new(); program.changes.len()];
-    for (op, of) in (0..).zip(&program.ops) {
-        by_object[of.object as usize].push(op);
+    for (op, details) in (0..).zip(&program.ops) {
+        by_object[details.object as usize].push(op);
     }
     for (object, ops) in by_object.into_iter().enumerate() {
         if let Change::Grows(shape) = program.changes[object]

@@ -30,9 +30,9 @@ impl NextReads {
             |(number, shape): (&u32, &Shape)| (*number, Object { shape: *shape, length: 0, reads: BTreeSet::new() });
         let mut objects: FxHashMap<u32, Object> = program.repeating.iter().map(object).collect();
         let mut elements = vec![Vec::new(); program.classes.len()];
-        for (op, of) in (0..).zip(&program.ops) {
-            let Some(object) = objects.get_mut(&of.object) else { continue };
-            let (does, own) = (&program.class(op).does, &mut elements[of.class as usize]);
+        for (op, details) in (0..).zip(&program.ops) {
+            let Some(object) = objects.get_mut(&details.object) else { continue };
+            let (does, own) = (&program.class(op).does, &mut elements[details.class as usize]);
             if !does.is_pure {
                 *own = vec![model.effect(does.call)];
             } else if let Observed::Effects(mut returned) = model.observes(does.call, does.returned) {
@@ -60,9 +60,9 @@ impl NextReads {
 
     /// Counts an operation as taken or as remaining.
     pub(super) fn count(&mut self, program: &Program<'_>, op: OpId, is_taken: bool) {
-        let of = &program.ops[op as usize];
-        let Some(object) = self.objects.get_mut(&of.object) else { return };
-        let read = (self.elements[of.class as usize].len(), op);
+        let details = &program.ops[op as usize];
+        let Some(object) = self.objects.get_mut(&details.object) else { return };
+        let read = (self.elements[details.class as usize].len(), op);
         match (program.class(op).does.is_pure, is_taken) {
             (true, true) => _ = object.reads.remove(&read),
             (true, false) => _ = object.reads.insert(read),

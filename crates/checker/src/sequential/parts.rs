@@ -85,14 +85,14 @@ impl<'c, 'a, M: HistoryModel> Core<'c, 'a, M> {
             let is_kept =
                 |index: &&u32| positions.binary_search(&part.partition.entries[**index as usize].position).is_ok();
             let (kept, dropped): (Vec<u32>, Vec<u32>) = indices.iter().partition(|index| is_kept(index));
-            let of = |indices: &[u32]| Partition {
+            let partition_of = |indices: &[u32]| Partition {
                 entries: indices.iter().map(|index| part.partition.entries[*index as usize]).collect(),
                 formatter: part.partition.formatter,
                 recorded: None,
                 rest: Rest::Unknown,
             };
             let called = kept.iter().map(|index| part.called[*index as usize]);
-            match self.model.sub_history(&of(&kept), &of(&dropped)) {
+            match self.model.sub_history(&partition_of(&kept), &partition_of(&dropped)) {
                 SubHistory::Unsound => return None,
                 SubHistory::Unchanged => operations.extend(called.map(|called| (called, None))),
                 SubHistory::Weakened(weakened) => {

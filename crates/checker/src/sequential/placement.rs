@@ -55,18 +55,18 @@ impl<'p, 'a> Placement<'p, 'a> {
         let (makes, unit) = (resulting_states(program, &mut states), time_unit(program));
         let mut orders = vec![Vec::new(); program.changes.len()];
         let mut ops: Vec<TimedOp> = Vec::with_capacity(program.ops.len());
-        for (op, of) in (0..).zip(&program.ops) {
-            let makes = makes[of.class as usize];
+        for (op, details) in (0..).zip(&program.ops) {
+            let makes = makes[details.class as usize];
             if makes.is_none() && program.is_change(op) {
                 return None;
             }
-            let invoked = of.entry.invoked as f64 / unit;
-            let completed = if of.entry.is_optional() { OMITTED } else { of.entry.completed as f64 / unit };
-            let middle = if of.entry.is_optional() { invoked } else { invoked.midpoint(completed) };
-            let previous = ops.last().filter(|_| op != program.start(of.process)).map_or(middle, |last| last.time);
-            let time = if of.status == Status::Certain { middle.max(previous) } else { OMITTED };
+            let invoked = details.entry.invoked as f64 / unit;
+            let completed = if details.entry.is_optional() { OMITTED } else { details.entry.completed as f64 / unit };
+            let middle = if details.entry.is_optional() { invoked } else { invoked.midpoint(completed) };
+            let previous = ops.last().filter(|_| op != program.start(details.process)).map_or(middle, |last| last.time);
+            let time = if details.status == Status::Certain { middle.max(previous) } else { OMITTED };
             ops.push(TimedOp { time, invoked, completed, makes, weight: 1.0, index: 0, illegal_index: None });
-            orders[of.object as usize].push(op);
+            orders[details.object as usize].push(op);
         }
         let (illegal, moved) = (Vec::new(), Vec::new());
         let mut placement = Self { program, states, ops, orders, illegal, distance_cost, moved, cost_change: 0.0 };

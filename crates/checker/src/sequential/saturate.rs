@@ -35,16 +35,17 @@ impl Readers {
     pub(super) fn new(program: &Program<'_>, graph: &mut Graph) -> Result<Self, OpId> {
         let mut last: FxHashMap<(u32, u32, Source), OpId> = FxHashMap::default();
         let mut changes: Vec<Vec<(u32, Vec<OpId>)>> = program.changes.iter().map(|_| Vec::new()).collect();
-        for (op, of) in (0..).zip(&program.ops) {
+        for (op, details) in (0..).zip(&program.ops) {
             if program.is_change(op) {
-                let own = &mut changes[of.object as usize];
-                match own.last_mut().filter(|(process, _)| *process == of.process) {
+                let own = &mut changes[details.object as usize];
+                match own.last_mut().filter(|(process, _)| *process == details.process) {
                     Some((_, ops)) => ops.push(op),
-                    None => own.push((of.process, vec![op])),
+                    None => own.push((details.process, vec![op])),
                 }
             }
             let class = program.class(op);
-            let Some(helpers) = class.helpers.as_ref().filter(|_| class.is_dependent && of.status == Status::Certain)
+            let Some(helpers) =
+                class.helpers.as_ref().filter(|_| class.is_dependent && details.status == Status::Certain)
             else {
                 continue;
             };
@@ -55,8 +56,9 @@ impl Readers {
             if let Some(source) = source {
                 graph.add(source, op, EdgeReason::Both);
             }
-            if program.changes[of.object as usize] == Change::Replaces && (source.is_some() || helpers.is_empty()) {
-                last.insert((of.object, of.process, source), op);
+            if program.changes[details.object as usize] == Change::Replaces && (source.is_some() || helpers.is_empty())
+            {
+                last.insert((details.object, details.process, source), op);
             }
         }
         let mut sources = Vec::new();
@@ -117,9 +119,9 @@ fn add_following(graph: &mut Graph, (reader, source): (OpId, OpId), (process, ch
 /// Finds more changes that replace a value, such as compare-and-sets, than the value has writes. Returns both.
 pub(super) fn overused_value(program: &Program<'_>) -> Option<Vec<OpId>> {
     let mut by_class: Vec<Vec<OpId>> = vec![Vec::new(); program.classes.len()];
-    for (op, of) in (0..).zip(&program.ops) {
-        if program.is_change(op) && program.changes[of.object as usize] == Change::Replaces {
-            by_class[of.class as usize].push(op);
+    for (op, details) in (0..).zip(&program.ops) {
+        if program.is_change(op) && program.changes[details.object as usize] == Change::Replaces {
+            by_class[details.class as usize].push(op);
         }
     }
     // By object, by the writes that the changes can replace, and by whether they can replace the initial value.

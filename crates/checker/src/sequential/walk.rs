@@ -210,17 +210,17 @@ impl<'p, 'a, M: HistoryModel> Walk<'p, 'a, M> {
         if !self.next_reads.allow(self.program, op) {
             return false;
         }
-        let of = &self.program.ops[op as usize];
-        let (object, does) = (of.object as usize, &self.program.classes[of.class as usize].does);
+        let details = &self.program.ops[op as usize];
+        let (object, does) = (details.object as usize, &self.program.classes[details.class as usize].does);
         let state = self.state_of[object];
         let mut next = state;
         if !self.only_grows(op) {
-            match self.states.step(state, of.class, does) {
+            match self.states.step(state, details.class, does) {
                 Some(after) => next = after,
                 None => return false,
             }
         }
-        if of.status == Status::Open && next == state {
+        if details.status == Status::Open && next == state {
             return false;
         }
         self.count(op, -1);
@@ -257,14 +257,14 @@ impl<'p, 'a, M: HistoryModel> Walk<'p, 'a, M> {
     /// Counts an operation as taken (-1) or as remaining (1).
     fn count(&mut self, op: OpId, by: i32) {
         self.next_reads.count(self.program, op, by < 0);
-        let of = &self.program.ops[op as usize];
-        let process = of.process as usize;
+        let details = &self.program.ops[op as usize];
+        let process = details.process as usize;
         self.position ^= mark(process, self.next[process]);
         self.next[process] = self.next[process].wrapping_add_signed(-by);
         self.position ^= mark(process, self.next[process]);
-        if of.status == Status::Certain {
+        if details.status == Status::Certain {
             self.missing = self.missing.wrapping_add_signed(by as isize);
-            let pending = &mut self.pending[of.class as usize];
+            let pending = &mut self.pending[details.class as usize];
             *pending = pending.wrapping_add_signed(by);
         }
         for class in &self.helped[op as usize] {

@@ -198,11 +198,12 @@ impl Check<'_> {
         let ids: Vec<TxnId> = history.ids().filter(|id| known.facts.takes_effect(*id)).collect();
         if let Some((_, components)) = graph
             && self.findings.is_empty()
-            && components.count as usize == components.of.len()
+            && components.count as usize == components.by_node.len()
             && registers.is_some_and(Registers::is_complete)
         {
-            let mut order = vec![NONE; components.of.len()];
-            ids.iter().for_each(|id| order[components.of.len() - 1 - components.of[id.index()] as usize] = id.0);
+            let mut order = vec![NONE; components.by_node.len()];
+            ids.iter()
+                .for_each(|id| order[components.by_node.len() - 1 - components.by_node[id.index()] as usize] = id.0);
             let order = order.into_iter().filter(|id| *id != NONE).map(|id| position(&TxnId(id)));
             return Some(serial(order, consistency));
         }

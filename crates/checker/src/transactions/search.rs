@@ -129,10 +129,10 @@ impl Search<'_> {
         let component = self.component;
         let mut edges: Vec<(u64, First)> = Vec::new();
         for from in 0..component.members.len() as Node {
-            let leading = component.edges_from(from).filter(|(_, of)| of.meets(kinds));
-            edges.extend(leading.filter(|(to, _)| may_close(from, *to)).map(|(to, of)| {
+            let leading = component.edges_from(from).filter(|(_, edge_kinds)| edge_kinds.meets(kinds));
+            edges.extend(leading.filter(|(to, _)| may_close(from, *to)).map(|(to, edge_kinds)| {
                 let back = component.spans[from as usize].invoked.saturating_sub(self.earliest[to as usize]);
-                (back, First { from, to, kind: strongest(of.and(kinds)) })
+                (back, First { from, to, kind: strongest(edge_kinds.and(kinds)) })
             }));
         }
         // Of equal edges, take the latest first: it is more often the one that is wrong.
@@ -273,7 +273,7 @@ fn earliest(component: &Component) -> Vec<u64> {
 }
 
 fn on_one(components: &Components, from: Node, to: Node) -> bool {
-    components.of[from as usize] == components.of[to as usize]
+    components.by_node[from as usize] == components.by_node[to as usize]
 }
 
 /// The class of a cycle with these edges.

@@ -53,18 +53,18 @@ impl Claimed<'_> {
             }
             Claim::Attempt { key, value, writer } => tries_to_write(at(writer)?, key, value),
             Claim::NeverRead { key, element } => {
-                !all.any(|one| lists(one).iter().any(|(of, list)| *of == key && list.contains(element)))
+                !all.any(|one| lists(one).iter().any(|(its_key, list)| *its_key == key && list.contains(element)))
             }
             Claim::Copies { element, reader, copies } => {
                 lists(at(reader)?).iter().any(|(_, list)| list.iter().filter(|one| *one == element).count() == *copies)
             }
             Claim::NoDecrement { key, scope } => self.has_none(*scope, |one| {
-                matches!(&one.call, Call::Increment { key: of, by: ..0 } | Call::Add { key: of, value: Value::Int(..0) }
-                    if of == key)
+                matches!(&one.call, Call::Increment { key: its_key, by: ..0 } | Call::Add { key: its_key, value: Value::Int(..0) }
+                    if its_key == key)
             })?,
             Claim::NoRelease { key, owner, scope } => self.has_none(
                 *scope,
-                |one| matches!(&one.call, Call::Release { key: of, owner: by, .. } if of == key && by == owner),
+                |one| matches!(&one.call, Call::Release { key: its_key, owner: by, .. } if its_key == key && by == owner),
             )?,
             Claim::Total { total, reads } => all.filter(|one| sum(one) == Some(*total)).count() >= *reads,
         })
@@ -91,17 +91,17 @@ fn end(operation: &Operation) -> u64 {
 fn tries_to_write(operation: &Operation, key: &Key, value: &Value) -> bool {
     match &operation.call {
         Call::Txn { ops } => ops.iter().any(|step| {
-            matches!(step, MicroOp::Write { key: of, value: new } | MicroOp::Append { key: of, value: new }
-                if of == key && new == value)
+            matches!(step, MicroOp::Write { key: its_key, value: new } | MicroOp::Append { key: its_key, value: new }
+                if its_key == key && new == value)
         }),
-        Call::Delete { key: of } => of == key && *value == Value::Nil,
-        Call::Write { key: of, value: new }
-        | Call::Cas { key: of, to: new, .. }
-        | Call::Append { key: of, value: new }
-        | Call::Add { key: of, value: new }
-        | Call::Enqueue { key: of, value: new }
-        | Call::Push { key: of, value: new }
-        | Call::Send { key: of, value: new } => of == key && new == value,
+        Call::Delete { key: its_key } => its_key == key && *value == Value::Nil,
+        Call::Write { key: its_key, value: new }
+        | Call::Cas { key: its_key, to: new, .. }
+        | Call::Append { key: its_key, value: new }
+        | Call::Add { key: its_key, value: new }
+        | Call::Enqueue { key: its_key, value: new }
+        | Call::Push { key: its_key, value: new }
+        | Call::Send { key: its_key, value: new } => its_key == key && new == value,
         _ => false,
     }
 }

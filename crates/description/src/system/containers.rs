@@ -106,7 +106,7 @@ impl DescribedSystem {
         let files = self.description.files.iter().flat_map(|file| Path::new(&file.path).ancestors());
         for name in files.chain([Path::new("")]) {
             if resolve_in(data, name)?.exists() {
-                user.give(PinnedPath::new(data, name)?.path())?;
+                user.chown(PinnedPath::new(data, name)?.path())?;
             }
         }
         Ok(())
@@ -160,7 +160,7 @@ impl DescribedSystem {
         if !copy.exists() {
             match original {
                 Some((root, path)) => copy_tree(PinnedPath::new(&root, path)?.path(), copy, owner)?,
-                None => fs::create_dir(copy).and_then(|()| user.give(copy))?,
+                None => fs::create_dir(copy).and_then(|()| user.chown(copy))?,
             }
         }
         Ok(mount(host.data.clone(), name.iter().chain(&below).collect()))

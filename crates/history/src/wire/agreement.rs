@@ -15,13 +15,13 @@ impl TestRng {
         (self.0 >> 33) as usize % max
     }
 
-    fn one<'a>(&mut self, of: &[&'a str]) -> &'a str {
-        of[self.below(of.len())]
+    fn one<'a>(&mut self, candidates: &[&'a str]) -> &'a str {
+        candidates[self.below(candidates.len())]
     }
 
     /// Returns the first element in most cases, and sometimes a random one.
-    fn first<'a>(&mut self, of: &[&'a str]) -> &'a str {
-        if self.below(30) == 0 { self.one(of) } else { of[0] }
+    fn first<'a>(&mut self, candidates: &[&'a str]) -> &'a str {
+        if self.below(30) == 0 { self.one(candidates) } else { candidates[0] }
     }
 
     fn scalar(&mut self) -> &'static str {

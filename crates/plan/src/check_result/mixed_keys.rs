@@ -16,7 +16,8 @@ pub(super) fn mixed_keys(read: &Operation, operations: &[Operation]) -> Option<S
         _ => return None,
     };
     let writes = || operations.iter().filter_map(|operation| written(&operation.call));
-    let to_this_key: BTreeSet<&Value> = writes().filter(|(of, _)| *of == key).map(|(_, value)| value).collect();
+    let to_this_key: BTreeSet<&Value> =
+        writes().filter(|(its_key, _)| *its_key == key).map(|(_, value)| value).collect();
     let strange: BTreeSet<&Value> =
         returned.iter().filter(|value| **value != Value::Nil && !to_this_key.contains(value)).collect();
     let (other, value) = writes().find(|(_, value)| strange.contains(value))?;

@@ -39,7 +39,7 @@ pub(super) fn by_fault(history: &History, operations: &[Operation], windows: &[W
     let acknowledged = operations.iter().filter(|operation| matches!(operation.outcome, Outcome::Ok(_)));
     let mut acknowledged: Vec<Time> = acknowledged.filter_map(|operation| operation.completed).collect();
     acknowledged.sort_unstable();
-    let of = |fault: FaultInterval| {
+    let availability_during = |fault: FaultInterval| {
         let to = fault.ended_by(Time(u64::MAX));
         let overlaps = |window: &&Window| window.from_ns <= to && fault.started_at <= window.to_ns;
         let next_ok = |ended: Time| acknowledged.get(acknowledged.partition_point(|time| *time < ended));
@@ -50,7 +50,7 @@ pub(super) fn by_fault(history: &History, operations: &[Operation], windows: &[W
             ok_after_ns: fault.ended.and_then(|ended| Some(next_ok(ended)?.0 - ended.0)),
         }
     };
-    fault_intervals(history).into_iter().map(of).collect()
+    fault_intervals(history).into_iter().map(availability_during).collect()
 }
 
 /// The times in which clients waited, but no operation succeeded. The longest comes first.

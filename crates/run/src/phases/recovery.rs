@@ -294,7 +294,7 @@ impl<'a> Recovery<'a> {
     async fn read_back(&mut self, probe: &mut Probe) {
         for (read, _) in [self.unreturned.last(), self.unreturned.first()].into_iter().flatten() {
             let Some(returned) = probe.client.result_of(read, probe.timeout).await else { continue };
-            if self.unreturned.iter().any(|(of, value)| of == read && contains(&returned, value)) {
+            if self.unreturned.iter().any(|(its_read, value)| its_read == read && contains(&returned, value)) {
                 self.is_returned = true;
                 break;
             }

@@ -48,8 +48,8 @@ impl SavedRuns {
 
     /// What the runs did: `register under kill,pause`.
     pub fn title(&self) -> String {
-        let all = |of: &dyn Fn(&Plan) -> String| {
-            let different: BTreeSet<String> = self.0.iter().map(|run| of(&run.plan)).collect();
+        let all = |field: &dyn Fn(&Plan) -> String| {
+            let different: BTreeSet<String> = self.0.iter().map(|run| field(&run.plan)).collect();
             different.into_iter().collect::<Vec<_>>().join(", ")
         };
         format!("{} under {}", all(&|plan| plan.workload.to_string()), all(&|plan| plan.nemesis_text()))

@@ -28,7 +28,7 @@ impl Owner {
     ///
     /// # Errors
     /// Those of the file system.
-    pub fn give(self, path: &Path) -> io::Result<()> {
+    pub fn chown(self, path: &Path) -> io::Result<()> {
         match lchown(path, Some(self.user), Some(self.group)) {
             Err(error) if error.raw_os_error() == Some(Errno::EINVAL as i32) => Ok(()),
             result => result,
@@ -66,7 +66,7 @@ impl Layer {
         layer.fill_dev()?;
         for (path, owner) in owners {
             let (Some(parent), name) = (Path::new(path).parent(), Path::new(path).file_name()) else { continue };
-            owner.give(&resolve_in(&layer.root(), parent)?.join(name.unwrap_or_default()))?;
+            owner.chown(&resolve_in(&layer.root(), parent)?.join(name.unwrap_or_default()))?;
         }
         Ok(layer)
     }

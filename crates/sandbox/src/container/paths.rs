@@ -113,7 +113,7 @@ pub fn copy_tree(from: &Path, to: &Path, owner: Option<Owner>) -> io::Result<()>
     } else {
         return Ok(());
     }
-    owner.unwrap_or(Owner { user: original.uid(), group: original.gid() }).give(to)
+    owner.unwrap_or(Owner { user: original.uid(), group: original.gid() }).chown(to)
 }
 
 /// Lets the user of this process read and delete all files below `path`, and removes what would give rights to others.

@@ -172,7 +172,7 @@ fn processes_marked(mark: &str) -> Vec<u32> {
 
 /// The namespaces of these processes, except for those of this process.
 fn namespaces_of(pids: &[u32]) -> BTreeSet<String> {
-    let of = |pid: &str| -> BTreeSet<String> {
+    let for_process = |pid: &str| -> BTreeSet<String> {
         let kinds = ["net", "mnt", "pid", "pid_for_children", "user", "uts", "ipc"].into_iter();
         kinds
             .filter_map(|kind| {
@@ -180,8 +180,8 @@ fn namespaces_of(pids: &[u32]) -> BTreeSet<String> {
             })
             .collect()
     };
-    let own = of("self");
-    pids.iter().flat_map(|pid| of(&pid.to_string())).filter(|namespace| !own.contains(namespace)).collect()
+    let own = for_process("self");
+    pids.iter().flat_map(|pid| for_process(&pid.to_string())).filter(|namespace| !own.contains(namespace)).collect()
 }
 
 /// The child of `parent` with this number inside the sandbox: the init is 1, the controller 2. Orphans are children of

@@ -126,13 +126,13 @@ impl Folder {
     fn finish(&mut self, steps: usize) {
         for _ in 0..steps {
             if let Some(step) = self.in_flight.pop_front() {
-                self.carry_out(step);
+                self.run_step(step);
             }
         }
         self.reported = 0;
     }
 
-    fn carry_out(&mut self, step: Step) {
+    fn run_step(&mut self, step: Step) {
         match step {
             Step::Name(naming) => {
                 if let Naming::Create { inode, .. } = naming {

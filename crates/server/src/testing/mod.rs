@@ -183,7 +183,7 @@ impl<S: Protocol> Cluster<S> {
     fn take_outputs(&mut self, id: u16, outputs: Vec<Output<S::Message, Response>>) {
         for output in outputs {
             if matches!(output, Output::SendNow { .. } | Output::ReplyNow { .. }) {
-                self.carry_out(id, output);
+                self.handle_output(id, output);
             } else {
                 self.host(id).waiting.push_back(output);
                 self.sync(id, 0);
@@ -204,14 +204,14 @@ impl<S: Protocol> Cluster<S> {
                 writes = writes.saturating_sub(1);
                 durable = Some(*write);
             }
-            self.carry_out(id, output);
+            self.handle_output(id, output);
         }
         if let Some(last) = durable {
             self.step(id, Input::Persisted(last));
         }
     }
 
-    fn carry_out(&mut self, id: u16, output: Output<S::Message, Response>) {
+    fn handle_output(&mut self, id: u16, output: Output<S::Message, Response>) {
         if let Some(trace) = &mut self.trace {
             trace.push((n(id), output.clone()));
         }

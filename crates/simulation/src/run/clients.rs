@@ -345,7 +345,7 @@ impl<S: SimulatedSystem> Run<'_, S> {
         let now = self.now();
         for (token, result) in std::mem::take(&mut self.clients[number].waiting) {
             let actions = self.clients[number].on_response(now, token, result, &mut self.shared);
-            self.carry_out_actions(number, actions);
+            self.run_actions(number, actions);
         }
         // Wake-ups during the pause were ignored, so the client is woken again.
         self.clients[number].wake_at = None;

@@ -69,7 +69,7 @@ impl<S: SimulatedSystem> Run<'_, S> {
             return Ok(());
         }
         let actions = self.clients[number].begin(self.cluster.now(), call, false, &mut self.shared);
-        self.carry_out_actions(number, actions);
+        self.run_actions(number, actions);
         if !self.simulate_until_true(2 * self.clients[number].timeout_us, |run| run.clients[number].is_idle()) {
             self.violate(
                 Check::Liveness,

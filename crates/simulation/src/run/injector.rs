@@ -1,4 +1,4 @@
-//! Drives the executor of the nemesis in virtual time.
+//! Drives the executor of the nemesis in simulated time.
 
 use rashomon_core::NodeId;
 use rashomon_history::FaultPhase;

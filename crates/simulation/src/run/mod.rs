@@ -1,4 +1,4 @@
-//! One simulated run: one thread, virtual time, all random choices from the seed of the plan.
+//! One simulated run: one thread, simulated time, all random choices from the seed of the plan.
 //!
 //! It has the same phases as a real run: start, clients and faults, recovery, final reads. What a real run can only wait for is
 //! required here: after the last fault a majority must answer within a bound, and all replicas must reach the same state.
@@ -30,5 +30,5 @@ use crate::SimulatedSystem;
 #[must_use]
 pub fn run_simulated<S: SimulatedSystem>(plan: &Plan, traced: bool) -> FinishedRun {
     let run = phases::Run::<S>::new(plan);
-    if traced { run.traced().carry_out() } else { run.carry_out() }
+    if traced { run.traced().run() } else { run.run() }
 }

@@ -133,7 +133,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
         self
     }
 
-    pub(super) fn carry_out(mut self) -> FinishedRun {
+    pub(super) fn run(mut self) -> FinishedRun {
         // A panic of a server is a result, with a seed that repeats it.
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.run_phases())) {
             let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
@@ -288,7 +288,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
                 Some(client) if client.is_paused => client.waiting.push((token, result)),
                 Some(client) => {
                     let actions = client.on_response(self.cluster.now(), token, result, &mut self.shared);
-                    self.carry_out_actions(client_of(token), actions);
+                    self.run_actions(client_of(token), actions);
                 }
                 None if token == self.probe_token => self.probed(result),
                 None => {
@@ -330,7 +330,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
         }
         if !client.is_idle() {
             let actions = client.time(now, &mut self.shared);
-            return self.carry_out_actions(number, actions);
+            return self.run_actions(number, actions);
         }
         let role = client.role;
         let (call, is_final) = match self.phase {
@@ -349,7 +349,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
             Phase::Quiet | Phase::Drive { .. } | Phase::FinalReads { .. } | Phase::Probing => return,
         };
         let actions = self.clients[number].begin(now, call, is_final, &mut self.shared);
-        self.carry_out_actions(number, actions);
+        self.run_actions(number, actions);
     }
 
     pub(super) fn set_alarm(&mut self, number: usize) {
@@ -361,7 +361,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
         }
     }
 
-    pub(super) fn carry_out_actions(&mut self, number: usize, actions: Vec<ClientAction<S>>) {
+    pub(super) fn run_actions(&mut self, number: usize, actions: Vec<ClientAction<S>>) {
         for wish in actions {
             match wish {
                 ClientAction::Send { node, token, request } => self.cluster.send_request(node, token, request),

@@ -6,7 +6,7 @@ use std::collections::binary_heap::PeekMut;
 
 use rashomon_core::Time;
 
-/// A queue of events in virtual time. The heap only contains indexes, so that moving its entries is cheap.
+/// A queue of events in simulated time. The heap only contains indexes, so that moving its entries is cheap.
 #[derive(Debug)]
 pub(super) struct Events<E> {
     /// Time, number and slot in one integer, which is compared without branches.

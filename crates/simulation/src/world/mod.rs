@@ -1,4 +1,4 @@
-//! A cluster in virtual time: one thread, one queue of events.
+//! A cluster in simulated time: one thread, one queue of events.
 //!
 //! The servers and their log are the same code that runs on real sockets and disks. Everything else is simulated: the network,
 //! the disks, the clocks and crashes. All random choices come from one seed, so the same seed gives the same run, event by

@@ -117,15 +117,15 @@ impl LockClient {
                 let used = self.known_locks.next_command(owner)?;
                 // The wait ends before the operation does, so that the client still gets the response.
                 let wait_ms = if self.options.tries { 0 } else { deadline.micros_since(now) / 1250 };
-                let (key, of) = (key.clone(), self.options.permits);
-                Ok(Stage::Acquire { used, key, permits: *permits, of, wait_ms })
+                let (key, capacity) = (key.clone(), self.options.permits);
+                Ok(Stage::Acquire { used, key, permits: *permits, capacity, wait_ms })
             }
             Call::Release { key, owner, permits } => {
                 let used = self.known_locks.next_command(owner)?;
-                let (key, permits, of) = (key.clone(), *permits, self.options.permits);
+                let (key, permits, capacity) = (key.clone(), *permits, self.options.permits);
                 Ok(match self.has(Bug::CheckThenRelease) {
-                    false => Stage::Release { used, key, permits, of },
-                    true => Stage::CheckToRelease { used, key, permits, of },
+                    false => Stage::Release { used, key, permits, capacity },
+                    true => Stage::CheckToRelease { used, key, permits, capacity },
                 })
             }
             Call::Read { key } => Ok(Stage::Read { key: key.clone() }),
@@ -165,13 +165,13 @@ impl LockClient {
                 self.known_locks.released(key, *permits);
                 Returned::Done
             }
-            (requests::Reply::Checked { is_held }, Stage::CheckToRelease { used, key, permits, of }, _) => {
+            (requests::Reply::Checked { is_held }, Stage::CheckToRelease { used, key, permits, capacity }, _) => {
                 if !is_held {
                     let reason = format!("not-held: {key} is not held by this session");
                     return operation.done(Outcome::Fail(reason));
                 }
-                let (used, key, permits, of) = (*used, key.clone(), *permits, *of);
-                operation.begin_stage(Stage::Release { used, key, permits, of });
+                let (used, key, permits, capacity) = (*used, key.clone(), *permits, *capacity);
+                operation.begin_stage(Stage::Release { used, key, permits, capacity });
                 let node = operation.attempts.node;
                 return self.send(now, operation, node);
             }

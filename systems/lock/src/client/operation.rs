@@ -29,21 +29,21 @@ pub(super) enum Stage {
         used: Used,
         key: Key,
         permits: u32,
-        of: u32,
+        capacity: u32,
         wait_ms: u64,
     },
     Release {
         used: Used,
         key: Key,
         permits: u32,
-        of: u32,
+        capacity: u32,
     },
     /// `Bug::CheckThenRelease`: checks whether the session holds the lock before releasing it.
     CheckToRelease {
         used: Used,
         key: Key,
         permits: u32,
-        of: u32,
+        capacity: u32,
     },
     Read {
         key: Key,

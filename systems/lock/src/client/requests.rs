@@ -36,13 +36,13 @@ pub(super) fn request(stage: &Stage) -> HttpRequest {
         Stage::KeepAlive { session } => {
             http(Method::Post, format!("/v1/sessions/{}/keep-alive", session.0), Bytes::new())
         }
-        Stage::Acquire { used, key, permits, of, wait_ms } => {
-            let of_more = Some(*of).filter(|of| *of > 1);
-            let body = AcquireBody { permits: *permits, of: of_more, wait_ms: *wait_ms };
-            http(Method::Post, lock_path(key, *of, "acquire", *used), json(&body))
+        Stage::Acquire { used, key, permits, capacity, wait_ms } => {
+            let semaphore_capacity = Some(*capacity).filter(|capacity| *capacity > 1);
+            let body = AcquireBody { permits: *permits, capacity: semaphore_capacity, wait_ms: *wait_ms };
+            http(Method::Post, lock_path(key, *capacity, "acquire", *used), json(&body))
         }
-        Stage::Release { used, key, permits, of } => {
-            http(Method::Post, lock_path(key, *of, "release", *used), json(&ReleaseBody { permits: *permits }))
+        Stage::Release { used, key, permits, capacity } => {
+            http(Method::Post, lock_path(key, *capacity, "release", *used), json(&ReleaseBody { permits: *permits }))
         }
         Stage::CheckToRelease { key, .. } => {
             let mut path = String::from("/v1/locks/");
@@ -66,8 +66,8 @@ fn json(body: &impl Serialize) -> Bytes {
     serde_json::to_vec(body).expect("structs of numbers and texts become JSON in memory").into()
 }
 
-fn lock_path(key: &Key, of: u32, action: &str, used: Used) -> String {
-    let mut path = String::from(if of > 1 { "/v1/semaphores/" } else { "/v1/locks/" });
+fn lock_path(key: &Key, capacity: u32, action: &str, used: Used) -> String {
+    let mut path = String::from(if capacity > 1 { "/v1/semaphores/" } else { "/v1/locks/" });
     percent_encode(key.as_str(), &mut path);
     let Used { session, sequence } = used;
     write!(path, "/{action}?session={}&sequence={sequence}", session.0)

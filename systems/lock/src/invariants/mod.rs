@@ -328,13 +328,14 @@ type Checked = Result<(), Broken>;
 /// Checks what must be true in every state of every member.
 fn check_state(machine: &LockMachine) -> Checked {
     for (key, lock) in machine.locks() {
-        let held: u64 = if lock.of == 1 {
+        let held: u64 = if lock.capacity == 1 {
             lock.holds.len() as u64
         } else {
             lock.holds.values().map(|hold| u64::from(hold.permits)).sum()
         };
-        if held > lock.of.into() {
-            let text = format!("{held} of {} permits of {key} are held, by {}", lock.of, names(lock.holds.keys()));
+        if held > lock.capacity.into() {
+            let text =
+                format!("{held} of {} permits of {key} are held, by {}", lock.capacity, names(lock.holds.keys()));
             return Err(Broken::new("mutual-exclusion", text));
         }
         if held != u64::from(lock.in_use) {

@@ -47,7 +47,7 @@ impl Session {
 
 #[derive(Default)]
 struct Lock {
-    of: u32,
+    capacity: u32,
     holders: BTreeMap<SessionId, HolderView>,
     queue: Vec<Wait>,
 }
@@ -72,7 +72,7 @@ impl Lock {
         last_token: &mut u64,
     ) -> Option<LockOutput> {
         let in_use: u32 = self.holders.values().map(|holder| holder.permits).sum();
-        (self.of == 1 && self.held(session) > 0 || is_first && in_use + permits <= self.of).then(|| {
+        (self.capacity == 1 && self.held(session) > 0 || is_first && in_use + permits <= self.capacity).then(|| {
             *last_token += u64::from(self.held(session) == 0);
             let holder = self.holders.entry(session).or_insert(HolderView { session, token: *last_token, permits: 0 });
             holder.permits += permits;
@@ -82,7 +82,12 @@ impl Lock {
 
     fn view(&self, version: u64) -> LockView {
         let queue = self.queue.iter().map(|wait| WaiterView { session: wait.session, permits: wait.permits });
-        LockView { version, of: self.of, holders: self.holders.values().cloned().collect(), queue: queue.collect() }
+        LockView {
+            version,
+            capacity: self.capacity,
+            holders: self.holders.values().cloned().collect(),
+            queue: queue.collect(),
+        }
     }
 }
 
@@ -103,7 +108,7 @@ impl Model {
                 permits,
                 until_us: deadline_us,
             };
-            (key.clone(), Lock { of: lock.of, holders, queue: lock.queue.iter().map(wait).collect() })
+            (key.clone(), Lock { capacity: lock.capacity, holders, queue: lock.queue.iter().map(wait).collect() })
         });
         let (now_us, last_token) = (machine.now_us(), machine.next_token() - 1);
         Self {
@@ -266,14 +271,14 @@ impl Model {
                 lock.holders.retain(|_, holder| holder.permits > 0);
                 LockOutput::Released
             }
-            Action::Acquire { of, .. } if ![0, of].contains(&lock.of) => {
-                return Err(LockError::OtherSize { of: lock.of });
+            Action::Acquire { capacity, .. } if ![0, capacity].contains(&lock.capacity) => {
+                return Err(LockError::OtherSize { capacity: lock.capacity });
             }
-            Action::Acquire { of, permits, .. } if of > 1 && held + permits > of => {
-                return Err(LockError::TooManyPermits { max: of });
+            Action::Acquire { capacity, permits, .. } if capacity > 1 && held + permits > capacity => {
+                return Err(LockError::TooManyPermits { max: capacity });
             }
-            Action::Acquire { of, permits, wait_us, .. } => {
-                lock.of = of;
+            Action::Acquire { capacity, permits, wait_us, .. } => {
+                lock.capacity = capacity;
                 let wait = Wait { session, sequence, permits, until_us: self.now_us + wait_us };
                 match lock.grant(wait, lock.queue.is_empty(), &mut self.last_token) {
                     Some(granted) => granted,

@@ -22,7 +22,7 @@ fn key() -> Key {
 }
 
 fn acquire(session: u64) -> Command {
-    let action = Action::Acquire { key: key(), permits: 1, of: 1, wait_us: 1000 };
+    let action = Action::Acquire { key: key(), permits: 1, capacity: 1, wait_us: 1000 };
     Command::InSession { session: SessionId(session), sequence: 1, awaiting: 1, action }
 }
 
@@ -62,13 +62,13 @@ fn random_entry(rng: &mut Rng, machine: &LockMachine) -> Entry {
     let sequence = (sessions.get(&session).map_or(0, |open| open.awaiting) + rng.between(0, 5)).saturating_sub(1);
     let awaiting = sequence.saturating_sub(rng.between(0, 5));
     let in_session = |action| Command::InSession { session, sequence, awaiting, action };
-    let of = rng.pick(&[1u32, 3]);
-    let permits = rng.between(1, of.into()) as u32;
+    let capacity = rng.pick(&[1u32, 3]);
+    let permits = rng.between(1, capacity.into()) as u32;
     let command = match rng.between(0, 19) {
         0..3 => OPEN,
         3 => Command::Close { session },
         4..8 => in_session(Action::Release { key: key(), permits }),
-        _ => in_session(Action::Acquire { key: key(), permits, of, wait_us: rng.between(0, 3) * 20_000 }),
+        _ => in_session(Action::Acquire { key: key(), permits, capacity, wait_us: rng.between(0, 3) * 20_000 }),
     };
     Entry { by_us: rng.between(0, 1) * 10_000, command }
 }

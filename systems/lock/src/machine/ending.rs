@@ -69,7 +69,7 @@ impl LockMachine {
         let leaks = self.has(Bug::LeakPermits);
         let Some(lock) = self.state.locks.get_mut(key) else { return };
         let Some(hold) = lock.holds.get(&id) else { return };
-        let permits = hold.permits.min(lock.of);
+        let permits = hold.permits.min(lock.capacity);
         lock.drop_hold(id);
         if leaks {
             lock.in_use += permits - 1;

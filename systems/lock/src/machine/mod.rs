@@ -161,7 +161,7 @@ impl LockMachine {
         self.state.sessions.get(&id).ok_or(session_error)
     }
 
-    fn carry_out(&mut self, index: u64, command: Command) -> Result<LockOutput, LockError> {
+    fn run_command(&mut self, index: u64, command: Command) -> Result<LockOutput, LockError> {
         if let Some(session) = command.renews().filter(|session| self.is_open(*session)) {
             self.renew(session, matches!(command, Command::KeepAlive { .. }));
         }
@@ -258,8 +258,8 @@ impl LockMachine {
             None => self.state.changed_at = index,
         }
         let done = match action {
-            Action::Acquire { key, permits, of, wait_us } => {
-                self.acquire(index, id, sequence, key, permits, of, wait_us)
+            Action::Acquire { key, permits, capacity, wait_us } => {
+                self.acquire(index, id, sequence, key, permits, capacity, wait_us)
             }
             Action::Release { key, permits } => self.release(index, id, &key, permits),
         };
@@ -281,7 +281,7 @@ impl StateMachine for LockMachine {
         };
         self.state.now_us = self.state.now_us.saturating_add(by_us);
         self.expire_sessions_and_waits(index);
-        self.carry_out(index, command).unwrap_or_else(LockOutput::Rejected)
+        self.run_command(index, command).unwrap_or_else(LockOutput::Rejected)
     }
 
     fn query(&self, query: &Query) -> LockOutput {
@@ -354,15 +354,15 @@ impl LockMachine {
         sequence: u64,
         key: Key,
         permits: u32,
-        of: u32,
+        capacity: u32,
         wait_us: u64,
     ) -> Result<LockOutput, LockError> {
-        if permits == 0 || of == 0 {
+        if permits == 0 || capacity == 0 {
             return Err(LockError::Malformed);
         }
         let token = self.state.last_token + 1;
-        let lock = self.state.locks.entry(key.clone()).or_insert_with(|| Lock::new(of));
-        let checked = lock.check(id, permits, of);
+        let lock = self.state.locks.entry(key.clone()).or_insert_with(|| Lock::new(capacity));
+        let checked = lock.check(id, permits, capacity);
         let output = if let Err(rejection) = checked {
             Err(rejection)
         } else if lock.reenters(id) || lock.queue.is_empty() && lock.fits(permits) {

@@ -79,8 +79,8 @@ fn key() -> Key {
     "l".into()
 }
 
-fn acquire(permits: u32, of: u32, wait_us: u64) -> Action {
-    Action::Acquire { key: key(), permits, of, wait_us }
+fn acquire(permits: u32, capacity: u32, wait_us: u64) -> Action {
+    Action::Acquire { key: key(), permits, capacity, wait_us }
 }
 
 fn release(permits: u32) -> Action {
@@ -188,7 +188,7 @@ fn a_semaphore_grants_its_permits_in_order() {
         "one is free, but b comes first"
     );
     assert_eq!(driven.run_action(a, acquire(2, 3, 0)), LockOutput::Rejected(LockError::TooManyPermits { max: 3 }));
-    assert_eq!(driven.run_action(a, acquire(1, 4, 0)), LockOutput::Rejected(LockError::OtherSize { of: 3 }));
+    assert_eq!(driven.run_action(a, acquire(1, 4, 0)), LockOutput::Rejected(LockError::OtherSize { capacity: 3 }));
     assert_eq!(driven.run_action(a, release(1)), LockOutput::Released);
     assert_eq!(driven.holders(), vec![(1, 1, 1), (2, 2, 2)]);
     assert_eq!(driven.run_action(a, release(2)), LockOutput::Rejected(LockError::NotHeld { held: 1 }));

@@ -288,7 +288,7 @@ impl Member {
             Command::InSession { session, action: Action::Acquire { key, .. }, .. }
                 if self.has(Bug::GrantBeforeCommit) && self.planted.early.is_empty() && machine.is_open(*session) =>
             {
-                let is_free = machine.view(key).of == 0;
+                let is_free = machine.view(key).capacity == 0;
                 is_free.then(|| LockOutput::Granted { token: machine.next_token() })
             }
             Command::Advance

@@ -138,7 +138,7 @@ mod tests {
     }
 
     fn acquire(machine: &mut LockMachine, index: u64, session: u64) -> LockOutput {
-        let action = Action::Acquire { key: key(), permits: 1, of: 1, wait_us: 1_000_000 };
+        let action = Action::Acquire { key: key(), permits: 1, capacity: 1, wait_us: 1_000_000 };
         apply(machine, index, Command::InSession { session: SessionId(session), sequence: 1, awaiting: 1, action })
     }
 

@@ -127,14 +127,14 @@ fn lock_request(
         (Some("acquire"), Method::Post) => {
             let body: AcquireBody = parse_body(&request.body, r#"{"permits":1,"wait_ms":1000}"#)?;
             check_time("wait_ms", body.wait_ms)?;
-            let of = match (is_semaphore, body.of) {
-                (true, Some(of)) if of > 0 => of,
+            let capacity = match (is_semaphore, body.capacity) {
+                (true, Some(capacity)) if capacity > 0 => capacity,
                 (true, _) => return Err(bad_request("a semaphore needs `of`, its number of permits")),
                 (false, None) => 1,
                 (false, Some(_)) => return Err(bad_request("a lock has one permit; `of` is for /v1/semaphores")),
             };
             check_permits(body.permits)?;
-            in_session(query, Action::Acquire { key, permits: body.permits, of, wait_us: body.wait_ms * 1000 })
+            in_session(query, Action::Acquire { key, permits: body.permits, capacity, wait_us: body.wait_ms * 1000 })
         }
         (Some("release"), Method::Post) => {
             let ReleaseBody { permits } = if request.body.is_empty() {
@@ -225,8 +225,8 @@ pub(crate) struct AcquireBody {
     #[serde(default = "one")]
     pub(crate) permits: u32,
     /// The permits of the semaphore.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) of: Option<u32>,
+    #[serde(rename = "of", default, skip_serializing_if = "Option::is_none")]
+    pub(crate) capacity: Option<u32>,
     #[serde(default)]
     pub(crate) wait_ms: u64,
 }

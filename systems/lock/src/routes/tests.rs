@@ -12,7 +12,7 @@ fn every_path_becomes_its_request() {
     let key = || Key::from("a/b");
     let session = SessionId(7);
     let in_session = |action| LockRequest::Command(Command::InSession { session, sequence: 2, awaiting: 1, action });
-    let acquire = |permits, of, wait_us| in_session(Action::Acquire { key: key(), permits, of, wait_us });
+    let acquire = |permits, capacity, wait_us| in_session(Action::Acquire { key: key(), permits, capacity, wait_us });
     let register = |value| Content::Register(value);
     let write = |content, token| LockRequest::Resource(ResourceRequest::Write { key: key(), content, token });
     let cases = [
@@ -105,7 +105,7 @@ fn every_output_has_its_status_and_its_body() {
         (LockError::TooManySessions { max: 4 }, 429, ErrorCode::TooManySessions),
         (LockError::NotHeld { held: 0 }, 409, ErrorCode::NotHeld),
         (LockError::TooManyPermits { max: 3 }, 409, ErrorCode::TooManyPermits),
-        (LockError::OtherSize { of: 3 }, 409, ErrorCode::WrongKind),
+        (LockError::OtherSize { capacity: 3 }, 409, ErrorCode::WrongKind),
         (LockError::Malformed, 400, ErrorCode::BadRequest),
     ];
     for (rejection, status, code) in cases {

@@ -52,7 +52,7 @@ impl Counts {
 #[derive(Default)]
 pub(super) struct Oracle {
     ttl_us: u64,
-    of: u32,
+    capacity: u32,
     holds: Vec<Hold>,
     /// Until when the lease of each owner certainly lasts.
     leases: BTreeMap<Value, Time>,
@@ -62,16 +62,16 @@ pub(super) struct Oracle {
 
 impl Oracle {
     /// Checks locks with this many permits.
-    pub(super) fn new(ttl_us: u64, of: u32) -> Self {
-        Self { ttl_us, of, ..Self::default() }
+    pub(super) fn new(ttl_us: u64, capacity: u32) -> Self {
+        Self { ttl_us, capacity, ..Self::default() }
     }
 
     /// A release was requested: from now on other clients may hold the lock.
     pub(super) fn begins(&mut self, now: Time, call: &Call) {
-        let of = self.of;
+        let capacity = self.capacity;
         if let Call::Release { key, owner, permits } = call
             && let Some(hold) = self.open_hold(key, owner)
-            && (of > 1 || hold.permits <= *permits)
+            && (capacity > 1 || hold.permits <= *permits)
         {
             // The remaining permits of a semaphore are not counted.
             hold.until = hold.until.min(now);
@@ -184,15 +184,15 @@ impl Oracle {
     /// At the end: locks were never held more often than they allow. A hold of a semaphore counts with its first number
     /// of permits until some of them are released.
     pub(super) fn check_exclusion(&self) -> Result<(), String> {
-        let of = self.of;
+        let capacity = self.capacity;
         let lasts = |hold: &&Hold| hold.from < hold.until;
         for hold in self.holds.iter().filter(lasts) {
             let overlaps_start =
                 |other: &&Hold| other.key == hold.key && other.from <= hold.from && hold.from < other.until;
             let at_a_time: Vec<&Hold> = self.holds.iter().filter(lasts).filter(overlaps_start).collect();
-            let held: u32 = at_a_time.iter().map(|hold| if of == 1 { 1 } else { hold.initial }).sum();
-            if held > of {
-                return Err(format!("{held} of {of} permits at once: {at_a_time:?}"));
+            let held: u32 = at_a_time.iter().map(|hold| if capacity == 1 { 1 } else { hold.initial }).sum();
+            if held > capacity {
+                return Err(format!("{held} of {capacity} permits at once: {at_a_time:?}"));
             }
         }
         Ok(())

@@ -140,7 +140,7 @@ impl<M: StateMachine> Invariants<M> {
 
 /// Whether one change leads from one configuration to the other.
 fn is_one_change(before: &Configuration, after: &Configuration) -> bool {
-    let members = |of: &Configuration| of.voters().iter().chain(of.learners()).copied().collect::<Vec<_>>();
+    let members = |config: &Configuration| config.voters().iter().chain(config.learners()).copied().collect::<Vec<_>>();
     let adding = members(after).into_iter().map(Change::AddLearner);
     let promoting = before.learners().iter().copied().map(Change::Promote);
     let removing = members(before).into_iter().map(Change::Remove);

@@ -35,7 +35,7 @@ fn worked(rng: &mut Rng) -> (Cluster, u64, Vec<Files>) {
     }
     let trace = cluster.trace.take().unwrap();
     let files = cluster.ids().into_iter().map(|id| {
-        let writes = trace.iter().filter(|(of, _)| *of == id).filter_map(|(_, output)| match output {
+        let writes = trace.iter().filter(|(writer, _)| *writer == id).filter_map(|(_, output)| match output {
             Output::Persist { write, .. } => Some(write.clone()),
             Output::Send { .. } | Output::SendNow { .. } | Output::Reply { .. } | Output::ReplyNow { .. } => None,
         });

@@ -217,11 +217,13 @@ impl rashomon_simulation::Invariants<Shards> for ShardInvariants {
 
     fn converged(&mut self, running: &Running<'_, Shards>) {
         let Some(nodes) = running.values().next().map(|server| server.nodes()) else { return };
-        let of = |group: GroupId| group.members(nodes).filter_map(|node| Some((node, *running.get(&node)?)));
-        self.directory.converged(of(GroupId::DIRECTORY).map(|(node, server)| (node, &server.directory)));
-        self.coordinators.converged(of(GroupId::COORDINATORS).map(|(node, server)| (node, server.coordinator.raft())));
+        let running_members =
+            |group: GroupId| group.members(nodes).filter_map(|node| Some((node, *running.get(&node)?)));
+        self.directory.converged(running_members(GroupId::DIRECTORY).map(|(node, server)| (node, &server.directory)));
+        self.coordinators
+            .converged(running_members(GroupId::COORDINATORS).map(|(node, server)| (node, server.coordinator.raft())));
         for (group, invariants) in &mut self.groups {
-            invariants.converged(of(*group).map(|(node, server)| (node, &server.groups[group])));
+            invariants.converged(running_members(*group).map(|(node, server)| (node, &server.groups[group])));
         }
     }
 

@@ -240,11 +240,11 @@ impl Observer<TxnNode> for TxnInvariants {
 
 /// Transactions that shards voted yes on and have not decided: there are none long after all failures (AC5).
 pub(crate) fn undecided(running: &BTreeMap<NodeId, &TxnNode>) -> Vec<(NodeId, TxnId)> {
-    let of = |(node, server): (&NodeId, &&TxnNode)| {
+    let for_server = |(node, server): (&NodeId, &&TxnNode)| {
         let prepared = server.shard().map(super::participant::Participant::in_doubt).unwrap_or_default();
         prepared.into_iter().map(|txn| (*node, txn)).collect::<Vec<_>>()
     };
-    running.iter().flat_map(of).collect()
+    running.iter().flat_map(for_server).collect()
 }
 
 /// Shards on which transactions still hold locks or wait for them, with their number: there are none when there are no

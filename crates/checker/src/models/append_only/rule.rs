@@ -264,11 +264,11 @@ impl<'a, 'b, E: Eq + Hash> VersionIncrement<'a, 'b, E> {
         let mut stairs = Staircase::new();
         let mut order = Vec::with_capacity(self.operations.len());
         for version in (0..=self.versions).chain([NONE]) {
-            while let Some((_, index)) = puts.next_if(|(of, _)| *of == version) {
+            while let Some((_, index)) = puts.next_if(|(its_version, _)| *its_version == version) {
                 self.add_to_order(&mut stairs, &mut order, index, shape)?;
             }
             stairs.next_group();
-            while let Some((_, index)) = reads.next_if(|(of, _)| *of == version) {
+            while let Some((_, index)) = reads.next_if(|(its_version, _)| *its_version == version) {
                 self.add_to_order(&mut stairs, &mut order, index, shape)?;
             }
             stairs.next_group();

@@ -61,8 +61,8 @@ pub(crate) fn wrong_sum(operations: &[Operation], initial: i64) -> Option<Damage
         match (total, next) {
             (
                 Damage::LostIncrements { lost, acknowledged },
-                Damage::LostIncrements { lost: more, acknowledged: of },
-            ) => Damage::LostIncrements { lost: lost + more, acknowledged: acknowledged + of },
+                Damage::LostIncrements { lost: more, acknowledged: more_acknowledged },
+            ) => Damage::LostIncrements { lost: lost + more, acknowledged: acknowledged + more_acknowledged },
             (total, _) => total,
         }
     })

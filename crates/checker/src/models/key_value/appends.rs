@@ -79,7 +79,7 @@ impl<'a> Pieces<'a> {
     }
 }
 
-fn entries<'l>(lists: &'l [Operation<Call, Returned>], of: Entries<'_, '_>) -> Vec<Entry<'l, Call, Returned>> {
+fn entries<'l>(lists: &'l [Operation<Call, Returned>], originals: Entries<'_, '_>) -> Vec<Entry<'l, Call, Returned>> {
     let entry = |(list, entry): (&'l Operation<Call, Returned>, &Entry<'_, _, _>)| Entry {
         position: entry.position,
         call: &list.call,
@@ -87,7 +87,7 @@ fn entries<'l>(lists: &'l [Operation<Call, Returned>], of: Entries<'_, '_>) -> V
         invoked: entry.invoked,
         completed: entry.completed,
     };
-    lists.iter().zip(of).map(entry).collect()
+    lists.iter().zip(originals).map(entry).collect()
 }
 
 /// Decides the operations on a string that is only appended to. `None` if it is not clear what was appended.
@@ -100,7 +100,7 @@ pub(super) fn fast_path(partition: &Partition<'_, Call, Returned>) -> Option<Fas
         Rest::LeftOut { all } => Pieces::new(all.iter()).and_then(|pieces| Some((pieces.as_lists(all)?, all))),
         Rest::Nothing | Rest::Unknown => None,
     };
-    let whole = whole.as_ref().map(|(lists, of)| entries(lists, of));
+    let whole = whole.as_ref().map(|(lists, originals)| entries(lists, originals));
     let rest = match (partition.rest, &whole) {
         (Rest::Nothing, _) => Rest::Nothing,
         (_, Some(all)) => Rest::LeftOut { all },
@@ -147,8 +147,8 @@ pub(super) fn sub_history(
     let dropped: Vec<_> = dropped.iter().filter(|entry| !is_irrelevant(entry)).copied().collect();
     let pieces = Pieces::new(kept.iter().chain(&dropped))?;
     let (kept_lists, dropped_lists) = (pieces.as_lists(&kept.entries)?, pieces.as_lists(&dropped)?);
-    let part = |lists, of| Partition {
-        entries: entries(lists, of),
+    let part = |lists, originals| Partition {
+        entries: entries(lists, originals),
         formatter: kept.formatter,
         recorded: None,
         rest: Rest::Unknown,

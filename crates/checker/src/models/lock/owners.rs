@@ -9,7 +9,7 @@ use super::operation::LockOperation;
 /// The indices of the operations by owner, ordered by invocation. The completed operations of an owner do not overlap.
 pub(super) struct Owners {
     /// The owner of each operation. Owners are numbered by their first operation.
-    pub(super) of: Vec<u32>,
+    pub(super) by_operation: Vec<u32>,
     known: Lists,
     unknown_acquires: Lists,
     unknown_releases: Lists,
@@ -19,7 +19,7 @@ impl Owners {
     /// Returns `None` if completed operations of an owner overlap.
     pub(super) fn new<O: Copy + Eq + Hash>(operations: &[LockOperation<O>]) -> Option<Self> {
         let mut numbers: FxHashMap<O, u32> = FxHashMap::default();
-        let of: Vec<u32> = operations
+        let by_operation: Vec<u32> = operations
             .iter()
             .map(|operation| {
                 let next = numbers.len() as u32;
@@ -27,13 +27,13 @@ impl Owners {
             })
             .collect();
         let list = |is_in: &dyn Fn(&LockOperation<O>) -> bool| {
-            Lists::new(&of, numbers.len(), |index| is_in(&operations[index as usize]))
+            Lists::new(&by_operation, numbers.len(), |index| is_in(&operations[index as usize]))
         };
         let owners = Self {
             known: list(&|operation| operation.is_known),
             unknown_acquires: list(&|operation| !operation.is_known && operation.is_acquire()),
             unknown_releases: list(&|operation| !operation.is_known && !operation.is_acquire()),
-            of,
+            by_operation,
         };
         let in_turn = |pair: &[u32]| operations[pair[0] as usize].completed < operations[pair[1] as usize].invoked;
         owners.all().all(|owner| owners.known(owner).windows(2).all(in_turn)).then_some(owners)
@@ -64,11 +64,11 @@ struct Lists {
 }
 
 impl Lists {
-    fn new(of: &[u32], owners: usize, is_in: impl Fn(u32) -> bool) -> Self {
+    fn new(by_operation: &[u32], owners: usize, is_in: impl Fn(u32) -> bool) -> Self {
         let mut ends = vec![0u32; owners + 1];
-        let chosen = || (0..of.len() as u32).filter(|index| is_in(*index));
+        let chosen = || (0..by_operation.len() as u32).filter(|index| is_in(*index));
         for index in chosen() {
-            ends[of[index as usize] as usize + 1] += 1;
+            ends[by_operation[index as usize] as usize + 1] += 1;
         }
         for owner in 1..ends.len() {
             ends[owner] += ends[owner - 1];
@@ -76,7 +76,7 @@ impl Lists {
         let mut next = ends.clone();
         let mut indices = vec![0; *ends.last().unwrap_or(&0) as usize];
         for index in chosen() {
-            let slot = &mut next[of[index as usize] as usize];
+            let slot = &mut next[by_operation[index as usize] as usize];
             indices[*slot as usize] = index;
             *slot += 1;
         }

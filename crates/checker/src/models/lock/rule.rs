@@ -80,7 +80,7 @@ impl<'a, O> Closure<'a, O> {
         // lasted until then.
         let tried = |index: &u32| {
             let end = &self.operations[*index as usize];
-            let releases = self.owners.unknown_releases(self.owners.of[*index as usize]);
+            let releases = self.owners.unknown_releases(self.owners.by_operation[*index as usize]);
             end.is_known
                 && releases.first().is_some_and(|first| self.operations[*first as usize].invoked <= end.completed)
         };
@@ -89,7 +89,7 @@ impl<'a, O> Closure<'a, O> {
             let before = kept.len();
             let ends = kept.iter().map(|index| &self.operations[*index as usize]).filter(|kept| kept.is_known);
             let horizon = ends.map(|kept| kept.completed).max().unwrap_or(0);
-            let owners: BTreeSet<u32> = kept.iter().map(|index| self.owners.of[*index as usize]).collect();
+            let owners: BTreeSet<u32> = kept.iter().map(|index| self.owners.by_operation[*index as usize]).collect();
             for owner in owners {
                 self.add(owner, horizon, &mut kept);
             }

@@ -52,8 +52,8 @@ pub(super) fn points<O>(
 /// The contradiction if two holds have the same token. With an unknown acquire of a reentrant lock, they may have been
 /// one hold.
 fn reused(owners: &Owners, first: &Hold, second: &Hold, is_reentrant: bool) -> Failed {
-    let owner = owners.of[first.first as usize];
-    let is_one_owner = owner == owners.of[second.first as usize];
+    let owner = owners.by_operation[first.first as usize];
+    let is_one_owner = owner == owners.by_operation[second.first as usize];
     if is_reentrant && is_one_owner && !owners.unknown_acquires(owner).is_empty() {
         return AMBIGUOUS;
     }

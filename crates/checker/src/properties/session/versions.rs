@@ -269,19 +269,19 @@ impl<'a> Versions<'a> {
 
     /// The version that the access read or wrote, if it is known.
     pub(super) fn version(&self, object: usize, access: &Access<'a>) -> Option<Version> {
-        let of = |value: &'a Value| self.values.get((object, value)).map(|number| self.written[number]);
+        let written_version = |value: &'a Value| self.values.get((object, value)).map(|number| self.written[number]);
         match *access {
             Access::Read { read_value: Observed::List(list), .. } => Some(Version::Number(list.len() as u64)),
             Access::Read { .. } if self.objects[object].is_list => Some(Version::Number(0)),
             Access::Append { value, .. } => {
-                let written = of(value).filter(|written| written.times == 1 && !written.is_ambiguous)?;
+                let written = written_version(value).filter(|written| written.times == 1 && !written.is_ambiguous)?;
                 Some(written.version.unwrap_or(Version::Unobserved))
             }
             Access::Read { version: Some(version), .. } | Access::Write { version: Some(version), .. } => {
                 Some(Version::Number(version))
             }
             Access::Read { read_value: Observed::Value(value), .. } | Access::Write { value, .. } => {
-                of(value).filter(|written| written.times == 1 && !written.is_ambiguous)?.version
+                written_version(value).filter(|written| written.times == 1 && !written.is_ambiguous)?.version
             }
         }
     }

@@ -40,7 +40,7 @@ pub(super) fn fixed_edges(problem: &Problem, level: Level, nodes: Nodes) -> (Vec
     let mut points = 0;
     if level.given == Order::Realtime {
         let first = nodes.count();
-        let index = |node, of: &dyn Fn(Node) -> Node| if node < first { of(node) } else { node };
+        let index = |node, renumber: &dyn Fn(Node) -> Node| if node < first { renumber(node) } else { node };
         points = realtime_chain(&spans, first, |from, to| add(index(from, &end), index(to, &begin), Link::Realtime));
     }
     if level.given != Order::Data {

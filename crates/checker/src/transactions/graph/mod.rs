@@ -185,7 +185,7 @@ pub(crate) trait Successors {
 
 pub(crate) struct Components {
     /// The component of each node. An edge between two components leads from the higher number to the lower one.
-    pub(crate) of: Vec<u32>,
+    pub(crate) by_node: Vec<u32>,
     pub(crate) count: u32,
 }
 
@@ -196,12 +196,12 @@ impl Components {
     /// The nodes that lie on a cycle, by component. Edges from a node to itself do not count.
     pub(crate) fn cyclic(&self) -> Vec<Vec<Node>> {
         let mut sizes = vec![0u32; self.count as usize];
-        for component in &self.of {
+        for component in &self.by_node {
             sizes[*component as usize] += 1;
         }
         let mut index = vec![NONE; self.count as usize];
         let mut members: Vec<Vec<Node>> = Vec::new();
-        for (node, component) in self.of.iter().enumerate() {
+        for (node, component) in self.by_node.iter().enumerate() {
             let component = *component as usize;
             if sizes[component] < 2 {
                 continue;
@@ -223,7 +223,7 @@ pub(crate) fn components<G: Successors>(graph: &G, watch: &mut Watch) -> Result<
         number: vec![NONE; nodes],
         lowest: vec![NONE; nodes],
         stack: Vec::new(),
-        found: Components { of: vec![NONE; nodes], count: 0 },
+        found: Components { by_node: vec![NONE; nodes], count: 0 },
         next: 0,
     };
     let mut calls: Vec<(Node, u32)> = Vec::new();
@@ -241,7 +241,7 @@ pub(crate) fn components<G: Successors>(graph: &G, watch: &mut Watch) -> Result<
                     calls.push((to, 0));
                 }
                 Some(to) => {
-                    if search.found.of[to as usize] == NONE {
+                    if search.found.by_node[to as usize] == NONE {
                         let lowest = &mut search.lowest[*node as usize];
                         *lowest = (*lowest).min(search.number[to as usize]);
                     }
@@ -284,7 +284,7 @@ impl Tarjan {
             return;
         }
         while let Some(member) = self.stack.pop() {
-            self.found.of[member as usize] = self.found.count;
+            self.found.by_node[member as usize] = self.found.count;
             if member == node {
                 break;
             }

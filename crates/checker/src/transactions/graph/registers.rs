@@ -235,9 +235,9 @@ impl Registers {
 }
 
 /// For each element, the index of its first entry. The entries must be sorted.
-fn firsts(elements: usize, of: impl Iterator<Item = ElementId>) -> Vec<u32> {
+fn firsts(elements: usize, element_ids: impl Iterator<Item = ElementId>) -> Vec<u32> {
     let mut firsts = vec![0; elements + 1];
-    for element in of {
+    for element in element_ids {
         firsts[element.index() + 1] += 1;
     }
     for index in 0..elements {

@@ -57,11 +57,11 @@ impl Timed<'_> {
     pub(in crate::transactions) fn evidence(&self, older: ElementId, newer: ElementId) -> Option<(TxnId, TxnId)> {
         let key = self.history.elements[older.index()].key;
         let blocks = self.blocks(key);
-        let of = |value: ElementId| {
+        let for_value = |value: ElementId| {
             let writer = self.facts.effective_writer(value)?;
             blocks.iter().find(|block| block.members.contains(&writer))
         };
-        let (older, newer) = (of(older)?, of(newer)?);
+        let (older, newer) = (for_value(older)?, for_value(newer)?);
         older.precedes(newer).then_some((older.completion?.1, newer.started_at.1))
     }
 

@@ -80,10 +80,12 @@ impl<'a> Transactions<'a> {
         let mut own: Vec<&Value> = Vec::new();
         for step in &reader.steps[..index] {
             match step {
-                Step::Read(of, value) if *of == key => (known, own) = (Some(held(value)), Vec::new()),
-                Step::ReadList(of, list) if *of == key => (known, own) = (Some(list.iter().collect()), Vec::new()),
-                Step::Write(of, value) if *of == key => (known, own) = (Some(held(value)), Vec::new()),
-                Step::Append(of, value) if *of == key => own.push(value),
+                Step::Read(its_key, value) if *its_key == key => (known, own) = (Some(held(value)), Vec::new()),
+                Step::ReadList(its_key, list) if *its_key == key => {
+                    (known, own) = (Some(list.iter().collect()), Vec::new())
+                }
+                Step::Write(its_key, value) if *its_key == key => (known, own) = (Some(held(value)), Vec::new()),
+                Step::Append(its_key, value) if *its_key == key => own.push(value),
                 _ => {}
             }
         }
@@ -112,11 +114,11 @@ impl<'a> Transactions<'a> {
             let index = |value: &Value| longest.iter().position(|other| other == value).unwrap_or(usize::MAX);
             let is_odd = |position: &usize| {
                 let lists = steps(position).filter_map(|step| match step {
-                    Step::ReadList(of, list) if *of == key => Some(list),
+                    Step::ReadList(its_key, list) if *its_key == key => Some(list),
                     _ => None,
                 });
-                let own = steps(position).filter_map(|step| step.written()).filter(|(of, _)| *of == key);
-                let own = own.filter(|(of, value)| self.writer(of, value) == Some(*position));
+                let own = steps(position).filter_map(|step| step.written()).filter(|(its_key, _)| *its_key == key);
+                let own = own.filter(|(its_key, value)| self.writer(its_key, value) == Some(*position));
                 let indices: Vec<usize> = own.map(|(_, value)| index(value)).collect();
                 lists.into_iter().any(|list| !longest.starts_with(list)) || !indices.is_sorted()
             };

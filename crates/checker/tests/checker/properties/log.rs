@@ -147,12 +147,12 @@ fn anomalies_of_logs_match_their_definitions() {
         let history = random(&mut source);
         let report = check(&Property::Log, &history);
         let (left, right) = (anomalies(&history, "a"), anomalies(&history, "b"));
-        let of = |name: &str| left.get(name).unwrap_or(&0) + right.get(name).unwrap_or(&0);
+        let total_of = |name: &str| left.get(name).unwrap_or(&0) + right.get(name).unwrap_or(&0);
         let names =
             ["inconsistent-offset", "duplicated", "aborted-read", "unexpected", "nonmonotonic-poll", "poll-skip"];
         for name in names {
-            assert_eq!(count(&report, name), of(name), "{name} of {history:#?}\n{report:#?}");
-            *observed.entry(name).or_insert(0) += usize::from(of(name) > 0);
+            assert_eq!(count(&report, name), total_of(name), "{name} of {history:#?}\n{report:#?}");
+            *observed.entry(name).or_insert(0) += usize::from(total_of(name) > 0);
         }
         tally.add(&report);
     }

@@ -116,17 +116,21 @@ fn a_value_with_two_versions_proves_nothing() {
 #[test]
 fn a_read_is_stale_after_the_staleness_bound() {
     let history = in_turn(&[write(1, 1), write(2, 2), read(3, 1), read(3, 1)]);
-    let of = |delta_ms: u64| check(&Property::StaleReadBound { delta: Duration::from_millis(delta_ms) }, &history);
-    assert_eq!(reported(&of(0)), [(AnomalyKind::Stale, vec![0, 1, 2]), (AnomalyKind::Stale, vec![0, 1, 3])]);
-    let report = of(2);
+    let check_with_bound =
+        |delta_ms: u64| check(&Property::StaleReadBound { delta: Duration::from_millis(delta_ms) }, &history);
+    assert_eq!(
+        reported(&check_with_bound(0)),
+        [(AnomalyKind::Stale, vec![0, 1, 2]), (AnomalyKind::Stale, vec![0, 1, 3])]
+    );
+    let report = check_with_bound(2);
     assert_eq!(reported(&report), [(AnomalyKind::Stale, vec![0, 1, 3])]);
     assert_eq!(
         report.anomalies[0].explanation,
         "process 3 read 1 from x, from 0.006 s to 0.007 s, 3.00 ms after this was over: process 2 wrote 2 to x, from 0.002 s \
          to 0.003 s. What it saw was older: process 1 wrote 1 to x, from 0.000 s to 0.001 s."
     );
-    assert!(of(4).verdict.is_valid());
-    assert!(matches!(of(6).verdict, PropertyVerdict::Unknown { .. }));
+    assert!(check_with_bound(4).verdict.is_valid());
+    assert!(matches!(check_with_bound(6).verdict, PropertyVerdict::Unknown { .. }));
 }
 
 #[test]

@@ -207,8 +207,8 @@ fn registers(source: &mut Source) -> Vec<(Operation, Option<(bool, u64)>)> {
         if is_write && !matches!(outcome, Outcome::Fail(_)) {
             writes.push(value);
         }
-        let of = matches!(outcome, Outcome::Ok(_)).then_some((is_write, version));
-        history.push((operation(process, call, outcome, invoked, completed), of));
+        let access = matches!(outcome, Outcome::Ok(_)).then_some((is_write, version));
+        history.push((operation(process, call, outcome, invoked, completed), access));
     }
     source.shuffle(&mut history);
     history
@@ -227,11 +227,11 @@ fn guarantees_on_registers_are_compared_by_versions() {
         let reported: Vec<u64> = history
             .iter()
             .filter(|(operation, _)| is_reported(operation))
-            .filter_map(|(_, of)| of.map(|(_, version)| version))
+            .filter_map(|(_, access)| access.map(|(_, version)| version))
             .collect();
-        let known = |(operation, of): &(Operation, Option<(bool, u64)>)| {
-            let of = (*of)?;
-            (is_reported(operation) || of.1 > 0 && reported.contains(&of.1)).then_some(of)
+        let known = |(operation, access): &(Operation, Option<(bool, u64)>)| {
+            let access = (*access)?;
+            (is_reported(operation) || access.1 > 0 && reported.contains(&access.1)).then_some(access)
         };
         let (mut wanted, mut compared) = ([0; 4], false);
         for later in &history {
@@ -249,7 +249,8 @@ fn guarantees_on_registers_are_compared_by_versions() {
         }
         assert_eq!(NAMES.map(|name| count(&report, name)), wanted, "{history:#?}");
         (0..4).for_each(|guarantee| observed[guarantee] += usize::from(wanted[guarantee] > 0));
-        let is_used = history.iter().any(|(_, of)| of.is_some_and(|(is_write, version)| is_write || version > 0));
+        let is_used =
+            history.iter().any(|(_, access)| access.is_some_and(|(is_write, version)| is_write || version > 0));
         let is_silent = reported.is_empty() && is_used;
         let expected = match wanted {
             [0, 0, 0, 0] if is_silent || !compared => "unknown",

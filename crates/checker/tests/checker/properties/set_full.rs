@@ -132,17 +132,20 @@ fn elements_are_classed_by_definition() {
                 }
             }
         }
-        let of = |name: &str| wanted.get(name).copied().unwrap_or(0);
+        let expected_count = |name: &str| wanted.get(name).copied().unwrap_or(0);
         for name in ["stable", "stale", "lost", "dubious", "never-read", "unexpected", "aborted-read", "duplicated"] {
-            assert_eq!(count(&report, name), of(name), "{name} of {history:#?}\n{report:#?}");
-            *observed.entry(name).or_default() += usize::from(of(name) > 0);
+            assert_eq!(count(&report, name), expected_count(name), "{name} of {history:#?}\n{report:#?}");
+            *observed.entry(name).or_default() += usize::from(expected_count(name) > 0);
         }
-        let always = of("lost") + of("unexpected") + of("aborted-read") + of("duplicated");
-        let missed = of("stale") + of("dubious");
+        let always = expected_count("lost")
+            + expected_count("unexpected")
+            + expected_count("aborted-read")
+            + expected_count("duplicated");
+        let missed = expected_count("stale") + expected_count("dubious");
         let expected = match (always, missed) {
             (1.., _) => "invalid",
             (0, 1..) if linearizable => "invalid",
-            (0, _) if of("dubious") > 0 || of("stable") == 0 => "unknown",
+            (0, _) if expected_count("dubious") > 0 || expected_count("stable") == 0 => "unknown",
             (0, _) => "valid",
         };
         assert_eq!(report.verdict.name(), expected, "{history:#?}\n{report:#?}");

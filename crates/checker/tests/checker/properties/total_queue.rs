@@ -160,7 +160,7 @@ fn a_value_is_lost_if_no_dequeue_can_have_taken_it() {
             history.iter().filter(|operation| operation.call.key().is_some_and(|key| key.as_str() == name)).collect()
         };
         let queues = [expected(&queue("a")), expected(&queue("b"))];
-        let sum = |of: fn(&Expected) -> u64| queues.iter().map(of).sum::<u64>();
+        let sum = |field: fn(&Expected) -> u64| queues.iter().map(field).sum::<u64>();
         let exactly_once = round % 2 == 0;
         let report = check(&Property::TotalQueue { exactly_once }, &history);
         let names = ["lost", "unexpected", "aborted-read", "duplicated"];

@@ -38,7 +38,7 @@ fn generated_transactions_have_elles_verdicts() {
             assert_eq!(wanted["valid"], report.verdict == TransactionVerdict::Valid, "{name} {level}: {report:#?}");
             let found = kinds(&report, |kind| consistency.forbids(kind));
             let mut also = names(&wanted["anomaly_types"]);
-            for (_, _, kind, _) in GENERATED.iter().filter(|(of, at, ..)| of == name && at == level) {
+            for (_, _, kind, _) in GENERATED.iter().filter(|(case_name, at, ..)| case_name == name && at == level) {
                 assert!(also.remove(kind), "{name} {level}: Elle does not find {kind}");
             }
             assert_eq!(found, also, "{name} {level}: {report:#?}");
@@ -108,7 +108,7 @@ fn elles_own_cases_have_its_verdicts_or_a_known_difference() {
     for line in text.lines() {
         let case: Json = serde_json::from_str(line).expect("JSON");
         let name = case["name"].as_str().expect("a name");
-        let argument = DIFFERENT.iter().find(|(of, ..)| *of == name);
+        let argument = DIFFERENT.iter().find(|(case_name, ..)| *case_name == name);
         if case["checker"] == "closed-predicate" {
             // There are no micro-operations for predicate reads.
             different += 1;

@@ -238,14 +238,14 @@ impl<S: Server, H: Sink<S::Message>> Driver<S, H> {
         let mut outputs = std::mem::take(&mut self.outputs);
         for output in outputs.drain(..) {
             if let Some(effect) = self.output_queue.offer(output) {
-                self.carry_out(effect);
+                self.run_effect(effect);
             }
         }
         self.outputs = outputs;
         self.role.observe(now, &self.server);
     }
 
-    fn carry_out(&mut self, effect: Effect<S::Message, S::Response>) {
+    fn run_effect(&mut self, effect: Effect<S::Message, S::Response>) {
         match effect {
             Effect::Write { id, write } => self.sink.submit(id, write),
             Effect::Send { to, message } => self.sink.send(to, &message),
@@ -256,7 +256,7 @@ impl<S: Server, H: Sink<S::Message>> Driver<S, H> {
     /// Releases the outputs that waited for this write and for those before it.
     fn release(&mut self, durable: WriteId) {
         while let Some(effect) = self.output_queue.release(durable) {
-            self.carry_out(effect);
+            self.run_effect(effect);
         }
     }
 

@@ -102,7 +102,7 @@ impl<'a> Layout<'a> {
         let lane_px = ((WIDTH_PX - TIMES_PX - right_px) / count as f64).clamp(MIN_LANE_PX, MAX_LANE_PX);
         let x = |lane: usize| TIMES_PX + (lane as f64 + 0.5) * lane_px;
         let mut layout = Self {
-            lanes: lamport.lanes.iter().enumerate().map(|(lane, of)| (of, x(lane))).collect(),
+            lanes: lamport.lanes.iter().enumerate().map(|(index, lane)| (lane, x(index))).collect(),
             axis: vertical(times),
             width: TIMES_PX + count as f64 * lane_px + right_px,
             spans: Vec::new(),

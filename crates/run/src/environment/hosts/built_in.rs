@@ -169,10 +169,10 @@ impl HostDriver for BuiltInDriver {
 
 /// The addresses that only the selected nodes have. Many hosts have the same address on a local bridge.
 fn exclusive_addresses(addresses: &Addresses, is_selected: impl Fn(NodeId) -> bool) -> BTreeSet<IpAddr> {
-    let of = |selected: bool| -> BTreeSet<IpAddr> {
+    let addresses_of = |selected: bool| -> BTreeSet<IpAddr> {
         addresses.iter().filter(|(node, _)| is_selected(**node) == selected).flat_map(|(_, own)| own).copied().collect()
     };
-    &of(true) - &of(false)
+    &addresses_of(true) - &addresses_of(false)
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use rashomon_nemesis::faults::disk::{Damage, DamageKind, DiskState};
 use rashomon_nemesis::{InjectError, NoEffect};
 use rashomon_sandbox::{Node, NodeDisk, Sandbox, SandboxError};
 
-use super::{Excuse, Faults, SandboxInjector};
+use super::{ExpectedExit, Faults, SandboxInjector};
 use crate::environment::damage::choose;
 
 /// How much older the copy of an outdated file is.
@@ -32,7 +32,12 @@ impl SandboxInjector {
 
     /// The nodes that had a damaged file.
     pub(crate) fn damaged_nodes(&self) -> Vec<NodeId> {
-        self.lock().excuses.iter().filter(|(_, excuse)| *excuse == Excuse::DamagedFile).map(|(node, _)| *node).collect()
+        self.lock()
+            .expected_exits
+            .iter()
+            .filter(|(_, reason)| *reason == ExpectedExit::DamagedFile)
+            .map(|(node, _)| *node)
+            .collect()
     }
 }
 
@@ -77,11 +82,11 @@ impl Faults {
             let DiskState { slow_sync_us, sync_error, sync_error_once, full, io_error } =
                 disks.get(&id).copied().unwrap_or_default();
             let fails = sync_error || sync_error_once || full || io_error;
-            let ends = !fails && self.excuses.contains(&(id, Excuse::FailingDisk));
+            let ends = !fails && self.expected_exits.contains(&(id, ExpectedExit::FailingDisk));
             if ends {
                 self.sandbox.node(id)?.kill()?;
             }
-            self.set_excuse(id, Excuse::FailingDisk, fails)?;
+            self.set_expected_exit(id, ExpectedExit::FailingDisk, fails)?;
             let slow_sync = Duration::from_micros(slow_sync_us.into());
             let disk = self.sandbox.node(id)?.disk()?;
             disk.set_failures(Failures { slow_sync, sync_error, sync_error_once, io_error, full });
@@ -102,7 +107,7 @@ impl Faults {
         if *kind != DamageKind::Outdated {
             sandbox.at_once(nodes.clone(), Node::kill)?;
         }
-        for id in nodes.iter().filter(|id| !self.excuses.contains(&(**id, Excuse::FailingDisk))) {
+        for id in nodes.iter().filter(|id| !self.expected_exits.contains(&(**id, ExpectedExit::FailingDisk))) {
             let since = match (kind, files) {
                 // Files that have just changed are likely to change again.
                 (DamageKind::Outdated, _) => SystemTime::now() - OUTDATED_BY,
@@ -126,7 +131,7 @@ impl Faults {
             let damaged = candidates.find_map(|file| file.damage(*kind, &mut self.rng).transpose());
             let Some((description, file)) = damaged.transpose()? else { continue };
             sandbox.node(id)?.sync_all();
-            self.set_excuse(id, Excuse::DamagedFile, true)?;
+            self.set_expected_exit(id, ExpectedExit::DamagedFile, true)?;
             self.damaged.insert(id, (file, false));
             descriptions.push(format!("{id}: {description}"));
         }
@@ -142,9 +147,9 @@ impl Faults {
         let sandbox = self.sandbox.clone();
         for id in Vec::from_iter(self.damaged.keys().copied()) {
             let node = sandbox.node(id)?;
-            let has_no_other_excuse =
-                self.excuses.iter().all(|excuse| excuse.0 != id || excuse.1 == Excuse::DamagedFile);
-            if (all || node.has_failed()) && has_no_other_excuse {
+            let has_no_other_reason =
+                self.expected_exits.iter().all(|reason| reason.0 != id || reason.1 == ExpectedExit::DamagedFile);
+            if (all || node.has_failed()) && has_no_other_reason {
                 self.refusals.extend(node.has_failed().then_some(id));
                 node.kill()?;
                 self.repair(id)?;
@@ -156,7 +161,7 @@ impl Faults {
 
     /// Restores the damaged file of a node that is not running, if it has one and its disk works.
     pub(super) fn repair(&mut self, id: NodeId) -> Result<(), SandboxError> {
-        if !self.excuses.contains(&(id, Excuse::FailingDisk))
+        if !self.expected_exits.contains(&(id, ExpectedExit::FailingDisk))
             && let Some((file, _)) = self.damaged.remove(&id)
         {
             let description = file.repair().map_err(SandboxError::io(format!("repair a file of {id}")))?;

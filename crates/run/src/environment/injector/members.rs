@@ -6,7 +6,7 @@ use rashomon_core::NodeId;
 use rashomon_nemesis::{InjectError, NoEffect};
 use rashomon_sandbox::{Node, Sandbox};
 
-use super::{Excuse, Faults};
+use super::{ExpectedExit, Faults};
 use crate::environment::administrator::Administrator;
 
 impl Faults {
@@ -27,7 +27,7 @@ impl Faults {
 
     /// The commands may be in a `[[file]]` of the node, and a shell that can't read its script exits with 0.
     fn require_working_disk(&self, node: NodeId) -> Result<(), String> {
-        if self.excuses.contains(&(node, Excuse::FailingDisk)) {
+        if self.expected_exits.contains(&(node, ExpectedExit::FailingDisk)) {
             return Err(format!("the disk of {node} fails because of another fault"));
         }
         Ok(())
@@ -35,7 +35,7 @@ impl Faults {
 
     fn run_removal(&mut self, node: NodeId) -> Result<String, InjectError> {
         // Many servers exit when they learn that they are no member.
-        self.set_excuse(node, Excuse::Removed, true)?;
+        self.set_expected_exit(node, ExpectedExit::Removed, true)?;
         self.administer(|admin, sandbox| admin.run(sandbox, &admin.steps(None, node)?.begin))?;
         self.removed.insert(node);
         Ok(format!("{node} was removed"))
@@ -45,7 +45,7 @@ impl Faults {
         if let Some(membership) = &self.membership {
             return Ok(membership.add(node.index())?);
         }
-        if !self.excuses.contains(&(node, Excuse::Removed)) {
+        if !self.expected_exits.contains(&(node, ExpectedExit::Removed)) {
             return Ok("nothing to undo".into());
         }
         self.require_working_disk(node)?;
@@ -61,7 +61,7 @@ impl Faults {
         self.administer(|admin, sandbox| admin.run(sandbox, &admin.steps(None, node)?.end))?;
         self.removed.remove(&node);
         self.restore(node)?;
-        self.set_excuse(node, Excuse::Removed, false)?;
+        self.set_expected_exit(node, ExpectedExit::Removed, false)?;
         Ok(format!("{node} was added{}", if erases { " with an empty disk" } else { "" }))
     }
 
@@ -77,7 +77,7 @@ impl Faults {
             return Err(NoEffect(format!("{node} had exited because of another fault")).into());
         }
         let steps = self.administer(|admin, _| admin.steps(Some(name), node))?;
-        self.set_excuse(node, Excuse::Custom(name.into()), steps.may_exit)?;
+        self.set_expected_exit(node, ExpectedExit::Custom(name.into()), steps.may_exit)?;
         self.custom.insert((node, name.into()));
         self.administer(|admin, sandbox| admin.run(sandbox, &steps.begin))?;
         Ok(format!("{name} began on {node}"))
@@ -92,7 +92,7 @@ impl Faults {
         self.custom.remove(&(node, name.into()));
         if steps.may_exit {
             self.restore(node)?;
-            self.set_excuse(node, Excuse::Custom(name.into()), false)?;
+            self.set_expected_exit(node, ExpectedExit::Custom(name.into()), false)?;
         }
         Ok(format!("{name} ended on {node}"))
     }

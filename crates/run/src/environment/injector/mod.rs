@@ -42,7 +42,7 @@ struct Faults {
     /// The nodes that must stay down until a command starts them.
     down: BTreeSet<NodeId>,
     paused: BTreeSet<NodeId>,
-    excuses: BTreeSet<(NodeId, Excuse)>,
+    expected_exits: BTreeSet<(NodeId, ExpectedExit)>,
     /// By node: the damaged file that was not repaired, and whether the server was started with it.
     damaged: BTreeMap<NodeId, (DamagedFile, bool)>,
     /// One entry for each time that a server has exited with a damaged file.
@@ -55,7 +55,7 @@ struct Faults {
 
 /// Why a server may exit, or log errors.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Excuse {
+enum ExpectedExit {
     FailingDisk,
     /// It lasts until the end of the run: a server may read the file at any time.
     DamagedFile,
@@ -88,7 +88,7 @@ impl SandboxInjector {
             writes_before: sandbox.nodes().map(|node| (node, disks::writes(&sandbox, node))).collect(),
             down: BTreeSet::new(),
             paused: BTreeSet::new(),
-            excuses: BTreeSet::new(),
+            expected_exits: BTreeSet::new(),
             damaged: BTreeMap::new(),
             refusals: Vec::new(),
             removed: BTreeSet::new(),
@@ -208,7 +208,8 @@ impl Faults {
             // If a kill has failed, some of its nodes may still run.
             let is_running = self.sandbox.node(*id)?.is_running();
             // The end of a custom fault starts a server that it has stopped.
-            let is_held = self.excuses.iter().any(|excuse| excuse.0 == *id && matches!(excuse.1, Excuse::Custom(_)));
+            let is_held =
+                self.expected_exits.iter().any(|reason| reason.0 == *id && matches!(reason.1, ExpectedExit::Custom(_)));
             if !is_running && !is_held {
                 self.paused.remove(id);
                 // A server may also refuse a damaged file by answering with errors. It gets the file back at its next start.
@@ -253,12 +254,12 @@ impl Faults {
     fn change_clocks(&self, change: impl Fn(NodeId, WallClock) -> WallClock + Sync) -> Result<usize, SandboxError> {
         let changed = self.sandbox.at_once(self.sandbox.nodes(), |node| {
             node.change_clock(|clock| change(node.id(), clock))
-                .or_else(|error| self.unless_excused(node, error).map(|()| 0))
+                .or_else(|error| self.unless_exit_expected(node, error).map(|()| 0))
         });
         Ok(changed?.into_iter().sum())
     }
 
-    /// Acts on those of these nodes that have not exited with an excuse.
+    /// Acts on those of these nodes that have not had an expected exit.
     fn on_running<T: Send>(
         &self,
         nodes: &BTreeSet<NodeId>,
@@ -266,7 +267,7 @@ impl Faults {
     ) -> Result<Vec<T>, InjectError> {
         let results = self.sandbox.at_once(nodes.clone(), |node| {
             let result = node.check_running().and_then(|()| act(node));
-            result.map(Some).or_else(|error| self.unless_excused(node, error).map(|()| None))
+            result.map(Some).or_else(|error| self.unless_exit_expected(node, error).map(|()| None))
         })?;
         let results = Vec::from_iter(results.into_iter().flatten());
         if results.is_empty() {
@@ -275,22 +276,22 @@ impl Faults {
         Ok(results)
     }
 
-    /// A node with an excuse may end at any time, also during a command.
-    fn unless_excused(&self, node: &Node, error: SandboxError) -> Result<(), SandboxError> {
-        if self.is_excused(node.id()) && node.wait_for_exit(Duration::from_secs(1)) { Ok(()) } else { Err(error) }
+    /// A node with an expected exit may end at any time, also during a command.
+    fn unless_exit_expected(&self, node: &Node, error: SandboxError) -> Result<(), SandboxError> {
+        if self.is_exit_expected(node.id()) && node.wait_for_exit(Duration::from_secs(1)) { Ok(()) } else { Err(error) }
     }
 
-    fn is_excused(&self, node: NodeId) -> bool {
-        self.excuses.iter().any(|(excused, _)| *excused == node)
+    fn is_exit_expected(&self, node: NodeId) -> bool {
+        self.expected_exits.iter().any(|(id, _)| *id == node)
     }
 
-    fn set_excuse(&mut self, node: NodeId, excuse: Excuse, applies: bool) -> Result<(), SandboxError> {
+    fn set_expected_exit(&mut self, node: NodeId, reason: ExpectedExit, applies: bool) -> Result<(), SandboxError> {
         if applies {
-            self.excuses.insert((node, excuse))
+            self.expected_exits.insert((node, reason))
         } else {
-            self.excuses.remove(&(node, excuse))
+            self.expected_exits.remove(&(node, reason))
         };
-        self.sandbox.node(node)?.tolerate_failures(self.is_excused(node));
+        self.sandbox.node(node)?.tolerate_failures(self.is_exit_expected(node));
         Ok(())
     }
 
@@ -303,7 +304,7 @@ impl Faults {
         if !node.is_running() && !self.down.contains(&id) {
             node.start()?;
             if self.paused.contains(&id) {
-                node.pause().map(drop).or_else(|error| self.unless_excused(node, error))?;
+                node.pause().map(drop).or_else(|error| self.unless_exit_expected(node, error))?;
             }
         }
         Ok(())

@@ -71,19 +71,19 @@ impl<B: Build, O: Observer<B::Server>> Cluster<B, O> {
         host.busy_until = now.plus_micros(self.batch_us);
         self.observer.stepped(now, node, &incarnation.server);
         for effect in released {
-            self.carry_out(node, effect);
+            self.run_effect(node, effect);
         }
         for output in outputs.drain(..) {
             let Ok(incarnation) = &mut self.hosts[usize::from(node.0) - 1].incarnation else { break };
             if let Some(effect) = incarnation.output_queue.offer(output) {
-                self.carry_out(node, effect);
+                self.run_effect(node, effect);
             }
         }
         self.outputs = outputs;
         self.set_timer(node);
     }
 
-    fn carry_out(
+    fn run_effect(
         &mut self,
         node: NodeId,
         effect: Effect<<B::Server as Server>::Message, <B::Server as Server>::Response>,
