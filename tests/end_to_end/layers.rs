@@ -23,11 +23,20 @@ struct Package {
 struct Dependency {
     /// `None` for a crate from a registry.
     path: Option<PathBuf>,
+    /// `dev`, `build`, or `None` for a normal dependency.
+    kind: Option<String>,
+    features: Vec<String>,
 }
 
-/// The folders of each crate and of a crate that it or its tests depend on, relative to the top folder. The folder of the crate
+impl Dependency {
+    fn is_for_tests(&self) -> bool {
+        self.kind.as_deref() == Some("dev")
+    }
+}
+
+/// The folders of each crate and of a crate that it depends on, relative to the top folder. The folder of the crate
 /// `rashomon` is empty.
-fn dependencies() -> BTreeSet<(PathBuf, PathBuf)> {
+fn dependencies(is_selected: impl Fn(&Dependency) -> bool) -> BTreeSet<(PathBuf, PathBuf)> {
     let arguments = ["metadata", "--no-deps", "--offline", "--format-version", "1"];
     let output = Command::new(env!("CARGO")).args(arguments).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -36,18 +45,38 @@ fn dependencies() -> BTreeSet<(PathBuf, PathBuf)> {
     let mut pairs = BTreeSet::new();
     for package in &packages {
         let user = relative(package.manifest_path.parent().unwrap());
-        let local = package.dependencies.iter().filter_map(|dependency| dependency.path.as_deref());
+        let selected = package.dependencies.iter().filter(|dependency| is_selected(dependency));
+        let local = selected.filter_map(|dependency| dependency.path.as_deref());
         pairs.extend(local.map(|used| (user.clone(), relative(used))));
     }
     assert!(pairs.contains(&("systems/raft".into(), "crates/server".into())), "{pairs:?}");
     pairs
 }
 
+/// Fails if building the crate in this folder also builds one of the `forbidden` ones, directly or through other crates.
+fn assert_builds_without(folder: &str, forbidden: &[&str]) {
+    for folder in forbidden.iter().chain([&folder]) {
+        assert!(Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).is_dir(), "{folder} was moved: update this rule");
+    }
+    let pairs = dependencies(|dependency| !dependency.is_for_tests());
+    let mut visited = BTreeSet::new();
+    let mut pending = vec![Path::new(folder)];
+    while let Some(current) = pending.pop() {
+        for (_, used) in pairs.iter().filter(|(user, _)| user == current) {
+            let is_forbidden = forbidden.iter().any(|name| used == Path::new(name));
+            assert!(!is_forbidden, "{folder} must not need {used:?}, but {current:?} depends on it");
+            if visited.insert(used) {
+                pending.push(used);
+            }
+        }
+    }
+}
+
 #[test]
 fn the_harness_depends_on_no_system_under_test() {
     let is_harness = |folder: &Path| ["crates", "workloads", "nemesis"].iter().any(|top| folder.starts_with(top));
     let wrong: Vec<_> =
-        dependencies().into_iter().filter(|(user, used)| is_harness(user) && !is_harness(used)).collect();
+        dependencies(|_| true).into_iter().filter(|(user, used)| is_harness(user) && !is_harness(used)).collect();
     assert_eq!(wrong, [], "move what both need into crates/, or move the test to tests/");
 }
 
@@ -58,9 +87,40 @@ fn the_sandbox_does_not_depend_on_the_harness() {
             .iter()
             .any(|basic| folder == Path::new(basic))
     };
-    let wrong: Vec<_> = dependencies()
+    let wrong: Vec<_> = dependencies(|_| true)
         .into_iter()
         .filter(|(user, used)| user == Path::new("crates/sandbox") && !is_basic(used))
         .collect();
     assert_eq!(wrong, []);
+}
+
+#[test]
+fn plans_and_verdicts_need_no_code_that_runs_or_shows_them() {
+    assert_builds_without("crates/plan", &["crates/sandbox", "crates/supervisor", "crates/disk", "crates/report"]);
+    assert_builds_without("crates/verdict", &["crates/plan", "crates/report"]);
+}
+
+#[test]
+fn descriptions_do_not_depend_on_what_runs_our_own_servers() {
+    assert_builds_without("crates/description", &["crates/driver", "crates/simulation"]);
+}
+
+#[test]
+fn installing_needs_no_plan_and_no_description() {
+    assert_builds_without("crates/install", &["crates/plan", "crates/description"]);
+}
+
+#[test]
+fn servers_without_io_run_without_the_sandbox_and_the_report() {
+    assert_builds_without("crates/simulation", &["crates/sandbox", "crates/report"]);
+    assert_builds_without("crates/driver", &["crates/sandbox", "crates/report"]);
+}
+
+#[test]
+fn only_tests_enable_test_support() {
+    let needs_test_support = |dependency: &Dependency| dependency.features.iter().any(|feature| feature == "testing");
+    let all = dependencies(|dependency| !dependency.is_for_tests());
+    let allowed = dependencies(|dependency| !dependency.is_for_tests() && !needs_test_support(dependency));
+    let wrong: Vec<_> = all.difference(&allowed).collect();
+    assert!(wrong.is_empty(), "enable the feature `testing` in [dev-dependencies]: {wrong:?}");
 }

@@ -9,8 +9,8 @@ use std::time::Duration;
 use rashomon_core::NodeId;
 use rashomon_history::{Call, Returned};
 use rashomon_nemesis::{FaultKind, NodeSelector};
-use rashomon_report::{Remark, VerdictFile};
 use rashomon_server::{BugDescription, LeftOut};
+use rashomon_verdict::{Remark, VerdictFile};
 use rashomon_workloads::{Parameters, WorkloadRef};
 use serde_json::Value;
 

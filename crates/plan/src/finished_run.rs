@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use rashomon_core::{NodeId, Time};
 use rashomon_history::{Call, History, Operation};
 use rashomon_nemesis::Summary;
-use rashomon_report::Leadership;
-use rashomon_report::lamport::Lamport;
+use rashomon_verdict::Leadership;
+use rashomon_verdict::lamport::Lamport;
 
 use crate::{CheckResult, Plan, Streamed};
 

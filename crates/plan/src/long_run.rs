@@ -1,7 +1,7 @@
 //! Runs that are checked while they go on. `docs/guides/long-runs.md` describes them.
 
 use rashomon_history::Operation;
-use rashomon_report::Statistics;
+use rashomon_verdict::Statistics;
 use serde::{Deserialize, Serialize};
 
 use crate::options::Arguments;

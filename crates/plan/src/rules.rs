@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use rashomon_history::Operation;
-use rashomon_report::Guard;
+use rashomon_verdict::Guard;
 
 use crate::{CheckResult, ClientConfig, Future, Plan, SystemError};
 

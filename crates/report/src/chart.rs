@@ -5,11 +5,11 @@ use std::fmt::Write;
 use maud::{Markup, html};
 use rashomon_core::Time;
 use rashomon_history::Operation;
+use rashomon_verdict::describe::{between, clip, count};
+use rashomon_verdict::statistics::{Bucket, Curve, FaultInterval, Series};
+use rashomon_verdict::{Bisection, BranchPoint};
 
-use crate::describe::{between, clip, count};
 use crate::palette::fault_color;
-use crate::statistics::{Bucket, Curve, FaultInterval, Series};
-use crate::verdict::{Bisection, BranchPoint};
 
 /// The width of a chart.
 const WIDTH: u64 = 1000;

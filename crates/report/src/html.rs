@@ -3,10 +3,9 @@
 use std::sync::LazyLock;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use rashomon_verdict::Verdict;
 
 use crate::palette::fault_styles;
-
-use crate::verdict::Verdict;
 
 /// Marks a page as created by Rashomon: attributes of a `meta` element in its head.
 pub const GENERATOR: &str = r#"name="generator" content="rashomon""#;

@@ -7,7 +7,7 @@ use rashomon_nemesis::FaultKind;
 use rashomon_plan::{
     CheckResult, ClientConfig, FinishedRun, Guarantees, Invariant, Plan, Rules, Settings, SystemError,
 };
-use rashomon_report::{Guard, Remark, VerdictFile};
+use rashomon_verdict::{Guard, Remark, VerdictFile};
 use rashomon_workloads::ModelReport;
 
 use crate::system::{Maelstrom, has_node_zero};

@@ -1,9 +1,9 @@
 //! Checks the data of all groups after a real run, and that shards have moved in it.
 
 use rashomon_plan::{CheckResult, Plan, StoppedNode};
-use rashomon_report::Verdict;
-use rashomon_report::describe::counted;
 use rashomon_server::{StateMachine, StoredLog};
+use rashomon_verdict::Verdict;
+use rashomon_verdict::describe::counted;
 
 use super::simulated::config;
 use super::{GroupId, Groups, ShardNode, Shards};

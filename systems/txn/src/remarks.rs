@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use rashomon_checker::transactions::{AnomalyKind, Consistency};
 use rashomon_core::NodeId;
 use rashomon_plan::{Environment, FinishedRun, Plan};
-use rashomon_report::describe::duration;
-use rashomon_report::statistics::{FaultInterval, fault_intervals};
-use rashomon_report::{Anomaly, KnownKind, Remark, VerdictFile};
+use rashomon_verdict::describe::duration;
+use rashomon_verdict::statistics::{FaultInterval, fault_intervals};
+use rashomon_verdict::{Anomaly, KnownKind, Remark, VerdictFile};
 
 use super::Protocol;
 use super::settings::TxnSettings;

@@ -12,8 +12,8 @@ use rashomon_plan::{
     Guarantees, Host, Layout, Plan, PlantedBugs, Setting, Settings, Sizes, StoppedNode, StoredData, System,
     SystemError, SystemInfo, SystemRef, UnfinishedWork,
 };
-use rashomon_report::{Remark, VerdictFile};
 use rashomon_server::{BugDescription, LeftOut, StoredLog};
+use rashomon_verdict::{Remark, VerdictFile};
 use rashomon_workloads::{Parameters, RequestedConsistency, WorkloadRef};
 
 use super::settings::{TxnSettings, client};

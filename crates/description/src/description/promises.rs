@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use minijinja::{Value, context};
-use rashomon_report::Remark;
 use rashomon_template::{fill, parse_condition};
+use rashomon_verdict::Remark;
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

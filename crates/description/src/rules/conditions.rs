@@ -4,8 +4,8 @@ use minijinja::{Expression, Value};
 use rashomon_custom::WorkloadDefinition;
 use rashomon_history::{Operation, Outcome, shortened};
 use rashomon_plan::CheckResult;
-use rashomon_report::{Guard, OperationRecord};
 use rashomon_template::{compile_expression, within_limits};
+use rashomon_verdict::{Guard, OperationRecord};
 use serde_json::Value as Json;
 
 use crate::Description;

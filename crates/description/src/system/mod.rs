@@ -23,7 +23,7 @@ use rashomon_plan::{
     Plan, Rules, Setting, SettingKind, Settings, Setup, SetupCommand, Sizes, StartTask, System, SystemError,
     SystemInfo, parse_duration, quote, version_in,
 };
-use rashomon_report::{Guard, Remark, VerdictFile};
+use rashomon_verdict::{Guard, Remark, VerdictFile};
 use rashomon_workloads::{DISCOVERY, Parameters, WorkloadRef};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

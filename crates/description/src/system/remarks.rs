@@ -9,8 +9,8 @@ use rashomon_checker::Options;
 use rashomon_checker::transactions::Consistency;
 use rashomon_history::{ErrorCode, Operation, Outcome, Returned, Value};
 use rashomon_plan::{Configuration, FinishedRun, LockSettings};
-use rashomon_report::statistics::most_frequent_errors;
-use rashomon_report::{Anomaly, KnownKind, MissingStatus, Remark};
+use rashomon_verdict::statistics::most_frequent_errors;
+use rashomon_verdict::{Anomaly, KnownKind, MissingStatus, Remark};
 use rashomon_workloads::{Parameters, RequestedConsistency, WorkloadRef};
 
 use super::DescribedSystem;

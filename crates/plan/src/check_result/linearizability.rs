@@ -2,7 +2,7 @@
 
 use rashomon_checker::{self as checker, Damage, Kind, Proven, Report, Verdict as Checked, Witness};
 use rashomon_history::Operation;
-use rashomon_report::{Anomaly, CheckerReport, MissingStatus, Verdict};
+use rashomon_verdict::{Anomaly, CheckerReport, MissingStatus, Verdict};
 use rashomon_workloads::RequestedConsistency;
 
 use super::mixed_keys::mixed_keys;

@@ -10,8 +10,8 @@ use rashomon_checker::verify::Verification;
 use rashomon_checker::{Damage, WitnessOperation};
 use rashomon_core::Time;
 use rashomon_history::Operation;
-use rashomon_report::describe::sentence;
-use rashomon_report::{
+use rashomon_verdict::describe::sentence;
+use rashomon_verdict::{
     Anomaly, CheckerReport, Failure, FaultContext, LostWrites, Missing, MissingStatus, OperationRecord, OutcomeKind,
     Signature, Verdict,
 };
@@ -291,7 +291,7 @@ mod tests {
     fn known_kinds_have_the_names_that_the_checker_uses() {
         use rashomon_checker::Kind;
         use rashomon_checker::properties::AnomalyKind;
-        use rashomon_report::KnownKind;
+        use rashomon_verdict::KnownKind;
 
         let kinds: [(&dyn ToString, KnownKind); 12] = [
             (&Kind::LostWrite, KnownKind::LostWrite),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rashomon_checker::Damage;
 use rashomon_checker::properties::{AnomalyKind, PropertyAnomaly, PropertyReport, PropertyVerdict};
 use rashomon_history::Operation;
-use rashomon_report::{Anomaly, CheckerReport, Missing, MissingStatus, Verdict};
+use rashomon_verdict::{Anomaly, CheckerReport, Missing, MissingStatus, Verdict};
 
 use super::{CheckResult, NO_VERDICT, NO_VIOLATION, missing_between, records};
 

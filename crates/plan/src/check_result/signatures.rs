@@ -1,6 +1,6 @@
 //! The signatures of violations in a history.
 
-use rashomon_report::{Anomaly, CheckerReport, Failure, Signature};
+use rashomon_verdict::{Anomaly, CheckerReport, Failure, Signature};
 
 use super::CheckResult;
 

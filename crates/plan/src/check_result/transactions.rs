@@ -4,7 +4,7 @@ use rashomon_checker::transactions::{
     AnomalyKind, Cycle, CycleClass, Order, TransactionAnomaly, TransactionReport, TransactionVerdict,
 };
 use rashomon_history::Operation;
-use rashomon_report::{self as report, Anomaly, CheckerReport, CycleEdge, Verdict};
+use rashomon_verdict::{self as report, Anomaly, CheckerReport, CycleEdge, Verdict};
 
 use super::{CheckResult, NO_VERDICT, NO_VIOLATION, STALE_READ, records};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use rashomon_history::{Call, ErrorCode, Operation, Outcome, Returned, Value};
-use rashomon_report::statistics::{ErrorCount, most_frequent_errors};
-use rashomon_report::{Guard, Verdict};
+use rashomon_verdict::statistics::{ErrorCount, most_frequent_errors};
+use rashomon_verdict::{Guard, Verdict};
 
 use super::guards::guard;
 use crate::{CheckResult, Plan};

@@ -2,8 +2,8 @@
 
 use jiff::Timestamp;
 use rashomon_history::shortened;
-use rashomon_report::describe::{count, counted};
-use rashomon_report::{CheckerReport, FaultContext, Guard, SCHEMA_VERSION, Statistics, Verdict, VerdictFile};
+use rashomon_verdict::describe::{count, counted};
+use rashomon_verdict::{CheckerReport, FaultContext, Guard, SCHEMA_VERSION, Statistics, Verdict, VerdictFile};
 use rashomon_workloads::{Interface, RequestedConsistency};
 
 use super::RunVerdict;

@@ -3,8 +3,8 @@
 use rashomon_core::{NodeId, Time};
 use rashomon_history::{Operation, Outcome, shortened};
 use rashomon_nemesis::FaultKind;
-use rashomon_report::Guard;
-use rashomon_report::statistics::{FaultInterval, fault_intervals};
+use rashomon_verdict::Guard;
+use rashomon_verdict::statistics::{FaultInterval, fault_intervals};
 
 use super::client_guards::{every_type_succeeded, valid_responses, writes_succeeded_everywhere};
 use crate::{Environment, FinishedRun, Hosts, Plan};

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use rashomon_checker::{Kind, Options};
 use rashomon_history::{Operation, Outcome};
-use rashomon_report::{CheckerReport, Failure, Guard, KnownKind, Signature, Verdict, VerdictFile};
+use rashomon_verdict::{CheckerReport, Failure, Guard, KnownKind, Signature, Verdict, VerdictFile};
 use rashomon_workloads::ModelError;
 
 use crate::{CheckResult, Environment, FinishedRun, Plan};

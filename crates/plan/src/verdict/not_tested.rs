@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use rashomon_core::NodeId;
 use rashomon_history::{Operation, Outcome};
 use rashomon_nemesis::{Confirmation, FaultKind};
-use rashomon_report::describe::counted;
-use rashomon_report::statistics::{FaultInterval, fault_intervals};
+use rashomon_verdict::describe::counted;
+use rashomon_verdict::statistics::{FaultInterval, fault_intervals};
 
 use super::client_guards::{Unsuccessful, nodes_that_stopped_writing, nodes_without_writes, types_without_success};
 use crate::{DamagedNode, Environment, FinishedRun};

@@ -8,13 +8,13 @@ use maud::{Markup, html};
 use rashomon_core::Time;
 use rashomon_history::{Call, History, Operation, Outcome};
 use rashomon_nemesis::FaultKind;
+use rashomon_verdict::Verdict;
+use rashomon_verdict::describe::clip;
+use rashomon_verdict::statistics::{FaultInterval, fault_intervals};
 
 use super::terminal::{short, table};
 use super::{Compared, Share};
-use crate::describe::clip;
 use crate::html::verdict_class;
-use crate::statistics::{FaultInterval, fault_intervals};
-use crate::verdict::Verdict;
 
 /// A side is available if it answers at least this share of the requests.
 const AVAILABLE_PERCENT: u64 = 90;

@@ -11,10 +11,9 @@ use std::collections::BTreeMap;
 
 use rashomon_core::Time;
 use rashomon_history::{History, Outcome};
-
-use crate::describe::duration;
-use crate::statistics::fault_intervals;
-use crate::verdict::VerdictFile;
+use rashomon_verdict::VerdictFile;
+use rashomon_verdict::describe::duration;
+use rashomon_verdict::statistics::fault_intervals;
 
 pub use page::comparison_page;
 pub use terminal::comparison_table;

@@ -3,13 +3,13 @@ use std::collections::BTreeSet;
 use maud::{Markup, html};
 use rashomon_core::Time;
 use rashomon_history::EventRef;
+use rashomon_verdict::describe::clip;
+use rashomon_verdict::statistics::fault_intervals;
 
 use super::{Compared, Figures, time};
 use crate::chart::{Chart, Scales};
-use crate::describe::clip;
 use crate::html::{command, document, verdict_class};
 use crate::palette::fault_color;
-use crate::statistics::fault_intervals;
 
 /// Steps of a chart.
 const MAX_BUCKETS: u64 = 120;

@@ -1,6 +1,7 @@
+use rashomon_verdict::describe::clip;
+use rashomon_verdict::printable;
+
 use super::{Compared, Figures, time};
-use crate::describe::clip;
-use crate::terminal::text::printable;
 
 /// A table for a terminal with one row per run, followed by the anomalies. Ends with a line break.
 #[must_use]

@@ -1,8 +1,8 @@
 use rashomon_history::History;
+use rashomon_verdict::testing::{MS, TestHistory, stale_read};
 use serde_json::json;
 
 use super::*;
-use crate::tests::{MS, TestHistory, stale_read};
 
 /// One operation succeeds during a fault, one fails, and one succeeds after it.
 fn history() -> History {

@@ -4,11 +4,11 @@ use std::borrow::Cow;
 
 use maud::{Markup, html};
 use rashomon_core::Time;
+use rashomon_verdict::describe::{between, clip, counted, ellipsis, process_of, sentence};
+use rashomon_verdict::{Anomaly, OperationRecord, OutcomeKind};
 
 use super::Page;
 use super::details::shortened;
-use crate::describe::{between, clip, counted, ellipsis, process_of, sentence};
-use crate::verdict::{Anomaly, OperationRecord, OutcomeKind};
 
 /// Examples of one kind.
 const MAX_EXAMPLES: usize = 20;

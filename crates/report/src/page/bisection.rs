@@ -1,10 +1,10 @@
 //! When the violation became likely.
 
 use maud::{Markup, html};
+use rashomon_verdict::describe::clip;
 
 use super::Page;
 use crate::chart::failure_chart;
-use crate::describe::clip;
 
 const MAX_FAULTS: usize = 200;
 

@@ -2,10 +2,10 @@
 
 use maud::{Markup, html};
 use rashomon_core::Time;
+use rashomon_verdict::describe::clip;
 
 use super::Page;
 use crate::chart::curve_chart;
-use crate::describe::clip;
 
 /// More faults would color the whole chart.
 const MAX_FAULTS: usize = 100;

@@ -1,10 +1,10 @@
 //! A cycle of transactions as SVG: boxes from top to bottom, with an arrow back from the last to the first.
 
 use maud::{Markup, html};
+use rashomon_verdict::describe::{clip, ellipsis, process_of};
+use rashomon_verdict::{Anomaly, Cycle, CycleEdge, OperationRecord};
 
 use super::Page;
-use crate::describe::{clip, ellipsis, process_of};
-use crate::verdict::{Anomaly, Cycle, CycleEdge, OperationRecord};
 
 /// Longer cycles show only their first and last transactions.
 const MAX_TRANSACTIONS: usize = 12;

@@ -1,11 +1,11 @@
 //! The sections below the results: conditions, checks, settings and files.
 
 use maud::{Markup, html};
+use rashomon_verdict::describe::{bytes, clip, count, counted};
+use rashomon_verdict::{Guard, LogLine, Verdict};
 
 use super::Page;
-use crate::describe::{bytes, clip, count, counted};
 use crate::html::{command, verdict_class};
-use crate::verdict::{Guard, LogLine, Verdict};
 
 impl Page<'_> {
     /// A section that opens with a click. Its heading says the most important.

@@ -1,10 +1,10 @@
 use maud::{Markup, html};
+use rashomon_verdict::describe::{between, clip, count, duration};
+use rashomon_verdict::statistics::{FaultAvailability, FaultInterval};
 
 use super::Page;
 use super::details::shortened;
-use crate::describe::{between, clip, count, duration};
 use crate::palette::fault_color;
-use crate::statistics::{FaultAvailability, FaultInterval};
 
 /// Rows of the table of faults.
 const MAX_ROWS: usize = 200;

@@ -1,8 +1,8 @@
 use maud::{Markup, html};
+use rashomon_verdict::describe::{clip, count, duration, sentence};
+use rashomon_verdict::{Verdict, checked_guarantees};
 
 use super::Page;
-use crate::describe::{clip, count, duration, sentence};
-use crate::verdict::{Verdict, checked_guarantees};
 
 /// A number below the verdict.
 struct Tile {

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 use rashomon_history::Outcome;
+use rashomon_verdict::describe::clip;
 
 use super::Page;
 use super::details::shortened;
 use crate::chart::{Chart, Scales};
-use crate::describe::clip;
 
 const MAX_NODES: usize = 20;
 /// Faults in a chart. They are repeated in each one.

@@ -145,10 +145,10 @@ fn holds(operations: &[Operation], lock: &Key, ttl: Option<Duration>) -> Vec<Hol
 mod tests {
     use std::time::Duration;
 
+    use rashomon_verdict::testing::{MS, TestHistory, stale_read};
     use serde_json::{Value, json};
 
     use crate::page::tests::{page_of, run};
-    use crate::tests::{MS, TestHistory, stale_read};
 
     /// `c0` holds the lock from 12 ms on and doesn't notice that its lease expires. `c1` holds it from 120 ms to 160 ms.
     fn spans(ttl_ms: u64) -> Value {

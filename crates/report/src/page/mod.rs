@@ -22,12 +22,12 @@ use std::time::Duration;
 use maud::{Markup, html};
 use rashomon_core::Time;
 use rashomon_history::{History, Operation};
+use rashomon_verdict::VerdictFile;
+use rashomon_verdict::describe::clip;
+use rashomon_verdict::lamport::Lamport;
+use rashomon_verdict::statistics::{FaultInterval, fault_intervals};
 
-use crate::describe::clip;
 use crate::html::document;
-use crate::lamport::Lamport;
-use crate::statistics::{FaultInterval, fault_intervals};
-use crate::verdict::VerdictFile;
 
 /// The contents of a report.
 #[derive(Clone, Copy, Debug)]

@@ -9,10 +9,9 @@ use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
 use flate2::write::ZlibEncoder;
 use rashomon_history::Operation;
+use rashomon_verdict::OutcomeKind;
+use rashomon_verdict::describe::{self, ellipsis};
 use serde::Serialize;
-
-use crate::describe::{self, ellipsis};
-use crate::verdict::OutcomeKind;
 
 /// More operations would make the page slow.
 const MAX_OPERATIONS: usize = 1_000_000;

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 use rashomon_history::Outcome;
+use rashomon_verdict::describe::{clip, count, duration};
+use rashomon_verdict::statistics::{OutcomeCounts, Quantiles};
 
 use super::Page;
 use super::details::shortened;
-use crate::describe::{clip, count, duration};
-use crate::statistics::{OutcomeCounts, Quantiles};
 
 /// Rows of the table for calls, and for nodes.
 const MAX_ROWS: usize = 60;

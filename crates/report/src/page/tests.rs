@@ -3,11 +3,11 @@ use std::time::Duration;
 
 use rashomon_core::Time;
 use rashomon_history::{History, parse_history};
+use rashomon_verdict::lamport::{Lamport, Lane, Message};
+use rashomon_verdict::testing::{MS, TestHistory, remark, stale_read};
+use rashomon_verdict::{Cycle, CycleEdge, OperationRecord, Verdict, VerdictFile};
 
 use super::{ReportInput, render};
-use crate::lamport::{Lamport, Lane, Message};
-use crate::tests::{MS, TestHistory, remark, stale_read};
-use crate::verdict::{Cycle, CycleEdge, OperationRecord, Verdict, VerdictFile};
 use crate::{Leadership, Statistics};
 
 fn page(file: &VerdictFile, history: &History) -> String {
@@ -346,7 +346,7 @@ fn faults_in_the_timeline_name_their_nodes_and_say_if_they_failed() {
     }
     history.fault(6 * MS, 2, "pause", "failed", "n2 responded");
     let labels: Vec<String> =
-        crate::statistics::fault_intervals(&history.build()).iter().map(super::faults::label).collect();
+        rashomon_verdict::statistics::fault_intervals(&history.build()).iter().map(super::faults::label).collect();
     assert_eq!(labels, ["#0 pause: the leader; n2 is stopped", "#1 pause: n2", "#2 pause (did not take effect): n2"]);
 }
 

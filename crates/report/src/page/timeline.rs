@@ -2,15 +2,15 @@
 
 use maud::{Markup, PreEscaped, html};
 use rashomon_core::Time;
+use rashomon_verdict::describe::{clip, count};
+use rashomon_verdict::lamport::MarkKind;
+use rashomon_verdict::statistics::FaultInterval;
+use rashomon_verdict::{LogLine, Verdict};
 use serde::Serialize;
 
 use super::packed::Packed;
 use super::{Page, anomalies, faults, locks};
-use crate::describe::{clip, count};
-use crate::lamport::MarkKind;
 use crate::palette::fault_color;
-use crate::statistics::FaultInterval;
-use crate::verdict::{LogLine, Verdict};
 
 /// Spans in a track.
 const MAX_SPANS: usize = 5000;

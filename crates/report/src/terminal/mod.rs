@@ -4,11 +4,14 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use rashomon_core::Time;
+use rashomon_verdict::describe::{between, bytes, clip, count, counted, duration, ellipsis, process_of};
+use rashomon_verdict::statistics::{FaultAvailability, Quantiles, Statistics, fault_name};
+use rashomon_verdict::{
+    Anomaly, CheckerReport, LogLine, OperationRecord, OutcomeKind, Remark, Verdict, VerdictFile, printable,
+    printable_lines, with_short_values,
+};
 
-use crate::describe::{between, bytes, clip, count, counted, duration, ellipsis, process_of};
-use crate::statistics::{FaultAvailability, Quantiles, Statistics, fault_name};
-use crate::verdict::{Anomaly, CheckerReport, LogLine, OperationRecord, OutcomeKind, Remark, Verdict, VerdictFile};
-use text::{printable, printable_lines, with_short_values, wrap};
+use wrap::wrap;
 
 /// Options of [`terminal_summary`].
 #[derive(Clone, Copy, Debug)]
@@ -303,4 +306,4 @@ fn checker_text(checker: &CheckerReport) -> String {
 
 #[cfg(test)]
 mod tests;
-pub(crate) mod text;
+mod wrap;

@@ -1,5 +1,6 @@
+use rashomon_verdict::testing::{remark, stale_read};
+
 use super::*;
-use crate::tests::{remark, stale_read};
 
 const PLAIN: TerminalOptions<'_> =
     TerminalOptions { color: false, columns: 80, paths: &[("report", "results/latest/report.html")] };

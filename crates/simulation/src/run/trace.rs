@@ -2,9 +2,9 @@
 
 use rashomon_core::{NodeId, Time};
 use rashomon_history::{History, Outcome};
-use rashomon_report::OutcomeKind;
-use rashomon_report::lamport::{Lamport, Lane, Mark, MarkKind, Message as Arrow, Span, SpanKind, fault_marks};
 use rashomon_server::{Server, Status};
+use rashomon_verdict::OutcomeKind;
+use rashomon_verdict::lamport::{Lamport, Lane, Mark, MarkKind, Message as Arrow, Span, SpanKind, fault_marks};
 
 use crate::system::SimulatedSystem;
 use rashomon_plan::Violation;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::world::{Observer, ReceivedRequest};
 use rashomon_core::{NodeId, Time};
-use rashomon_report::Leadership;
 use rashomon_server::{Write, WriteId};
+use rashomon_verdict::Leadership;
 
 use super::trace::Trace;
 use super::trigger_points::{Event, TriggerPoints};

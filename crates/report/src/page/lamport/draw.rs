@@ -2,15 +2,15 @@
 
 use maud::{Markup, html};
 use rashomon_core::Time;
+use rashomon_verdict::OutcomeKind;
+use rashomon_verdict::describe::{between, clip, count, counted, ellipsis};
+use rashomon_verdict::lamport::{Lamport, Mark, MarkKind, Message, Span, SpanKind};
 
 use super::axis::Break;
 use super::layout::{Arrow, HALF_BAR_PX, Label, Labeled, Layout, TIMES_PX};
 use super::symbols::{
     MARKS, arrowhead, cross, lost_swatch, mark_class, mark_swatch, message_swatch, px, span_class, span_swatch, symbol,
 };
-use crate::describe::{between, clip, count, counted, ellipsis};
-use crate::lamport::{Lamport, Mark, MarkKind, Message, Span, SpanKind};
-use crate::verdict::OutcomeKind;
 
 /// The number of message types with their own color. The others share the last one.
 const COLORS: usize = 7;

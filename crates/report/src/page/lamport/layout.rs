@@ -1,11 +1,11 @@
 //! Computes the positions of lanes, arrows and labels.
 
 use rashomon_core::Time;
+use rashomon_verdict::describe::ellipsis;
+use rashomon_verdict::lamport::{Lamport, Lane, Mark, Message, Span, SpanKind};
 
 use super::axis::{self, Axis};
 use super::labels::{Area, LINE_PX, Occupied, chars_in};
-use crate::describe::ellipsis;
-use crate::lamport::{Lamport, Lane, Mark, Message, Span, SpanKind};
 
 /// Of more messages, only the last ones are drawn.
 pub(super) const MAX_MESSAGES: usize = 400;

@@ -1,9 +1,8 @@
 //! Symbols of the diagram, and their legend.
 
 use maud::{Markup, html};
-
-use crate::lamport::{MarkKind, SpanKind};
-use crate::verdict::OutcomeKind;
+use rashomon_verdict::OutcomeKind;
+use rashomon_verdict::lamport::{MarkKind, SpanKind};
 
 /// A coordinate with one decimal.
 pub(super) fn px(number: f64) -> String {

@@ -1,9 +1,9 @@
 use rashomon_core::Time;
+use rashomon_verdict::OutcomeKind;
+use rashomon_verdict::lamport::{Lamport, Lane, Mark, MarkKind, Message, Span, SpanKind};
 
 use super::draw::diagram;
 use super::layout::{Layout, MAX_MESSAGES};
-use crate::lamport::{Lamport, Lane, Mark, MarkKind, Message, Span, SpanKind};
-use crate::verdict::OutcomeKind;
 
 const US: u64 = 1_000;
 

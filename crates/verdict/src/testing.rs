@@ -12,26 +12,29 @@ use crate::{
     SCHEMA_VERSION, Statistics, Verdict, VerdictFile,
 };
 
-pub(crate) const MS: u64 = 1_000_000;
+/// A millisecond, in the nanoseconds of histories.
+pub const MS: u64 = 1_000_000;
 
 /// Builds a history from operations and faults in any order.
 #[derive(Default)]
-pub(crate) struct TestHistory {
+pub struct TestHistory {
     lines: Vec<(u64, Value)>,
 }
 
 #[expect(clippy::too_many_arguments, reason = "one operation per line is easy to read")]
 impl TestHistory {
-    pub(crate) fn ok(&mut self, process: u64, node: &str, from: u64, to: u64, f: &str, key: &str, value: &str) {
+    /// A successful operation. `value` is JSON, or else text.
+    pub fn ok(&mut self, process: u64, node: &str, from: u64, to: u64, f: &str, key: &str, value: &str) {
         self.complete(process, node, from..to, [f, key, value], "ok");
     }
 
     /// `call` is the function, the key and the value.
-    pub(crate) fn info(&mut self, process: u64, node: &str, time: Range<u64>, call: [&str; 3], error: &str) {
+    pub fn info(&mut self, process: u64, node: &str, time: Range<u64>, call: [&str; 3], error: &str) {
         self.complete(process, node, time, call, "info")["error"] = error.into();
     }
 
-    pub(crate) fn fail(&mut self, process: u64, node: &str, time: Range<u64>, call: [&str; 3], error: &str) {
+    /// Like [`Self::info`], for an operation that did not happen.
+    pub fn fail(&mut self, process: u64, node: &str, time: Range<u64>, call: [&str; 3], error: &str) {
         self.complete(process, node, time, call, "fail")["error"] = error.into();
     }
 
@@ -44,12 +47,13 @@ impl TestHistory {
     }
 
     /// An operation that never completes, or is completed by the caller.
-    pub(crate) fn invoke(&mut self, process: u64, node: &str, time: u64, f: &str, key: &str, value: &str) {
+    pub fn invoke(&mut self, process: u64, node: &str, time: u64, f: &str, key: &str, value: &str) {
         let value = if f == "read" { Value::Null } else { parsed(value) };
         self.add(time, json!({"process": process, "type": "invoke", "f": f, "key": key, "value": value, "node": node}));
     }
 
-    pub(crate) fn fault(&mut self, time: u64, fault: u64, f: &str, phase: &str, detail: &str) {
+    /// An event of the fault with the number `fault`.
+    pub fn fault(&mut self, time: u64, fault: u64, f: &str, phase: &str, detail: &str) {
         self.add(
             time,
             json!({"process": "nemesis", "type": "info", "fault": fault, "f": f, "phase": phase, "detail": detail}),
@@ -57,13 +61,13 @@ impl TestHistory {
     }
 
     /// Like [`Self::fault`] with the phase `begin`, and with targets.
-    pub(crate) fn fault_begins(&mut self, time: u64, fault: u64, f: &str, detail: &str, targets: &Value) {
+    pub fn fault_begins(&mut self, time: u64, fault: u64, f: &str, detail: &str, targets: &Value) {
         self.fault(time, fault, f, "begin", detail);
         self.lines.last_mut().unwrap().1["targets"] = targets.clone();
     }
 
     /// An operation given as JSON: the fields of its call, and the fields that the completion adds.
-    pub(crate) fn operation(&mut self, process: u64, from: u64, to: u64, call: &Value, completion: &Value) {
+    pub fn operation(&mut self, process: u64, from: u64, to: u64, call: &Value, completion: &Value) {
         for (time, more) in [(from, &json!({"type": "invoke"})), (to, completion)] {
             let line = self.add(time, call.clone());
             line["process"] = process.into();
@@ -73,7 +77,8 @@ impl TestHistory {
         }
     }
 
-    pub(crate) fn build(&self) -> History {
+    /// Sorts the events by time.
+    pub fn build(&self) -> History {
         let mut lines = self.lines.clone();
         lines.sort_by_key(|(time, _)| *time);
         let text: String = lines.iter().map(|(_, line)| format!("{line}\n")).collect();
@@ -93,7 +98,7 @@ fn parsed(value: &str) -> Value {
 }
 
 /// The verdict and the history of a run with a stale read.
-pub(crate) fn stale_read() -> (VerdictFile, History) {
+pub fn stale_read() -> (VerdictFile, History) {
     let mut history = TestHistory::default();
     history.ok(0, "n1", MS, 2 * MS, "write", "x", "1");
     let others = ["n1", "n3"];
@@ -180,7 +185,8 @@ pub(crate) fn stale_read() -> (VerdictFile, History) {
     (file, history)
 }
 
-pub(crate) fn remark() -> Remark {
+/// A remark with a source.
+pub fn remark() -> Remark {
     let source = Some("Skeen 1981".into());
     Remark { title: "a known limit".into(), text: "It never waits.".into(), source }
 }

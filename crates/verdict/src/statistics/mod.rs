@@ -18,7 +18,7 @@ use crate::verdict::OutcomeKind;
 pub use availability::{FaultAvailability, Window, windows_without_ok};
 pub use curve::{Curve, Unit};
 pub use errors::{ErrorCount, most_frequent_errors};
-pub(crate) use faults::fault_name;
+pub use faults::fault_name;
 pub use faults::{FaultInterval, fault_intervals};
 pub use running::RunningStatistics;
 pub use series::Quantiles;
@@ -236,7 +236,7 @@ mod tests {
     use rashomon_history::parse_history;
 
     use super::*;
-    use crate::tests::{MS, TestHistory};
+    use crate::testing::{MS, TestHistory};
 
     fn small() -> History {
         let mut history = TestHistory::default();

@@ -88,7 +88,7 @@ pub fn windows_without_ok(history: &History) -> Vec<Window> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::{MS, TestHistory};
+    use crate::testing::{MS, TestHistory};
 
     fn longest(history: &TestHistory) -> Window {
         windows_without_ok(&history.build())[0]

@@ -34,7 +34,8 @@ pub enum Unit {
 }
 
 impl Unit {
-    pub(crate) fn format(self, value: u64) -> String {
+    /// The value for people: `1.50 MiB`.
+    pub fn format(self, value: u64) -> String {
         match self {
             Self::PerSecond => format!("{}/s", count(value)),
             Self::Nanoseconds => duration(value),

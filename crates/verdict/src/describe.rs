@@ -38,12 +38,12 @@ fn with_reason(word: &str, reason: &str) -> String {
 }
 
 /// `process 3 on n1`, without the node if it is not known.
-pub(crate) fn process(process: ProcessId, node: Option<&str>) -> String {
+pub fn process(process: ProcessId, node: Option<&str>) -> String {
     node.map_or_else(|| format!("process {process}"), |node| format!("process {process} on {node}"))
 }
 
 /// The process of an operation: `process 3 on n1`.
-pub(crate) fn process_of(record: &OperationRecord) -> String {
+pub fn process_of(record: &OperationRecord) -> String {
     process(record.process, record.responder())
 }
 
@@ -61,7 +61,7 @@ pub fn sentence(text: &str) -> String {
 }
 
 /// The duration from one time to a later one.
-pub(crate) fn between(from: Time, to: Time) -> String {
+pub fn between(from: Time, to: Time) -> String {
     duration(to.0.saturating_sub(from.0))
 }
 

@@ -1,7 +1,7 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::tests::{MS, TestHistory};
+use crate::testing::{MS, TestHistory};
 use crate::verdict::Missing;
 
 /// Five nodes, each with an operation at the start.

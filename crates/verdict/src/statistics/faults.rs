@@ -87,7 +87,7 @@ impl FaultInterval {
 }
 
 /// The name of a fault in sentences. "client #17" would be read as the number of a client.
-pub(crate) fn fault_name(kind: &str, number: u64) -> String {
+pub fn fault_name(kind: &str, number: u64) -> String {
     let kind = if kind.parse() == Ok(FaultKind::Client) { "client pause" } else { kind };
     format!("{kind} #{number}")
 }
@@ -121,7 +121,7 @@ pub(super) fn by_kind(history: &History) -> BTreeMap<String, FaultCounts> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::{MS, TestHistory};
+    use crate::testing::{MS, TestHistory};
 
     #[test]
     fn events_with_the_same_number_belong_to_one_fault() {

@@ -22,7 +22,7 @@ pub struct ErrorCount {
 
 impl ErrorCount {
     /// The end of a line about the error: ` (one of 12 similar texts)`, or nothing.
-    pub(crate) fn similar(&self) -> String {
+    pub fn similar(&self) -> String {
         if self.texts > 1 { format!(" (one of {} similar texts)", count(self.texts)) } else { String::new() }
     }
 }
@@ -92,7 +92,7 @@ pub(super) fn without_values(error: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::{MS, TestHistory};
+    use crate::testing::{MS, TestHistory};
 
     #[test]
     fn errors_that_differ_in_values_are_counted_together() {

@@ -91,7 +91,7 @@ impl Quantiles {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::{MS, TestHistory};
+    use crate::testing::{MS, TestHistory};
 
     #[test]
     fn widths_are_round_and_limit_the_number_of_buckets() {

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::describe;
 use crate::failure::Failure;
 use crate::statistics::Statistics;
-use crate::terminal::text::clipped;
+use crate::text::clipped;
 
 /// The schema version of `verdict.json`. It increases when a field is removed or changes its meaning. New fields don't change
 /// it, so readers must ignore unknown fields.
@@ -564,7 +564,7 @@ mod tests {
 
     #[test]
     fn long_values_are_only_in_the_history() {
-        let mut history = crate::tests::TestHistory::default();
+        let mut history = crate::testing::TestHistory::default();
         history.ok(0, "n1", 0, 1, "read", "x", &format!("[{}1]", "1, ".repeat(100_000)));
         let record = OperationRecord::from(&history.build().operations()[0]);
         assert!(record.text.starts_with("read x: [1, 1") && record.text.len() < 10_100, "{}", record.text.len());
@@ -576,7 +576,7 @@ mod tests {
             name: name.into(),
             consistency: consistency.map(Into::into),
             verdict,
-            ..crate::tests::stale_read().0.checkers.remove(0)
+            ..crate::testing::stale_read().0.checkers.remove(0)
         };
         let checkers = [
             checker("bank", None, Verdict::Valid),
@@ -607,7 +607,7 @@ mod tests {
     /// [`SCHEMA_VERSION`].
     #[test]
     fn the_schema_is_stable() {
-        let (file, _) = crate::tests::stale_read();
+        let (file, _) = crate::testing::stale_read();
         let text = serde_json::to_string_pretty(&file).unwrap() + "\n";
         if std::env::var_os("RASHOMON_BLESS").is_some() {
             std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/verdict.json"), &text).unwrap();
