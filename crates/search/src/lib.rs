@@ -1,12 +1,40 @@
 //! Many runs: searches for failures, groups them into findings, and shrinks them.
 //!
 //! [`run_series`] is the only loop that makes runs. A [`Strategy`] chooses them, and a [`Backend`](rashomon_run::Backend) runs them.
+//! A [`SeriesSummary`] adds up their [`RunRecord`]s, lists the [`Finding`]s, and decides the verdict.
+//!
+//! ```
+//! use rashomon_plan::TestOptions;
+//! use rashomon_report::Verdict;
+//! use rashomon_run::Backend;
+//! use rashomon_search::{Limits, Swarm, run_series};
+//!
+//! fn try_100_seeds(backend: &dyn Backend, options: TestOptions) -> Verdict {
+//!     let mut swarm = Swarm::new(options, 0..100);
+//!     run_series(backend, &mut swarm, &Limits::default());
+//!     swarm.summary().verdict()
+//! }
+//! ```
 
+mod coverage;
 pub mod detect;
+mod finding;
+mod kept_files;
+mod known;
+mod occurrences;
 pub mod old_swarm;
 mod random_plan;
+mod record;
 mod series;
 pub mod shrink;
+mod summary;
+mod swarm;
 
+pub use finding::Finding;
+pub use known::{KnownFinding, KnownFindings};
+pub use occurrences::Occurrences;
 pub use random_plan::random_plan;
+pub use record::{RunRecord, RunStatus};
 pub use series::{EndedRun, Limits, Strategy, run_series};
+pub use summary::{RunCounts, SeriesSummary};
+pub use swarm::{Swarm, SwarmEnd};

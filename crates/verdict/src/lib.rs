@@ -16,6 +16,7 @@
 mod context;
 pub mod describe;
 mod failure;
+mod gap;
 pub mod lamport;
 pub mod statistics;
 #[cfg(any(test, feature = "testing"))]
@@ -25,6 +26,7 @@ mod verdict;
 
 pub use context::FaultContext;
 pub use failure::{Failure, Signature};
+pub use gap::{Gap, GapScope};
 pub use statistics::{Leadership, Statistics};
 pub use text::{clipped, printable, printable_lines, with_short_values};
 pub use verdict::{

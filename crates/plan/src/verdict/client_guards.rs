@@ -17,6 +17,8 @@ const MIN_CALLS: usize = 10;
 
 /// Similar calls of which none succeeded.
 pub(super) struct Unsuccessful {
+    /// What they have in common: `calls of cas`, `writes through n2`.
+    pub(super) name: String,
     /// Their number and their most frequent error.
     pub(super) description: String,
     /// Whether a guard fails. Otherwise they were few, or rejected by design, and are listed as not tested.
@@ -52,6 +54,7 @@ fn guard_against(name: &str, unsuccessful: Vec<Unsuccessful>) -> Guard {
 /// The types of operations that never succeeded.
 pub(super) fn types_without_success(operations: &[Operation], optional_calls: &[&str]) -> Vec<Unsuccessful> {
     let describe = |(f, calls): (&str, Vec<&Operation>)| Unsuccessful {
+        name: format!("calls of {f}"),
         description: format!("0 of {} calls of {f} succeeded{}", calls.len(), most_frequent_error(&calls)),
         is_suspicious: calls.len() >= MIN_CALLS && !(optional_calls.contains(&f) && are_rejected(&calls)),
     };
@@ -94,7 +97,7 @@ pub(super) fn nodes_without_writes(operations: &[Operation]) -> Vec<Unsuccessful
         let (count, error) = (calls.len(), most_frequent_error(&calls));
         let hint = if is_suspicious { "; if that is by design, the outcome must be `fail`: see `status`" } else { "" };
         let description = format!("nothing was written through {node}: 0 of {count} writes succeeded{error}{hint}");
-        Unsuccessful { description, is_suspicious }
+        Unsuccessful { name: format!("writes through {node}"), description, is_suspicious }
     };
     let by_node =
         without_success(operations, |operation| operation.node.as_deref().filter(|_| operation.call.is_write()));

@@ -3,11 +3,10 @@
 use jiff::Timestamp;
 use rashomon_history::shortened;
 use rashomon_verdict::describe::{count, counted};
-use rashomon_verdict::{CheckerReport, FaultContext, Guard, SCHEMA_VERSION, Statistics, Verdict, VerdictFile};
+use rashomon_verdict::{CheckerReport, FaultContext, Gap, Guard, SCHEMA_VERSION, Statistics, Verdict, VerdictFile};
 use rashomon_workloads::{Interface, RequestedConsistency};
 
 use super::RunVerdict;
-use super::not_tested::not_tested;
 use crate::{FinishedRun, Plan};
 
 impl RunVerdict {
@@ -49,7 +48,7 @@ impl RunVerdict {
             bisection: None,
             replay: None,
             guards,
-            not_tested: not_tested(run),
+            not_tested: Gap::sentences(run.gaps()),
             statistics,
         };
         VerdictFile { remarks: plan.system.abilities().guarantees.remarks(run, &file), ..file }

@@ -79,12 +79,6 @@ impl FinishedRun {
     pub fn failures(&self) -> Result<Vec<Failure>, ModelError> {
         Ok(self.verdict()?.failures())
     }
-
-    /// What the run did not test, as in [`VerdictFile::not_tested`].
-    #[must_use]
-    pub fn not_tested(&self) -> Vec<String> {
-        not_tested::not_tested(self)
-    }
 }
 
 /// Checks a history, also that of a run in progress. Returns the results, the most informative one first, and the checks for which a

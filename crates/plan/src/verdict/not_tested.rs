@@ -6,48 +6,108 @@ use std::path::PathBuf;
 use rashomon_core::NodeId;
 use rashomon_history::{Operation, Outcome};
 use rashomon_nemesis::{Confirmation, FaultKind};
+use rashomon_verdict::GapScope::{AllRuns, AnyRun, MissingFault, RunsWith, ThisRun};
 use rashomon_verdict::describe::counted;
 use rashomon_verdict::statistics::{FaultInterval, fault_intervals};
+use rashomon_verdict::{Gap, OutcomeKind};
 
-use super::client_guards::{Unsuccessful, nodes_that_stopped_writing, nodes_without_writes, types_without_success};
+use super::client_guards::{nodes_that_stopped_writing, nodes_without_writes, types_without_success};
 use crate::{DamagedNode, Environment, FinishedRun};
 
 /// A node that has answered within this time before a fault was at work.
 const SERVING_WITHIN_NS: u64 = 500_000_000;
 
-/// One sentence for each gap, the most specific first. A swarm of simulated runs has its own list.
-pub(super) fn not_tested(run: &FinishedRun) -> Vec<String> {
-    let (plan, operations) = (&run.plan, run.sample());
-    if plan.environment == Environment::Simulation {
-        return Vec::new();
+impl FinishedRun {
+    /// What the run did not test, the most specific first.
+    #[must_use]
+    pub fn gaps(&self) -> Vec<Gap> {
+        if self.plan.environment == Environment::Simulation {
+            let text = "the history, because the simulation stops at a violation inside of a server";
+            return Vec::from_iter(self.violated_at.map(|_| Gap::named(AnyRun, Gap::UNCHECKED_HISTORY, text)));
+        }
+        let faults = fault_intervals(&self.history);
+        [
+            files_without_volume(self),
+            of_faults(self, &faults),
+            of_clients(self),
+            of_nodes(self),
+            missing_faults(self, &faults),
+        ]
+        .concat()
     }
-    let faults = fault_intervals(&run.history);
-    let mut gaps = files_without_volume(run);
-    for kind in &plan.nemesis {
+
+    /// In the simulation: what the system can do but this run did not, such as `call delete`, `cas with info` or `error overloaded`.
+    #[must_use]
+    pub fn never_seen(&self) -> Vec<String> {
+        let simulator = self.plan.system.simulator().filter(|_| self.plan.environment == Environment::Simulation);
+        let Some(simulator) = simulator else { return Vec::new() };
+        let mut occurred = BTreeSet::new();
+        for operation in self.operations() {
+            occurred.insert((operation.call.f(), OutcomeKind::from(&operation.outcome)));
+        }
+        let mut missing = Vec::new();
+        for call in simulator.calls() {
+            if occurred.iter().all(|(other, _)| *other != call) {
+                missing.push(format!("call {call}"));
+            }
+            for outcome in [OutcomeKind::Ok, OutcomeKind::Fail, OutcomeKind::Info] {
+                if !occurred.contains(&(call, outcome)) {
+                    missing.push(format!("{call} with {}", outcome.as_str()));
+                }
+            }
+        }
+        let errors = simulator.errors().into_iter().filter(|error| !self.error_codes.contains(*error));
+        missing.extend(errors.map(|error| format!("error {error}")));
+        missing
+    }
+}
+
+fn of_faults(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Gap> {
+    let mut gaps = Vec::new();
+    for kind in &run.plan.nemesis {
         let of_kind: Vec<&FaultInterval> = faults.iter().filter(|fault| fault.known_kind() == Some(*kind)).collect();
-        gaps.extend(without_effect(run, *kind, &of_kind));
-        gaps.extend(missing_variants(run, *kind, &of_kind));
-        gaps.extend(only_idle_nodes(operations, *kind, &of_kind).filter(|_| run.streamed.is_none()));
-        gaps.extend(spared_nodes(run, *kind, &of_kind));
+        // A series counts the faults without an effect itself.
+        gaps.extend(without_effect(run, *kind, &of_kind).map(|text| Gap::new(ThisRun, text)));
+        gaps.extend(missing_variants(run, *kind, &of_kind).map(|text| Gap::new(ThisRun, text)));
+        let took_effect = of_kind.iter().any(|fault| fault.took_effect());
+        let scope = if took_effect { RunsWith(kind.name().into()) } else { ThisRun };
+        let idle = only_idle_nodes(run.sample(), *kind, &of_kind).filter(|_| run.streamed.is_none());
+        gaps.extend(
+            idle.into_iter().chain(spared_nodes(run, *kind, &of_kind)).map(|text| Gap::new(scope.clone(), text)),
+        );
     }
-    let rejected =
-        |all: Vec<Unsuccessful>| all.into_iter().filter(|calls| !calls.is_suspicious).map(|calls| calls.description);
-    gaps.extend(rejected(types_without_success(operations, plan.system.info().optional_calls)));
-    gaps.extend(rejected(nodes_without_writes(operations)));
+    gaps
+}
+
+fn of_clients(run: &FinishedRun) -> Vec<Gap> {
+    let plan = &run.plan;
+    let operations = run.sample();
+    let mut gaps = Vec::new();
+    let mut unsuccessful = types_without_success(operations, plan.system.info().optional_calls);
+    unsuccessful.extend(nodes_without_writes(operations));
+    for calls in unsuccessful.into_iter().filter(|calls| !calls.is_suspicious) {
+        gaps.push(Gap::named(AllRuns, &calls.name, calls.description));
+    }
     if !plan.workload.has_leases() && run.streamed.is_none() {
-        gaps.extend(nodes_that_stopped_writing(operations));
+        let stopped = nodes_that_stopped_writing(operations);
+        gaps.extend(stopped.into_iter().map(|text| Gap::named(AllRuns, "nodes that stopped writing", text)));
     }
     if plan.system.info().has_custom_clients && !run.bypassed_nodes.is_empty() {
-        gaps.push(format!(
-            "clients of {} used other nodes while theirs was down, and did not name them in \"node\"",
-            run.bypassed_nodes.join(", ")
-        ));
+        let nodes = run.bypassed_nodes.join(", ");
+        let text =
+            format!("clients of {nodes} used other nodes while theirs was down, and did not name them in \"node\"");
+        gaps.push(Gap::named(AnyRun, "bypassed nodes", text));
     }
+    gaps
+}
+
+fn of_nodes(run: &FinishedRun) -> Vec<Gap> {
+    let mut gaps = Vec::new();
     if !run.failed_helpers.is_empty() {
         let helpers = run.failed_helpers.join(", ");
-        gaps.push(format!(
-            "why helper processes exited with an error while their node was starting or running: {helpers}"
-        ));
+        let text =
+            format!("why helper processes exited with an error while their node was starting or running: {helpers}");
+        gaps.push(Gap::named(AnyRun, "failed helpers", text));
     }
     for DamagedNode { node, refusals, is_retired } in &run.damaged_nodes {
         let gap = if *is_retired { "the final reads at" } else { "exits and logged errors of" };
@@ -56,26 +116,33 @@ pub(super) fn not_tested(run: &FinishedRun) -> Vec<String> {
             0 => "it kept running".into(),
             _ => format!("it refused to run {}, and got the file back", counted(*refusals, "time")),
         };
-        gaps.push(format!("{gap} {node} after one of its files was damaged: {reaction}"));
+        gaps.push(Gap::named(AnyRun, gap, format!("{gap} {node} after one of its files was damaged: {reaction}")));
     }
+    if run.is_untraced {
+        let text = "crashes below the first process of a node can't be noticed: the processes were not traced";
+        gaps.push(Gap::new(AnyRun, text));
+    }
+    gaps
+}
+
+fn missing_faults(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Gap> {
+    let plan = &run.plan;
+    let mut gaps = Vec::new();
     let waiting = plan.schedule.entries.iter().filter(|entry| entry.when.is_some()).count();
     let missing = plan.schedule.entries.len().saturating_sub(faults.len()).min(waiting);
     if missing > 0 {
-        gaps.push(format!("{missing} of {} still waited for their event at the end", counted(waiting, "fault")));
+        let text = format!("{missing} of {} still waited for their event at the end", counted(waiting, "fault"));
+        gaps.push(Gap::named(AllRuns, "waiting faults", text));
     }
-    if run.is_untraced {
-        gaps.push("crashes below the first process of a node can't be noticed: the processes were not traced".into());
-    }
-    let mut others = plan.system.abilities().configuration.faults(plan.workload, plan.environment);
-    others.retain(|kind| {
-        !plan.nemesis.contains(kind) && !kind.info().is_opt_in && kind.min_nodes(plan.environment) <= servers(run)
-    });
-    if !others.is_empty() {
-        let name = |kind: &FaultKind| match kind {
-            FaultKind::Power => "power (a kill keeps data that was not synced)",
-            _ => kind.name(),
-        };
-        gaps.push(format!("these faults were not injected: {}", Vec::from_iter(others.iter().map(name)).join(", ")));
+    for kind in plan.system.abilities().configuration.faults(plan.workload, plan.environment) {
+        let is_possible = !kind.info().is_opt_in && kind.min_nodes(plan.environment) <= servers(run);
+        // A random plan may name a kind, but end before its turn.
+        let is_injected = faults.iter().any(|fault| fault.known_kind() == Some(kind));
+        if is_possible && !is_injected {
+            let text =
+                if kind == FaultKind::Power { "power (a kill keeps data that was not synced)" } else { kind.name() };
+            gaps.push(Gap::new(MissingFault, text));
+        }
     }
     gaps
 }
@@ -85,14 +152,15 @@ fn servers(run: &FinishedRun) -> u16 {
 }
 
 /// Containers whose files are out of reach for the faults that lose data.
-fn files_without_volume(run: &FinishedRun) -> Vec<String> {
+fn files_without_volume(run: &FinishedRun) -> Vec<Gap> {
     let has_disks =
         run.plan.schedule.entries.iter().any(|entry| entry.fault.needs_disk() || entry.fault.kind() == FaultKind::Disk);
     let gap = |(node, files): &(NodeId, Vec<PathBuf>)| {
         let (newest, files) = (files.first()?, counted(files.len(), "file"));
-        Some(format!(
+        let text = format!(
             "the container of {node} wrote {files} that no power or disk fault can lose, such as {newest:?}: if that is its data, add a volume"
-        ))
+        );
+        Some(Gap::named(AnyRun, &format!("files of {node} without a volume"), text))
     };
     run.files_in_layers.iter().filter(|_| has_disks).filter_map(gap).collect()
 }

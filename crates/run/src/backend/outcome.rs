@@ -4,7 +4,7 @@ use std::fmt;
 
 use anyhow::Result;
 use rashomon_plan::{FinishedRun, Plan};
-use rashomon_report::{Verdict, VerdictFile};
+use rashomon_report::{Gap, GapScope, Verdict, VerdictFile};
 use serde::{Deserialize, Serialize};
 
 use super::{Backend, Keep, RunRequest};
@@ -26,6 +26,10 @@ pub enum RunOutcome {
 pub struct CheckedRun {
     /// The contents of `verdict.json`.
     pub verdict: VerdictFile,
+    /// What it did not test, as far as that matters in a series.
+    pub gaps: Vec<Gap>,
+    /// In the simulation: the calls, outcomes and errors that it did not have.
+    pub never_seen: Vec<String>,
     /// Why its files are incomplete. The verdict counts anyway.
     pub file_error: Option<String>,
     /// Its files, if they are kept.
@@ -111,11 +115,13 @@ impl CheckedRun {
     /// A run of which only the verdict is known.
     #[must_use]
     pub fn of_verdict(verdict: VerdictFile) -> Self {
-        Self { verdict, file_error: None, folder: None, details: None }
+        Self { verdict, gaps: Vec::new(), never_seen: Vec::new(), file_error: None, folder: None, details: None }
     }
 
     pub(super) fn new(verdict: VerdictFile, details: RunDetails) -> Self {
-        Self { details: Some(details), ..Self::of_verdict(verdict) }
+        let mut gaps = details.run.gaps();
+        gaps.retain(|gap| gap.scope != GapScope::ThisRun);
+        Self { gaps, never_seen: details.run.never_seen(), details: Some(details), ..Self::of_verdict(verdict) }
     }
 
     /// Notes where the files are, and whether all of them were `written`.

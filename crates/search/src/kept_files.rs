@@ -1,0 +1,44 @@
+//! Which runs of a swarm keep their files. A seed repeats its run exactly, and one frequent failure would otherwise fill the disk.
+
+use std::collections::HashMap;
+
+use rashomon_report::{Signature, Verdict, VerdictFile};
+
+use crate::finding::Rank;
+
+/// How many runs keep their files in any case: of each finding, and of the unknown ones.
+const EXAMPLES: usize = 3;
+
+/// The runs that were kept so far.
+#[derive(Default)]
+pub(crate) struct KeptFiles {
+    by_signature: HashMap<Signature, Examples>,
+    unknown: usize,
+}
+
+struct Examples {
+    runs: usize,
+    first_seed: u64,
+    smallest: Rank,
+}
+
+impl KeptFiles {
+    /// Adds a run, and returns whether it keeps its files. The first and the smallest run of each finding always do.
+    pub(crate) fn add(&mut self, seed: u64, verdict: &VerdictFile) -> bool {
+        if verdict.verdict == Verdict::Unknown && !verdict.shows_too_little() {
+            self.unknown += 1;
+            return self.unknown <= EXAMPLES;
+        }
+        let mut is_kept = false;
+        for failure in &verdict.failures {
+            let rank = Rank::new(&failure.signature, &verdict.failures, verdict.statistics.operations.total, seed);
+            let first = Examples { runs: 0, first_seed: seed, smallest: rank };
+            let examples = self.by_signature.entry(failure.signature.clone()).or_insert(first);
+            is_kept |= examples.runs < EXAMPLES || seed < examples.first_seed || rank < examples.smallest;
+            examples.runs += 1;
+            examples.first_seed = examples.first_seed.min(seed);
+            examples.smallest = examples.smallest.min(rank);
+        }
+        is_kept
+    }
+}

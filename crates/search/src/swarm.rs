@@ -1,0 +1,140 @@
+//! The strategy that runs the random plan of one seed after the other.
+//!
+//! A swarm of small runs that differ in everything finds more than one long run (Groce et al., *Swarm Testing*, ISSTA
+//! 2012): a feature that is always on can hide as much as one that is always off.
+
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use rashomon_plan::{Plan, TestOptions};
+use rashomon_run::{Capabilities, Keep, Location, RunError, RunRequest};
+
+use crate::kept_files::KeptFiles;
+use crate::{EndedRun, KnownFindings, RunRecord, RunStatus, SeriesSummary, Strategy, random_plan};
+
+/// A swarm gives up if this many of its first runs have no verdict: its server never starts.
+const MAX_FIRST_ERRORS: u64 = 3;
+/// Later it gives up after this many in a row: the machine has a problem.
+const MAX_CONSECUTIVE_ERRORS: u64 = 10;
+
+/// Runs with the same options and different seeds.
+pub struct Swarm {
+    /// Whether to continue after a failure that is not known. `false` by default.
+    pub keep_going: bool,
+    /// The findings that neither end the swarm nor make it invalid.
+    pub known: KnownFindings,
+    /// The folder that gets a subfolder for each run whose files are kept. Its path must not contain links. By default no files are kept.
+    pub folder: Option<PathBuf>,
+    options: TestOptions,
+    seeds: Box<dyn Iterator<Item = u64> + Send>,
+    summary: SeriesSummary,
+    kept: Arc<Mutex<KeptFiles>>,
+    consecutive_errors: u64,
+    end: Option<SwarmEnd>,
+}
+
+/// Why a swarm has ended before its last seed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum SwarmEnd {
+    /// A run had a failure that is not known.
+    Finding,
+    /// Too many runs had no verdict.
+    Errors,
+}
+
+impl Swarm {
+    /// A swarm with these seeds. They may be endless if the series has a deadline.
+    pub fn new(options: TestOptions, seeds: impl Iterator<Item = u64> + Send + 'static) -> Self {
+        let mut summary = SeriesSummary::default();
+        summary.requested_faults = options.nemesis.iter().flatten().map(ToString::to_string).collect();
+        Self {
+            keep_going: false,
+            known: KnownFindings::default(),
+            folder: None,
+            options,
+            seeds: Box::new(seeds),
+            summary,
+            kept: Arc::default(),
+            consecutive_errors: 0,
+            end: None,
+        }
+    }
+
+    /// The sum of the runs so far.
+    #[must_use]
+    pub fn summary(&self) -> &SeriesSummary {
+        &self.summary
+    }
+
+    /// Why no further run starts, although there may be seeds left.
+    #[must_use]
+    pub fn end(&self) -> Option<SwarmEnd> {
+        self.end
+    }
+
+    /// The run of the next seed. If the options are impossible with this seed, the result is its record, which is already added.
+    pub fn next_seed(&mut self) -> Option<Result<(Plan, RunRequest), Box<RunRecord>>> {
+        if self.end.is_some() {
+            return None;
+        }
+        let seed = self.seeds.next()?;
+        Some(match random_plan(&self.options, seed) {
+            Ok(plan) => Ok((plan, self.request(seed))),
+            Err(error) => {
+                let error = RunError { reason: error.to_string(), folder: None };
+                Err(Box::new(self.add(RunRecord::of_error(seed, self.options.command(seed), &error))))
+            }
+        })
+    }
+
+    fn request(&self, seed: u64) -> RunRequest {
+        let Some(folder) = &self.folder else { return RunRequest::default() };
+        let mut request = RunRequest::saved(Location::Replacing(folder.join(seed.to_string())));
+        if Capabilities::of(self.options.environment).repeats_exactly {
+            let kept = Arc::clone(&self.kept);
+            request.keep = Keep::If(Arc::new(move |verdict| {
+                kept.lock().unwrap_or_else(PoisonError::into_inner).add(seed, verdict)
+            }));
+        }
+        request
+    }
+
+    /// Adds a run, and decides whether the swarm goes on. Returns the record as it should be saved.
+    pub fn add(&mut self, mut run: RunRecord) -> RunRecord {
+        self.summary.add(&run);
+        self.summary.mark_known(&self.known);
+        self.consecutive_errors = if run.outcome == RunStatus::Error { self.consecutive_errors + 1 } else { 0 };
+        let has_only_errors = self.consecutive_errors == self.summary.runs.finished();
+        let max_errors = if has_only_errors { MAX_FIRST_ERRORS } else { MAX_CONSECUTIVE_ERRORS };
+        if !self.keep_going && self.known.fails(&run) {
+            self.end = Some(SwarmEnd::Finding);
+        } else if self.consecutive_errors >= max_errors {
+            self.end.get_or_insert(SwarmEnd::Errors);
+        }
+        // Only what all runs lack matters, and the whole list would be most of each record. Summaries quote other runs, so those
+        // must not depend on the order in which the runs have ended.
+        if run.outcome == RunStatus::Valid {
+            run.never_seen = self.summary.coverage.never_seen().to_vec();
+        }
+        run
+    }
+}
+
+impl Strategy for Swarm {
+    fn next(&mut self) -> Option<(Plan, RunRequest)> {
+        loop {
+            if let Ok(run) = self.next_seed()? {
+                return Some(run);
+            }
+        }
+    }
+
+    fn observe(&mut self, run: EndedRun) -> ControlFlow<()> {
+        match RunRecord::of(&run) {
+            Some(record) => _ = self.add(record),
+            None => self.summary.runs.not_run += 1,
+        }
+        ControlFlow::Continue(())
+    }
+}
