@@ -37,7 +37,7 @@ runs:
       env:
         SYSTEMS: ${{ inputs.install }}
       run: rashomon install $SYSTEMS
-    - name: Restore the known failures
+    - name: Restore the history of findings
       if: startsWith(inputs.args, 'campaign')
       uses: actions/cache/restore@v4
       with:
@@ -51,7 +51,7 @@ runs:
         ARGS: ${{ inputs.args }}
       # With exec, rashomon gets the signal when the job is cancelled.
       run: eval "exec rashomon $ARGS"
-    - name: Save the known failures
+    - name: Save the history of findings
       if: always() && startsWith(inputs.args, 'campaign')
       uses: actions/cache/save@v4
       with:

@@ -20,7 +20,6 @@
 #[macro_use]
 extern crate rashomon_run;
 
-mod campaign;
 pub mod cli;
 mod embedded;
 mod repeat;
@@ -34,6 +33,7 @@ pub use rashomon_report::{Verdict, VerdictFile};
 pub use systems::{BuiltInSystems, find as find_system};
 
 // Make many runs.
+pub use rashomon_campaign as campaign;
 pub use rashomon_search as search;
 
 // Describe a system and its clients.

@@ -43,7 +43,7 @@ rashomon-report:
   stage: report
   script:
     - rashomon campaign merge results
-  # The known failures, for the next night.
+  # The history of findings, for the next night.
   cache:
     key: rashomon
     paths: [results/campaigns/nightly/history.json]

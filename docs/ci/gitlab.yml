@@ -23,7 +23,7 @@ rashomon:
   # No violation was found, but a result is unknown: a warning.
   allow_failure:
     exit_codes: [2]
-  # The known failures, for the next night.
+  # The history of findings, for the next night.
   cache:
     key: rashomon
     paths: [results/campaigns/nightly/history.json]

@@ -13,8 +13,8 @@ use rashomon_report::{comparison_page, comparison_table};
 use rashomon_run::args::{Length, Millis, RunArgs};
 use rashomon_search::random_plan;
 
-use crate::cli::test::random_seed;
 use crate::cli::{Failure, Output, exit, install};
+use rashomon_campaign::random_seed;
 use rashomon_run::process::{ChildRuns, run_command};
 use rashomon_run::results::saved_runs::SavedRuns;
 use rashomon_run::results::{check_page, write_page};

@@ -121,7 +121,9 @@ pub(crate) fn run(args: MaelstromArgs) -> Result<ExitCode, Failure> {
     let code = test::run(&test::TestArgs {
         system: "maelstrom".into(),
         seed: args.seed,
-        count: args.test_count,
+        count: Some(args.test_count),
+        duration: None,
+        series: Default::default(),
         threads: args.threads,
         output: args.output,
         run,

@@ -1,39 +1,8 @@
 //! Several runs with the same options, each in a separate process, and so in a separate sandbox.
 
-use std::process::{ExitCode, ExitStatus};
+use std::process::ExitStatus;
 
-use anyhow::Context;
-use rashomon_plan::TestOptions;
-use rashomon_run::with_new_keys;
-
-use crate::cli::{Failure, Output};
-use rashomon_run::process::{ChildRuns, run_command};
-
-/// Runs real servers with consecutive seeds from `first_seed`, and reports all runs. A run that fails or is interrupted does not hide
-/// the others.
-pub(crate) fn run_each(
-    options: &TestOptions,
-    first_seed: u64,
-    count: u64,
-    output: &Output,
-) -> Result<ExitCode, Failure> {
-    let runs = ChildRuns::new().map_err(Failure::Internal)?;
-    let mut tally = Tally::default();
-    for seed in (0..count).map(|number| first_seed.wrapping_add(number)) {
-        if runs.is_stopped() {
-            break;
-        }
-        errln!("run {} of {count}, seed {seed}", tally.runs() + 1);
-        let plan = with_new_keys(options.plan(seed).map_err(|error| Failure::Input(error.into()))?);
-        let status = run_command(&plan, &output.for_child()).and_then(|mut command| runs.run(&mut command));
-        let status = status.context("starting a run").map_err(Failure::Internal)?;
-        if !is_cut_short(&runs, status) {
-            tally.add(seed, status);
-        }
-    }
-    outln!("{}", tally.summary(count));
-    Ok(ExitCode::from(tally.exit_code(count, output.fail_on_unknown)))
-}
+use rashomon_run::process::ChildRuns;
 
 /// Whether a run ended without a result because it was interrupted. Such a run counts as missing.
 pub(super) fn is_cut_short(runs: &ChildRuns, status: ExitStatus) -> bool {

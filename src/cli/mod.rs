@@ -21,6 +21,7 @@ mod replay;
 mod serve;
 mod shrink;
 mod simulated_run;
+mod single_run;
 mod test;
 mod tries;
 mod virtual_replay;
@@ -132,7 +133,9 @@ pub fn main() -> ExitCode {
         Command::Doctor => doctor::command(),
         Command::Install(args) => install::run(&args),
         Command::Node(args) => node::run(args),
-        Command::RunPlan => test::run_received_plan(),
+        Command::RunPlan => rashomon_run::process::receive_plan(&crate::BuiltInSystems)
+            .map_err(Failure::Internal)
+            .and_then(|(plan, output)| real_run::run(&plan, &output)),
         Command::RunForParent => rashomon_run::run_for_parent(&crate::BuiltInSystems).map_err(Failure::Internal),
         Command::Supervise => rashomon_run::virtual_time::supervise().map_err(Failure::Internal),
         Command::RunSupervised => {

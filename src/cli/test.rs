@@ -1,18 +1,19 @@
 //! `rashomon test`: one run, or several.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::Args;
-use rashomon_plan::{Environment, Plan, PlanError, TestOptions};
-use rashomon_run::args::RunArgs;
-use rashomon_run::process::receive_plan;
-use rashomon_search::old_swarm::SwarmOptions;
+use rashomon_campaign::{Source, SwarmSource, random_seed};
+use rashomon_run::Capabilities;
+use rashomon_run::args::{Length, RunArgs};
 use rashomon_search::random_plan;
 
 use crate::BuiltInSystems;
+use crate::cli::campaign::{self, SeriesArgs};
 use crate::cli::output::{Output, OutputArgs};
-use crate::cli::{Failure, install, many, real_run, simulated_run, virtual_run};
+use crate::cli::{Failure, install, single_run};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -21,7 +22,7 @@ Examples:
   rashomon test raft --simulate --count 10000       ten thousand simulated runs, each with its own seed
   rashomon test redis --set appendfsync=no          a real system (`rashomon install` downloads it)
   rashomon test redis --nemesis power,disk          power losses and failing disks
-  rashomon test etcd --simulate --count 1000        a real system in virtual time; failures repeat exactly
+  rashomon test etcd --simulate --for 10m           a real system in virtual time; failures repeat exactly
   rashomon test etcd --time-limit 8h                checked while it runs; ends at the first violation
   rashomon test etcd@3.6                            a real system in another version
   rashomon test ./my-server.toml                    your own server (`rashomon init` creates such a file)
@@ -42,9 +43,12 @@ pub(crate) struct TestArgs {
     /// Random seed [default: random]
     #[arg(long, value_name = "N")]
     pub(super) seed: Option<u64>,
-    /// Number of runs, with consecutive seeds
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
-    pub(super) count: u64,
+    /// Number of runs, with consecutive seeds [default: 1; with --for unlimited]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(super) count: Option<u64>,
+    /// Start new runs for this long, such as 10m
+    #[arg(long = "for", value_name = "DURATION")]
+    pub(super) duration: Option<Length>,
     /// Number of simulated runs at the same time [default: all cores]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     pub(super) threads: Option<u16>,
@@ -52,56 +56,36 @@ pub(crate) struct TestArgs {
     pub(super) output: OutputArgs,
     #[command(flatten)]
     pub(super) run: RunArgs,
+    #[command(flatten)]
+    pub(super) series: SeriesArgs,
 }
 
-/// Runs the tests, and returns the exit code of the worst verdict.
+/// Makes one run, or a swarm of them, and returns the exit code of the verdict.
 pub(crate) fn run(args: &TestArgs) -> Result<ExitCode, Failure> {
     let seed = args.seed.unwrap_or_else(random_seed);
-    let options = args.options(seed)?;
-    let output = Output::new(&args.output);
-    let input_error = |error: PlanError| Failure::Input(error.into());
+    let options = args.run.test_options(&args.system, seed, &BuiltInSystems).map_err(Failure::Input)?;
+    // Nobody should wait for a download only to learn that an option is wrong.
+    options.check().map_err(|error| Failure::Input(error.into()))?;
+    if args.threads.is_some() && !Capabilities::of(options.environment).repeats_exactly {
+        return Err(Failure::Input(anyhow!("runs without --simulate take turns: leave out --threads")));
+    }
     if options.environment.starts_processes() {
-        // Nobody should wait for a download only to learn that an option is wrong.
-        options.check().map_err(input_error)?;
         install::offer(&options.system, &options.programs)?;
     }
-    let swarm = SwarmOptions { count: args.count, keep_going: args.run.keep_going, threads: args.threads };
-    match options.environment {
-        Environment::Sandbox | Environment::Hosts if args.threads.is_some() => {
-            Err(Failure::Input(anyhow!("--threads only works with --simulate: real runs take turns")))
-        }
-        Environment::Sandbox | Environment::Hosts if args.count > 1 => {
-            options.check().map_err(input_error)?;
-            many::run_each(&options, seed, args.count, &output)
-        }
-        Environment::Simulation if args.count > 1 => simulated_run::run_many(&options, seed, &swarm, &output),
-        Environment::VirtualTime if args.count > 1 => virtual_run::run_many(&options, seed, &swarm, &output),
-        _ => run_plan(&random_plan(&options, seed).map_err(input_error)?, &output),
+    let output = Output::new(&args.output);
+    if !args.is_series() {
+        let plan = random_plan(&options, seed).map_err(|error| Failure::Input(error.into()))?;
+        return single_run::run(&plan, &output);
     }
-}
-
-/// Runs the plan that the parent process has handed over.
-pub(crate) fn run_received_plan() -> Result<ExitCode, Failure> {
-    let (plan, output) = receive_plan(&crate::BuiltInSystems).map_err(Failure::Internal)?;
-    run_plan(&plan, &output)
-}
-
-fn run_plan(plan: &Plan, output: &Output) -> Result<ExitCode, Failure> {
-    match plan.environment {
-        Environment::Simulation => simulated_run::run(plan, output),
-        Environment::VirtualTime => virtual_run::run(plan, output),
-        Environment::Sandbox | Environment::Hosts => real_run::run(plan, output),
-    }
+    let duration = args.duration.map(|Length(ms)| Duration::from_millis(ms));
+    let count = if duration.is_some() { args.count } else { args.count.or(Some(1)) };
+    let swarm = SwarmSource { options, count, duration, keep_going: args.run.keep_going };
+    campaign::run_source(&Source::Swarm(&swarm), args.series.options(args.seed, args.threads, &output)?, &output)
 }
 
 impl TestArgs {
-    fn options(&self, seed: u64) -> Result<TestOptions, Failure> {
-        self.run.test_options(&self.system, seed, &BuiltInSystems).map_err(Failure::Input)
+    /// With an option such as `--known`, one run is a series, too.
+    fn is_series(&self) -> bool {
+        self.count.is_some_and(|count| count > 1) || self.duration.is_some() || self.series != SeriesArgs::default()
     }
-}
-
-/// A random seed that is short enough to type.
-pub(crate) fn random_seed() -> u64 {
-    let nanos = jiff::Timestamp::now().as_nanosecond();
-    u64::try_from(nanos.rem_euclid(1_000_000_007)).unwrap_or(1)
 }

@@ -68,7 +68,7 @@ fn the_page_starts_with_new_failures_and_works_offline_on_any_screen() {
         browser.open_file(&page);
         browser.expect_clean_page();
     }
-    assert!(text(&mut browser, "h1").contains("1 failure in the first campaign"), "{}", text(&mut browser, "h1"));
+    assert!(text(&mut browser, "h1").contains("1 finding"), "{}", text(&mut browser, "h1"));
     assert!(text(&mut browser, "#new").contains("raft bug RC-03"), "{}", text(&mut browser, "#new"));
     assert!(text(&mut browser, "#settings").contains("sessions=true"), "{}", text(&mut browser, "#settings"));
     assert!(text(&mut browser, "header").contains(NAME));
@@ -128,13 +128,13 @@ fn a_pass_names_the_level_that_was_checked() {
 }
 
 #[test]
-fn known_failures_have_a_history() {
+fn earlier_findings_have_a_history() {
     let folder = tempfile::tempdir().unwrap();
     run(folder.path());
     let page = run(folder.path());
     let Some(mut browser) = Browser::start() else { return };
     browser.open_file(&page);
-    assert!(text(&mut browser, "h1").contains("1 known failure, and no new one"), "{}", text(&mut browser, "h1"));
+    assert!(text(&mut browser, "h1").contains("1 earlier finding, and no new one"), "{}", text(&mut browser, "h1"));
     assert!(text(&mut browser, "#trends").contains("4 of 4"), "{}", text(&mut browser, "#trends"));
     assert_eq!(browser.evaluate("document.querySelectorAll('#trends .strip g.bad').length"), 2);
     let newest = browser.center("#trends .strip g:last-of-type");

@@ -118,18 +118,18 @@ fn an_unexpected_violation_fails_the_campaign_in_every_format_and_is_known_the_n
     let page = campaign.path().join("page.md");
     let output = campaign.command(&[]).env("GITHUB_ACTIONS", "true").env("GITHUB_STEP_SUMMARY", &page).finish();
     output.expect_code(1);
-    let annotation = output.stdout.lines().find(|line| line.starts_with("::error title=raft --simulate --bug RC-03::"));
+    let annotation = output.stdout.lines().find(|line| line.starts_with("::error title=raft%3A "));
     assert!(annotation.unwrap().contains("%0Arashomon test raft --simulate"), "{}", output.stdout);
     let page = fs::read_to_string(page).unwrap();
     assert_eq!(page, campaign.read("summary.md"));
-    assert!(page.contains("### Violations") && page.contains("(new)"), "{page}");
+    assert!(page.contains("### Findings") && page.contains("(new)"), "{page}");
     let junit = campaign.read("junit.xml");
     assert!(junit.contains(r#"<testsuite name="raft" tests="2" skipped="0" errors="0" failures="1">"#), "{junit}");
     assert!(junit.contains("<failure message="), "{junit}");
 
     let first = campaign.summary();
     let output = campaign.run(&[], 1);
-    assert!(output.stdout.contains("known since"), "{}", output.stdout);
+    assert!(output.stdout.contains("seen since"), "{}", output.stdout);
     let second = campaign.summary();
     assert_eq!(second["combinations"][1]["is_new"], false);
     assert_eq!(second["combinations"][1]["first_seen"], first["combinations"][1]["first_seen"]);

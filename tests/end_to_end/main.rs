@@ -54,6 +54,7 @@ mod roles;
 mod runs;
 mod seaweedfs;
 mod security;
+mod series;
 mod serve;
 mod shards;
 mod shrink;

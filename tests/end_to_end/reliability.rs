@@ -44,7 +44,7 @@ fn a_swarm_that_is_stopped_early_is_unknown() {
     };
     wait_until("the swarm listens for signals", listens);
     interrupt_twice(&child);
-    expect(&finish(child), 2, &["stopped; continue with --seed "]);
+    expect(&finish(child), 2, &["run the same command again to continue"]);
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn a_series_of_runs_that_is_killed_leaves_nothing_and_one_that_is_stopped_report
         let output = finish(child);
         expect_nothing_left(results.path(), &before);
         if signal == Signal::SIGTERM && arguments[0] == "test" {
-            expect(&output, 2, &["0 valid, 0 invalid, 0 unknown of 2 runs; stopped: 2 did not finish"]);
+            expect(&output, 2, &["0 valid, 0 invalid, 0 unknown", "2 of 2 runs did not finish"]);
         }
     }
 }

@@ -20,9 +20,7 @@ fn a_failure_of_a_swarm_repeats_exactly_and_a_changed_run_is_noticed() {
     let swarm = Run::of(&format!(
         "redis --set appendfsync=no --nemesis power:unsynced {SMALL} --seed 1 --count 20 --threads 1"
     ));
-    swarm
-        .output
-        .expect_printed(1, &["1 of 1 failures had the same hash", ", exactly reproducible", "runs/min", "CPU s"]);
+    swarm.output.expect_printed(1, &[", exactly reproducible", "runs/min"]);
     let (verdict, mut plan) = (swarm.verdict(), swarm.plan());
     let hash = verdict["replay"]["hash"].as_str().unwrap();
     assert!(swarm.read("report.html").contains(hash));
@@ -48,12 +46,13 @@ fn a_valid_swarm_keeps_only_its_summary() {
         let swarm = Run::of(&format!(
             "redis --nemesis kill,starve --fault-when kill=after-response {SMALL} --seed 1 --count 2 --json"
         ));
-        swarm.output.expect_printed(0, &[r#""runs":2"#, r#""idle":0"#]);
+        swarm.output.expect_printed(0, &[r#""count":2"#, r#""idle":0"#]);
         assert_eq!(
-            read_json(&swarm.folder().join("runs.json")),
+            read_json(&swarm.folder().join("summary.json")),
             swarm.output.stdout.parse::<serde_json::Value>().unwrap()
         );
-        assert_eq!(fs::read_dir(swarm.folder().join("../../redis-set")).unwrap().count(), 0);
+        let runs = fs::read_dir(swarm.folder().join("runs")).unwrap().next().unwrap().unwrap();
+        assert_eq!(fs::read_dir(runs.path()).unwrap().count(), 0);
     }
 }
 

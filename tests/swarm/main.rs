@@ -6,4 +6,5 @@ mod plan_files;
 mod random_plans;
 mod scripts;
 mod seeds;
+mod versions;
 mod virtual_time;

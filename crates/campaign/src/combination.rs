@@ -1,6 +1,7 @@
 //! One combination of the matrix: the options of a run, and how many seeds to run.
 
 use std::fmt;
+use std::path::PathBuf;
 
 use rashomon_plan::quote;
 use serde::{Deserialize, Serialize};
@@ -36,6 +37,12 @@ pub struct Combination {
     pub first_seed: u64,
     /// The number of runs, with consecutive seeds.
     pub count: u64,
+    /// Whether it is complete when its time is up. `count` is then only a maximum.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_timed: bool,
+    /// The kinds of faults that the options name. Each must take effect in some run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub requested_faults: Vec<String>,
     /// The number of further runs in other shards.
     pub in_other_shards: u64,
     /// Where the system stands in the file, in bytes from its start.
@@ -121,6 +128,8 @@ impl Combination {
             reason: None,
             first_seed: 0,
             count: 1,
+            is_timed: false,
+            requested_faults: Vec::new(),
             in_other_shards: 0,
             at,
         }
@@ -139,6 +148,11 @@ impl Combination {
         let workload = self.workload.iter().filter(|_| !is_chosen).map(|workload| format!(" --workload {workload}"));
         let options = self.name.strip_prefix(&*quote(&self.system)).unwrap_or_default();
         format!("{}{}{options}", quote(self.system_name()), workload.collect::<String>())
+    }
+
+    /// The folder of its runs, relative to that of the campaign.
+    pub(crate) fn folder(&self) -> PathBuf {
+        ["runs", &self.id].iter().collect()
     }
 
     /// The seeds of all runs.

@@ -1,7 +1,8 @@
 //! Campaigns: many runs with one command.
 //!
-//! A [`CampaignFile`] describes a matrix of runs. The [`Plan`] lists its combinations, each finished run adds a [`RunRecord`], and the
-//! [`Summary`] follows from both. `docs/guides/campaigns.md` describes the files. This crate starts no runs and touches no files.
+//! A [`CampaignFile`] describes a matrix of runs. The [`CampaignPlan`] lists its combinations, each finished run adds a [`CampaignRun`], and the
+//! [`Summary`] follows from both. `docs/guides/campaigns.md` describes the files. A [`Campaign`] makes the runs, and saves them.
+//! A swarm of `rashomon test` is a campaign with one combination and no file.
 //!
 //! ```
 //! use rashomon_campaign::CampaignFile;
@@ -12,20 +13,25 @@
 //! # Ok::<(), rashomon_campaign::FileError>(())
 //! ```
 
+#[macro_use]
+extern crate rashomon_run;
+
 mod check;
 mod combination;
+mod combination_summary;
+mod failure_history;
 mod file;
-mod github;
-mod junit;
-mod known_failures;
-mod markdown;
+mod findings;
+mod formats;
 mod page;
 mod past_campaigns;
 mod plan;
 mod record;
 mod records;
+mod running;
 mod scheduler;
 mod shard;
+mod store;
 mod summary;
 mod test_options;
 
@@ -34,17 +40,22 @@ mod tests;
 
 pub use check::check;
 pub use combination::{Combination, Expectation, OptionValue, TestOption};
-pub use file::{CampaignFile, FileError, Problem};
-pub use github::annotations;
-pub use junit::{JunitError, junit};
-pub use known_failures::{KnownFailure, KnownFailures, Occurrence};
-pub use markdown::markdown;
+pub use combination_summary::CombinationSummary;
+pub use failure_history::{FailureHistory, Occurrence, PastFailure};
+pub use file::{CampaignFile, FileError, Problem, parse_known};
+pub use findings::CampaignFinding;
+pub use formats::{JunitError, annotations, junit, markdown};
 pub use page::page;
 pub use past_campaigns::{PastCampaign, PastResult};
-pub use plan::Plan;
-pub use record::{RunOutcome, RunRecord};
+pub use plan::CampaignPlan;
+pub use rashomon_search::RunStatus;
+pub use record::CampaignRun;
 pub use records::Records;
+pub use running::{
+    Campaign, CampaignError, CampaignOptions, FinishedCampaign, Observer, ResultOptions, Source, SwarmSource, merge,
+    print_version, random_seed, version,
+};
 pub use scheduler::{SchedulerError, detect_shard, group_seed};
 pub use shard::{Shard, ShardError};
-pub use summary::{CombinationSummary, Counts, Outcome, RunCounts, Stopped, Summary, elapsed};
+pub use summary::{Counts, Outcome, Stopped, Summary, elapsed};
 pub use test_options::is_file;

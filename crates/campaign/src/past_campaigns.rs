@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rashomon_report::Verdict;
 use serde::{Deserialize, Serialize};
 
-use crate::{KnownFailures, Summary};
+use crate::{FailureHistory, Summary};
 
 /// How many campaigns are kept: two weeks of nights.
 const CAMPAIGNS: usize = 14;
@@ -31,7 +31,7 @@ pub struct PastResult {
     pub invalid: u64,
 }
 
-impl KnownFailures {
+impl FailureHistory {
     /// Adds the verdicts of a campaign. If it was continued, they replace those of before.
     pub fn add_verdicts(&mut self, summary: &Summary) {
         let finished = summary.combinations.iter().filter(|combination| combination.finished_runs() > 0);
@@ -52,7 +52,7 @@ impl KnownFailures {
 pub(crate) struct Trend<'a>(pub(crate) Vec<(&'a str, Option<PastResult>)>);
 
 impl<'a> Trend<'a> {
-    pub(crate) fn of(known: &'a KnownFailures, combination: &str) -> Self {
+    pub(crate) fn of(known: &'a FailureHistory, combination: &str) -> Self {
         let campaigns = known.campaigns.iter();
         Self(campaigns.map(|past| (past.started_at.as_str(), past.results.get(combination).copied())).collect())
     }

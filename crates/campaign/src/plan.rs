@@ -2,21 +2,22 @@
 
 use std::path::PathBuf;
 
+use rashomon_search::KnownFindings;
 use serde::{Deserialize, Serialize};
 
 use crate::{Combination, Records, Shard};
 
 /// What a campaign runs.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub struct Plan {
-    /// [`Plan::SCHEMA_VERSION`] of the writer.
+pub struct CampaignPlan {
+    /// [`CampaignPlan::SCHEMA_VERSION`] of the writer.
     pub schema_version: u32,
     /// The version of Rashomon that began the campaign.
     pub rashomon_version: String,
-    /// The name of the file, without its extension.
+    /// The name of the file, without its extension. For a swarm, its system and a checksum of its options.
     pub name: String,
-    /// The absolute path of the file on the machine that began the campaign.
-    pub file: PathBuf,
+    /// The absolute path of the file on the machine that began the campaign. `None` for a swarm.
+    pub file: Option<PathBuf>,
     /// When the campaign began: UTC, RFC 3339. It identifies the campaign.
     #[serde(rename = "began")]
     pub started_at: String,
@@ -25,11 +26,14 @@ pub struct Plan {
     /// The shard that this machine runs. `None` for all runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shard: Option<Shard>,
+    /// The findings that don't fail the campaign.
+    #[serde(default)]
+    pub known: KnownFindings,
     /// The combinations, in the order of the file.
     pub combinations: Vec<Combination>,
 }
 
-impl Plan {
+impl CampaignPlan {
     /// The version of the format. It increases if a field is removed or changes its meaning.
     pub const SCHEMA_VERSION: u32 = 1;
 

@@ -2,13 +2,17 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use crate::{Combination, Plan, RunOutcome, RunRecord};
+use rashomon_search::SeriesSummary;
+
+use crate::{CampaignPlan, CampaignRun, Combination, RunStatus};
 
 /// The finished runs of a campaign. If a run was recorded twice, a violation counts, or else the first verdict.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Records {
     /// By combination and version, and then by seed.
-    runs: HashMap<(String, String), BTreeMap<u64, RunRecord>>,
+    runs: HashMap<(String, String), BTreeMap<u64, CampaignRun>>,
+    /// The sum of the runs that are not kept one by one, by combination and version.
+    sums: HashMap<(String, String), SeriesSummary>,
     elapsed_seconds: f64,
 }
 
@@ -29,13 +33,13 @@ impl Records {
 
     /// Whether this record is better than the one that is here, if there is one. A violation is kept in any case.
     #[must_use]
-    pub fn lacks(&self, record: &RunRecord) -> bool {
+    pub fn lacks(&self, record: &CampaignRun) -> bool {
         let known = self.runs.get(&key(record)).and_then(|runs| runs.get(&record.seed));
         match known.map(|known| known.outcome) {
             None => true,
-            Some(RunOutcome::Invalid) => false,
-            Some(RunOutcome::Error) => record.outcome != RunOutcome::Error,
-            Some(RunOutcome::Valid | RunOutcome::Unknown | RunOutcome::Idle) => record.outcome == RunOutcome::Invalid,
+            Some(RunStatus::Invalid) => false,
+            Some(RunStatus::Error) => record.outcome != RunStatus::Error,
+            Some(RunStatus::Valid | RunStatus::Unknown | RunStatus::Idle) => record.outcome == RunStatus::Invalid,
         }
     }
 
@@ -43,30 +47,44 @@ impl Records {
     #[must_use]
     pub fn has_violation(&self, combination: &str, seed: u64) -> bool {
         let versions = self.runs.iter().filter(|((id, _), _)| id == combination);
-        versions.filter_map(|(_, runs)| runs.get(&seed)).any(|run| run.outcome == RunOutcome::Invalid)
+        versions.filter_map(|(_, runs)| runs.get(&seed)).any(|run| run.outcome == RunStatus::Invalid)
     }
 
     /// Removes the runs without a verdict, which are worth another try.
     pub fn forget_errors(&mut self) {
-        self.runs.values_mut().for_each(|runs| runs.retain(|_, run| run.outcome != RunOutcome::Error));
+        self.runs.values_mut().for_each(|runs| runs.retain(|_, run| run.outcome != RunStatus::Error));
     }
 
     /// Adds a finished run, unless there is a better record of it.
-    pub fn add(&mut self, record: RunRecord) {
+    pub fn add(&mut self, record: CampaignRun) {
         self.elapsed_seconds = self.elapsed_seconds.max(record.elapsed_seconds);
         if self.lacks(&record) {
             self.runs.entry(key(&record)).or_default().insert(record.seed, record);
         }
     }
 
+    /// Adds a run that has no record yet. If it has passed and left no files, it is only counted: a swarm may have millions of them.
+    pub(crate) fn add_new(&mut self, run: CampaignRun) {
+        if run.outcome != RunStatus::Valid || run.folder.is_some() {
+            return self.add(run);
+        }
+        self.elapsed_seconds = self.elapsed_seconds.max(run.elapsed_seconds);
+        self.sums.entry(key(&run)).or_default().add(&run);
+    }
+
+    /// The sum of the runs that are only counted. [`Records::of`] has the others.
+    pub(crate) fn only_counted(&self, combination: &Combination) -> SeriesSummary {
+        self.sums.get(&(combination.id.clone(), combination.version.clone())).cloned().unwrap_or_default()
+    }
+
     /// The finished runs of a combination by seed. Runs of another version of the system are left out.
-    pub fn of<'a>(&'a self, combination: &'a Combination) -> impl Iterator<Item = &'a RunRecord> {
+    pub fn of<'a>(&'a self, combination: &'a Combination) -> impl Iterator<Item = &'a CampaignRun> {
         let runs = self.runs.get(&(combination.id.clone(), combination.version.clone()));
         runs.into_iter().flat_map(BTreeMap::values).filter(|run| combination.has_seed(run.seed))
     }
 
     /// The finished runs of a plan.
-    pub fn of_plan<'a>(&'a self, plan: &'a Plan) -> impl Iterator<Item = &'a RunRecord> {
+    pub fn of_plan<'a>(&'a self, plan: &'a CampaignPlan) -> impl Iterator<Item = &'a CampaignRun> {
         plan.combinations.iter().flat_map(|combination| self.of(combination))
     }
 
@@ -89,6 +107,6 @@ impl Records {
     }
 }
 
-fn key(record: &RunRecord) -> (String, String) {
+fn key(record: &CampaignRun) -> (String, String) {
     (record.combination.clone(), record.version.clone())
 }

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Combination, Plan};
+use crate::{CampaignPlan, Combination};
 
 /// The maximum number of shards. `merge` looks for each one.
 const MAX_SHARDS: u64 = 10_000;
@@ -59,7 +59,7 @@ impl Shard {
     }
 }
 
-impl Plan {
+impl CampaignPlan {
     /// The runs of this plan's shard. Each combination is spread over all shards. No shard has more than one simulated and one real run more
     /// than another.
     #[must_use]

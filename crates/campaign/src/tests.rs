@@ -1,20 +1,23 @@
 //! Outcomes, and text from servers in each format.
 
 use crate::{
-    CampaignFile, Expectation, KnownFailures, Outcome, Plan, Records, RunOutcome, RunRecord, Shard, Stopped, Summary,
-    annotations, detect_shard, group_seed, junit, markdown,
+    CampaignFile, CampaignPlan, CampaignRun, Expectation, FailureHistory, Outcome, Records, RunStatus, Shard, Stopped,
+    Summary, annotations, detect_shard, group_seed, junit, markdown,
 };
 use rashomon_report::LostWrites;
+use rashomon_report::statistics::OutcomeCounts;
+use rashomon_search::{KnownFindings, RunRecord};
 
 /// A campaign with one combination and three seeds.
-fn plan(expect: Expectation) -> Plan {
+fn plan(expect: Expectation) -> CampaignPlan {
     let text = format!("[[runs]]\nsystem = 'redis'\ncount = 3\nexpect = '{}'", expect.name());
     let file = CampaignFile::parse(&text, "nightly.toml", 7).unwrap();
-    Plan {
-        schema_version: Plan::SCHEMA_VERSION,
+    CampaignPlan {
+        schema_version: CampaignPlan::SCHEMA_VERSION,
         rashomon_version: "0.1.0".into(),
         name: "nightly".into(),
-        file: "/nightly.toml".into(),
+        file: Some("/nightly.toml".into()),
+        known: KnownFindings::default(),
         started_at: "2026-01-01T00:00:00.000Z".into(),
         seed: 7,
         shard: None,
@@ -22,36 +25,38 @@ fn plan(expect: Expectation) -> Plan {
     }
 }
 
-fn record(plan: &Plan, seed: u64, outcome: RunOutcome, summary: &str) -> RunRecord {
-    RunRecord {
-        combination: plan.combinations[0].id.clone(),
-        version: String::new(),
+fn record(plan: &CampaignPlan, seed: u64, outcome: RunStatus, summary: &str) -> CampaignRun {
+    let record = RunRecord {
         seed,
         outcome,
         summary: summary.into(),
         reason: summary.into(),
         checked: vec!["read-committed".into()],
-        kind: None,
-        lost_writes: None,
+        operations: OutcomeCounts { total: 1, ok: 1, fail: 0, info: 0 },
         command: format!("rashomon test redis --seed {seed}"),
-        folder: None,
         seconds: 1.0,
-        elapsed_seconds: 2.0,
-    }
+        ..RunRecord::default()
+    };
+    CampaignRun::new(&plan.combinations[0], record, 2.0)
 }
 
-fn summary(expect: Expectation, outcomes: &[RunOutcome], text: &str) -> Summary {
+fn changed(mut run: CampaignRun, change: impl FnOnce(&mut RunRecord)) -> CampaignRun {
+    change(&mut run.record);
+    run
+}
+
+fn summary(expect: Expectation, outcomes: &[RunStatus], text: &str) -> Summary {
     let plan = plan(expect);
     let mut records = Records::default();
     (7..).zip(outcomes).for_each(|(seed, outcome)| records.add(record(&plan, seed, *outcome, text)));
     let stopped = (outcomes.len() < 3).then_some(Stopped::TimeBudget);
-    Summary::new(&plan, &records, &KnownFailures::default(), stopped)
+    Summary::new(&plan, &records, &FailureHistory::default(), stopped)
 }
 
 #[test]
 fn the_outcome_follows_from_the_runs_and_the_expected_verdict() {
-    use RunOutcome::{Error, Idle, Invalid, Unknown, Valid};
-    let outcome = |expect, outcomes: &[RunOutcome]| summary(expect, outcomes, "").outcome;
+    use RunStatus::{Error, Idle, Invalid, Unknown, Valid};
+    let outcome = |expect, outcomes: &[RunStatus]| summary(expect, outcomes, "").outcome;
     let [valid, invalid, any] = Expectation::ALL;
     assert_eq!(outcome(valid, &[Valid, Valid, Valid]), Outcome::Passed);
     assert_eq!(outcome(valid, &[Valid, Error, Invalid]), Outcome::Violation);
@@ -61,7 +66,8 @@ fn the_outcome_follows_from_the_runs_and_the_expected_verdict() {
         assert_eq!(outcome(expect, &[Invalid, Invalid]), Outcome::Error, "a run is missing");
         assert_eq!(outcome(expect, &[Invalid, Error, Invalid]), Outcome::Error);
     }
-    assert_eq!(outcome(valid, &[Idle, Valid, Idle]), Outcome::Passed);
+    assert_eq!(outcome(valid, &[Idle, Valid, Valid]), Outcome::Passed);
+    assert_eq!(outcome(valid, &[Idle, Valid, Idle]), Outcome::Unknown, "most runs are idle");
     assert_eq!(outcome(valid, &[Idle, Idle, Idle]), Outcome::Unknown, "nothing was checked");
     assert_eq!(outcome(invalid, &[Valid, Invalid, Valid]), Outcome::Passed);
     assert_eq!(outcome(invalid, &[Valid, Valid, Valid]), Outcome::UnexpectedPass);
@@ -72,8 +78,8 @@ fn the_outcome_follows_from_the_runs_and_the_expected_verdict() {
 
 #[test]
 fn runs_that_did_not_finish_or_pass_are_shown_in_each_format() {
-    use RunOutcome::{Error, Invalid, Unknown, Valid};
-    let cases: [(_, &[RunOutcome], _); 3] = [
+    use RunStatus::{Error, Invalid, Unknown, Valid};
+    let cases: [(_, &[RunStatus], _); 3] = [
         (Expectation::Valid, &[Valid], "2 of 3 runs did not finish: the time budget was used up"),
         (Expectation::Invalid, &[Invalid, Invalid], "1 of 3 runs did not finish"),
         (Expectation::Any, &[Invalid, Error, Valid], "the text of the run"),
@@ -95,9 +101,9 @@ fn a_crash_does_not_pass_as_an_expected_violation() {
     let outcomes = Expectation::ALL.map(|expect| {
         let (plan, mut records) = (plan(expect), Records::default());
         for seed in 7..10 {
-            records.add(RunRecord { kind: Some("crash".into()), ..record(&plan, seed, RunOutcome::Invalid, "") });
+            records.add(changed(record(&plan, seed, RunStatus::Invalid, ""), |run| run.kind = Some("crash".into())));
         }
-        Summary::new(&plan, &records, &KnownFailures::default(), None).outcome
+        Summary::new(&plan, &records, &FailureHistory::default(), None).outcome
     });
     assert_eq!(outcomes, [Outcome::Violation, Outcome::Error, Outcome::Error]);
 }
@@ -106,18 +112,18 @@ fn a_crash_does_not_pass_as_an_expected_violation() {
 fn a_violation_counts_until_the_version_changes() {
     let first = plan(Expectation::Valid);
     let mut records = Records::default();
-    records.add(record(&first, 7, RunOutcome::Invalid, "a write was lost"));
-    records.add(RunRecord { version: "2".into(), ..record(&first, 7, RunOutcome::Valid, "") });
-    records.add(record(&first, 7, RunOutcome::Valid, ""));
-    let mut known = KnownFailures::default();
+    records.add(record(&first, 7, RunStatus::Invalid, "a write was lost"));
+    records.add(CampaignRun { version: "2".into(), ..record(&first, 7, RunStatus::Valid, "") });
+    records.add(record(&first, 7, RunStatus::Valid, ""));
+    let mut known = FailureHistory::default();
     known.add(&first, &records);
 
     let retry = |version: &str| {
-        let mut plan = Plan { started_at: "2026-01-02T00:00:00.000Z".into(), ..first.clone() };
+        let mut plan = CampaignPlan { started_at: "2026-01-02T00:00:00.000Z".into(), ..first.clone() };
         (plan.combinations[0].first_seed, plan.combinations[0].version) = (100, version.into());
         let mut records = Records::default();
         for seed in 100..103 {
-            records.add(RunRecord { version: version.into(), ..record(&plan, seed, RunOutcome::Valid, "") });
+            records.add(CampaignRun { version: version.into(), ..record(&plan, seed, RunStatus::Valid, "") });
         }
         Summary::new(&plan, &records, &known, None)
     };
@@ -142,9 +148,9 @@ fn a_huge_matrix_is_rejected_before_it_is_built() {
 #[test]
 fn text_from_servers_is_escaped_in_each_format() {
     let text = "lost\n::error::<script> | http://example.com \u{1b}[2J\u{ffff}";
-    let summary = summary(Expectation::Valid, &[RunOutcome::Invalid; 3], text);
+    let summary = summary(Expectation::Valid, &[RunStatus::Invalid; 3], text);
     let annotations = annotations(&summary);
-    assert!(annotations.starts_with("::error title=redis::lost%0A"), "{annotations}");
+    assert!(annotations.starts_with("::error title=redis%3A violation::lost%0A"), "{annotations}");
     assert_eq!(annotations.lines().count(), 1, "{annotations}");
     for (format, text) in [("Markdown", markdown(&summary)), ("JUnit", junit(&summary, true).unwrap())] {
         assert!(text.contains("&lt;script&gt;") && !text.contains("<script>"), "{format}: {text}");
@@ -152,7 +158,7 @@ fn text_from_servers_is_escaped_in_each_format() {
     }
     assert!(!junit(&summary, true).unwrap().contains('\u{ffff}'), "XML does not allow it");
     assert!(!markdown(&summary).contains("http://"), "no link");
-    let page = crate::page(&summary, &Records::default(), &KnownFailures::default());
+    let page = crate::page(&summary, &Records::default(), &FailureHistory::default());
     assert!(page.contains("&lt;script&gt; |") && !page.contains("<script> |"), "{page}");
 }
 
@@ -161,9 +167,9 @@ fn the_page_shows_the_share_of_writes_that_settings_lose() {
     let plan = plan(Expectation::Any);
     let mut records = Records::default();
     let lost = |lost| Some(LostWrites { lost, acknowledged: 1_000 });
-    records.add(RunRecord { lost_writes: lost(1_000), ..record(&plan, 7, RunOutcome::Invalid, "") });
-    records.add(RunRecord { lost_writes: lost(0), ..record(&plan, 8, RunOutcome::Valid, "") });
-    let known = KnownFailures::default();
+    records.add(changed(record(&plan, 7, RunStatus::Invalid, ""), |run| run.lost_writes = lost(1_000)));
+    records.add(changed(record(&plan, 8, RunStatus::Valid, ""), |run| run.lost_writes = lost(0)));
+    let known = FailureHistory::default();
     let page = crate::page(&Summary::new(&plan, &records, &known, None), &records, &known);
     assert!(page.contains("50 %</strong> of writes lost") || page.contains("50 % of writes lost"), "{page}");
     assert!(page.contains("1,000 of 2,000"), "{page}");
@@ -173,8 +179,8 @@ fn the_page_shows_the_share_of_writes_that_settings_lose() {
 fn runs_without_a_verdict_are_tried_again() {
     let plan = plan(Expectation::Valid);
     let line = |seed, outcome| serde_json::to_string(&record(&plan, seed, outcome, "")).unwrap();
-    let complete = format!("{}\n{}\nnonsense\n", line(7, RunOutcome::Valid), line(8, RunOutcome::Error));
-    let (mut records, length) = Records::read(format!("{complete}{}", line(9, RunOutcome::Valid)).as_bytes());
+    let complete = format!("{}\n{}\nnonsense\n", line(7, RunStatus::Valid), line(8, RunStatus::Error));
+    let (mut records, length) = Records::read(format!("{complete}{}", line(9, RunStatus::Valid)).as_bytes());
     records.forget_errors();
     let seeds: Vec<u64> = records.of(&plan.combinations[0]).map(|run| run.seed).collect();
     assert_eq!((seeds, length), (vec![7], complete.len()));
@@ -184,8 +190,8 @@ fn runs_without_a_verdict_are_tried_again() {
 fn shards_have_the_same_size_and_together_all_runs() {
     let text = "[[runs]]\nsystem = ['a', 'b', 'c']\nsimulate = true\n[[runs]]\nsystem = ['a', 'b']\ncount = 7";
     let file = CampaignFile::parse(text, "nightly.toml", 3).unwrap();
-    let whole = Plan { combinations: file.combinations, ..plan(Expectation::Valid) };
-    let runs = |plan: &Plan| -> Vec<(String, u64)> {
+    let whole = CampaignPlan { combinations: file.combinations, ..plan(Expectation::Valid) };
+    let runs = |plan: &CampaignPlan| -> Vec<(String, u64)> {
         let of = |combination: &crate::Combination| {
             let id = combination.id.clone();
             combination.seeds().map(move |seed| (id.clone(), seed)).collect::<Vec<_>>()
@@ -193,10 +199,10 @@ fn shards_have_the_same_size_and_together_all_runs() {
         plan.combinations.iter().flat_map(of).collect()
     };
     for count in 1..=20 {
-        let shards: Vec<Plan> = Shard::new(1, count)
+        let shards: Vec<CampaignPlan> = Shard::new(1, count)
             .unwrap()
             .all()
-            .map(|shard| Plan { shard: Some(shard), ..whole.clone() }.own())
+            .map(|shard| CampaignPlan { shard: Some(shard), ..whole.clone() }.own())
             .collect();
         let mut together: Vec<_> = shards.iter().flat_map(runs).collect();
         together.sort();
@@ -204,7 +210,7 @@ fn shards_have_the_same_size_and_together_all_runs() {
         all.sort();
         assert_eq!(together, all, "{count} shards");
         for is_simulated in [true, false] {
-            let size = |plan: &Plan| -> u64 {
+            let size = |plan: &CampaignPlan| -> u64 {
                 let combinations = plan.combinations.iter();
                 combinations.filter(|one| one.is_simulated() == is_simulated).map(|one| one.count).sum()
             };
@@ -252,15 +258,15 @@ fn the_shard_of_a_job_is_found_in_the_variables_of_its_scheduler() {
 #[test]
 fn a_shard_does_not_fail_for_a_violation_that_other_shards_may_find() {
     let whole = plan(Expectation::Invalid);
-    let shard = Plan { shard: Shard::new(1, 3), ..whole.clone() }.own();
+    let shard = CampaignPlan { shard: Shard::new(1, 3), ..whole.clone() }.own();
     let mut records = Records::default();
-    records.add(record(&whole, 7, RunOutcome::Valid, ""));
-    let outcome = |plan: &Plan| Summary::new(plan, &records, &KnownFailures::default(), None).outcome;
+    records.add(record(&whole, 7, RunStatus::Valid, ""));
+    let outcome = |plan: &CampaignPlan| Summary::new(plan, &records, &FailureHistory::default(), None).outcome;
     assert_eq!(outcome(&shard), Outcome::Passed);
     assert_eq!(outcome(&whole), Outcome::Error);
-    assert!(!records.lacks(&record(&whole, 7, RunOutcome::Unknown, "")));
+    assert!(!records.lacks(&record(&whole, 7, RunStatus::Unknown, "")));
     assert!(
-        records.lacks(&record(&whole, 7, RunOutcome::Invalid, "")),
+        records.lacks(&record(&whole, 7, RunStatus::Invalid, "")),
         "a violation counts, whatever else was recorded"
     );
 }

@@ -18,6 +18,7 @@ mod terminal;
 pub use comparison::{Compared, comparison_page, comparison_table};
 pub use html::{GENERATOR, STYLES, command, document, verdict_class};
 pub use page::{ReportInput, render};
+pub use terminal::wrap::wrap;
 pub use terminal::{TerminalOptions, terminal_summary};
 
 // The data that reports show.

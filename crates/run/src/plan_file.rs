@@ -14,7 +14,7 @@ use rashomon_report::VerdictFile;
 use serde_json::Value;
 
 use crate::Systems;
-use crate::results::{MANY_RUNS, read_verdict};
+use crate::results::read_verdict;
 
 /// A plan, and the path of its file.
 #[derive(Clone, Debug)]
@@ -34,8 +34,11 @@ impl PlanFile {
     /// are impossible.
     pub fn read(run: &Path, systems: &dyn Systems) -> Result<Self> {
         let path = if run.is_dir() { run.join("plan.json") } else { run.to_owned() };
-        if run.join(MANY_RUNS).exists() {
-            bail!("{} is the summary of many runs, and none of them failed: there is no plan to repeat", run.display());
+        if run.join("campaign.json").exists() {
+            bail!(
+                "{} is the summary of many runs: choose a run below runs/ in it, or use a command from its report",
+                run.display()
+            );
         }
         let campaigns = run.with_file_name("campaigns");
         if run.ends_with("latest") && !run.exists() && campaigns.is_dir() {

@@ -269,3 +269,6 @@ impl SeriesSummary {
         self.lost_writes.filter(|_| !self.has_uncounted_losses)
     }
 }
+
+#[cfg(test)]
+mod tests;

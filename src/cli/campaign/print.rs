@@ -1,25 +1,28 @@
-//! What a campaign prints: one line per finished combination, and the failures at the end.
+//! The summary of a campaign on the terminal. It fits on one screen unless there are many findings.
 
-use std::collections::HashMap;
 use std::path::Path;
-use std::time::Duration;
 
-use indicatif::{ProgressBar, ProgressStyle};
 use rashomon_campaign::{
-    Combination, CombinationSummary, Expectation, KnownFailures, Outcome, Plan, Records, RunRecord, Stopped, Summary,
-    elapsed,
+    CampaignFinding, CampaignPlan, Combination, CombinationSummary, Expectation, Outcome, Stopped, Summary, elapsed,
 };
 use rashomon_report::describe::{clip, counted};
-use rashomon_report::printable;
+use rashomon_report::{printable, printable_lines, wrap};
+use rashomon_run::results::read_verdict;
 
-use crate::campaign::Store;
-use crate::cli::output::has_colors;
+use crate::cli::Output;
+use crate::cli::output::{columns, has_colors, print_json};
 
+/// Further findings get one line each.
+const DETAILED_FINDINGS: usize = 5;
+/// The page has the others.
+const LISTED_FINDINGS: usize = 20;
+/// The width of the labels, in characters.
+const LABEL_CHARS: usize = 12;
 /// The maximum length of an explanation, in characters.
 const EXPLANATION_CHARS: usize = 500;
 
 /// Lists the combinations.
-pub(super) fn list(plan: &Plan) {
+pub(super) fn list(plan: &CampaignPlan) {
     for combination in &plan.combinations {
         let Combination { name, count, first_seed, expect, reason, .. } = combination;
         let seeds = match count {
@@ -36,75 +39,11 @@ pub(super) fn list(plan: &Plan) {
     outln!("{} in {}", runs(plan.runs()), counted(plan.combinations.len(), "combination"));
 }
 
-fn runs(count: u64) -> String {
+pub(super) fn runs(count: u64) -> String {
     counted(count as usize, "run")
 }
 
-/// Prints what is going to be run, and what is already done.
-pub(super) fn start(plan: &Plan, records: &Records, folder: &Path, store: Option<&Store>) {
-    let (all, finished) = (plan.runs(), records.of_plan(plan).count());
-    errln!("campaign {}: {} in {}", plan.name, runs(all), counted(plan.combinations.len(), "combination"));
-    if records.is_empty() {
-        errln!("results in {}", folder.display());
-        return;
-    }
-    let (location, again) = match store {
-        Some(store) => (store.name().to_owned(), "choose another --store"),
-        None => (folder.display().to_string(), "use --restart"),
-    };
-    errln!("continuing {location}: {} of {} are finished; {again} to start again", finished, runs(all));
-    match (records.len() - finished) as u64 {
-        0 => {}
-        old => errln!(
-            "{} of before are ignored: the campaign file, the seeds or the versions of the systems have changed since then",
-            runs(old)
-        ),
-    }
-}
-
-/// Shows the progress, and prints each combination when all of its runs are finished.
-pub(super) struct Printer<'a> {
-    bar: ProgressBar,
-    plan: &'a Plan,
-    /// The numbers of unfinished runs by combination.
-    left: HashMap<&'a str, (&'a Combination, u64)>,
-}
-
-impl<'a> Printer<'a> {
-    pub(super) fn new(plan: &'a Plan, records: &Records) -> Self {
-        let left = |combination: &'a Combination| {
-            let finished = records.of(combination).count() as u64;
-            (combination.id.as_str(), (combination, combination.count.saturating_sub(finished)))
-        };
-        let left: HashMap<_, _> = plan.combinations.iter().map(left).collect();
-        let bar = ProgressBar::new(plan.runs());
-        if let Ok(style) = ProgressStyle::with_template("{bar:30} {human_pos} of {human_len} runs, {elapsed}") {
-            bar.set_style(style);
-        }
-        bar.enable_steady_tick(Duration::from_millis(200));
-        bar.set_position(plan.runs() - left.values().map(|(_, count)| count).sum::<u64>());
-        Self { bar, plan, left }
-    }
-
-    pub(super) fn finished(&mut self, record: &RunRecord, records: &Records) {
-        self.bar.inc(1);
-        let Some((combination, left)) = self.left.get_mut(record.combination.as_str()) else { return };
-        *left -= 1;
-        if *left == 0 {
-            let summary =
-                CombinationSummary::new(combination, records, &KnownFailures::default(), &self.plan.started_at, None);
-            self.bar.suspend(|| print_line(&summary));
-        }
-    }
-}
-
-impl Drop for Printer<'_> {
-    fn drop(&mut self) {
-        self.bar.finish_and_clear();
-    }
-}
-
-fn print_line(summary: &CombinationSummary) {
+pub(super) fn print_line(summary: &CombinationSummary) {
     let (word, color) = match summary.outcome {
         Outcome::Passed => ("PASS", "32"),
         Outcome::Unknown => ("UNKNOWN", "33"),
@@ -125,35 +64,150 @@ fn indented(text: &str) {
     outln!("{:18}{}", "", printable(&clip(text, EXPLANATION_CHARS)));
 }
 
-/// Prints the totals, and every combination that needs attention, with the command that repeats it.
-pub(super) fn summary(summary: &Summary, folder: &Path) {
-    let failed = summary.combinations.iter().filter(|combination| combination.needs_attention());
-    for (number, combination) in failed.enumerate() {
-        if number == 0 {
-            outln!("\nNot passed:");
-        }
-        print_line(combination);
-        match &combination.first_seen {
-            Some(_) if combination.is_new => indented("seen for the first time"),
-            Some(first_seen_in) => {
-                indented(&format!("known since {}, version {}", first_seen_in.started_at, first_seen_in.version))
-            }
-            None => {}
-        }
-        if let Some(run) = &combination.first_failure {
-            outln!("{:18}{}", "", printable(&run.command));
-            if let Some(run) = run.folder.as_ref().map(|run| folder.join(run)) {
-                outln!("{:18}{}", "", run.display());
-            }
-        }
+/// Prints what was tested, the findings, the result, and where to read on.
+pub(super) fn summary(summary: &Summary, folder: &Path, output: &Output) {
+    if output.json {
+        return print_json(summary);
     }
-    outln!("\n{}: {}", summary.outcome.title(), summary.totals());
+    if output.quiet {
+        return outln!("{}", result(summary));
+    }
+    if let [only] = &summary.combinations[..] {
+        print_runs(only, summary.seconds);
+    }
+    print_findings(summary, folder);
+    print_problems(summary, folder);
+    if summary.stopped == Some(Stopped::Finding) {
+        print_first_failure(summary, folder, output);
+    }
+    outln!("\n{}", result(summary));
     outln!("report   {}", folder.join("report.html").display());
-    outln!("summary  {}", folder.join("summary.md").display());
-    if summary.stopped.is_some_and(Stopped::is_resumable) {
-        outln!("run the same command again to continue");
+    match summary.stopped {
+        Some(Stopped::Finding) => {
+            outln!("--keep-going continues after a finding, and --known FILE sets findings aside")
+        }
+        Some(stopped) if stopped.is_resumable() => outln!("run the same command again to continue"),
+        Some(_) | None => {}
     }
     if let Some(shard) = summary.shard {
         outln!("this is {shard}; when all are finished, combine them with `rashomon campaign merge`");
     }
+}
+
+/// The outcome and its reason in one line.
+fn result(summary: &Summary) -> String {
+    let failing = summary.findings.iter().filter(|finding| finding.fails()).count();
+    let known = summary.findings.iter().filter(|finding| finding.known.is_some()).count();
+    let mut reason = match summary.combinations.first().filter(|_| summary.is_swarm) {
+        None => summary.totals(),
+        Some(only) if failing > 0 => format!("{} in {}", counted(failing, "finding"), runs(only.finished_runs())),
+        Some(only) if only.outcome != Outcome::Passed => printable(&clip(&only.explanation, EXPLANATION_CHARS)),
+        Some(only) if known > 0 => format!("no new finding in {}", runs(only.finished_runs())),
+        Some(only) => format!("no violation was found in {}", runs(only.finished_runs())),
+    };
+    if known > 0 {
+        reason += &format!("; {} set aside", counted(known, "known finding"));
+    }
+    format!("{}: {reason}", summary.outcome.title())
+}
+
+fn print_runs(summary: &CombinationSummary, seconds: f64) {
+    outln!("{}", summary.runs);
+    if seconds <= 0.0 {
+        return;
+    }
+    let per_minute = summary.finished_runs() as f64 * 60.0 / seconds;
+    row(
+        "seeds",
+        &format!("from {}, in {} ({per_minute:.1} runs/min)", summary.combination.first_seed, elapsed(seconds)),
+    );
+    for (label, text) in summary.coverage_rows() {
+        row(label, &text);
+    }
+}
+
+fn print_findings(summary: &Summary, folder: &Path) {
+    let findings = Vec::from_iter(summary.findings.iter().filter(|finding| !finding.is_expected));
+    let mut needs_empty_line = true;
+    for (index, finding) in findings.iter().take(LISTED_FINDINGS).enumerate() {
+        let has_details = finding.fails() && index < DETAILED_FINDINGS;
+        if needs_empty_line {
+            outln!("");
+        }
+        needs_empty_line = has_details;
+        let label = if finding.fails() { format!("finding {}", index + 1) } else { "known".into() };
+        if has_details {
+            unwrapped_row(&label, finding.signature.as_str());
+            print_details(finding, folder);
+        } else {
+            let link = finding.known.as_ref().map_or(String::new(), |link| format!(", {link}"));
+            unwrapped_row(&label, &format!("{}  ({}{link})", finding.signature, finding.frequency()));
+        }
+    }
+    if let Some(more @ 1..) = findings.len().checked_sub(LISTED_FINDINGS) {
+        outln!("and {more} more");
+    }
+    for signature in &summary.known_not_found {
+        unwrapped_row("not found", &format!("{signature}  (marked as known)"));
+    }
+}
+
+fn print_details(finding: &CampaignFinding, folder: &Path) {
+    let run = &finding.smallest;
+    row("", &finding.description);
+    row("  found in", &format!("{} of {} ({})", finding.frequency(), finding.system, finding.status()));
+    row("  in common", &finding.in_common());
+    unwrapped_row("  smallest", &run.command);
+    if let Some(relative) = &run.folder {
+        unwrapped_row("", &folder.join(relative).display().to_string());
+    }
+    if run.repeats_exactly == Some(false) {
+        row("", "NOT exactly reproducible: a second run had another hash");
+    }
+}
+
+/// The combinations that did not pass for another reason than findings, each with a run that shows it.
+fn print_problems(summary: &Summary, folder: &Path) {
+    let problems = summary.combinations.iter().filter(|combination| combination.needs_attention());
+    for combination in problems {
+        // The last line of a swarm has its explanation.
+        if !summary.is_swarm {
+            outln!("");
+            print_line(combination);
+        }
+        let Some(run) = &combination.first_failure else { continue };
+        unwrapped_row("example", &run.command);
+        if let Some(relative) = &run.folder {
+            unwrapped_row("", &folder.join(relative).display().to_string());
+        }
+        if run.outcome == rashomon_campaign::RunStatus::Error && run.reason != run.summary {
+            // It quotes the log of the server.
+            outln!("{}", printable_lines(&run.reason));
+        }
+    }
+}
+
+/// The proof of the violation that has ended a swarm.
+fn print_first_failure(summary: &Summary, folder: &Path, output: &Output) {
+    let Some(run) = summary.combinations.iter().find_map(|combination| combination.first_failure.as_ref()) else {
+        return;
+    };
+    if let Some(relative) = &run.folder
+        && let Ok(verdict) = read_verdict(&folder.join(relative))
+    {
+        outln!("\nThe first one, seed {}:\n", run.seed);
+        output.print(&verdict, None);
+    }
+}
+
+fn row(label: &str, text: &str) {
+    let lines = wrap(&printable(&clip(text, 2 * EXPLANATION_CHARS)), columns() - LABEL_CHARS);
+    for (index, line) in lines.iter().enumerate() {
+        outln!("{:LABEL_CHARS$}{line}", if index == 0 { label } else { "" });
+    }
+}
+
+/// For text that people copy.
+fn unwrapped_row(label: &str, text: &str) {
+    outln!("{label:LABEL_CHARS$}{}", printable(text));
 }

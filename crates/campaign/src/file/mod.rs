@@ -1,6 +1,7 @@
 //! Reads a campaign file.
 
 mod block;
+mod known;
 mod problem;
 mod value;
 
@@ -9,10 +10,12 @@ use std::time::Duration;
 
 use rashomon_plan::parse_duration;
 use rashomon_run::args::RunArgs;
+use rashomon_search::KnownFindings;
 use toml::de::{DeTable, DeValue};
 
 use crate::Combination;
 use block::Entries;
+pub use known::parse_known;
 use problem::position;
 pub use problem::{FileError, Problem};
 use value::{Value, check_size, text, unknown_key};
@@ -20,7 +23,7 @@ use value::{Value, check_size, text, unknown_key};
 /// The maximum number of combinations. More are most likely a mistake in the matrix.
 const MAX_COMBINATIONS: usize = 10_000;
 const DEFAULT_RUN_TIMEOUT: Duration = Duration::from_secs(600);
-const KEYS: [&str; 4] = ["time-budget", "run-timeout", "defaults", "runs"];
+const KEYS: [&str; 5] = ["time-budget", "run-timeout", "defaults", "runs", "known"];
 
 /// What a campaign file contains.
 #[derive(Clone, PartialEq, Debug)]
@@ -29,6 +32,8 @@ pub struct CampaignFile {
     pub time_budget: Option<Duration>,
     /// How long one run may take, including its start and its checks.
     pub run_timeout: Duration,
+    /// The findings that don't fail the campaign.
+    pub known: KnownFindings,
     /// The combinations, in the order of the file. Their options are known, but their values are not checked yet.
     pub combinations: Vec<Combination>,
 }
@@ -53,7 +58,12 @@ impl CampaignFile {
 }
 
 fn read(source: &str, reader: &Reader, problems: &mut Vec<Problem>) -> CampaignFile {
-    let mut file = CampaignFile { time_budget: None, run_timeout: DEFAULT_RUN_TIMEOUT, combinations: Vec::new() };
+    let mut file = CampaignFile {
+        time_budget: None,
+        run_timeout: DEFAULT_RUN_TIMEOUT,
+        known: KnownFindings::default(),
+        combinations: Vec::new(),
+    };
     let table = match DeTable::parse(source) {
         Ok(table) => table,
         Err(error) => {
@@ -61,21 +71,22 @@ fn read(source: &str, reader: &Reader, problems: &mut Vec<Problem>) -> CampaignF
             return file;
         }
     };
-    let (mut defaults, mut blocks) = (BTreeMap::new(), Vec::new());
+    let (mut defaults, mut runs) = (BTreeMap::new(), Vec::new());
     for (key, value) in table.get_ref() {
         let read = match &**key.get_ref() {
             "time-budget" => duration("time-budget", value).map(|budget| file.time_budget = Some(budget)),
             "run-timeout" => duration("run-timeout", value).map(|timeout| file.run_timeout = timeout),
             "defaults" => entries(value).map(|read| defaults = read),
-            "runs" => runs(value).map(|read| blocks = read),
+            "runs" => blocks("runs", value).map(|read| runs = read),
+            "known" => known::read_blocks(value).map(|read| file.known = read),
             _ => Err(unknown_key(key, &KEYS)),
         };
         problems.extend(read.err());
     }
-    if blocks.is_empty() && problems.is_empty() {
+    if runs.is_empty() && problems.is_empty() {
         problems.push(Problem::new(0, "there is nothing to run: add a [[runs]] block with a system"));
     }
-    for (at, block) in blocks {
+    for (at, block) in runs {
         let mut entries = defaults.clone();
         entries.extend(block);
         match reader.combinations(&entries, at) {
@@ -106,9 +117,9 @@ fn entries<'a, 'i>(value: &'a Value<'i>) -> Result<Entries<'a, 'i>, Problem> {
     }
 }
 
-fn runs<'a, 'i>(value: &'a Value<'i>) -> Result<Vec<(usize, Entries<'a, 'i>)>, Problem> {
+fn blocks<'a, 'i>(name: &str, value: &'a Value<'i>) -> Result<Vec<(usize, Entries<'a, 'i>)>, Problem> {
     let DeValue::Array(blocks) = value.get_ref() else {
-        return Err(Problem::new(value.span().start, "write [[runs]] with two brackets on each side"));
+        return Err(Problem::new(value.span().start, format!("write [[{name}]] with two brackets on each side")));
     };
     blocks.iter().map(|block| Ok((block.span().start, entries(block)?))).collect()
 }

@@ -5,8 +5,8 @@ use rashomon_report::describe::{clip, count, sentence};
 use rashomon_report::{Verdict, verdict_class};
 
 use super::name::{faults, name_list, share};
-use super::{Page, Tested, is_known_failure, report};
-use crate::{CombinationSummary, Expectation, Outcome, RunOutcome, RunRecord};
+use super::{Page, Tested, is_earlier_failure, report};
+use crate::{CampaignRun, CombinationSummary, Expectation, Outcome, RunStatus};
 
 /// How many runs of a combination are linked.
 const MAX_LINKS: usize = 5;
@@ -71,9 +71,9 @@ impl Page<'_> {
 
     /// Links to the reports of the runs, the invalid ones first.
     fn links(&self, summary: &CombinationSummary) -> Markup {
-        let mut runs: Vec<(&RunRecord, String)> =
+        let mut runs: Vec<(&CampaignRun, String)> =
             self.records.of(&summary.combination).filter_map(|run| Some((run, report(run)?))).collect();
-        runs.sort_by_key(|(run, _)| run.outcome != RunOutcome::Invalid);
+        runs.sort_by_key(|(run, _)| run.outcome != RunStatus::Invalid);
         html! {
             @if !runs.is_empty() {
                 div.links {
@@ -100,10 +100,11 @@ fn groups(Tested { summary, trend, .. }: &Tested<'_>) -> Vec<&'static str> {
 fn verdict(summary: &CombinationSummary) -> Markup {
     let note = match (summary.outcome, summary.verdict) {
         (Outcome::Violation, _) if summary.is_new => "new",
-        (Outcome::Violation, _) if is_known_failure(summary) => "known",
+        (Outcome::Violation, _) if is_earlier_failure(summary) => "seen before",
         (Outcome::UnexpectedPass, _) => "not expected",
         (Outcome::Error, _) => "no verdict",
         (Outcome::Passed, Verdict::Invalid) if summary.combination.expect == Expectation::Any => "allowed",
+        (Outcome::Passed, Verdict::Invalid) if summary.combination.expect == Expectation::Valid => "known",
         (Outcome::Passed, Verdict::Invalid) => "expected",
         (Outcome::Violation | Outcome::Passed | Outcome::Unknown, _) => "",
     };

@@ -1,43 +1,24 @@
-//! What needs attention: new and known failures, and results that say nothing about the system.
+//! What needs attention besides findings: missing violations, and results that say nothing about the system.
 
 use maud::{Markup, html};
-use rashomon_report::command;
-use rashomon_report::describe::{clip, count, counted, sentence};
+use rashomon_report::describe::{clip, count, sentence};
 
-use super::{Page, Tested, day, is_known_failure, is_new_failure, report};
+use super::{Page, Tested, report};
 use crate::Outcome;
 
 /// How many combinations each section lists. The table has all of them.
-const MAX_ENTRIES: usize = 50;
+pub(super) const MAX_ENTRIES: usize = 50;
 
 impl Page<'_> {
-    /// What failed that did not fail before, and what did not fail although it should.
-    pub(super) fn new_failures(&self) -> Markup {
-        let new = self.all(is_new_failure);
+    /// What did not fail although it should.
+    pub(super) fn unexpected_passes(&self) -> Markup {
         let passed = self.all(|one| one.outcome == Outcome::UnexpectedPass);
         html! {
-            section id="new" aria-labelledby="new-title" {
-                h2 id="new-title" { @if self.summary.shard.is_some() { "Failures" } @else { "New failures" } }
-                @if new.is_empty() { p { "Nothing failed that did not fail before." } }
-                (entries(&new))
-            }
             @if !passed.is_empty() {
                 section id="passed" aria-labelledby="passed-title" {
                     h2 id="passed-title" { "Expected violations that were not found" }
                     p.note { "If they are fixed, remove " code { "expect = \"invalid\"" } " from the campaign file." }
                     (entries(&passed))
-                }
-            }
-        }
-    }
-
-    pub(super) fn known_failures(&self) -> Markup {
-        let known = self.all(is_known_failure);
-        html! {
-            @if !known.is_empty() {
-                section id="known" aria-labelledby="known-title" {
-                    h2 id="known-title" { "Known failures" }
-                    (entries(&known))
                 }
             }
         }
@@ -83,7 +64,7 @@ impl Page<'_> {
     }
 }
 
-fn entries(group: &[&Tested<'_>]) -> Markup {
+pub(super) fn entries(group: &[&Tested<'_>]) -> Markup {
     html! {
         @for tested in group.iter().take(MAX_ENTRIES) { (entry(tested)) }
         (more(group.len()))
@@ -98,32 +79,22 @@ fn more(total: usize) -> Markup {
 fn files(tested: &Tested<'_>) -> Markup {
     let run = tested.summary.first_failure.as_ref();
     html! {
-        @if let Some(report) = run.and_then(report) { a href=(report) { "report" } }
-        @else if let Some(folder) = run.and_then(|run| run.folder.as_ref()) { span.note { "logs in " code { (folder) } } }
+        @if let Some(report) = run.and_then(|run| report(run)) { a href=(report) { "report" } }
+        @else if let Some(folder) = run.and_then(|run| run.folder.as_ref()) { span.note { "logs in " code { (folder.display()) } } }
     }
 }
 
-/// What was run, what happened, and where to read on.
+/// A combination that has failed without a run to show for it.
 fn entry(tested: &Tested<'_>) -> Markup {
-    let combination = tested.summary;
-    let run = combination.first_failure.as_ref();
-    // The proof is in the report of the run.
-    let reason = run.and_then(|run| run.reason.split(" Proof: ").next());
-    let reason = reason.filter(|reason| !reason.contains(combination.explanation.as_str()));
+    let version = &tested.summary.combination.version;
     html! {
         article.entry {
             h3 { (tested.name.title()) }
             p.explanation { (clip(&sentence(tested.explanation()), 400)) }
-            @if let Some(reason) = reason { p.reason { (clip(reason, 600)) } }
             p.facts {
-                @if let Some(report) = run.and_then(report) { a.open href=(report) { "Open the report" } " " }
-                span { (combination.runs.invalid) " of " (counted(usize::try_from(combination.finished_runs()).unwrap_or(usize::MAX), "run")) " failed" }
-                @if let Some(first_seen_in) = combination.first_seen.as_ref().filter(|_| !combination.is_new) {
-                    span { "since " (day(&first_seen_in.started_at)) @if !first_seen_in.version.is_empty() { ", " (clip(&first_seen_in.version, 60)) } }
-                }
-                @if !combination.combination.version.is_empty() { span { "tested: " (clip(&combination.combination.version, 60)) } }
+                span { (tested.summary.runs) }
+                @if !version.is_empty() { span { "tested: " (clip(version, 60)) } }
             }
-            @if let Some(run) = run { details { summary { "Run it again" } (command(&run.command)) } }
         }
     }
 }

@@ -4,8 +4,8 @@ use maud::{Markup, html};
 use rashomon_report::describe::{clip, count};
 use rashomon_report::verdict_class;
 
-use super::{Page, Tested, day, is_known_failure, mark, minute};
-use crate::KnownFailure;
+use super::{Page, Tested, day, is_earlier_failure, mark, minute};
+use crate::PastFailure;
 use crate::past_campaigns::Trend;
 
 /// The most rows of the table.
@@ -16,10 +16,10 @@ const STEP: usize = 18;
 impl Page<'_> {
     pub(super) fn trends(&self) -> Markup {
         let is_shown = |Tested { summary, trend, .. }: &&Tested<'_>| {
-            trend.has_changed() || trend.is_flaky() || is_known_failure(summary)
+            trend.has_changed() || trend.is_flaky() || is_earlier_failure(summary)
         };
         let rows: Vec<&Tested<'_>> = self.tested.iter().filter(is_shown).take(MAX_ROWS).collect();
-        let title = match self.known.campaigns.len() {
+        let title = match self.history.campaigns.len() {
             0 | 1 => "This campaign".to_owned(),
             number => format!("Last {number} campaigns"),
         };
@@ -50,19 +50,19 @@ impl Page<'_> {
                     @if invalid > 0 { (count(invalid)) " of " (count(all)) }
                     @if trend.is_flaky() { " " span.tag.doubt { "flaky" } }
                 }
-                td.text { @for known in self.known.of(id) { div { (date_range(known)) } } }
+                td.text { @for known in self.history.of(id) { div { (date_range(known)) } } }
             }
         }
     }
 }
 
 /// `stale-read, first seen 2026-01-01 (redis 7.0.15), last seen 2026-01-09`.
-fn date_range(known: &KnownFailure) -> Markup {
-    let (first, last) = (day(&known.first_seen.started_at), day(&known.last_seen.started_at));
+fn date_range(past: &PastFailure) -> Markup {
+    let (first, last) = (day(&past.first_seen.started_at), day(&past.last_seen.started_at));
     html! {
-        strong { @if known.kind.is_empty() { "violation" } @else { (clip(&known.kind, 60)) } }
+        strong { (clip(past.signature.as_str(), 60)) }
         span.note {
-            " first seen " (first) @if !known.first_seen.version.is_empty() { " (" (clip(&known.first_seen.version, 60)) ")" }
+            " first seen " (first) @if !past.first_seen.version.is_empty() { " (" (clip(&past.first_seen.version, 60)) ")" }
             @if last != first { ", last seen " (last) }
         }
     }

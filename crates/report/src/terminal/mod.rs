@@ -306,4 +306,4 @@ fn checker_text(checker: &CheckerReport) -> String {
 
 #[cfg(test)]
 mod tests;
-mod wrap;
+pub(crate) mod wrap;

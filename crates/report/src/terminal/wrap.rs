@@ -1,7 +1,7 @@
 //! Fits text into the width of a terminal.
 
 /// Breaks a text into lines of at most `columns` characters. Only words that are longer than a line are split.
-pub(super) fn wrap(text: &str, columns: usize) -> Vec<String> {
+pub fn wrap(text: &str, columns: usize) -> Vec<String> {
     let columns = columns.max(10);
     let mut lines = Vec::new();
     let mut line = String::new();

@@ -64,7 +64,7 @@ pub struct RunArgs {
     #[cfg_attr(feature = "clap", arg(long, value_name = "NAME=PATH"))]
     #[serde(deserialize_with = "repeated")]
     pub binary: Vec<Program>,
-    /// Continue after the first violation: in a run of more than a minute, and with the next simulated run
+    /// Continue after the first violation: in a run of more than a minute, and with the next runs of --count or --for
     #[cfg_attr(feature = "clap", arg(long))]
     pub keep_going: bool,
     /// Disk space for the history and the logs, such as 2GiB; old parts that were valid are removed [default: unlimited]

@@ -37,11 +37,6 @@ pub fn run_command(plan: &Plan, output: &impl Serialize) -> io::Result<Command> 
     command(&["run-plan"], plan, output)
 }
 
-/// A child process that builds the system of the plan, and prints its version.
-pub fn version_command(plan: &Plan) -> io::Result<Command> {
-    command(&["campaign", "print-version"], plan, &())
-}
-
 /// This program, with the plan and these options on standard input.
 pub fn command(subcommand: &[&str], plan: &Plan, options: &impl Serialize) -> io::Result<Command> {
     command_with_input(subcommand, &serde_json::to_vec(&(plan, options))?)

@@ -25,9 +25,6 @@ pub use clean::{Cleaning, Retention};
 pub(crate) use disk_space::{archive, disk_usage};
 pub use find::{FoundResults, FoundRun, FoundSetting, FoundVerdict, RunState};
 
-/// The file with the summary of many simulated runs.
-pub const MANY_RUNS: &str = "runs.json";
-
 /// The folder of one run: `OUT/<system>-<workload>/<UTC time>-<seed>/`.
 #[derive(Clone, Debug)]
 pub struct RunFolder {
@@ -47,9 +44,13 @@ impl RunFolder {
         Self::new(out, &group(plan), &format!("{}-tries", plan.seed))
     }
 
-    /// Creates a new folder for one of many runs. `OUT/latest` does not change.
-    pub fn among_many(out: &Path, plan: &Plan) -> Result<Self> {
-        Self::new(out, &group(plan), &plan.seed.to_string())
+    /// Adds a link to this folder where [`RunFolder::create`] would have put the run. The link is optional, so errors are ignored.
+    pub fn link_among_single_runs(&self, out: &Path, plan: &Plan) {
+        let Ok(out) = out.canonicalize() else { return };
+        let Ok(target) = self.path.strip_prefix(&out) else { return };
+        let group = out.join(group(plan));
+        let link = group.join(name_with_time(&plan.seed.to_string()));
+        let _ = fs::create_dir_all(&group).and_then(|()| symlink(Path::new("..").join(target), link));
     }
 
     /// Removes the folder with all its files.
@@ -66,8 +67,7 @@ impl RunFolder {
     fn new(out: &Path, group: &str, name: &str) -> Result<Self> {
         let group = out.join(group);
         fs::create_dir_all(&group).with_context(|| format!("making the results folder {}", group.display()))?;
-        let time = Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
-        let path = unused_folder(&group, &format!("{time}-{name}"))?;
+        let path = unused_folder(&group, &name_with_time(name))?;
         let path = path.canonicalize().with_context(|| format!("finding {}", path.display()))?;
         Ok(Self { path })
     }
@@ -83,14 +83,6 @@ impl RunFolder {
         let group = run.parent().with_context(|| format!("{} is not a run directory", run.display()))?;
         let name = run.file_stem().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
         Ok(Self { path: unused_folder(group, &format!("{name}-{what}"))? })
-    }
-
-    /// Writes the summary of many runs to a new folder, and points `OUT/latest` to it.
-    pub fn of_many(out: &Path, system: &str, first_seed: u64, summary: &impl Serialize) -> Result<Self> {
-        let folder = Self::new(out, &format!("{system}-many"), &first_seed.to_string())?;
-        point_latest(out, &folder.path);
-        write_json(&folder.path.join(MANY_RUNS), summary)?;
-        Ok(folder)
     }
 
     /// The absolute path, without links.
@@ -139,6 +131,10 @@ impl RunFolder {
     }
 }
 
+fn name_with_time(name: &str) -> String {
+    format!("{}-{name}", Timestamp::now().strftime("%Y%m%dT%H%M%SZ"))
+}
+
 /// The folder for runs of the same system and workload.
 fn group(plan: &Plan) -> String {
     format!("{}-{}", plan.system.name_with_version(), plan.workload)
@@ -174,8 +170,10 @@ pub fn point_latest(out: &Path, run: &Path) {
         return;
     }
     let fresh = out.join(format!(".latest-{}", std::process::id()));
-    if symlink(target, &fresh).is_ok() && fs::rename(&fresh, &link).is_err() {
+    if symlink(target, &fresh).and_then(|()| fs::rename(&fresh, &link)).is_err() {
         let _ = fs::remove_file(&fresh);
+        // On a full disk, the link must not show the result of an earlier run.
+        let _ = fs::remove_file(&link);
     }
 }
 

@@ -5,21 +5,26 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
-use crate::{CombinationSummary, Outcome, Summary};
+use crate::{CampaignFinding, CombinationSummary, Outcome, Summary};
 
 /// The report can't be written as XML.
 #[derive(Debug, thiserror::Error)]
 #[error("writing the summary as JUnit XML: {0}")]
 pub struct JunitError(#[from] quick_junit::SerializeError);
 
-/// One suite per system, and one test case per combination. Missing runs and runs without a verdict are errors, not
+/// One suite per system, with one test case per finding, and one per combination that no finding has failed. Known findings are
+/// skipped. Missing runs and runs without a verdict are errors, not
 /// failures. An unknown result is an error if `fail_on_unknown` is set, and skipped otherwise. So the report is green only if the exit code is 0.
 ///
 /// # Errors
 /// The report can't be written as XML.
 pub fn junit(summary: &Summary, fail_on_unknown: bool) -> Result<String, JunitError> {
     let mut suites: BTreeMap<&str, TestSuite> = BTreeMap::new();
-    for combination in &summary.combinations {
+    for finding in summary.findings.iter().filter(|finding| !finding.is_expected) {
+        let suite = suites.entry(&finding.system).or_insert_with(|| TestSuite::new(&finding.system));
+        suite.add_test_case(finding_case(finding));
+    }
+    for combination in summary.combinations.iter().filter(|combination| !combination.has_failing_findings()) {
         let system = combination.combination.system_name();
         let suite = suites.entry(system).or_insert_with(|| TestSuite::new(system));
         suite.add_test_case(case(combination, fail_on_unknown));
@@ -32,6 +37,25 @@ pub fn junit(summary: &Summary, fail_on_unknown: bool) -> Result<String, JunitEr
 /// Removes the two characters that are not allowed in XML, and that quick_junit leaves in.
 fn text(text: &str) -> String {
     text.replace(['\u{fffe}', '\u{ffff}'], "")
+}
+
+fn finding_case(finding: &CampaignFinding) -> TestCase {
+    let (mut status, message) = match finding.known {
+        Some(_) => (TestCaseStatus::skipped(), finding.status()),
+        None => (TestCaseStatus::non_success(NonSuccessKind::Failure), finding.description.clone()),
+    };
+    let run = &finding.smallest;
+    status.set_message(text(&message));
+    status.set_description(text(&format!(
+        "{}\n\nFound in {}. In common: {}\nSmallest run: {}",
+        run.reason,
+        finding.frequency(),
+        finding.in_common(),
+        run.command
+    )));
+    let mut case = TestCase::new(text(finding.signature.as_str()), status);
+    case.set_classname(&finding.system).set_time(duration(run.seconds));
+    case
 }
 
 fn case(combination: &CombinationSummary, fail_on_unknown: bool) -> TestCase {
@@ -49,6 +73,8 @@ fn case(combination: &CombinationSummary, fail_on_unknown: bool) -> TestCase {
     }
     let mut case = TestCase::new(text(&combination.combination.title()), status);
     case.set_classname(combination.combination.system_name()).set_time(duration(combination.seconds));
+    let rows = combination.coverage_rows().into_iter().map(|(label, row)| format!("{label}: {row}\n"));
+    case.set_system_out(text(&String::from_iter(rows)));
     case
 }
 

@@ -1,13 +1,18 @@
 //! Annotations of GitHub Actions, which appear on the page of a pull request.
 
-use crate::{Outcome, Summary};
+use crate::{Outcome, Stopped, Summary};
 
-/// One workflow command per combination that needs attention, and one if runs are missing.
+/// One workflow command per finding that fails the campaign, one per combination that needs attention, and one if runs are missing.
 #[must_use]
 pub fn annotations(summary: &Summary) -> String {
     let mut lines = String::new();
-    if summary.stopped.is_some() && !summary.is_complete() {
+    if summary.stopped.is_some_and(|reason| reason != Stopped::Finding) && !summary.is_complete() {
         lines += &format!("::error title={}::{}\n", escape_title(&summary.name), escape(&summary.totals()));
+    }
+    for finding in summary.findings.iter().filter(|finding| finding.fails()) {
+        let title = escape_title(&format!("{}: {}", finding.system, finding.signature));
+        let message = escape(&format!("{}\n{}", finding.description, finding.smallest.command));
+        lines += &format!("::error title={title}::{message}\n");
     }
     for combination in summary.combinations.iter().filter(|combination| combination.needs_attention()) {
         let level = match combination.outcome {

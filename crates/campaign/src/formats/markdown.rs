@@ -3,7 +3,7 @@
 use rashomon_report::describe::clip;
 use rashomon_report::printable;
 
-use crate::{CombinationSummary, Outcome, Summary, elapsed};
+use crate::{CampaignFinding, CombinationSummary, Outcome, Summary, elapsed};
 
 /// The maximum number of combinations in each list. GitHub shows at most 1 MiB.
 const ROWS: usize = 500;
@@ -15,8 +15,13 @@ const EXPLANATION_CHARS: usize = 500;
 pub fn markdown(summary: &Summary) -> String {
     let mut text =
         format!("## Campaign {}: {}\n\n{}\n", escape(&summary.name), summary.outcome.title(), summary.totals());
+    let findings = summary.findings.iter().filter(|finding| !finding.is_expected);
+    let findings: String = findings.take(ROWS).map(finding_entry).collect();
+    if !findings.is_empty() {
+        text += &format!("\n### Findings\n\n{findings}");
+    }
     let titles = [
-        (Outcome::Violation, "Violations"),
+        (Outcome::Violation, "Violations of earlier runs"),
         (Outcome::UnexpectedPass, "Expected violations that were not found"),
         (Outcome::Error, "Runs without a verdict"),
         (Outcome::Unknown, "Unknown"),
@@ -37,13 +42,26 @@ pub fn markdown(summary: &Summary) -> String {
     text
 }
 
+fn finding_entry(finding: &CampaignFinding) -> String {
+    format!(
+        "- {} in {} of {} ({})<br>{}<br>In common: {}<br>{}\n",
+        code(finding.signature.as_str()),
+        finding.frequency(),
+        escape(&finding.system),
+        escape(&finding.status()),
+        escape(&clip(&finding.description, EXPLANATION_CHARS)),
+        escape(&finding.in_common()),
+        code(&finding.smallest.command),
+    )
+}
+
 fn entry(combination: &CombinationSummary) -> String {
     let mut text = format!("- {}", code(&combination.combination.title()));
     match &combination.first_seen {
         Some(_) if combination.is_new => text += " (new)",
         Some(first_seen_in) => {
             text += &format!(
-                " (known since {}, version {})",
+                " (seen since {}, version {})",
                 escape(&first_seen_in.started_at),
                 escape(&first_seen_in.version)
             )
@@ -128,7 +146,10 @@ impl Summary {
         let parts: Vec<String> =
             parts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")).collect();
         let stopped = self.stopped.as_ref().map_or(String::new(), |reason| format!(" ({reason})"));
-        let runs: u64 = self.combinations.iter().map(|summary| summary.combination.count).sum();
+        let planned = |one: &CombinationSummary| {
+            if one.combination.is_timed { one.finished_runs() } else { one.combination.count }
+        };
+        let runs: u64 = self.combinations.iter().map(planned).sum();
         let finished =
             if self.finished_runs() < runs { format!("{} of ", self.finished_runs()) } else { String::new() };
         format!(

@@ -11,18 +11,18 @@ use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::{CampaignPlan, CampaignRun, Combination, Records, RunStatus, Shard, Stopped, Summary};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path as Name;
 use object_store::prefix::PrefixStore;
 use object_store::{Error, ObjectStore, ObjectStoreExt, PutMode};
-use rashomon_campaign::{Combination, Plan, Records, RunOutcome, RunRecord, Shard, Stopped, Summary};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::runtime::Runtime;
 
-use super::folder::{PLAN, RUNS, SUMMARY};
+use crate::running::folder::{PLAN, RUNS, SUMMARY};
 use rashomon_run::results::no_links;
 
 /// How many objects are read at the same time.
@@ -75,9 +75,9 @@ impl Store {
     }
 
     /// The campaign that this place belongs to. `None` if it is empty.
-    pub(crate) fn plan(&self) -> Result<Option<Plan>> {
-        let Some(plan): Option<Plan> = self.read(PLAN)? else { return Ok(None) };
-        let (version, ours) = (plan.schema_version, Plan::SCHEMA_VERSION);
+    pub(crate) fn plan(&self) -> Result<Option<CampaignPlan>> {
+        let Some(plan): Option<CampaignPlan> = self.read(PLAN)? else { return Ok(None) };
+        let (version, ours) = (plan.schema_version, CampaignPlan::SCHEMA_VERSION);
         ensure!(version == ours, "{}/{PLAN} has schema_version {version}, but only {ours} is supported", self.name);
         let is_possible = plan.combinations.iter().all(|combination| combination.count <= Combination::MAX_COUNT);
         ensure!(is_possible, "{}/{PLAN} has a count above {}", self.name, Combination::MAX_COUNT);
@@ -85,8 +85,9 @@ impl Store {
     }
 
     /// Begins a campaign here. Returns `false` if another machine has just begun one.
-    pub(crate) fn begin(&self, plan: &Plan) -> Result<bool> {
-        let text = serde_json::to_vec_pretty(plan).context("writing the plan")?;
+    pub(crate) fn begin(&self, plan: &CampaignPlan) -> Result<bool> {
+        let text = serde_json::to_string_pretty(plan).context("writing the plan")?;
+        let text = rashomon_command::masked(&text).to_string();
         match self.runtime.block_on(self.objects.put_opts(&PLAN.into(), text.into(), PutMode::Create.into())) {
             Ok(_) => Ok(true),
             Err(Error::AlreadyExists { .. }) => Ok(false),
@@ -96,7 +97,7 @@ impl Store {
     }
 
     /// The finished runs of this plan.
-    pub(crate) fn records(&self, plan: &Plan) -> Result<Records> {
+    pub(crate) fn records(&self, plan: &CampaignPlan) -> Result<Records> {
         let combinations: HashMap<&str, _> = plan.combinations.iter().map(|one| (one.id.as_str(), one)).collect();
         let is_planned = |name: &Name| {
             let (id, file) = name.as_ref().strip_prefix("records/")?.split_once('/')?;
@@ -110,9 +111,9 @@ impl Store {
     }
 
     /// Saves the files of a run from the folder of the campaign, and its record. A retry on another machine never replaces a violation.
-    pub(crate) fn add(&self, campaign: &Path, run: &RunRecord) -> Result<()> {
+    pub(crate) fn add(&self, campaign: &Path, run: &CampaignRun) -> Result<()> {
         let name = |suffix: &str| Name::from(format!("records/{}/{}{suffix}.json", run.combination, run.seed));
-        if run.outcome == RunOutcome::Invalid {
+        if run.outcome == RunStatus::Invalid {
             // The record comes first, because the machine may die while it saves the files.
             self.write_json(&name("-invalid"), run)?;
             return self.add_files(campaign, run);
@@ -123,7 +124,7 @@ impl Store {
         self.write_json(&name(""), run)
     }
 
-    fn add_files(&self, campaign: &Path, run: &RunRecord) -> Result<()> {
+    fn add_files(&self, campaign: &Path, run: &CampaignRun) -> Result<()> {
         if let Some(folder) = &run.folder {
             let mut folders = vec![campaign.join(folder)];
             while let Some(folder) = folders.pop() {
@@ -160,8 +161,8 @@ impl Store {
     }
 
     /// Copies the files of a run to the folder of another campaign, without the data of its servers. Returns whether there are any.
-    pub(crate) fn copy_run(&self, folder: &str, campaign: &Path) -> Result<bool> {
-        let name = Name::parse(folder).ok().filter(|name| name.as_ref().starts_with("runs/"));
+    pub(crate) fn copy_run(&self, folder: &Path, campaign: &Path) -> Result<bool> {
+        let name = Name::parse(folder.to_string_lossy()).ok().filter(|name| name.as_ref().starts_with("runs/"));
         let mut names = self.list(&name.with_context(|| format!("{} has a run in {folder:?}", self.name))?)?;
         names.retain(|name| name.parts().all(|part| part.as_ref() != "data"));
         let files = self.get_all(names)?;
@@ -214,7 +215,7 @@ impl Store {
     }
 
     /// All campaigns in this place. Adds why others can't be read to `ignored`.
-    pub(crate) fn campaigns(&self, ignored: &mut Vec<String>) -> Result<Vec<(Self, Plan)>> {
+    pub(crate) fn campaigns(&self, ignored: &mut Vec<String>) -> Result<Vec<(Self, CampaignPlan)>> {
         let mut found = Vec::new();
         let mut folders = vec![(Name::default(), 0)];
         while let Some((folder, depth)) = folders.pop() {
@@ -253,9 +254,8 @@ impl Store {
     }
 
     fn write_json(&self, name: &Name, value: &impl Serialize) -> Result<()> {
-        let mut text = serde_json::to_vec(value).with_context(|| format!("writing {name}"))?;
-        text.push(b'\n');
-        self.write(name, text)
+        let text = serde_json::to_string(value).with_context(|| format!("writing {name}"))?;
+        self.write(name, format!("{}\n", rashomon_command::masked(&text)).into_bytes())
     }
 
     fn write(&self, name: &Name, text: Vec<u8>) -> Result<()> {
@@ -275,7 +275,7 @@ fn summary_name(shard: Option<Shard>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use rashomon_campaign::CampaignFile;
+    use crate::CampaignFile;
     use serde_json::json;
 
     use super::*;
@@ -284,7 +284,7 @@ mod tests {
     fn a_retry_on_another_machine_replaces_neither_the_record_nor_the_files_of_a_violation() {
         let file = CampaignFile::parse("[[runs]]\nsystem = 'a'", "nightly.toml", 1).unwrap();
         let plan = json!({ "schema_version": 1, "rashomon_version": "", "name": "", "file": "", "began": "", "seed": 1, "combinations": file.combinations });
-        let plan: Plan = serde_json::from_value(plan).unwrap();
+        let plan: CampaignPlan = serde_json::from_value(plan).unwrap();
         let [location, machine] = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let store = Store::open(location.path().to_str().unwrap()).unwrap();
         fs::create_dir_all(machine.path().join("runs/a/1")).unwrap();

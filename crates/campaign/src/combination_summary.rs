@@ -1,0 +1,256 @@
+//! The result of one combination: the verdict of its series, compared with what is expected.
+
+use std::collections::BTreeMap;
+
+use rashomon_report::describe::counted;
+use rashomon_report::statistics::{FaultCounts, OutcomeCounts};
+use rashomon_report::{KnownKind, LostWrites, Verdict};
+use rashomon_search::{Finding, KnownFindings, Occurrences, RunCounts, RunRecord, SeriesSummary};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    CampaignPlan, CampaignRun, Combination, Expectation, FailureHistory, Occurrence, Outcome, PastFailure, Records,
+    RunStatus, Stopped,
+};
+
+/// The result of a combination.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct CombinationSummary {
+    /// What was run.
+    #[serde(flatten)]
+    pub combination: Combination,
+    /// Whether the result is as expected.
+    pub outcome: Outcome,
+    /// The verdict of its runs together. Known findings count here.
+    pub verdict: Verdict,
+    /// The reason for the outcome in a sentence; empty if there is nothing to say.
+    pub explanation: String,
+    /// The consistency levels and properties that its runs have checked.
+    pub checked: Vec<String>,
+    /// The number of runs by result.
+    pub runs: RunCounts,
+    /// The first run with an unexpected violation. If there is none: the first without a verdict, the first invalid or the first unknown one.
+    pub first_failure: Option<CampaignRun>,
+    /// The first campaign that found the newest of its findings.
+    pub first_seen: Option<Occurrence>,
+    /// Whether that was this campaign.
+    pub is_new: bool,
+    /// How many acknowledged writes were lost in all runs together, if that is known.
+    pub lost_writes: Option<LostWrites>,
+    /// The operations of all runs.
+    #[serde(default)]
+    pub operations: OutcomeCounts,
+    /// The faults of all runs, by kind.
+    #[serde(default)]
+    pub faults: BTreeMap<String, FaultCounts>,
+    /// The conditions that made runs unknown, by name.
+    #[serde(default)]
+    pub failed_guards: BTreeMap<String, Occurrences>,
+    /// One sentence for each thing that the runs did not test.
+    #[serde(default)]
+    pub not_tested: Vec<String>,
+    /// In the simulation: the calls, outcomes and errors that no run had.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub never_seen: Vec<String>,
+    /// The summary of the campaign lists them together with those of other combinations.
+    #[serde(skip)]
+    pub(crate) findings: Vec<Finding>,
+    /// How long all runs took together.
+    pub seconds: f64,
+}
+
+impl CombinationSummary {
+    /// Sums up the finished runs of a combination of this plan.
+    #[must_use]
+    pub fn new(
+        plan: &CampaignPlan,
+        combination: &Combination,
+        records: &Records,
+        history: &FailureHistory,
+        stopped: Option<Stopped>,
+    ) -> Self {
+        let known = &plan.known;
+        let series = series(combination, records, known, stopped);
+        let outcome = outcome(combination, &series);
+        let failure = first_failure(combination, records, known, outcome);
+        let unexpected = series.findings.iter().filter(|finding| finding.known.is_none());
+        let occurrences = unexpected.filter_map(|finding| history.first_seen(&combination.id, &finding.signature));
+        let mut summary = Self {
+            combination: combination.clone(),
+            outcome,
+            verdict: if series.runs.invalid > 0 { Verdict::Invalid } else { series.verdict() },
+            explanation: explanation(combination, outcome, failure, &series, stopped),
+            runs: series.runs,
+            is_new: false,
+            first_seen: occurrences.max_by_key(|occurrence| &occurrence.started_at).cloned(),
+            first_failure: failure.cloned(),
+            checked: series.checked(),
+            lost_writes: series.lost_writes(),
+            not_tested: series.not_tested(),
+            never_seen: series.never_seen(),
+            operations: series.operations,
+            faults: series.faults,
+            failed_guards: series.failed_guards,
+            findings: series.findings,
+            seconds: series.seconds,
+        };
+        // Real runs differ in their timing, so runs that pass don't refute a violation.
+        if combination.expect == Expectation::Valid
+            && outcome != Outcome::Violation
+            && let Some(earlier) = history.in_version(combination).find(|past| known.link(&past.signature).is_none())
+        {
+            summary.outcome = Outcome::Violation;
+            summary.explanation = explain_earlier(earlier);
+            summary.first_seen = Some(earlier.first_seen.clone());
+            summary.first_failure = None;
+        }
+        summary.is_new = summary.first_seen.as_ref().is_some_and(|first| first.started_at == plan.started_at);
+        summary
+    }
+
+    /// The number of finished runs.
+    #[must_use]
+    pub fn finished_runs(&self) -> u64 {
+        self.runs.finished()
+    }
+
+    /// Whether it failed because of findings of this campaign. Their list then says it all.
+    #[must_use]
+    pub fn has_failing_findings(&self) -> bool {
+        self.outcome == Outcome::Violation && self.first_failure.is_some()
+    }
+
+    /// Whether it failed or is unknown for another reason than findings and missing runs.
+    #[must_use]
+    pub fn needs_attention(&self) -> bool {
+        match self.outcome {
+            Outcome::Passed => false,
+            Outcome::Error => self.runs.error > 0 || self.runs.unknown > 0,
+            Outcome::Unknown | Outcome::UnexpectedPass => true,
+            Outcome::Violation => !self.has_failing_findings(),
+        }
+    }
+
+    /// What the runs did and what they left out, as labels and texts. A label may repeat.
+    #[must_use]
+    pub fn coverage_rows(&self) -> Vec<(&'static str, String)> {
+        let OutcomeCounts { ok, fail, info, .. } = self.operations;
+        let faults =
+            self.faults.iter().map(|(kind, counts)| format!("{kind} {} of {}", counts.confirmed, counts.injected));
+        let faults =
+            if self.faults.is_empty() { "none".into() } else { Vec::from_iter(faults).join(", ") + " took effect" };
+        let mut rows = vec![("operations", format!("{ok} ok, {fail} fail, {info} info")), ("faults", faults)];
+        for (name, Occurrences { runs, seed, text }) in &self.failed_guards {
+            rows.push(("not met", format!("{name}, in {} (seed {seed}: {text})", counted(*runs as usize, "run"))));
+        }
+        // Nobody relies on a failed series to be complete, and it may have ended early.
+        if self.outcome != Outcome::Violation && !self.never_seen.is_empty() {
+            rows.push(("never seen", self.never_seen.join(", ")));
+        }
+        rows.extend(self.not_tested.iter().map(|gap| ("not tested", gap.clone())));
+        rows
+    }
+}
+
+fn series(
+    combination: &Combination,
+    records: &Records,
+    known: &KnownFindings,
+    stopped: Option<Stopped>,
+) -> SeriesSummary {
+    let mut series = records.only_counted(combination);
+    for run in records.of(combination) {
+        match counted_as(run, combination, known) {
+            outcome if outcome == run.outcome => series.add(run),
+            outcome => series.add(&RunRecord { outcome, ..run.record.clone() }),
+        }
+    }
+    series.mark_known(known);
+    series.requested_faults.clone_from(&combination.requested_faults);
+    let left = combination.count.saturating_sub(series.runs.finished());
+    series.runs.not_run = match stopped {
+        _ if !combination.is_timed => left,
+        None | Some(Stopped::TimeBudget) => 0,
+        // Nobody knows how many runs would have fitted into the rest of the time.
+        Some(_) => left.min(1),
+    };
+    series
+}
+
+/// Compares the verdict of the series with the expected one.
+fn outcome(combination: &Combination, series: &SeriesSummary) -> Outcome {
+    let runs = &series.runs;
+    match (combination.expect, series.verdict()) {
+        (Expectation::Valid, Verdict::Invalid) => Outcome::Violation,
+        _ if !runs.is_complete() => Outcome::Error,
+        (Expectation::Invalid | Expectation::Any, _) if runs.invalid > 0 => Outcome::Passed,
+        // What this shard lacks may be in another one.
+        _ if combination.in_other_shards > 0 && runs.unknown == 0 => Outcome::Passed,
+        (_, Verdict::Unknown) => Outcome::Unknown,
+        (Expectation::Invalid, _) => Outcome::UnexpectedPass,
+        (Expectation::Valid | Expectation::Any, _) => Outcome::Passed,
+    }
+}
+
+/// The run that explains the outcome best.
+fn first_failure<'a>(
+    combination: &'a Combination,
+    records: &'a Records,
+    known: &KnownFindings,
+    outcome: Outcome,
+) -> Option<&'a CampaignRun> {
+    let with = |status| records.of(combination).filter(move |run| counted_as(run, combination, known) == status);
+    let error = with(RunStatus::Error).next().filter(|_| outcome == Outcome::Error);
+    let violation = with(RunStatus::Invalid).find(|run| known.fails(run));
+    let idle = with(RunStatus::Idle).next().filter(|_| outcome == Outcome::Unknown);
+    error.or(violation).or(with(RunStatus::Unknown).next()).or(idle)
+}
+
+/// The status of a run for its combination. A crash, or a cluster that never comes back, does not pass as the violation that is
+/// expected, unless it is known or a bug was planted.
+fn counted_as(run: &CampaignRun, combination: &Combination, known: &KnownFindings) -> RunStatus {
+    let is_other_failure = match run.kind.as_deref().and_then(KnownKind::named) {
+        Some(KnownKind::Crash) => combination.expect != Expectation::Valid,
+        Some(KnownKind::NoRecovery) => combination.expect == Expectation::Invalid,
+        _ => false,
+    };
+    if is_other_failure && !combination.has_option("bug") && known.fails(run) { RunStatus::Error } else { run.outcome }
+}
+
+fn explanation(
+    combination: &Combination,
+    outcome: Outcome,
+    failure: Option<&CampaignRun>,
+    series: &SeriesSummary,
+    stopped: Option<Stopped>,
+) -> String {
+    match (outcome, failure) {
+        (Outcome::UnexpectedPass, _) => {
+            let reason = combination.reason.as_ref().map_or(String::new(), |reason| format!(": {reason}"));
+            format!("no violation was found, but one is expected{reason}")
+        }
+        (Outcome::Error, _) if series.runs.error == 0 => explain_missing(combination, series.runs.not_run, stopped),
+        (Outcome::Unknown, _) => series.unknown_reason().unwrap_or_default(),
+        (_, Some(run)) => run.summary.clone(),
+        (_, None) if series.findings.is_empty() => String::new(),
+        (_, None) => format!("{}, and no other", counted(series.findings.len(), "known finding")),
+    }
+}
+
+fn explain_missing(combination: &Combination, missing: u64, stopped: Option<Stopped>) -> String {
+    let count = combination.count;
+    match stopped {
+        Some(reason) if combination.is_timed => format!("the runs did not fill the time of --for: {reason}"),
+        Some(Stopped::MissingResults) => format!("the results of {missing} of {count} runs are missing"),
+        Some(reason) => format!("{missing} of {count} runs did not finish: {reason}"),
+        None => format!("{missing} of {count} runs did not finish"),
+    }
+}
+
+fn explain_earlier(failure: &PastFailure) -> String {
+    let seed = failure.seeds.last().map_or(String::new(), |seed| format!(" with seed {seed}"));
+    format!(
+        "an earlier run{seed} found a violation in the same version ({}): {}. If that was a false alarm, remove it from the history file of the campaign",
+        failure.last_seen.started_at, failure.summary
+    )
+}

@@ -1,0 +1,109 @@
+//! One entry for each signature.
+
+use maud::{Markup, html};
+use rashomon_report::command;
+use rashomon_report::describe::{clip, counted, sentence};
+
+use super::failures::{MAX_ENTRIES, entries};
+use super::{Page, day, report};
+use crate::{CampaignFinding, Outcome};
+
+/// How many combinations an entry names.
+const MAX_COMBINATIONS: usize = 5;
+const MAX_DESCRIPTION_CHARS: usize = 400;
+const MAX_VERSION_CHARS: usize = 60;
+
+impl Page<'_> {
+    pub(super) fn new_findings(&self) -> Markup {
+        let new = self.findings(|finding| finding.fails() && finding.seen_since.is_none());
+        html! {
+            section id="new" aria-labelledby="new-title" {
+                h2 id="new-title" { @if self.summary.shard.is_some() { "Findings" } @else { "New findings" } }
+                @if new.is_empty() { p { "There are none." } }
+                (self.finding_entries(&new))
+            }
+        }
+    }
+
+    /// What an earlier campaign has found, too, and what only an earlier run of the same version has found.
+    pub(super) fn earlier_findings(&self) -> Markup {
+        let repeated = self.findings(|finding| finding.fails() && finding.seen_since.is_some());
+        let not_repeated = self.all(|one| one.outcome == Outcome::Violation && !one.has_failing_findings());
+        html! {
+            @if !repeated.is_empty() || !not_repeated.is_empty() {
+                section id="earlier" aria-labelledby="earlier-title" {
+                    h2 id="earlier-title" { "Seen before" }
+                    (self.finding_entries(&repeated))
+                    (entries(&not_repeated))
+                }
+            }
+        }
+    }
+
+    pub(super) fn known_findings(&self) -> Markup {
+        let known = self.findings(|finding| finding.known.is_some());
+        let not_found = &self.summary.known_not_found;
+        html! {
+            @if !known.is_empty() || !not_found.is_empty() {
+                section id="known" aria-labelledby="known-title" {
+                    h2 id="known-title" { "Known findings" }
+                    p.note { "They don't change the exit code. The other properties of their runs were still checked." }
+                    (self.finding_entries(&known))
+                    @for signature in not_found { p { "No run had " code { (signature) } "." } }
+                }
+            }
+        }
+    }
+
+    fn findings(&self, fits: impl Fn(&CampaignFinding) -> bool) -> Vec<&CampaignFinding> {
+        self.summary.findings.iter().filter(|finding| fits(finding)).collect()
+    }
+
+    fn finding_entries(&self, findings: &[&CampaignFinding]) -> Markup {
+        html! {
+            @for finding in findings.iter().take(MAX_ENTRIES) { (self.finding_entry(finding)) }
+            @if findings.len() > MAX_ENTRIES { p { (findings.len() - MAX_ENTRIES) " more are in summary.json." } }
+        }
+    }
+
+    fn finding_entry(&self, finding: &CampaignFinding) -> Markup {
+        let run = &finding.smallest;
+        let combinations = self.all(|one| finding.combinations.contains(&one.combination.id));
+        html! {
+            article.entry.finding {
+                h3 { (finding.signature) }
+                p.explanation { (clip(&sentence(&finding.description), MAX_DESCRIPTION_CHARS)) }
+                p.reason { "Found in " (finding.frequency()) ". In common: " (finding.in_common()) "." }
+                @if self.only().is_none() {
+                    ul {
+                        @for tested in combinations.iter().take(MAX_COMBINATIONS) { li { (tested.name.title()) } }
+                        @if combinations.len() > MAX_COMBINATIONS { li { "and " (combinations.len() - MAX_COMBINATIONS) " more" } }
+                    }
+                }
+                p.facts {
+                    @if let Some(report) = report(run) { a.open href=(report) { "Open the smallest run" } " " }
+                    span { "seed " (run.seed) ", " (counted(run.operations.total as usize, "operation")) }
+                    @if run.repeats_exactly == Some(false) { strong { "NOT exactly reproducible" } }
+                    @if let Some(first) = &finding.seen_since {
+                        span { "since " (day(&first.started_at)) ", " (clip(&first.version, MAX_VERSION_CHARS)) }
+                    }
+                    @if let Some(link) = &finding.known { (ticket(link)) }
+                }
+                details { summary { "Run it again" } (command(&run.command)) }
+                @if finding.known.is_none() {
+                    details {
+                        summary { "Mark it as known" }
+                        p { "Add these lines and a link to the campaign file, or to a file for " code { "--known" } "." }
+                        pre { (finding.known_block()) }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Files may come from others, so only addresses on the web become links.
+fn ticket(link: &str) -> Markup {
+    let is_web = link.starts_with("https://") || link.starts_with("http://");
+    html! { @if is_web { a href=(link) rel="noreferrer" { (link) } } @else { span { (link) } } }
+}

@@ -1,0 +1,156 @@
+//! The summary of a campaign in all formats, and the history of failures.
+
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+use rashomon_run::results::{point_latest, write_file, write_json};
+
+use super::folder::{SUMMARY, campaigns_folder};
+use super::{CampaignError, CampaignFolder, FinishedCampaign, ResultOptions};
+use crate::{CampaignPlan, FailureHistory, Records, Stopped, Summary, junit, markdown, page};
+
+/// While a campaign runs, it waits this many times as long as the last update of its files took before it updates them again.
+const UPDATE_PAUSE: u32 = 50;
+const HISTORY: &str = "history.json";
+
+/// The files of a campaign that is running.
+pub(super) struct Files {
+    pub(super) folder: CampaignFolder,
+    options: ResultOptions,
+    /// Where the histories are by default.
+    history_folder: PathBuf,
+    history: FailureHistory,
+    next_update: Instant,
+}
+
+impl Files {
+    /// Reads the history, and opens the folder of a `continued` campaign or creates a new one. Returns its finished runs, too.
+    pub(super) fn open(
+        plan: &CampaignPlan,
+        continued: Option<PathBuf>,
+        options: &ResultOptions,
+    ) -> Result<(Self, Records), CampaignError> {
+        let campaigns = campaigns_folder(&options.out, &plan.name);
+        // A wrong file is reported before anything is created.
+        let history = options.history.clone().unwrap_or_else(|| campaigns.join(HISTORY));
+        let history = read_history(&history).map_err(CampaignError::Input)?;
+        let opened = match continued {
+            Some(path) => CampaignFolder::open(path, plan),
+            None => CampaignFolder::create(&campaigns, plan),
+        };
+        let (folder, records) = opened.map_err(CampaignError::Internal)?;
+        // The verdict of a swarm only depends on its own runs, as that of a single run does.
+        let history_folder = if plan.file.is_some() { campaigns } else { folder.path().to_owned() };
+        Ok((Self { folder, options: options.clone(), history_folder, history, next_update: Instant::now() }, records))
+    }
+
+    fn history_path(&self) -> PathBuf {
+        self.options.history.clone().unwrap_or_else(|| self.history_folder.join(HISTORY))
+    }
+
+    /// Adds the violations of a campaign to the history. Adding them again changes nothing.
+    pub(super) fn add_violations(&mut self, plan: &CampaignPlan, records: &Records) {
+        // `finish` writes the history again, and reports errors.
+        let _ = add_violations(&self.history_path(), &mut self.history, plan, records);
+    }
+
+    /// Whether the last update was so long ago that another one does not slow the campaign down.
+    pub(super) fn is_update_due(&self) -> bool {
+        Instant::now() >= self.next_update
+    }
+
+    /// Writes the summary of a campaign that is still running, so that it is there after `kill -9`.
+    pub(super) fn update(&mut self, plan: &CampaignPlan, records: &Records) {
+        let start = Instant::now();
+        let summary = self.summary(plan, records, Some(Stopped::Unfinished));
+        // `finish` writes the same files, and reports errors.
+        let _ = self.write_summary(&summary, records);
+        self.next_update = Instant::now() + start.elapsed() * UPDATE_PAUSE;
+    }
+
+    /// Writes all files. The history of the whole campaign is left to the merge of its shards.
+    pub(super) fn finish(
+        mut self,
+        plan: &CampaignPlan,
+        records: &Records,
+        stopped: Option<Stopped>,
+    ) -> FinishedCampaign {
+        self.folder.free_reserve();
+        let summary = self.summary(plan, records, stopped);
+        self.history.add_verdicts(&summary);
+        let history_saved = if plan.shard.is_some() { Ok(()) } else { write_json(&self.history_path(), &self.history) };
+        // Another campaign with this name may have started in the meantime.
+        self.folder.make_latest();
+        let saved = self.write_summary(&summary, records).and(history_saved);
+        FinishedCampaign { summary, folder: self.folder.path().to_owned(), saved }
+    }
+
+    fn summary(&mut self, plan: &CampaignPlan, records: &Records, stopped: Option<Stopped>) -> Summary {
+        let Some(shard) = plan.shard else {
+            self.add_violations(plan, records);
+            return Summary::new(plan, records, &self.history, stopped);
+        };
+        // A shard can't know whether a failure is new, so it leaves the history to the merge. It has its own for its retries.
+        let path = self.history_folder.join(format!("history-{}.json", shard.file_name()));
+        let mut own = FailureHistory::default();
+        // If this fails, the merge still finds the violations in the folder of the shard.
+        let _ = add_violations(&path, &mut own, plan, records);
+        let mut history = self.history.clone();
+        history
+            .failures
+            .extend(own.failures.into_iter().filter(|failure| failure.first_seen.started_at != plan.started_at));
+        Summary::new(plan, records, &history, stopped)
+    }
+
+    /// Tries all files even if one fails, and returns the first error.
+    fn write_summary(&self, summary: &Summary, records: &Records) -> Result<()> {
+        if summary.is_swarm {
+            self.point_latest(summary);
+        }
+        let folder = self.folder.path();
+        let results = [
+            self.folder.sync(),
+            write_file(&folder.join("junit.xml"), &junit(summary, self.options.fail_on_unknown)?),
+            write_file(&folder.join("summary.md"), &markdown(summary)),
+            write_file(&folder.join("report.html"), &page(summary, records, &self.history)),
+            // It comes last, because it ends the campaign.
+            write_json(&folder.join(SUMMARY), summary),
+        ];
+        results.into_iter().collect()
+    }
+
+    /// `latest` leads to the first run that fails a swarm, ready for `shrink` and `replay`. Without one, it leads to the summary.
+    fn point_latest(&self, summary: &Summary) {
+        let failed = summary.combinations.iter().find(|combination| combination.has_failing_findings());
+        let run = failed.and_then(|combination| combination.first_failure.as_ref()?.folder.as_ref());
+        let folder = self.folder.canonical();
+        let run = run.map(|run| folder.join(run)).filter(|run| run.is_dir());
+        point_latest(&self.options.out, run.as_deref().unwrap_or(folder));
+    }
+}
+
+fn add_violations(path: &Path, history: &mut FailureHistory, plan: &CampaignPlan, records: &Records) -> Result<()> {
+    // Another campaign may have changed the file in the meantime.
+    if let Some(saved) = read_history(path).ok().filter(|_| path.exists()) {
+        *history = saved;
+    }
+    let before = history.failures.clone();
+    history.add(plan, records);
+    if history.failures == before { Ok(()) } else { write_json(path, history) }
+}
+
+fn read_history(history: &Path) -> Result<FailureHistory> {
+    let path = history.display();
+    let text = match fs::read(history) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(FailureHistory::default()),
+        text => text.with_context(|| format!("reading the history {path}"))?,
+    };
+    let hint = || format!("{path} is not the history of a campaign: choose another file with --history");
+    let saved: FailureHistory = serde_json::from_slice(&text).with_context(hint)?;
+    let (version, ours) = (saved.schema_version, FailureHistory::SCHEMA_VERSION);
+    ensure!(version == ours, "{path} has schema_version {version}, and this version of rashomon reads {ours}");
+    Ok(saved)
+}

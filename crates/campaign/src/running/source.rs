@@ -1,0 +1,133 @@
+//! Where the combinations of a campaign come from: a file, or the options of one test.
+
+use std::collections::HashMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow};
+use rashomon_plan::TestOptions;
+use rashomon_run::Systems;
+use rashomon_search::{KnownFindings, random_plan};
+
+use crate::{CampaignFile, Combination, FileError, OptionValue, TestOption, check};
+
+/// What a campaign runs.
+pub enum Source<'a> {
+    /// The matrix in a TOML file.
+    File {
+        /// Paths in the file are relative to its folder.
+        path: &'a Path,
+        /// The systems that it can name.
+        systems: &'a dyn Systems,
+    },
+    /// One combination.
+    Swarm(&'a SwarmSource),
+}
+
+/// The runs of `rashomon test --count` or `--for`. They end at the first of the two limits.
+pub struct SwarmSource {
+    /// What all runs have in common.
+    pub options: TestOptions,
+    /// The number of runs.
+    pub count: Option<u64>,
+    /// No run starts after this time.
+    pub duration: Option<Duration>,
+    /// Whether to continue after a finding that is not known.
+    pub keep_going: bool,
+}
+
+/// What a source contains. All of it is checked.
+pub(super) struct Content {
+    pub(super) combinations: Vec<Combination>,
+    /// By the id of the combination.
+    pub(super) options: HashMap<String, TestOptions>,
+    pub(super) known: KnownFindings,
+    pub(super) time_budget: Option<Duration>,
+    pub(super) run_timeout: Option<Duration>,
+    pub(super) keep_going: bool,
+}
+
+impl Source<'_> {
+    /// The name of the folder of all its campaigns.
+    pub(super) fn name(&self) -> String {
+        match self {
+            Self::File { path, .. } => path.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
+            Self::Swarm(swarm) => swarm.combination().id,
+        }
+    }
+
+    pub(super) fn file(&self) -> Option<PathBuf> {
+        match self {
+            Self::File { path, .. } => Some(path.canonicalize().unwrap_or_else(|_| path.into())),
+            Self::Swarm(_) => None,
+        }
+    }
+
+    /// Starts no programs. Combinations without a seed get this one.
+    pub(super) fn read(&self, seed: u64) -> Result<Content> {
+        let mut content = match self {
+            Self::File { path, systems } => read_file(path, *systems, seed)?,
+            Self::Swarm(swarm) => swarm.read(seed)?,
+        };
+        for combination in &mut content.combinations {
+            let requested = content.options[&combination.id].nemesis.iter().flatten();
+            combination.requested_faults = requested.map(ToString::to_string).collect();
+        }
+        Ok(content)
+    }
+}
+
+fn read_file(path: &Path, systems: &dyn Systems, seed: u64) -> Result<Content> {
+    let name = path.display().to_string();
+    let folder = path.parent().unwrap_or(Path::new(""));
+    let text = fs::read_to_string(path).with_context(|| format!("reading the campaign {name}"))?;
+    let CampaignFile { time_budget, run_timeout, known, mut combinations } = CampaignFile::parse(&text, &name, seed)?;
+    let problems = check(&mut combinations, folder, systems);
+    if !problems.is_empty() {
+        return Err(FileError::new(&name, &text, problems).into());
+    }
+    let mut options = HashMap::new();
+    for combination in &combinations {
+        let of_combination = combination.test_options(folder, systems).map_err(|reason| anyhow!(reason))?;
+        options.insert(combination.id.clone(), of_combination);
+    }
+    Ok(Content { combinations, options, known, time_budget, run_timeout: Some(run_timeout), keep_going: true })
+}
+
+impl SwarmSource {
+    fn read(&self, seed: u64) -> Result<Content> {
+        random_plan(&self.options, seed)?;
+        let combination = Combination { first_seed: seed, ..self.combination() };
+        Ok(Content {
+            options: HashMap::from([(combination.id.clone(), self.options.clone())]),
+            combinations: vec![combination],
+            known: KnownFindings::default(),
+            time_budget: self.duration,
+            run_timeout: None,
+            keep_going: self.keep_going,
+        })
+    }
+
+    fn combination(&self) -> Combination {
+        let system = &self.options.system;
+        let mut options = Vec::new();
+        for (name, value) in self.options.arguments() {
+            options.push(TestOption {
+                name: name.into(),
+                value: value.map_or(OptionValue::Flag(true), OptionValue::Text),
+                at: 0,
+            });
+        }
+        let combination = Combination::new(system.argument().into(), options, 0);
+        Combination {
+            // The id names folders, and options on the command line may contain secrets.
+            id: format!("{}-{:08x}", system.name(), crc32fast::hash(combination.name.as_bytes())),
+            system_name: Some(system.name_with_version()),
+            workload: self.options.workload.map(|workload| workload.to_string()),
+            count: self.count.unwrap_or(u64::MAX).min(Combination::MAX_COUNT),
+            is_timed: self.duration.is_some(),
+            ..combination
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! Decides which campaign a command begins or continues.
+
+use std::env;
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, anyhow};
+use jiff::Timestamp;
+use rashomon_run::backend;
+use rashomon_run::process::ChildRuns;
+use rashomon_search::random_plan;
+
+use super::CampaignError::{Input, Internal};
+use super::folder::{campaigns_folder, is_running, unfinished};
+use super::version::set_versions;
+use super::{Campaign, CampaignError, CampaignOptions, Content, Source, SwarmSource};
+use crate::store::Store;
+use crate::{CampaignPlan, group_seed};
+
+/// A swarm looks at this many plans before it starts. They have all kinds of faults that later ones have.
+const PREVIEWED_PLANS: u64 = 50;
+/// Random seeds are below this number, so that they are short enough to type.
+const SEED_LIMIT: i128 = 1_000_000_007;
+
+/// A seed that differs from one call to the next.
+#[must_use]
+pub fn random_seed() -> u64 {
+    u64::try_from(Timestamp::now().as_nanosecond().rem_euclid(SEED_LIMIT)).unwrap_or(1)
+}
+
+impl Campaign {
+    /// Continues the last campaign of this source if it was interrupted, and else begins a new one. This builds the systems to find
+    /// their versions. The campaign ends early when `children` are stopped.
+    ///
+    /// # Errors
+    /// The source has mistakes, or the store belongs to another campaign.
+    pub fn new(source: &Source<'_>, options: CampaignOptions, children: &ChildRuns) -> Result<Self, CampaignError> {
+        let store = options.store.as_deref().map(Store::create).transpose().map_err(Input)?;
+        let shared = store.as_ref().map(Store::plan).transpose().map_err(Input)?.flatten();
+        let mut last = interrupted(source, &options);
+        let earlier = shared.as_ref().or(last.as_ref().map(|(_, plan)| plan));
+        let seed = choose_seed(&options, earlier).map_err(Input)?;
+
+        let mut content = source.read(seed).map_err(Input)?;
+        if let Source::Swarm(swarm) = source {
+            prepare(swarm, seed, children).map_err(Internal)?;
+        }
+        set_versions(&mut content, options.tested_version.as_deref(), children).map_err(Internal)?;
+        let mut plan = new_plan(source, &options, &content, seed);
+        if let Source::Swarm(_) = source {
+            // After a change, none of its runs would count, but their time would.
+            last = last.filter(|(_, last)| plan.difference(last).is_none());
+        }
+        if let Some(earlier) = shared.as_ref().or(last.as_ref().map(|(_, plan)| plan)) {
+            plan.started_at.clone_from(&earlier.started_at);
+        }
+
+        // After an interruption the versions may be unknown, and they must not get into the store.
+        let store = store.filter(|_| !children.is_stopped());
+        if let Some(store) = &store {
+            if let Some(difference) = shared.as_ref().and_then(|shared| plan.difference(shared)) {
+                let location = store.name();
+                return Err(Input(anyhow!(
+                    "{location} has the results of another campaign: {difference}; choose another --store"
+                )));
+            }
+            if shared.is_none() && !store.begin(&plan).map_err(Internal)? {
+                // Another machine was faster, so this one joins its campaign.
+                return Self::new(source, options, children);
+            }
+        }
+        Ok(Self {
+            plan,
+            content,
+            options,
+            children: children.clone(),
+            continued: last.map(|(folder, _)| folder),
+            store,
+        })
+    }
+
+    /// The runs that this machine would make. Starts no program, and writes no file.
+    ///
+    /// # Errors
+    /// The source has mistakes.
+    pub fn preview(source: &Source<'_>, options: &CampaignOptions) -> Result<CampaignPlan, CampaignError> {
+        let last = interrupted(source, options).map(|(_, plan)| plan);
+        let seed = choose_seed(options, last.as_ref()).unwrap_or_else(|_| random_seed());
+        let content = source.read(seed).map_err(Input)?;
+        Ok(new_plan(source, options, &content, seed).own())
+    }
+}
+
+fn new_plan(source: &Source<'_>, options: &CampaignOptions, content: &Content, seed: u64) -> CampaignPlan {
+    let mut known = content.known.clone();
+    known.0.extend_from_slice(&options.results.known.0);
+    CampaignPlan {
+        schema_version: CampaignPlan::SCHEMA_VERSION,
+        rashomon_version: env!("CARGO_PKG_VERSION").into(),
+        name: source.name(),
+        file: source.file(),
+        started_at: Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string(),
+        seed,
+        shard: options.shard,
+        known,
+        combinations: content.combinations.clone(),
+    }
+}
+
+/// The folder and the plan of the campaign that this command continues on this machine.
+fn interrupted(source: &Source<'_>, options: &CampaignOptions) -> Option<(PathBuf, CampaignPlan)> {
+    if options.restart || options.store.is_some() {
+        return None;
+    }
+    let campaigns = campaigns_folder(&options.results.out, &source.name());
+    let (folder, plan) = unfinished(&campaigns, source.file().as_deref(), options.shard)?;
+    let is_other_group =
+        options.shard.is_some() && options.seed.or_else(seed_of_group).is_some_and(|seed| seed != plan.seed);
+    // The same test may run in two terminals.
+    let is_other_swarm = matches!(source, Source::Swarm(_)) && is_running(&folder);
+    (!is_other_group && !is_other_swarm).then_some((folder, plan))
+}
+
+fn choose_seed(options: &CampaignOptions, earlier: Option<&CampaignPlan>) -> Result<u64> {
+    match options.seed.or(earlier.map(|plan| plan.seed)) {
+        Some(seed) => Ok(seed),
+        None if options.shard.is_none() || options.store.is_some() => Ok(random_seed()),
+        None => seed_of_group().context(
+            "all shards need the same seed: use --seed with a number that all of them know, such as that of the pipeline, or --store",
+        ),
+    }
+}
+
+fn seed_of_group() -> Option<u64> {
+    group_seed(|name| env::var(name).ok())
+}
+
+/// Builds the system, and reports what this machine lacks before anything runs. In a campaign with a file, each run does that itself,
+/// so that one broken system does not stop the others.
+fn prepare(swarm: &SwarmSource, first_seed: u64, children: &ChildRuns) -> Result<()> {
+    let seeds = (0..swarm.count.unwrap_or(u64::MAX).min(PREVIEWED_PLANS)).map(|number| first_seed.wrapping_add(number));
+    let mut plans = seeds.filter_map(|seed| random_plan(&swarm.options, seed).ok());
+    // Disks that can lose data need the most from the machine.
+    let plan = match plans.find(|plan| plan.schedule.entries.iter().any(|entry| entry.fault.needs_disk())) {
+        Some(plan) => plan,
+        None => random_plan(&swarm.options, first_seed)?,
+    };
+    backend(plan.environment, children).prepare(&plan)
+}

@@ -1,0 +1,164 @@
+//! The strategy of a campaign: one swarm for each combination, and a record of each run.
+
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::ops::ControlFlow;
+use std::time::Instant;
+
+use anyhow::Result;
+use rashomon_plan::{Environment, Plan, TestOptions};
+use rashomon_run::RunRequest;
+use rashomon_search::{EndedRun, RunRecord, Strategy, Swarm, SwarmEnd};
+
+use super::{Campaign, Files, Observer, Uploads};
+use crate::{CampaignPlan, CampaignRun, Records, Stopped};
+
+pub(super) struct CampaignStrategy<'a> {
+    campaign: &'a Campaign,
+    /// Only the runs of this shard.
+    plan: &'a CampaignPlan,
+    files: &'a mut Files,
+    records: &'a mut Records,
+    uploads: Option<Uploads>,
+    observer: &'a mut dyn Observer,
+    /// In the order of the combinations.
+    swarms: Vec<Swarm>,
+    /// The indexes of the swarms that take turns, so that all get their share if the time is short.
+    turns: VecDeque<usize>,
+    /// The index of the swarm of each run in progress, by the number of the run.
+    in_progress: HashMap<u64, usize>,
+    next_number: u64,
+    started_at: Instant,
+    /// How long the campaign ran before it was interrupted.
+    seconds_before: f64,
+    /// The first error in saving a record.
+    saved: Result<()>,
+    is_summary_outdated: bool,
+}
+
+impl<'a> CampaignStrategy<'a> {
+    pub(super) fn new(
+        campaign: &'a Campaign,
+        plan: &'a CampaignPlan,
+        files: &'a mut Files,
+        records: &'a mut Records,
+        uploads: Option<Uploads>,
+        observer: &'a mut dyn Observer,
+    ) -> Self {
+        let mut swarms = Vec::new();
+        for combination in &plan.combinations {
+            let finished: HashSet<u64> = records.of(combination).map(|run| run.seed).collect();
+            let seeds = combination.seeds().filter(move |seed| !finished.contains(seed));
+            let mut swarm = Swarm::new(campaign.content.options[&combination.id].clone(), seeds);
+            swarm.keep_going = campaign.content.keep_going;
+            swarm.known = plan.known.clone();
+            swarm.folder = Some(files.folder.canonical().join(combination.folder()));
+            for run in records.of(combination) {
+                swarm.add(run.record.clone());
+            }
+            swarms.push(swarm);
+        }
+        Self {
+            campaign,
+            plan,
+            files,
+            seconds_before: records.elapsed_seconds(),
+            records,
+            uploads,
+            observer,
+            swarms,
+            turns: VecDeque::new(),
+            in_progress: HashMap::new(),
+            next_number: 0,
+            started_at: Instant::now(),
+            saved: Ok(()),
+            is_summary_outdated: true,
+        }
+    }
+
+    /// Chooses the combinations of the next series. Returns the environment of the first one, if there is one.
+    pub(super) fn select(&mut self, is_due: impl Fn(&TestOptions) -> bool) -> Option<Environment> {
+        let options = |index: usize| &self.campaign.content.options[&self.plan.combinations[index].id];
+        self.turns = (0..self.swarms.len()).filter(|index| is_due(options(*index))).collect();
+        self.next_number = 0;
+        Some(options(*self.turns.front()?).environment)
+    }
+
+    /// Waits for the uploads, and returns why some runs are missing.
+    pub(super) fn finish(self) -> Result<Option<Stopped>> {
+        let uploaded = self.uploads.map_or(Ok(()), Uploads::finish);
+        self.saved.and(uploaded)?;
+        let swarms = self.swarms.iter().zip(&self.plan.combinations);
+        let unfinished = swarms.filter(|(swarm, combination)| swarm.summary().runs.finished() < combination.count);
+        let ends = Vec::from_iter(unfinished.map(|(swarm, _)| swarm.end()));
+        Ok(match ends.first() {
+            None => None,
+            Some(Some(SwarmEnd::Finding)) => Some(Stopped::Finding),
+            _ if self.campaign.children.is_stopped() => Some(Stopped::Interrupted),
+            _ if ends.contains(&None) => Some(Stopped::TimeBudget),
+            Some(_) => Some(Stopped::Errors),
+        })
+    }
+
+    fn save(&mut self, index: usize, record: RunRecord) {
+        let elapsed_seconds = self.seconds_before + self.started_at.elapsed().as_secs_f64();
+        let run = CampaignRun::new(&self.plan.combinations[index], record, elapsed_seconds);
+        // It counts even if it can't be saved.
+        self.records.add_new(run.clone());
+        self.is_summary_outdated = true;
+        if let Err(error) = self.files.folder.add([&run])
+            && self.saved.is_ok()
+        {
+            self.saved = Err(error);
+            self.campaign.children.stop();
+        }
+        let findings = &self.swarms[index].summary().findings;
+        if findings.iter().any(|finding| finding.runs == 1 && finding.smallest.seed == run.seed) {
+            // After `kill -9`, the numbers in the summary may be a little behind, but it lacks no finding.
+            self.files.update(self.plan, self.records);
+        }
+        self.observer.run_ended(self.plan, &run, self.records);
+        if let Some(uploads) = &self.uploads {
+            uploads.add(run);
+        }
+    }
+}
+
+impl Strategy for CampaignStrategy<'_> {
+    fn next(&mut self) -> Option<(Plan, RunRequest)> {
+        loop {
+            let index = self.turns.pop_front()?;
+            let Some(next) = self.swarms[index].next_seed() else { continue };
+            self.turns.push_back(index);
+            match next {
+                Ok(run) => {
+                    self.in_progress.insert(self.next_number, index);
+                    self.next_number += 1;
+                    return Some(run);
+                }
+                Err(impossible) => self.save(index, *impossible),
+            }
+        }
+    }
+
+    fn observe(&mut self, run: EndedRun) -> ControlFlow<()> {
+        if let Some(index) = self.in_progress.remove(&run.number)
+            && let Some(record) = RunRecord::of(&run)
+        {
+            let record = self.swarms[index].add(record);
+            self.save(index, record);
+            if let Some(folder) = run.outcome.checked().and_then(|checked| checked.folder.as_ref())
+                && self.plan.file.is_none()
+            {
+                folder.link_among_single_runs(&self.campaign.options.results.out, &run.plan);
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn tick(&mut self) {
+        if self.is_summary_outdated && self.files.is_update_due() {
+            self.files.update(self.plan, self.records);
+            self.is_summary_outdated = false;
+        }
+    }
+}

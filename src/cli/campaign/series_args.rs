@@ -1,0 +1,91 @@
+//! The options that `campaign` and the series of `test` share.
+
+use std::path::{Path, PathBuf};
+use std::{env, fs};
+
+use anyhow::{Context, Result};
+use clap::Args;
+use rashomon_campaign::{CampaignOptions, ResultOptions, Shard, detect_shard, parse_known};
+use rashomon_search::KnownFindings;
+
+use crate::cli::{Failure, Output};
+
+#[derive(Args, Default, PartialEq)]
+#[command(next_help_heading = "Many runs")]
+pub(crate) struct SeriesArgs {
+    #[command(flatten)]
+    findings: FindingArgs,
+    /// Start again instead of continuing an interrupted series
+    #[arg(long, conflicts_with = "store")]
+    restart: bool,
+    /// Run only part I of N equal parts, such as 2/5 [default: as the variables of Slurm, Kubernetes or the CI server say]
+    #[arg(long, value_name = "I/N")]
+    shard: Option<Shard>,
+    /// Run everything, whatever the variables of Slurm, Kubernetes or the CI server say
+    #[arg(long, conflicts_with = "shard")]
+    no_shard: bool,
+    /// Save each finished run in a folder that all machines can reach, or in s3://BUCKET/FOLDER, and continue from there
+    #[arg(long, value_name = "PLACE")]
+    store: Option<String>,
+    /// Version of your own systems, such as a commit [default: a checksum of the description, the files that it names, and the code beside them]
+    #[arg(long, value_name = "TEXT")]
+    tested_version: Option<String>,
+}
+
+#[derive(Args, Default, PartialEq)]
+pub(super) struct FindingArgs {
+    /// TOML file with findings that neither end the search nor change the exit code (docs/guides/findings.md)
+    #[arg(long, value_name = "FILE")]
+    known: Option<PathBuf>,
+    /// File that keeps the failures of earlier series [default: for a campaign file, history.json in the folder of its campaigns]
+    #[arg(long, value_name = "FILE")]
+    history: Option<PathBuf>,
+}
+
+impl SeriesArgs {
+    pub(crate) fn options(
+        &self,
+        seed: Option<u64>,
+        threads: Option<u16>,
+        output: &Output,
+    ) -> Result<CampaignOptions, Failure> {
+        Ok(CampaignOptions {
+            results: self.findings.options(output)?,
+            seed,
+            shard: self.shard().map_err(Failure::Input)?.filter(|shard| !shard.is_all()),
+            restart: self.restart,
+            store: self.store.clone(),
+            tested_version: self.tested_version.clone(),
+            threads: threads.map(usize::from),
+        })
+    }
+
+    fn shard(&self) -> Result<Option<Shard>> {
+        if self.shard.is_some() || self.no_shard {
+            return Ok(self.shard);
+        }
+        let hint = "finding out which shard to run; choose it with --shard I/N, or run everything with --no-shard";
+        let Some((shard, source)) = detect_shard(|name| env::var(name).ok()).context(hint)? else { return Ok(None) };
+        if !shard.is_all() {
+            errln!("{shard}, because of {source}; --no-shard runs everything");
+        }
+        Ok(Some(shard))
+    }
+}
+
+impl FindingArgs {
+    pub(super) fn options(&self, output: &Output) -> Result<ResultOptions, Failure> {
+        Ok(ResultOptions {
+            out: output.folder().into(),
+            history: self.history.clone(),
+            known: self.known.as_deref().map(read_known).transpose().map_err(Failure::Input)?.unwrap_or_default(),
+            fail_on_unknown: output.fail_on_unknown,
+        })
+    }
+}
+
+fn read_known(path: &Path) -> Result<KnownFindings> {
+    let name = path.display().to_string();
+    let text = fs::read_to_string(path).with_context(|| format!("reading the known findings in {name}"))?;
+    Ok(parse_known(&text, &name)?)
+}

@@ -1,0 +1,98 @@
+//! One entry for each bug, and known bugs that hide no others.
+
+use std::fs;
+
+use super::{GO, INVALID, PYTHON, Project, SERVER, signatures};
+use crate::browser::Browser;
+
+/// The chance that these runs miss one of the rarer bugs is 1 in 35,000.
+const SEEDS: &str = "--seed 1 --count 50";
+
+fn three_bugs_give_three_findings(project: &Project, [frequent, rare]: [&str; 2]) {
+    let output = project.run(&format!("{SERVER} {SEEDS} --keep-going --out all"));
+    output.expect_printed(1, &["3 findings in 50 runs", frequent, rare]);
+    assert!(output.stdout.lines().count() <= 45, "it fits on a screen: {output}");
+    let summary = project.summary("all");
+    let found = signatures(&summary["findings"]);
+    assert_eq!(project.read("all", "junit.xml").matches("<failure ").count(), 3);
+    for finding in summary["findings"].as_array().unwrap() {
+        assert!(project.file("all", finding["smallest"]["folder"].as_str().unwrap()).join("report.html").is_file());
+    }
+    assert!(fs::read_dir(project.path("all/sets-set")).unwrap().count() < 35, "only some runs keep their files");
+
+    project.mark_known(&found);
+    let output = project.run(&format!("{SERVER} {SEEDS} --known known.toml --out known"));
+    output.expect_printed(0, &["no new finding in 50 runs; 3 known findings set aside", "https://example.com/7"]);
+    let junit = project.read("known", "junit.xml");
+    assert_eq!((junit.matches("<skipped ").count(), junit.matches("<failure ").count()), (3, 0), "{junit}");
+
+    let output = project.run(&format!("{SERVER} {SEEDS} --known known.toml --set bugs=4 --out fourth"));
+    output.expect_printed(1, &["failed: 1 finding in"]);
+    assert!(signatures(&project.summary("fourth")["findings"])[0].contains("evict"), "{output}");
+}
+
+#[test]
+fn three_bugs_in_python_give_three_findings() {
+    if let Some(project) = Project::with_server("python3", PYTHON) {
+        three_bugs_give_three_findings(&project, ["update_index", "charge_quota"]);
+    }
+}
+
+#[test]
+fn three_bugs_in_go_give_three_findings() {
+    if let Some(project) = Project::with_server("go", GO) {
+        three_bugs_give_three_findings(&project, ["updateIndex", "chargeQuota"]);
+    }
+}
+
+#[test]
+fn a_known_finding_that_prevents_all_other_checks_is_no_pass() {
+    let project = Project::new();
+    project.run(&format!("{INVALID} --seed 1 --count 3 --keep-going")).expect_printed(1, &["3 invalid"]);
+    project.mark_known(&signatures(&project.summary("results")["findings"]));
+    let output = project.run(&format!("{INVALID} --seed 1 --count 3 --known known.toml"));
+    output.expect_code(2);
+}
+
+#[test]
+fn a_known_finding_of_a_campaign_also_sets_its_earlier_violations_aside() {
+    let project = Project::new();
+    let runs = "[[runs]]\nsystem = 'raft'\nsimulate = true\nseed = 1\ncount = 12\nbug = 'RD-01'\nnemesis = 'power'\n";
+    project.write("nightly.toml", runs);
+    project.run("campaign nightly.toml").expect_code(1);
+    let mut found = signatures(&project.summary("results")["findings"]);
+    found.push("crash: fixed *".into());
+    project.mark_known(&found);
+    project.write("nightly.toml", &(fs::read_to_string(project.path("known.toml")).unwrap() + runs));
+    project.run("campaign nightly.toml").expect_printed(0, &["set aside", "not found   crash: fixed *"]);
+}
+
+#[test]
+fn mistakes_in_known_findings_are_reported_before_anything_runs() {
+    let project = Project::new();
+    for (text, problem) in [
+        ("[[known]]\nsignature = 'a'", "known.toml:1:1: this block needs a link"),
+        ("[[known]]\nsignature = '*'\nlink = 'a'", "needs the signature of a finding"),
+        ("[[known]]\nsignature = 'a'\nlnk = 'a'", "known.toml:3:1: unknown key"),
+        ("[known]\nsignature = 'a'", "two brackets"),
+    ] {
+        project.write("known.toml", text);
+        project.run(&format!("{INVALID} --known known.toml")).expect_error(254, &[problem]);
+    }
+    assert!(!project.path("results").exists());
+}
+
+#[test]
+fn the_page_of_a_swarm_has_one_entry_for_each_finding() {
+    let project = Project::new();
+    project.run("test raft --simulate --bug RD-01 --nemesis power --seed 1 --count 30 --keep-going").expect_code(1);
+    let Some(mut browser) = Browser::start() else { return };
+    browser.resize(420, 800);
+    browser.open_file(&project.file("results", "report.html"));
+    let titles = browser.evaluate("[...document.querySelectorAll('.finding h3')].map((title) => title.innerText)");
+    assert_eq!(titles, serde_json::json!(signatures(&project.summary("results")["findings"])));
+    let entry = browser.evaluate("document.querySelector('.finding').innerText");
+    assert!(entry.as_str().unwrap().contains("bug=RD-01"), "{entry}");
+    browser.expect_clean_page();
+    browser.expect_accessible_page();
+}

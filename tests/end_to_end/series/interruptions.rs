@@ -1,0 +1,55 @@
+//! The summary on disk is true after `kill -9` and on a full disk.
+
+use std::process::Command;
+
+use super::{INVALID, Project, VALID, signatures};
+use crate::campaigns::kill_after;
+use crate::rashomon::{BINARY, Finish, has, read_json};
+
+#[test]
+fn a_killed_swarm_is_not_green_and_the_same_command_continues_it() {
+    let project = Project::new();
+    project.run(&format!("{VALID} --seed 1 --count 2")).expect_code(0);
+    let runs = || project.read("results", "runs.jsonl").lines().count();
+    let endless = format!("{VALID} --for 1h");
+    kill_after(&mut project.command(&endless), || runs() >= 20);
+    let summary = read_json(&project.path("results/latest/summary.json"));
+    assert_eq!([&summary["verdict"], &summary["stopped"]], ["unknown", "unfinished"]);
+    assert!(project.read("results", "junit.xml").contains("<error "));
+
+    let before = runs();
+    kill_after(&mut project.command(&endless), || runs() >= before + 20);
+    assert_eq!(project.summary("results")["began"], summary["began"]);
+}
+
+#[test]
+fn a_killed_swarm_has_its_findings_on_disk() {
+    let project = Project::new();
+    let has_two = || project.read("results", "runs.jsonl").matches("\"invalid\"").count() >= 2;
+    kill_after(&mut project.command(&format!("{INVALID} --seed 1 --for 1h --keep-going")), has_two);
+    let found = signatures(&project.summary("results")["findings"]);
+    assert!(project.read("results", "report.html").contains(&found[0]));
+    assert_eq!(read_json(&project.path("results/latest/verdict.json"))["verdict"], "invalid");
+}
+
+#[test]
+fn a_full_disk_ends_a_swarm_with_a_true_summary() {
+    if !has(&["unshare"]) {
+        return;
+    }
+    let script = r#"
+        mkdir small && mount -t tmpfs -o size=640k tmpfs small
+        "$@" --seed 1 --for 1h --keep-going --out small
+        status=$?
+        cp small/campaigns/*/latest/summary.json .
+        exit $status
+    "#;
+    for (test, code, verdict) in [(VALID, 255, "unknown"), (INVALID, 1, "invalid")] {
+        let project = Project::new();
+        let mut command = Command::new("unshare");
+        command.args(["--map-root-user", "--mount", "sh", "-c", script, "sh", BINARY]).args(test.split(' '));
+        command.current_dir(project.path("")).finish().expect_error(code, &["No space left on device"]);
+        let summary = read_json(&project.path("summary.json"));
+        assert_eq!([&summary["verdict"], &summary["stopped"]], [verdict, "interrupted"]);
+    }
+}

@@ -1,0 +1,63 @@
+//! The same runs have the same results, whichever command makes them.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use super::{PYTHON, Project, SERVER, signatures};
+
+/// The verdict and the signatures by seed.
+type Results = BTreeMap<u64, (String, Vec<String>)>;
+
+fn recorded(project: &Project, out: &str) -> Results {
+    let mut results = Results::new();
+    for line in project.read(out, "runs.jsonl").lines() {
+        let run: Value = serde_json::from_str(line).unwrap();
+        let verdict = run["outcome"].as_str().unwrap().replace("idle", "unknown");
+        results.insert(run["seed"].as_u64().unwrap(), (verdict, signatures(&run["failures"])));
+    }
+    results
+}
+
+/// The parts of a summary that depend neither on paths nor on real time.
+fn essence(summary: &Value) -> Value {
+    let finding = |it: &Value| {
+        json!([it["signature"], it["runs"], it["common_faults"], it["common_settings"], it["smallest"]["seed"]])
+    };
+    let findings = Vec::from_iter(summary["findings"].as_array().unwrap().iter().map(finding));
+    let fields = ["runs", "operations", "faults", "failed_guards", "not_tested", "never_seen", "checked"];
+    json!([summary["verdict"], findings, fields.map(|field| &summary["combinations"][0][field])])
+}
+
+/// `block` has the same options as the command `test`.
+fn compare_four_ways(project: &Project, test: &str, block: &str) {
+    let mut alone = Results::new();
+    for seed in 41..61 {
+        let output = project.run(&format!("{test} --seed {seed} --json"));
+        let verdict: Value = serde_json::from_str(&output.stdout).unwrap_or_else(|_| panic!("{output}"));
+        alone.insert(seed, (verdict["verdict"].as_str().unwrap().into(), signatures(&verdict["failures"])));
+    }
+    let swarm = format!("{test} --seed 41 --count 20 --keep-going");
+    project.run(&format!("{swarm} --out swarm")).expect_code(1);
+    project.write("nightly.toml", &format!("[[runs]]\nsimulate = true\nseed = 41\ncount = 20\n{block}"));
+    project.run("campaign nightly.toml --out campaign").expect_code(1);
+    project.run(&format!("{swarm} --shard 1/2 --out first"));
+    project.run(&format!("{swarm} --shard 2/2 --out second"));
+    project.run("campaign merge first second --out merged").expect_code(1);
+    for out in ["swarm", "campaign", "merged"] {
+        assert_eq!(recorded(project, out), alone, "{out}");
+        assert_eq!(essence(&project.summary(out)), essence(&project.summary("swarm")), "{out}");
+    }
+}
+
+#[test]
+fn in_the_simulation() {
+    compare_four_ways(&Project::new(), "test raft --simulate --bug RD-01", "system = 'raft'\nbug = 'RD-01'");
+}
+
+#[test]
+fn in_virtual_time() {
+    if let Some(project) = Project::with_server("python3", PYTHON) {
+        compare_four_ways(&project, SERVER, "system = './sets.toml'\nnemesis = 'none'\ntime-limit = '2s'\nclients = 2");
+    }
+}

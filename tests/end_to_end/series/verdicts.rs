@@ -1,0 +1,53 @@
+//! A series only passes if that means something.
+
+use super::{Project, SERVER, VALID};
+use crate::rashomon::{Run, can_install, has, has_fuse};
+
+#[test]
+fn runs_that_are_mostly_idle_are_unknown_with_and_without_a_file() {
+    if !cfg!(target_arch = "x86_64") || !can_install("redis") {
+        return;
+    }
+    let project = Project::new();
+    project.write(
+        "few.toml",
+        "[[runs]]\nsystem = 'redis'\nsimulate = true\ncount = 3\ntime-limit = '2s'\nrate = 5\nnemesis = 'none'",
+    );
+    for command in ["campaign few.toml", "test redis --simulate --count 3 --time-limit 2s --rate 5 --nemesis none"] {
+        let texts =
+            ["too little happened in 3 of 3 runs", "enough operations succeeded, in 3 runs", "were not injected"];
+        project.run(command).expect_printed(2, &texts);
+    }
+}
+
+#[test]
+fn a_swarm_in_which_no_power_loss_takes_effect_is_unknown() {
+    if cfg!(target_arch = "x86_64") && has(&["python3"]) && has_fuse() {
+        let options = "--set mode=outside --simulate --seed 1 --count 4 --time-limit 10s --nemesis power,pause";
+        let swarm = Run::of(&format!("tests/end_to_end/faults/server.toml {options}"));
+        swarm.output.expect_printed(2, &["no power fault took effect"]);
+    }
+}
+
+#[test]
+fn a_server_that_never_starts_ends_the_series_after_a_few_tries() {
+    let Some(project) = Project::with_server("sh", "command = ['sh', '-c', 'echo no such option; exit 1']") else {
+        return;
+    };
+    let output = project.run(&format!("{SERVER} --for 1h --keep-going --threads 1 --fail-on-unknown=false"));
+    output.expect_printed(2, &["3 without a verdict of 3 runs", "no such option"]);
+    assert_eq!(project.summary("results")["stopped"], "errors");
+}
+
+#[test]
+fn a_timed_swarm_passes_when_the_time_of_all_shards_is_up() {
+    let project = Project::new();
+    project
+        .run(&format!("{VALID} --seed 1 --for 2s --shard 1/2 --out first"))
+        .expect_printed(0, &["no violation was found"]);
+    project
+        .run("campaign merge first --fail-on-unknown=false")
+        .expect_error(2, &["shard 2 of 2: its results are missing"]);
+    project.run(&format!("{VALID} --seed 1 --for 2s --shard 2/2 --out second")).expect_code(0);
+    project.run("campaign merge first second").expect_code(0);
+}
