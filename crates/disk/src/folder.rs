@@ -5,13 +5,18 @@ use std::io;
 use std::os::unix::fs::{FileExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
-use nix::libc::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG};
+use nix::libc::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IRUSR, S_IRWXG, S_IRWXO, S_IRWXU};
 
 use crate::model::{FileSystem, Inode, Storage};
 
+/// Without the set-user-ID, set-group-ID and sticky bits.
+const EXPORTED_PERMISSIONS: u32 = S_IRWXU | S_IRWXG | S_IRWXO;
+
 /// It keeps no file open: threads with different tables of file descriptors use it.
 #[derive(Clone, Debug)]
-pub(crate) struct Folder(pub(crate) PathBuf);
+pub(crate) struct Folder {
+    pub(crate) root: PathBuf,
+}
 
 impl Folder {
     pub(crate) fn open(&self, inode: Inode) -> io::Result<File> {
@@ -23,35 +28,40 @@ impl Folder {
         let mut directories = vec![(Inode::ROOT, target.to_owned())];
         while let Some((directory, path)) = directories.pop() {
             for (name, entry) in files.entries(directory)? {
-                let (path, mode) = (path.join(name), files.attributes(entry.inode)?.mode);
+                let path = path.join(name);
+                let mode = files.attributes(entry.inode)?.mode;
+                let permissions = mode & EXPORTED_PERMISSIONS;
                 // The owner must be able to read and delete results.
-                let permit = |at_least| fs::set_permissions(&path, Permissions::from_mode(mode & 0o777 | at_least));
                 match mode & S_IFMT {
-                    S_IFREG => fs::hard_link(self.path(entry.inode), &path).and_then(|()| permit(0o400))?,
+                    S_IFREG => {
+                        fs::hard_link(self.path(entry.inode), &path)?;
+                        fs::set_permissions(&path, Permissions::from_mode(permissions | S_IRUSR))?;
+                    }
                     S_IFLNK => symlink(files.read_link(entry.inode)?, &path)?,
                     S_IFDIR => {
-                        fs::create_dir(&path).and_then(|()| permit(0o700))?;
+                        fs::create_dir(&path)?;
+                        fs::set_permissions(&path, Permissions::from_mode(permissions | S_IRWXU))?;
                         directories.push((entry.inode, path));
                     }
                     _ => {}
                 }
             }
         }
-        fs::remove_dir_all(&self.0)
+        fs::remove_dir_all(&self.root)
     }
 
     fn path(&self, inode: Inode) -> PathBuf {
-        self.0.join(inode.0.to_string())
+        self.root.join(inode.0.to_string())
     }
 }
 
 impl Storage for Folder {
-    fn read(&self, inode: Inode, at: u64, buffer: &mut [u8]) -> io::Result<()> {
-        self.open(inode)?.read_exact_at(buffer, at)
+    fn read(&self, inode: Inode, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.open(inode)?.read_exact_at(buffer, offset)
     }
 
-    fn write(&mut self, inode: Inode, at: u64, data: &[u8]) -> io::Result<()> {
-        self.open(inode)?.write_all_at(data, at)
+    fn write(&mut self, inode: Inode, offset: u64, data: &[u8]) -> io::Result<()> {
+        self.open(inode)?.write_all_at(data, offset)
     }
 
     fn set_len(&mut self, inode: Inode, len: u64) -> io::Result<()> {

@@ -1,4 +1,4 @@
-//! Answers the requests of FUSE from the model, or with the errors of a failing disk.
+//! Serves the requests of FUSE from the model, or with the errors of a failing disk.
 //!
 //! The kernel handles locks. `create` is left out: the kernel then calls `mknod` and `open`.
 
@@ -8,28 +8,41 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime};
 
 use fuser::{
-    BsdFileFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner, OpenFlags,
-    RenameFlags, ReplyAttr, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite,
-    Request, TimeOrNow, WriteFlags,
+    BsdFileFlags, FileAttr, FileHandle, Filesystem, FopenFlags, Generation, INodeNo, LockOwner, OpenFlags, RenameFlags,
+    ReplyAttr, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request,
+    TimeOrNow, WriteFlags,
 };
 use nix::errno::Errno;
-use nix::libc::{FALLOC_FL_KEEP_SIZE, S_IFDIR, S_IFIFO, S_IFLNK, S_IFMT, S_IFSOCK};
+use nix::libc::{FALLOC_FL_KEEP_SIZE, S_IFDIR, S_IFLNK};
 use nix::sys::statvfs::statvfs;
 
+use crate::attributes::{attributes, file_type};
 use crate::folder::Folder;
-use crate::model::{Attributes, FileSystem, Inode};
-use crate::{Shared, time_of};
+use crate::model::{FileSystem, Inode};
+use crate::state::{SharedDisk, since_epoch};
+use crate::sync::SyncRequest;
 
 /// How long the kernel may cache names and attributes. Only the kernel changes them during a mount.
 const TTL: Duration = Duration::from_secs(3600);
+/// Distinguishes files with the same inode number, which the model never has.
+const GENERATION: Generation = Generation(0);
+const ROOT_USER: u32 = 0;
+const NO_DEVICE: u32 = 0;
+const SYMLINK_MODE: u32 = S_IFLNK | 0o777;
+/// The default mode of `fallocate`, which may extend the file.
+const FALLOC_FL_ALLOCATE_RANGE: i32 = 0;
+const MAX_NAME_BYTES: u32 = 255;
+/// The positions of `.` and `..` in a listing. Those of the model are higher.
+const DOT_POSITION: u64 = 1;
+const DOT_DOT_POSITION: u64 = 2;
 
-pub(crate) struct Requests {
-    pub(crate) shared: Arc<Shared>,
+pub(crate) struct RequestHandler {
+    pub(crate) shared: Arc<SharedDisk>,
     pub(crate) mount_number: u64,
-    pub(crate) syncs: Sender<(Inode, FileHandle, ReplyEmpty)>,
+    pub(crate) syncs: Sender<SyncRequest>,
 }
 
 /// What a request needs from the disk.
@@ -37,29 +50,31 @@ pub(crate) struct Requests {
 enum Need {
     /// A kernel would have the response in memory.
     Nothing,
+    /// The request fails if the disk has I/O errors.
     Access,
+    /// The request also fails if the disk is full.
     Space,
 }
 
 type Files = FileSystem<Folder>;
 
-impl Requests {
+impl RequestHandler {
+    /// Applies a request to the files, unless a failure rejects it.
     fn serve<T>(&self, need: Need, serve: impl FnOnce(&mut Files) -> io::Result<T>) -> io::Result<T> {
         let mut state = self.shared.lock();
         if state.mount_number != self.mount_number {
             return Err(Errno::EIO.into());
         }
         let error = match need {
-            Need::Nothing => None,
-            _ if state.failures.io_error => Some(Errno::EIO),
-            Need::Access => None,
-            Need::Space => state.failures.full.then_some(Errno::ENOSPC),
+            Need::Access | Need::Space if state.failures.io_error => Errno::EIO,
+            Need::Space if state.failures.full => Errno::ENOSPC,
+            _ => return serve(&mut state.files),
         };
-        state.affected += u64::from(error.is_some());
-        error.map_or_else(|| serve(&mut state.files), |error| Err(error.into()))
+        state.affected_requests += 1;
+        Err(error.into())
     }
 
-    fn empty(&self, reply: ReplyEmpty, need: Need, serve: impl FnOnce(&mut Files) -> io::Result<()>) {
+    fn serve_empty(&self, reply: ReplyEmpty, need: Need, serve: impl FnOnce(&mut Files) -> io::Result<()>) {
         match self.serve(need, serve) {
             Ok(()) => reply.ok(),
             Err(error) => reply.error(error.into()),
@@ -67,7 +82,7 @@ impl Requests {
     }
 
     /// The kernel uses the inode until it forgets it.
-    fn entry(
+    fn serve_entry(
         &self,
         request: &Request,
         reply: ReplyEntry,
@@ -80,12 +95,12 @@ impl Requests {
             attributes(request, files, inode)
         });
         match found {
-            Ok(attributes) => reply.entry(&TTL, &attributes, Generation(0)),
+            Ok(attributes) => reply.entry(&TTL, &attributes, GENERATION),
             Err(error) => reply.error(error.into()),
         }
     }
 
-    fn data(&self, reply: ReplyData, need: Need, read: impl FnOnce(&mut Files) -> io::Result<Vec<u8>>) {
+    fn serve_data(&self, reply: ReplyData, need: Need, read: impl FnOnce(&mut Files) -> io::Result<Vec<u8>>) {
         match self.serve(need, read) {
             Ok(data) => reply.data(&data),
             Err(error) => reply.error(error.into()),
@@ -93,9 +108,9 @@ impl Requests {
     }
 }
 
-impl Filesystem for Requests {
+impl Filesystem for RequestHandler {
     fn lookup(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        self.entry(request, reply, Need::Nothing, |files| files.lookup(Inode(parent.0), name));
+        self.serve_entry(request, reply, Need::Nothing, |files| files.lookup(Inode(parent.0), name));
     }
 
     fn forget(&self, _: &Request, inode: INodeNo, count: u64) {
@@ -130,11 +145,13 @@ impl Filesystem for Requests {
     ) {
         let inode = Inode(inode.0);
         let modified = modified.map(|time| match time {
-            TimeOrNow::SpecificTime(time) => time_of(time),
-            TimeOrNow::Now => self.shared.lock().virtual_time.unwrap_or_else(|| time_of(SystemTime::now())),
+            TimeOrNow::SpecificTime(time) => since_epoch(time),
+            TimeOrNow::Now => self.shared.lock().now(),
         });
         let changed = self.serve(Need::Access, |files| {
-            len.map_or(Ok(()), |len| files.set_len(inode, len))?;
+            if let Some(len) = len {
+                files.set_len(inode, len)?;
+            }
             files.set_attributes(inode, mode, modified)?;
             files.set_owner(inode, user, group)?;
             attributes(request, files, inode)
@@ -143,38 +160,52 @@ impl Filesystem for Requests {
     }
 
     fn readlink(&self, _: &Request, inode: INodeNo, reply: ReplyData) {
-        self.data(reply, Need::Nothing, |files| Ok(files.read_link(Inode(inode.0))?.as_bytes().into()));
+        self.serve_data(reply, Need::Nothing, |files| Ok(files.read_link(Inode(inode.0))?.as_bytes().into()));
     }
 
-    fn mknod(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: u32, reply: ReplyEntry) {
-        self.entry(request, reply, Need::Space, |files| {
+    fn mknod(
+        &self,
+        request: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: u32,
+        _umask: u32,
+        _device: u32,
+        reply: ReplyEntry,
+    ) {
+        self.serve_entry(request, reply, Need::Space, |files| {
             let inode = files.create(Inode(parent.0), name, mode, "".as_ref())?;
-            if request.uid() != 0 {
+            // Files of root get no owner: a server may switch to another user after its setup.
+            if request.uid() != ROOT_USER {
                 files.set_owner(inode, Some(request.uid()), Some(request.gid()))?;
             }
             Ok(inode)
         });
     }
 
-    fn mkdir(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, mask: u32, reply: ReplyEntry) {
-        self.mknod(request, parent, name, mode | S_IFDIR, mask, 0, reply);
+    fn mkdir(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, umask: u32, reply: ReplyEntry) {
+        self.mknod(request, parent, name, mode | S_IFDIR, umask, NO_DEVICE, reply);
     }
 
     fn symlink(&self, request: &Request, parent: INodeNo, name: &OsStr, target: &Path, reply: ReplyEntry) {
-        let create = |files: &mut Files| files.create(Inode(parent.0), name, S_IFLNK | 0o777, target.as_os_str());
-        self.entry(request, reply, Need::Space, create);
+        let create = |files: &mut Files| files.create(Inode(parent.0), name, SYMLINK_MODE, target.as_os_str());
+        self.serve_entry(request, reply, Need::Space, create);
     }
 
     fn link(&self, request: &Request, inode: INodeNo, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         let inode = Inode(inode.0);
-        self.entry(request, reply, Need::Access, |files| files.link(inode, Inode(parent.0), name).map(|()| inode));
+        self.serve_entry(request, reply, Need::Access, |files| {
+            files.link(inode, Inode(parent.0), name)?;
+            Ok(inode)
+        });
     }
 
     fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        self.empty(reply, Need::Access, |files| files.remove(Inode(parent.0), name));
+        self.serve_empty(reply, Need::Access, |files| files.remove(Inode(parent.0), name));
     }
 
     fn rmdir(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        // The kernel has checked that the name is a directory.
         self.unlink(request, parent, name, reply);
     }
 
@@ -188,16 +219,19 @@ impl Filesystem for Requests {
         flags: RenameFlags,
         reply: ReplyEmpty,
     ) {
+        let from = (Inode(parent.0), name);
+        let to = (Inode(new_parent.0), new_name);
         // The kernel has checked RENAME_NOREPLACE.
-        let (from, to) = ((Inode(parent.0), name), (Inode(new_parent.0), new_name));
-        self.empty(reply, Need::Access, |files| files.rename(from, to, flags.contains(RenameFlags::RENAME_EXCHANGE)));
+        let exchanges = flags.contains(RenameFlags::RENAME_EXCHANGE);
+        self.serve_empty(reply, Need::Access, |files| files.rename(from, to, exchanges));
     }
 
     fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
         let mut state = self.shared.lock();
-        state.handles += 1;
-        let handle = FileHandle(state.handles);
+        state.last_handle += 1;
+        let handle = FileHandle(state.last_handle);
         drop(state);
+        // Cached pages stay valid, as on a local disk: all writes pass through the kernel.
         reply.opened(handle, FopenFlags::FOPEN_KEEP_CACHE);
     }
 
@@ -206,13 +240,13 @@ impl Filesystem for Requests {
         _: &Request,
         inode: INodeNo,
         _: FileHandle,
-        at: u64,
+        offset: u64,
         count: u32,
         _: OpenFlags,
         _: Option<LockOwner>,
         reply: ReplyData,
     ) {
-        self.data(reply, Need::Access, |files| files.read(Inode(inode.0), at, count.into()));
+        self.serve_data(reply, Need::Access, |files| files.read(Inode(inode.0), offset, count.into()));
     }
 
     fn write(
@@ -220,7 +254,7 @@ impl Filesystem for Requests {
         _: &Request,
         inode: INodeNo,
         _: FileHandle,
-        at: u64,
+        offset: u64,
         data: &[u8],
         _: WriteFlags,
         _: OpenFlags,
@@ -228,25 +262,36 @@ impl Filesystem for Requests {
         reply: ReplyWrite,
     ) {
         let inode = Inode(inode.0);
-        self.shared.lock().writes += 1;
-        match self.serve(Need::Space, |files| files.write(inode, at, data)) {
+        self.shared.lock().write_requests += 1;
+        match self.serve(Need::Space, |files| files.write(inode, offset, data)) {
             Ok(()) => reply.written(data.len() as u32),
             Err(error) => reply.error(error.into()),
         }
     }
 
-    fn fallocate(&self, _: &Request, inode: INodeNo, _: FileHandle, at: u64, count: u64, mode: i32, reply: ReplyEmpty) {
-        let (inode, end) = (Inode(inode.0), at + count);
-        self.empty(reply, Need::Space, |files| match mode {
-            0 if files.attributes(inode)?.len < end => files.set_len(inode, end),
-            0 | FALLOC_FL_KEEP_SIZE => Ok(()),
+    fn fallocate(
+        &self,
+        _: &Request,
+        inode: INodeNo,
+        _: FileHandle,
+        offset: u64,
+        count: u64,
+        mode: i32,
+        reply: ReplyEmpty,
+    ) {
+        let inode = Inode(inode.0);
+        let end = offset + count;
+        self.serve_empty(reply, Need::Space, |files| match mode {
+            FALLOC_FL_ALLOCATE_RANGE if files.attributes(inode)?.len < end => files.set_len(inode, end),
+            // The model reserves no space.
+            FALLOC_FL_ALLOCATE_RANGE | FALLOC_FL_KEEP_SIZE => Ok(()),
             _ => Err(Errno::EOPNOTSUPP.into()),
         });
     }
 
     fn fsync(&self, _: &Request, inode: INodeNo, handle: FileHandle, _only_data: bool, reply: ReplyEmpty) {
         // A reply that is dropped sends an error.
-        let _ = self.syncs.send((Inode(inode.0), handle, reply));
+        let _ = self.syncs.send(SyncRequest { inode: Inode(inode.0), handle, reply });
     }
 
     fn fsyncdir(&self, request: &Request, inode: INodeNo, handle: FileHandle, only_data: bool, reply: ReplyEmpty) {
@@ -255,14 +300,17 @@ impl Filesystem for Requests {
 
     fn readdir(&self, _: &Request, inode: INodeNo, _: FileHandle, after: u64, mut reply: ReplyDirectory) {
         let listed = self.serve(Need::Nothing, |files| {
-            // The model's positions are above 2.
-            let mut entries = vec![(1, OsStr::new("."), Inode(inode.0)), (2, OsStr::new(".."), Inode(inode.0))];
-            let names = files.entries(Inode(inode.0))?.iter();
+            let directory = Inode(inode.0);
+            // The model does not know the parent of a directory. The kernel resolves `..` itself.
+            let mut entries =
+                vec![(DOT_POSITION, OsStr::new("."), directory), (DOT_DOT_POSITION, OsStr::new(".."), directory)];
+            let names = files.entries(directory)?.iter();
             entries.extend(names.map(|(name, entry)| (entry.position, name.as_os_str(), entry.inode)));
             entries.retain(|(position, ..)| *position > after);
             entries.sort_unstable();
             for (position, name, inode) in entries {
-                let is_full = reply.add(INodeNo(inode.0), position, file_type(files.attributes(inode)?.mode), name);
+                let kind = file_type(files.attributes(inode)?.mode);
+                let is_full = reply.add(INodeNo(inode.0), position, kind, name);
                 if is_full {
                     break;
                 }
@@ -276,10 +324,19 @@ impl Filesystem for Requests {
     }
 
     fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
-        let Ok(real) = statvfs(&self.shared.folder.0) else { return reply.error(fuser::Errno::EIO) };
+        let Ok(real) = statvfs(&self.shared.folder.root) else { return reply.error(fuser::Errno::EIO) };
         let free = if self.shared.lock().failures.full { 0 } else { real.blocks_available() };
-        let size = real.fragment_size() as u32;
-        reply.statfs(real.blocks(), free, free, real.files(), real.files_free(), size, 255, size);
+        let block_bytes = real.fragment_size() as u32;
+        reply.statfs(
+            real.blocks(),
+            free,
+            free,
+            real.files(),
+            real.files_free(),
+            block_bytes,
+            MAX_NAME_BYTES,
+            block_bytes,
+        );
     }
 }
 
@@ -287,38 +344,5 @@ fn reply_with_attributes(reply: ReplyAttr, attributes: io::Result<FileAttr>) {
     match attributes {
         Ok(attributes) => reply.attr(&TTL, &attributes),
         Err(error) => reply.error(error.into()),
-    }
-}
-
-/// A file that root has created and not given away belongs to whoever asks: servers check that they own their data.
-fn attributes(request: &Request, files: &Files, inode: Inode) -> io::Result<FileAttr> {
-    let Attributes { mode, len, links, modified, owner: [user, group] } = files.attributes(inode)?;
-    let time = UNIX_EPOCH + Duration::from_nanos(modified.0);
-    Ok(FileAttr {
-        ino: INodeNo(inode.0),
-        size: len,
-        blocks: len.div_ceil(512),
-        atime: time,
-        mtime: time,
-        ctime: time,
-        crtime: time,
-        kind: file_type(mode),
-        perm: (mode & !S_IFMT) as u16,
-        nlink: links,
-        uid: user.unwrap_or(request.uid()),
-        gid: group.unwrap_or(request.gid()),
-        rdev: 0,
-        blksize: 4096,
-        flags: 0,
-    })
-}
-
-fn file_type(mode: u32) -> FileType {
-    match mode & S_IFMT {
-        S_IFDIR => FileType::Directory,
-        S_IFLNK => FileType::Symlink,
-        S_IFSOCK => FileType::Socket,
-        S_IFIFO => FileType::NamedPipe,
-        _ => FileType::RegularFile,
     }
 }

@@ -1,22 +1,25 @@
 //! The model against copies of whole files and directories.
 
+use nix::libc::S_IFREG;
+use rashomon_core::Rng;
+
 use super::*;
 
 #[derive(Default, Debug)]
 struct Memory(BTreeMap<Inode, Vec<u8>>);
 
 impl Storage for Memory {
-    fn read(&self, inode: Inode, at: u64, buffer: &mut [u8]) -> io::Result<()> {
+    fn read(&self, inode: Inode, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         if !buffer.is_empty() {
-            buffer.copy_from_slice(&self.0[&inode][at as usize..][..buffer.len()]);
+            buffer.copy_from_slice(&self.0[&inode][offset as usize..][..buffer.len()]);
         }
         Ok(())
     }
 
-    fn write(&mut self, inode: Inode, at: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&mut self, inode: Inode, offset: u64, data: &[u8]) -> io::Result<()> {
         let bytes = self.0.get_mut(&inode).unwrap();
-        bytes.resize(bytes.len().max(at as usize + data.len()), 0);
-        bytes[at as usize..][..data.len()].copy_from_slice(data);
+        bytes.resize(bytes.len().max(offset as usize + data.len()), 0);
+        bytes[offset as usize..][..data.len()].copy_from_slice(data);
         Ok(())
     }
 
@@ -114,11 +117,13 @@ fn old_changes_become_durable_by_themselves() {
 fn every_byte_after_a_power_loss_is_one_that_the_file_had_since_its_last_sync() {
     let mut torn = 0;
     for seed in 0..1000 {
-        let (mut rng, mut files) = (Rng::from_seed(seed), FileSystem::empty());
+        let mut rng = Rng::from_seed(seed);
+        let mut files = FileSystem::empty();
         let file = files.put("file", b"");
         files.sync_all();
         // The content at the last finished sync, and after each change.
-        let (mut versions, mut pending) = (vec![Vec::new()], None);
+        let mut versions = vec![Vec::new()];
+        let mut pending = None;
         for step in 1..=12 {
             match rng.below(6) {
                 0 => files.set_len(file, rng.between(0, 9000)).unwrap(),
@@ -139,8 +144,11 @@ fn every_byte_after_a_power_loss_is_one_that_the_file_had_since_its_last_sync() 
         let left = files.get("file").unwrap();
         assert!(tears || left == versions[0], "seed {seed}");
         assert!(versions.iter().any(|version| version.len() <= left.len()), "seed {seed}: too short");
-        for (at, byte) in left.iter().enumerate() {
-            assert!(versions.iter().any(|version| version.get(at).unwrap_or(&0) == byte), "seed {seed}, byte {at}");
+        for (offset, byte) in left.iter().enumerate() {
+            assert!(
+                versions.iter().any(|version| version.get(offset).unwrap_or(&0) == byte),
+                "seed {seed}, byte {offset}"
+            );
         }
         torn += u32::from(!versions.contains(&left));
         assert_eq!(files.lose_power(None).unwrap(), Loss::default(), "what is left is durable");
@@ -153,18 +161,25 @@ fn the_pages_of_a_failed_sync_are_only_written_if_they_change_again() {
     const PAGE: usize = 4096;
     let mut holes = 0;
     for seed in 0..2000 {
-        let (mut rng, mut files) = (Rng::from_seed(seed), FileSystem::empty());
+        let mut rng = Rng::from_seed(seed);
+        let mut files = FileSystem::empty();
         let file = files.put("file", b"");
         files.sync_all();
+        let mut disk = Vec::new();
         // As in a kernel: the pages to write, and the shortest length since the last sync.
-        let (mut disk, mut dirty, mut min_len) = (Vec::new(), std::collections::BTreeSet::new(), 0);
+        let mut dirty = std::collections::BTreeSet::new();
+        let mut min_len = 0;
         for step in 1..=14 {
-            let (cache, at, count) = (files.get("file").unwrap(), rng.below(4 * PAGE), 1 + rng.below(5000));
+            let cache = files.get("file").unwrap();
+            let offset = rng.below(4 * PAGE);
+            let count = 1 + rng.below(5000);
             match rng.below(7) {
                 0 => {
-                    files.set_len(file, at as u64).unwrap();
-                    dirty.extend((at < cache.len()).then_some(at / PAGE));
-                    min_len = min_len.min(at);
+                    files.set_len(file, offset as u64).unwrap();
+                    if offset < cache.len() {
+                        dirty.insert(offset / PAGE);
+                    }
+                    min_len = min_len.min(offset);
                 }
                 1 => {
                     files.fail_sync(file).unwrap();
@@ -174,15 +189,15 @@ fn the_pages_of_a_failed_sync_are_only_written_if_they_change_again() {
                     files.sync(file);
                     disk.truncate(min_len);
                     disk.resize(cache.len(), 0);
-                    for at in std::mem::take(&mut dirty).into_iter().map(|page| page * PAGE) {
-                        let page = at.min(cache.len())..(at + PAGE).min(cache.len());
+                    for offset in std::mem::take(&mut dirty).into_iter().map(|page| page * PAGE) {
+                        let page = offset.min(cache.len())..(offset + PAGE).min(cache.len());
                         disk[page.clone()].copy_from_slice(&cache[page]);
                     }
                     min_len = cache.len();
                 }
                 _ => {
-                    files.write(file, at as u64, &vec![step; count]).unwrap();
-                    dirty.extend(at / PAGE..=(at + count - 1) / PAGE);
+                    files.write(file, offset as u64, &vec![step; count]).unwrap();
+                    dirty.extend(offset / PAGE..=(offset + count - 1) / PAGE);
                 }
             }
         }
@@ -212,14 +227,17 @@ fn appended_data_has_no_holes() {
 #[test]
 fn directories_after_a_power_loss_are_as_at_some_time_since_their_last_sync() {
     for seed in 0..2000 {
-        let (mut rng, mut files) = (Rng::from_seed(seed), FileSystem::empty());
+        let mut rng = Rng::from_seed(seed);
+        let mut files = FileSystem::empty();
+        // All paths after each change, and the directories that it changed.
         let mut versions = vec![(BTreeMap::new(), Vec::new())];
         for _ in 0..25 {
             let paths = files.paths(Inode::ROOT, "");
             let directories = paths.values().copied().filter(|inode| files.entries(*inode).is_ok());
             let directories = Vec::from_iter(directories.chain([Inode::ROOT]));
             let mut name = || (rng.pick(&directories), OsStr::new(rng.pick(&["a", "b", "c"])));
-            let (from, to) = (name(), name());
+            let from = name();
+            let to = name();
             let is_file = |(directory, name)| files.lookup(directory, name).is_ok_and(|it| files.entries(it).is_err());
             let result = match rng.below(7) {
                 0 | 1 => files.create(to.0, to.1, S_IFREG, "".as_ref()).map(|_| vec![to.0]),
@@ -228,11 +246,14 @@ fn directories_after_a_power_loss_are_as_at_some_time_since_their_last_sync() {
                 4 | 5 if is_file(from) && from != to => files.rename(from, to, false).map(|()| vec![from.0, to.0]),
                 _ => {
                     files.sync(to.0);
-                    versions.drain(..versions.iter().rposition(|(_, changed)| changed.contains(&to.0)).unwrap_or(0));
+                    let last_change = versions.iter().rposition(|(_, changed)| changed.contains(&to.0));
+                    versions.drain(..last_change.unwrap_or(0));
                     continue;
                 }
             };
-            versions.extend(result.ok().map(|changed| (files.paths(Inode::ROOT, ""), changed)));
+            if let Ok(changed) = result {
+                versions.push((files.paths(Inode::ROOT, ""), changed));
+            }
         }
         files.lose_power(Some(&mut rng)).unwrap();
         let left = files.paths(Inode::ROOT, "");

@@ -1,0 +1,205 @@
+//! Mounts a disk, and controls its faults.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::AsRawFd;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use nix::libc;
+use nix::mount::{MntFlags, umount2};
+use nix::sys::statvfs::statvfs;
+use nix::unistd::syncfs;
+use rashomon_core::{Rng, Time};
+
+use crate::folder::Folder;
+use crate::model::Loss;
+use crate::state::SharedDisk;
+use crate::sync::{SyncDelay, sync_inodes};
+use crate::{Failures, Power, session};
+
+/// Ends the wait for the kernel if a program keeps writing. In each round, the kernel sends 16 writes.
+const MAX_FLUSH_ROUNDS: usize = 256;
+
+/// A mounted file system.
+#[derive(Debug)]
+pub struct Disk {
+    shared: Arc<SharedDisk>,
+    mount_point: PathBuf,
+}
+
+impl Disk {
+    /// Mounts an empty file system. The bytes of its files are in the new folder `storage`. With a `virtual_time` it reads no
+    /// clock, see [`Self::set_time`].
+    ///
+    /// # Errors
+    /// `/dev/fuse` can't be opened, or this process may not mount. In a user namespace it needs no further rights.
+    pub fn mount(mount_point: &Path, storage: &Path, virtual_time: Option<Time>) -> io::Result<Self> {
+        fs::create_dir(storage)?;
+        let folder = Folder { root: storage.canonicalize()? };
+        let shared = Arc::new(SharedDisk::new(folder, virtual_time));
+        session::start(&shared, mount_point)?;
+        Ok(Self { shared, mount_point: mount_point.into() })
+    }
+
+    /// The folder that it covers.
+    pub fn mount_point(&self) -> &Path {
+        &self.mount_point
+    }
+
+    /// Sets the virtual time, since 1970.
+    pub fn set_time(&self, now: Time) {
+        let mut state = self.shared.lock();
+        state.virtual_time = Some(now);
+        state.files.advance(now);
+        state.finish_delayed_syncs(now);
+    }
+
+    /// From now on syncs return at once, but only take effect at this [virtual time](Self::set_time). The caller must hold back
+    /// the program until then.
+    pub fn delay_syncs(&self, ends_at: Time) {
+        self.shared.lock().syncs.delay = Some(SyncDelay { ends_at, is_used: false });
+    }
+
+    /// Ends [`Self::delay_syncs`], and returns whether there was a sync meanwhile.
+    pub fn end_sync_delay(&self) -> bool {
+        let delay = self.shared.lock().syncs.delay.take();
+        delay.is_some_and(|delay| delay.is_used)
+    }
+
+    /// Replaces the failures. A sync only fails once more if `sync_error_once` was off in between.
+    pub fn set_failures(&self, failures: Failures) {
+        let mut state = self.shared.lock();
+        if !failures.sync_error_once {
+            state.syncs.has_failed_once = false;
+        }
+        state.failures = failures;
+    }
+
+    /// How many requests were ever delayed or rejected by failures.
+    pub fn affected_requests(&self) -> u64 {
+        self.shared.lock().affected_requests
+    }
+
+    /// Makes the next sync take this much longer, so that a fault can hit during it. `None` cancels that.
+    pub fn stall_next_sync(&self, duration: Option<Duration>) {
+        self.shared.lock().syncs.stall = duration;
+    }
+
+    /// Whether the sync of [`Self::stall_next_sync`] has started.
+    pub fn has_stalled(&self) -> bool {
+        self.shared.lock().syncs.stall.is_none()
+    }
+
+    /// How many writes the disk has ever received.
+    pub fn writes(&self) -> u64 {
+        self.shared.lock().write_requests
+    }
+
+    /// Makes everything durable, also mapped pages that only the kernel has.
+    pub fn sync_all(&self) {
+        self.flush_kernel();
+        self.shared.lock().files.sync_all();
+    }
+
+    /// Like [`Self::sync_all`], but with the delays and failures of any other sync. Returns `false` if it failed.
+    pub fn try_sync_all(&self) -> bool {
+        let affected_before = self.affected_requests();
+        self.flush_kernel();
+        let state = self.shared.lock();
+        // The kernel does not report whether the disk has rejected the flushed pages.
+        let is_flushed = state.affected_requests == affected_before;
+        let mount_number = state.mount_number;
+        let inodes = state.files.inodes();
+        drop(state);
+        let is_synced = sync_inodes(&self.shared, mount_number, &inodes);
+        is_flushed && is_synced
+    }
+
+    /// Makes the kernel start to send its dirty pages.
+    fn start_kernel_flush(&self) {
+        // This fails if the disk is being mounted again, and then the kernel has nothing.
+        if let Ok(root) = File::open(&self.mount_point) {
+            let _ = syncfs(root);
+        }
+    }
+
+    fn flush_kernel(&self) {
+        self.start_kernel_flush();
+        // The kernel does not wait for its writes. Each `statfs` waits behind some of them; other writes may never end.
+        for _ in 0..MAX_FLUSH_ROUNDS {
+            let before = self.writes();
+            if statvfs(&self.mount_point).is_err() || self.writes() == before {
+                break;
+            }
+        }
+    }
+
+    /// Takes the next step of a power loss.
+    pub fn set_power(&self, power: Power) {
+        self.shared.lock().power = power;
+        self.shared.power_changed.notify_all();
+    }
+
+    /// Loses what is not durable, see [`FileSystem::lose_power`](crate::model::FileSystem::lose_power), and turns the power on. The disk is mounted again, so that the
+    /// kernel forgets what it has cached.
+    ///
+    /// # Errors
+    /// The storage or the mount failed.
+    pub fn lose_unsynced(&self, tear: Option<&mut Rng>) -> io::Result<Loss> {
+        self.detach()?;
+        self.shared.lock().syncs.delayed.clear();
+        let loss = self.shared.lock().files.lose_power(tear)?;
+        self.set_power(Power::On);
+        session::start(&self.shared, &self.mount_point)?;
+        Ok(loss)
+    }
+
+    /// Takes the errors of failed writes from the kernel, which would report them to the next program that syncs. It makes
+    /// nothing durable.
+    pub fn clear_write_errors(&self) {
+        self.start_kernel_flush();
+        let mut folders = vec![self.mount_point.clone()];
+        while let Some(folder) = folders.pop() {
+            let Ok(entries) = fs::read_dir(folder) else { continue };
+            for entry in entries.flatten() {
+                let Ok(kind) = entry.file_type() else { continue };
+                if kind.is_dir() {
+                    folders.push(entry.path());
+                } else if kind.is_file()
+                    && let Ok(file) = File::open(entry.path())
+                {
+                    clear_write_error(&file);
+                }
+            }
+        }
+    }
+
+    /// Unmounts the disk, and leaves its files in the folder that it has covered. Later calls do nothing.
+    ///
+    /// # Errors
+    /// The files can't be moved.
+    pub fn unmount(&self) -> io::Result<()> {
+        if !self.shared.folder.root.exists() {
+            return Ok(());
+        }
+        self.detach()?;
+        self.shared.folder.export(&self.shared.lock().files, &self.mount_point)
+    }
+
+    fn detach(&self) -> io::Result<()> {
+        umount2(&self.mount_point, MntFlags::MNT_DETACH)?;
+        self.shared.lock().mount_number += 1;
+        Ok(())
+    }
+}
+
+/// Waiting for the write-back of a file consumes its error. Unlike `fsync`, it sends no request to the disk.
+fn clear_write_error(file: &File) {
+    const FROM_START: i64 = 0;
+    const TO_END: i64 = 0;
+    // SAFETY: the call takes no pointers, and the file is open.
+    #[expect(unsafe_code, reason = "nix has no wrapper for sync_file_range")]
+    let _ = unsafe { libc::sync_file_range(file.as_raw_fd(), FROM_START, TO_END, libc::SYNC_FILE_RANGE_WAIT_BEFORE) };
+}

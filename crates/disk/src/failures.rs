@@ -1,0 +1,29 @@
+//! The faults of a disk.
+
+use std::time::Duration;
+
+/// How a disk misbehaves. By default it works.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize)]
+pub struct Failures {
+    /// Each sync takes this much longer.
+    pub slow_sync: Duration,
+    /// Syncs fail with EIO, and make nothing durable.
+    pub sync_error: bool,
+    /// The next sync that has data to write fails with EIO, and [drops it](crate::model::FileSystem::fail_sync).
+    pub sync_error_once: bool,
+    /// Writes, syncs, changes of directories and reads of data that the kernel has not cached fail with EIO.
+    pub io_error: bool,
+    /// Writes and new files fail with ENOSPC. As on btrfs and ZFS, overwriting needs space, too.
+    pub full: bool,
+}
+
+/// The steps of a power loss. A process can't die while it waits for a sync, and must not learn that the sync has failed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Power {
+    /// Syncs finish.
+    On,
+    /// Syncs wait. Send SIGKILL now.
+    Failing,
+    /// Syncs fail. Wait until the processes are dead, and call [`Disk::lose_unsynced`](crate::Disk::lose_unsynced).
+    Off,
+}

@@ -1,0 +1,116 @@
+//! Syncs, write-back and power losses: when changes become durable, and how they are lost.
+
+use std::io;
+
+use rashomon_core::{Rng, Time};
+
+use super::node::file_of;
+use super::{FileSystem, Inode, Storage};
+
+/// The default of `vm.dirty_expire_centisecs` in Linux, and of the interval at which XFS commits its journal.
+pub const WRITE_BACK_AFTER: Time = Time(30_000_000_000);
+
+/// Write-back visits all dirty files, which is too slow for each request.
+const WRITE_BACK_INTERVAL: Time = Time(1_000_000_000);
+
+/// What a power loss has taken back.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize)]
+pub struct Loss {
+    /// Bytes that were appended, or that differed from the durable ones.
+    pub bytes: u64,
+    /// The files that lost bytes.
+    pub files: usize,
+    /// Creations, renames and deletions.
+    pub directory_changes: usize,
+}
+
+/// A sync that has started. When it finishes, so do all others of its file.
+#[derive(Debug)]
+pub struct PendingSync {
+    inode: Inode,
+    journal_end: u64,
+}
+
+impl<S: Storage> FileSystem<S> {
+    /// Sets the time, and makes old changes durable.
+    pub fn advance(&mut self, now: Time) {
+        let is_new_interval = self.now.0 / WRITE_BACK_INTERVAL.0 != now.0 / WRITE_BACK_INTERVAL.0;
+        self.now = now;
+        if is_new_interval {
+            self.write_back(Time(now.0.saturating_sub(WRITE_BACK_AFTER.0)));
+        }
+    }
+
+    /// Makes everything durable, like `sync`.
+    pub fn sync_all(&mut self) {
+        self.write_back(Time::MAX);
+    }
+
+    /// Begins a sync. It covers the changes so far, but only when it has finished.
+    pub fn begin_sync(&mut self, inode: Inode) -> PendingSync {
+        if let Ok(file) = file_of(&mut self.nodes, inode) {
+            file.begin_sync();
+        }
+        PendingSync { inode, journal_end: self.nodes.get(&inode).map_or(0, |node| node.journal_end) }
+    }
+
+    /// Lets a sync of a file fail, and drops its pages. Returns `false` if the file has nothing to write.
+    pub fn fail_sync(&mut self, inode: Inode) -> io::Result<bool> {
+        let is_dirty = self.dirty.contains_key(&inode);
+        if is_dirty {
+            file_of(&mut self.nodes, inode)?.fail_sync(&self.storage, inode)?;
+        }
+        Ok(is_dirty)
+    }
+
+    /// Makes durable what the sync covers. Without this call, the next sync covers it.
+    pub fn finish_sync(&mut self, sync: PendingSync) {
+        if let Ok(file) = file_of(&mut self.nodes, sync.inode) {
+            file.finish_sync();
+            if !file.has_unsynced_changes() {
+                self.dirty.remove(&sync.inode);
+            }
+        }
+        self.commit_journal(sync.journal_end);
+    }
+
+    /// Loses everything that is not durable, or with `tear` a random part of it: any sectors of overwritten data, the end of
+    /// appended data, and the end of the journal. Files are no longer [in use](Self::retain).
+    pub fn lose_power(&mut self, mut tear: Option<&mut Rng>) -> io::Result<Loss> {
+        let kept_transactions = match &mut tear {
+            Some(rng) => rng.below(self.journal.len() + 1),
+            None => 0,
+        };
+        let mut loss = Loss { directory_changes: self.journal.len() - kept_transactions, ..Loss::default() };
+        self.recover_journal(kept_transactions);
+
+        for inode in self.inodes() {
+            // A file whose name is lost loses all of its data.
+            let has_name = self.nodes[&inode].links > 0;
+            let tear = if has_name { tear.as_deref_mut() } else { None };
+            if let Ok(file) = file_of(&mut self.nodes, inode) {
+                let bytes = file.lose_unsynced(&mut self.storage, inode, tear)?;
+                if bytes > 0 {
+                    loss.bytes += bytes;
+                    loss.files += 1;
+                }
+            }
+            self.update_node(inode, |node| node.references = 0);
+            self.free_if_unused(inode);
+        }
+        self.dirty.clear();
+        Ok(loss)
+    }
+
+    /// Makes the changes up to this time durable, and later ones of the same files.
+    fn write_back(&mut self, until: Time) {
+        let expired = self.dirty.iter().filter(|(_, since)| **since <= until).map(|(inode, _)| *inode);
+        for inode in Vec::from_iter(expired) {
+            let sync = self.begin_sync(inode);
+            self.finish_sync(sync);
+        }
+        if let Some(last_expired) = self.journal.iter().rfind(|transaction| transaction.time <= until) {
+            self.commit_journal(last_expired.number);
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! The undo log for directories. A change is visible at once, and a power loss can undo it until it is committed.
+
+use std::ffi::{OsStr, OsString};
+
+use rashomon_core::Time;
+
+use super::node::Content;
+use super::{Entry, FileSystem, Inode, Storage};
+
+/// What a name in a directory refers to.
+#[derive(Debug)]
+pub(super) struct Binding<Name> {
+    pub(super) directory: Inode,
+    pub(super) name: Name,
+    /// `None` if the name does not exist.
+    pub(super) inode: Option<Inode>,
+}
+
+/// Changes that survive a power loss together or not at all, such as the two names of a rename.
+#[derive(Debug)]
+pub(super) struct Transaction {
+    pub(super) number: u64,
+    pub(super) time: Time,
+    replaced: Vec<Binding<OsString>>,
+}
+
+impl<S: Storage> FileSystem<S> {
+    /// Changes names in one transaction.
+    pub(super) fn change_names(&mut self, bindings: &[Binding<&OsStr>]) {
+        let number = self.next_number();
+        let time = self.now;
+        let mut replaced = Vec::new();
+        for &Binding { directory, name, inode } in bindings {
+            let old_inode = self.set_entry(directory, name, inode);
+            self.update_node(directory, |node| node.modified = time);
+            // A sync of any of these commits the transaction.
+            for involved in [Some(directory), inode, old_inode].into_iter().flatten() {
+                self.update_node(involved, |node| node.journal_end = number);
+            }
+            if let Some(old_inode) = old_inode {
+                self.update_node(old_inode, |node| node.links_in_journal += 1);
+            }
+            replaced.push(Binding { directory, name: name.into(), inode: old_inode });
+        }
+        self.journal.push_back(Transaction { number, time, replaced });
+    }
+
+    /// Makes the transactions up to this number durable, and frees the files that they deleted.
+    pub(super) fn commit_journal(&mut self, journal_end: u64) {
+        let count = self.journal.partition_point(|transaction| transaction.number <= journal_end);
+        let replaced = self.journal.drain(..count).flat_map(|transaction| transaction.replaced);
+        let unlinked: Vec<Inode> = replaced.filter_map(|binding| binding.inode).collect();
+        for inode in unlinked {
+            self.update_node(inode, |node| node.links_in_journal -= 1);
+            self.free_if_unused(inode);
+        }
+    }
+
+    /// Keeps the first transactions and undoes the others. Frees no file, so that the caller can count the lost bytes.
+    pub(super) fn recover_journal(&mut self, kept_transactions: usize) {
+        let lost = self.journal.split_off(kept_transactions);
+        for transaction in lost.into_iter().rev() {
+            for binding in transaction.replaced.into_iter().rev() {
+                self.set_entry(binding.directory, &binding.name, binding.inode);
+            }
+        }
+        self.journal.clear();
+        for node in self.nodes.values_mut() {
+            node.links_in_journal = 0;
+        }
+    }
+
+    /// Returns what the name referred to before.
+    fn set_entry(&mut self, directory: Inode, name: &OsStr, inode: Option<Inode>) -> Option<Inode> {
+        let Content::Directory(entries) = &mut self.nodes.get_mut(&directory)?.content else { return None };
+        let old_entry = entries.remove(name);
+        if let Some(inode) = inode {
+            self.last_number += 1;
+            // A replaced name keeps its position, so that a listing in progress does not return it twice.
+            let position = old_entry.map_or(self.last_number, |entry| entry.position);
+            entries.insert(name.into(), Entry { inode, position });
+            self.update_node(inode, |node| node.links += 1);
+        }
+        let old_inode = old_entry?.inode;
+        self.update_node(old_inode, |node| node.links -= 1);
+        Some(old_inode)
+    }
+}

@@ -1,0 +1,125 @@
+//! A file, directory or link, apart from its names.
+
+use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
+use std::io;
+
+use nix::errno::Errno;
+use nix::libc::{S_IFDIR, S_IFMT, S_IFREG};
+use rashomon_core::Time;
+
+use super::file::File;
+
+/// What ext4 reports for a small directory.
+const DIRECTORY_BYTES: u64 = 4096;
+
+/// The number of a file or directory. Numbers are never used again.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Inode(pub u64);
+
+impl Inode {
+    /// The top directory.
+    pub const ROOT: Self = Self(1);
+}
+
+/// What `stat` shows.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Attributes {
+    /// Type and permissions, as in `st_mode`.
+    pub mode: u32,
+    /// In bytes.
+    pub len: u64,
+    /// The number of its names.
+    pub links: u32,
+    /// The time of [`FileSystem::advance`](super::FileSystem::advance) at the last change.
+    pub modified: Time,
+    /// The owner's user ID, if it was set.
+    pub user: Option<u32>,
+    /// The owner's group ID, if it was set.
+    pub group: Option<u32>,
+}
+
+/// A name in a directory.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Entry {
+    /// What the name refers to.
+    pub inode: Inode,
+    /// Larger for later entries, so that a listing can continue after entries were removed.
+    pub position: u64,
+}
+
+#[derive(Debug)]
+pub(super) struct Node {
+    pub(super) mode: u32,
+    pub(super) modified: Time,
+    pub(super) user: Option<u32>,
+    pub(super) group: Option<u32>,
+    pub(super) links: u32,
+    /// The number of its removed names that a power loss can bring back.
+    pub(super) links_in_journal: u32,
+    /// See [`FileSystem::retain`](super::FileSystem::retain).
+    pub(super) references: u64,
+    /// A sync of this node commits the transactions up to this number.
+    pub(super) journal_end: u64,
+    pub(super) content: Content,
+}
+
+#[derive(Debug)]
+pub(super) enum Content {
+    File(File),
+    Directory(BTreeMap<OsString, Entry>),
+    /// The target of a symbolic link; empty for sockets and pipes.
+    Other(OsString),
+}
+
+impl Node {
+    /// `target` is only for symbolic links.
+    pub(super) fn new(mode: u32, modified: Time, target: &OsStr) -> Self {
+        let content = match mode & S_IFMT {
+            S_IFREG => Content::File(File::default()),
+            S_IFDIR => Content::Directory(BTreeMap::new()),
+            _ => Content::Other(target.into()),
+        };
+
+        Self {
+            mode,
+            modified,
+            user: None,
+            group: None,
+            links: 0,
+            links_in_journal: 0,
+            references: 0,
+            journal_end: 0,
+            content,
+        }
+    }
+
+    pub(super) fn attributes(&self) -> Attributes {
+        let len = match &self.content {
+            Content::File(file) => file.len,
+            Content::Directory(_) => DIRECTORY_BYTES,
+            Content::Other(target) => target.len() as u64,
+        };
+        Attributes {
+            mode: self.mode,
+            len,
+            links: self.links,
+            modified: self.modified,
+            user: self.user,
+            group: self.group,
+        }
+    }
+
+    /// Whether no program can reach the node again, not even after a power loss.
+    pub(super) fn is_unused(&self) -> bool {
+        self.links == 0 && self.links_in_journal == 0 && self.references == 0
+    }
+}
+
+/// The regular file with this number. It only borrows the nodes, so that the caller can also use the storage.
+pub(super) fn file_of(nodes: &mut BTreeMap<Inode, Node>, inode: Inode) -> io::Result<&mut File> {
+    match &mut nodes.get_mut(&inode).ok_or(Errno::ENOENT)?.content {
+        Content::File(file) => Ok(file),
+        Content::Directory(_) | Content::Other(_) => Err(Errno::EINVAL.into()),
+    }
+}
