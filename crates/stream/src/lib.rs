@@ -24,10 +24,12 @@
 mod checkpoint;
 mod deferred;
 mod excerpt;
-mod findings;
 mod follow;
 mod keys;
 mod limits;
+mod operations;
+mod partial_results;
+mod size;
 mod store;
 mod strategy;
 mod stream_check;

@@ -15,16 +15,25 @@ type Bytes = &'static [u8];
 const TABLE: TableDefinition<'_, Bytes, Bytes> = TableDefinition::new("states");
 /// The size of the entries that are not written yet, and again of the file's cache.
 const CACHE_BYTES: usize = 2 << 20;
-const ENTRY_BYTES: usize = 100;
+/// The memory of an unwritten entry without its value: the key, and the slot in the map.
+const ENTRY_OVERHEAD_BYTES: usize = 100;
 /// Smaller values are not worth the time.
 const COMPRESS_FROM_BYTES: usize = 2048;
+const TAG_PLAIN: u8 = 0;
+const TAG_COMPRESSED: u8 = 1;
 
-/// A map. The last byte of each value says whether it is compressed.
+/// A map. The last byte of each value is [`TAG_PLAIN`] or [`TAG_COMPRESSED`].
 pub(crate) struct Store {
     folder: PathBuf,
     unwritten: FxHashMap<Vec<u8>, Vec<u8>>,
     unwritten_bytes: usize,
-    file: Option<(ReadOnlyTable<Bytes, Bytes>, Database)>,
+    file: Option<StoreFile>,
+}
+
+struct StoreFile {
+    /// The table after the last write. It stays open, so that reads need no new transaction.
+    snapshot: ReadOnlyTable<Bytes, Bytes>,
+    database: Database,
 }
 
 impl Store {
@@ -34,37 +43,33 @@ impl Store {
 
     pub(crate) fn get<T: BorshDeserialize>(&self, key: impl BorshSerialize) -> io::Result<Option<T>> {
         let key = borsh::to_vec(&key)?;
-        match (self.unwritten.get(&key), &self.file) {
-            (Some(value), _) => decode(value).map(Some),
-            (None, Some((table, _))) => {
-                table.get(&key[..]).map_err(io::Error::other)?.map(|value| decode(value.value())).transpose()
-            }
-            (None, None) => Ok(None),
+        if let Some(value) = self.unwritten.get(&key) {
+            return decode(value).map(Some);
         }
+        let Some(file) = &self.file else { return Ok(None) };
+        let entry = file.snapshot.get(&key[..]).map_err(io::Error::other)?;
+        entry.map(|entry| decode(entry.value())).transpose()
     }
 
     pub(crate) fn put(&mut self, key: impl BorshSerialize, value: impl BorshSerialize) -> io::Result<()> {
-        let (mut key, mut value) = (borsh::to_vec(&key)?, borsh::to_vec(&value)?);
-        let is_large = value.len() >= COMPRESS_FROM_BYTES;
-        if is_large {
-            let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
-            encoder.write_all(&value)?;
-            value = encoder.finish()?;
-        }
-        value.push(is_large.into());
+        let mut key = borsh::to_vec(&key)?;
+        let mut value = encode(value)?;
+        // Borsh reserves much more than most entries need.
         key.shrink_to_fit();
         value.shrink_to_fit();
-        self.unwritten_bytes += value.len() + ENTRY_BYTES;
-        self.unwritten_bytes -= self.unwritten.insert(key, value).map_or(0, |old| old.len() + ENTRY_BYTES);
+        self.unwritten_bytes += value.len() + ENTRY_OVERHEAD_BYTES;
+        if let Some(replaced) = self.unwritten.insert(key, value) {
+            self.unwritten_bytes -= replaced.len() + ENTRY_OVERHEAD_BYTES;
+        }
         if self.unwritten_bytes > CACHE_BYTES {
-            self.write().map_err(|error| io::Error::other(format!("writing to {}: {error}", self.folder.display())))?;
+            self.flush().map_err(|error| io::Error::other(format!("writing to {}: {error}", self.folder.display())))?;
         }
         Ok(())
     }
 
-    fn write(&mut self) -> Result<(), Box<dyn std::error::Error>> {
+    fn flush(&mut self) -> Result<(), Box<dyn std::error::Error>> {
         let database = match self.file.take() {
-            Some((_, database)) => database,
+            Some(StoreFile { database, .. }) => database,
             // The name is removed at once, so no file is left after a crash.
             None => Database::builder()
                 .set_cache_size(CACHE_BYTES)
@@ -73,6 +78,7 @@ impl Store {
         let transaction = database.begin_write()?;
         let mut table = transaction.open_table(TABLE)?;
         let mut entries = Vec::from_iter(self.unwritten.drain());
+        // In order, each page of the B-tree is visited once.
         entries.sort_unstable();
         for (key, value) in entries {
             table.insert(&key[..], &value[..])?;
@@ -80,16 +86,31 @@ impl Store {
         drop(table);
         transaction.commit()?;
         self.unwritten_bytes = 0;
-        self.file = Some((database.begin_read()?.open_table(TABLE)?, database));
+        let snapshot = database.begin_read()?.open_table(TABLE)?;
+        self.file = Some(StoreFile { snapshot, database });
         Ok(())
     }
 }
 
+fn encode(value: impl BorshSerialize) -> io::Result<Vec<u8>> {
+    let mut plain = borsh::to_vec(&value)?;
+    if plain.len() < COMPRESS_FROM_BYTES {
+        plain.push(TAG_PLAIN);
+        return Ok(plain);
+    }
+    let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
+    encoder.write_all(&plain)?;
+    let mut compressed = encoder.finish()?;
+    compressed.push(TAG_COMPRESSED);
+    Ok(compressed)
+}
+
 fn decode<T: BorshDeserialize>(value: &[u8]) -> io::Result<T> {
-    if let [plain @ .., 0] = value {
+    if let [plain @ .., TAG_PLAIN] = value {
         return borsh::from_slice(plain);
     }
     let mut plain = Vec::new();
+    // The decoder stops at the end of the compressed data, before the tag.
     DeflateDecoder::new(value).read_to_end(&mut plain)?;
     borsh::from_slice(&plain)
 }

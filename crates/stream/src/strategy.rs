@@ -10,60 +10,64 @@ use rashomon_workloads::{Check, Checked, Model, ModelError, RequestedConsistency
 
 use crate::Limits;
 use crate::deferred::Deferred;
-use crate::findings::Findings;
 use crate::keys::Keys;
+use crate::partial_results::PartialResults;
 use crate::store::Store;
 use crate::window::{Bank, Leases, Lists, Logs, Window};
 
 /// Keeps the operations of one check, and passes them to its checker.
 pub(crate) trait Strategy {
     /// Takes an operation that has completed.
-    fn push(&mut self, operation: Operation, context: &mut Context) -> Result<(), GiveUp>;
+    fn push(&mut self, operation: Operation, context: &mut CheckContext) -> Result<(), StreamError>;
 
     /// Checks, and forgets what it can. Returns whether nothing is left unchecked.
-    fn step(&mut self, step: Step<'_>, context: &mut Context) -> Result<bool, GiveUp>;
+    fn step(&mut self, step: Step<'_>, context: &mut CheckContext) -> Result<bool, StreamError>;
 }
 
+/// One occasion to check and to forget.
 #[derive(Clone, Copy)]
 pub(crate) struct Step<'a> {
-    pub(crate) reason: Reason,
+    pub(crate) reason: StepReason,
     pub(crate) open: &'a [Operation],
     /// Operations that completed from this position on are in the window.
     pub(crate) window_start: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Reason {
+pub(crate) enum StepReason {
     /// Only what can be forgotten has to be checked.
     Memory,
-    /// Someone wants to know whether the history is valid so far.
+    /// The caller wants to know whether the history is valid so far.
     Request,
+    /// The history has ended: open operations will never complete.
     End,
 }
 
 /// Why a check ends as `unknown`.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum GiveUp {
+pub(crate) enum StreamError {
     #[error("can't keep the state of the check on disk: {0}")]
     Store(#[from] io::Error),
     #[error(transparent)]
     Model(#[from] ModelError),
-    #[error("more than {} MiB of operations can't be forgotten, for example because one never completed; {CHECK_WHOLE}", .0 >> 20)]
+    #[error("more than {} MiB of operations can't be forgotten, for example because one never completed; {CHECK_WHOLE}", .0 / MIB)]
     Memory(usize),
     #[error("{0}; {CHECK_WHOLE}")]
     NeedsWholeHistory(String),
 }
 
+const MIB: usize = 1 << 20;
 const CHECK_WHOLE: &str = "to decide, check the whole history with `rashomon check` and a larger --memory-budget";
 
-pub(crate) struct Context {
+/// What each strategy works with. It outlives a strategy that fails.
+pub(crate) struct CheckContext {
     pub(crate) check: Check,
     pub(crate) limits: Limits,
     pub(crate) store: Store,
-    pub(crate) findings: Findings,
+    pub(crate) results: PartialResults,
 }
 
-impl Context {
+impl CheckContext {
     /// Sorts the operations and checks them; `None` if there is nothing to check.
     pub(crate) fn run(&self, operations: &mut [Operation]) -> Result<Option<Checked>, ModelError> {
         self.run_within(self.limits.options.time_budget, operations)
@@ -85,20 +89,20 @@ impl Context {
 /// until the end.
 #[must_use]
 pub fn can_forget(check: &Check, first: &[Operation]) -> bool {
-    forgetting(check, first).is_some()
+    forgetting_strategy(check, first).is_some()
 }
 
 pub(crate) fn choose(check: &Check, first: &[Operation]) -> Box<dyn Strategy> {
-    forgetting(check, first).unwrap_or_else(|| Box::new(Deferred::new(check.model(), first)))
+    forgetting_strategy(check, first).unwrap_or_else(|| Box::new(Deferred::new(check.model(), first)))
 }
 
-fn forgetting(check: &Check, first: &[Operation]) -> Option<Box<dyn Strategy>> {
+fn forgetting_strategy(check: &Check, first: &[Operation]) -> Option<Box<dyn Strategy>> {
     use Model::*;
     let has_transactions = first.iter().any(|operation| matches!(operation.call, Call::Txn { .. }));
     Some(match (check.model(), check.parameters().consistency) {
-        (ListAppend, None) if has_transactions => Window::boxed(Lists(Consistency::default())),
+        (ListAppend, None) if has_transactions => Window::boxed(Lists { level: Consistency::default() }),
         (ListAppend, Some(RequestedConsistency::Transactions(level))) if level.implies(Consistency::ReadCommitted) => {
-            Window::boxed(Lists(level))
+            Window::boxed(Lists { level })
         }
         (Model::Bank, _) => Window::boxed(self::Bank),
         (LeaseLock, _) => Window::boxed(Leases),

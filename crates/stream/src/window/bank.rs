@@ -7,8 +7,8 @@ use rashomon_history::{Operation, Returned};
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::Checkpoints;
-use crate::checkpoint::{end, is_ok, is_void};
-use crate::strategy::{Context, GiveUp};
+use crate::operations::{end, is_ok, is_void, retain_by_index};
+use crate::strategy::{CheckContext, StreamError};
 
 /// With several reads, a wrong total stays in the minority.
 const KEPT_PER_KIND: usize = 3;
@@ -16,22 +16,33 @@ const KEPT_PER_KIND: usize = 3;
 pub(crate) struct Bank;
 
 impl Checkpoints for Bank {
-    fn forget(&mut self, recent: &mut Vec<Operation>, horizon: u64, _: bool, _: &mut Context) -> Result<(), GiveUp> {
+    fn forget(
+        &mut self,
+        recent: &mut Vec<Operation>,
+        horizon: u64,
+        _: bool,
+        _: &mut CheckContext,
+    ) -> Result<(), StreamError> {
+        let mut is_kept: Vec<bool> = recent.iter().map(|operation| end(operation) >= horizon).collect();
         let mut counts = FxHashMap::default();
-        recent.retain(|operation| {
-            let (mut keys, mut is_kept) = (operation.call.keys(), end(operation) >= horizon);
+        for (index, operation) in recent.iter().enumerate() {
+            if is_void(operation) {
+                continue;
+            }
+            let mut accounts = operation.call.keys();
             if let Some(Returned::Map(balances)) = operation.outcome.returned() {
-                keys.extend(balances.iter().map(|(account, _)| account));
+                accounts.extend(balances.iter().map(|(account, _)| account));
             }
-            let accounts = operation.call.only_reads().then(|| FxBuildHasher.hash_one(&keys));
-            for &key in keys.iter().filter(|_| !is_void(operation)) {
-                let kind = (std::mem::discriminant(&operation.call), accounts, is_ok(operation));
-                let count = counts.entry((key.clone(), kind)).or_insert(0);
+            // Reads of different sets of accounts are different kinds: a later operation may show that one set is wrong.
+            let read_accounts = operation.call.only_reads().then(|| FxBuildHasher.hash_one(&accounts));
+            let kind = (std::mem::discriminant(&operation.call), read_accounts, is_ok(operation));
+            for account in accounts {
+                let count = counts.entry((account, kind)).or_insert(0);
                 *count += 1;
-                is_kept |= *count <= KEPT_PER_KIND;
+                is_kept[index] |= *count <= KEPT_PER_KIND;
             }
-            is_kept
-        });
+        }
+        retain_by_index(recent, |index| is_kept[index]);
         Ok(())
     }
 

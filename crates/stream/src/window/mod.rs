@@ -10,19 +10,28 @@ use rashomon_history::Operation;
 use rashomon_report::Verdict;
 use rashomon_workloads::ModelReport;
 
+use crate::Limits;
 use crate::checkpoint::is_recent;
-use crate::findings::verdict;
-use crate::limits::{bytes, total_bytes};
-use crate::strategy::{Context, GiveUp, Reason, Step, Strategy};
+use crate::operations::remove_open;
+use crate::partial_results::verdict;
+use crate::size::{operation_bytes, total_bytes};
+use crate::strategy::{CheckContext, Step, StepReason, Strategy, StreamError};
 pub(crate) use bank::Bank;
 pub(crate) use leases::Leases;
 pub(crate) use lists::Lists;
 pub(crate) use logs::Logs;
 
+/// The operations grow by at least this many windows between two attempts to forget.
+const MIN_GROWTH_WINDOWS: usize = 3;
+
 /// What a model keeps of old operations.
 pub(crate) trait Checkpoints {
     /// The operations that stand for the forgotten ones which the recent ones depend on.
-    fn restore(&mut self, _recent: &mut [Operation], _context: &mut Context) -> Result<Vec<Operation>, GiveUp> {
+    fn restore(
+        &mut self,
+        _recent: &mut [Operation],
+        _context: &mut CheckContext,
+    ) -> Result<Vec<Operation>, StreamError> {
         Ok(Vec::new())
     }
 
@@ -33,8 +42,8 @@ pub(crate) trait Checkpoints {
         recent: &mut Vec<Operation>,
         horizon: u64,
         is_forced: bool,
-        context: &mut Context,
-    ) -> Result<(), GiveUp>;
+        context: &mut CheckContext,
+    ) -> Result<(), StreamError>;
 
     /// Whether later operations may show that an anomaly is none.
     fn may_be_excused(&self, _kind: AnomalyKind, _recent: &[Operation]) -> bool {
@@ -48,6 +57,7 @@ pub(crate) struct Window<C> {
     bytes: usize,
     /// The size after the last attempt to forget.
     kept_bytes: usize,
+    /// Whether [`Limits::exact_bytes`] was ever exceeded.
     is_forced: bool,
     has_forgotten: bool,
 }
@@ -64,63 +74,86 @@ impl<C: Checkpoints + 'static> Window<C> {
         })
     }
 
+    fn should_forget(&self, limits: &Limits) -> bool {
+        // Waiting until the size has doubled keeps the total time linear, even if nothing can be forgotten.
+        let allowed_growth = self.kept_bytes.max(MIN_GROWTH_WINDOWS * limits.window_bytes);
+        let has_crossed_exact_limit = self.kept_bytes <= limits.exact_bytes && self.bytes > limits.exact_bytes;
+        self.bytes > self.kept_bytes + allowed_growth || has_crossed_exact_limit
+    }
+
+    fn forget(&mut self, step: Step<'_>, context: &mut CheckContext) -> Result<(), StreamError> {
+        let old_len = self.operations.len();
+        let horizon = step.open.iter().map(|open| open.invoke_index).fold(step.window_start, u64::min);
+        self.is_forced |= self.bytes > context.limits.exact_bytes;
+        self.checkpoints.forget(&mut self.operations, horizon, self.is_forced, context)?;
+        self.has_forgotten |= self.operations.len() < old_len;
+        Ok(())
+    }
+
     /// Returns whether the operations so far have no anomaly.
-    fn check(&mut self, is_end: bool, context: &mut Context) -> Result<bool, GiveUp> {
+    fn check(&mut self, is_end: bool, context: &mut CheckContext) -> Result<bool, StreamError> {
         let Some(checked) = context.run(&mut self.operations)? else { return Ok(true) };
         let verdict = verdict(&checked);
-        if let (ModelReport::Property(report), false) = (&checked.result, is_end) {
+        if !is_end && let ModelReport::Property(report) = &checked.result {
             let is_excusable = || {
                 report.anomalies.iter().all(|anomaly| self.checkpoints.may_be_excused(anomaly.kind, &self.operations))
             };
             match report.verdict {
+                // Only later operations, such as final reads, can decide.
                 PropertyVerdict::Unknown { reason: PropertyUnknownReason::Undecided { .. } } => return Ok(true),
+                // It is not reported yet, but its evidence must not be forgotten.
                 PropertyVerdict::Invalid if is_excusable() => return Ok(false),
                 _ => {}
             }
         }
         if verdict == Verdict::Invalid {
-            // With the final reads, it shows more of the damage.
-            context.findings.violation = None;
+            // Replaces an earlier result: with the final reads, this one shows more of the damage.
+            context.results.violation = None;
         }
         if is_end || verdict != Verdict::Unknown {
-            context.findings.add(&checked, &self.operations, self.has_forgotten);
+            context.results.add(&checked, &self.operations, self.has_forgotten);
         }
         Ok(verdict == Verdict::Valid)
     }
 }
 
 impl<C: Checkpoints + 'static> Strategy for Window<C> {
-    fn push(&mut self, operation: Operation, _: &mut Context) -> Result<(), GiveUp> {
-        self.bytes += bytes(&operation);
+    fn push(&mut self, operation: Operation, _: &mut CheckContext) -> Result<(), StreamError> {
+        self.bytes += operation_bytes(&operation);
         self.operations.push(operation);
         Ok(())
     }
 
-    fn step(&mut self, step: Step<'_>, context: &mut Context) -> Result<bool, GiveUp> {
-        let (limits, is_violated) = (context.limits, context.findings.violation.is_some());
-        let is_large = self.bytes > self.kept_bytes + self.kept_bytes.max(3 * limits.window_bytes)
-            || self.kept_bytes <= limits.exact_bytes && self.bytes > limits.exact_bytes;
-        if self.bytes > if is_violated { limits.exact_bytes.saturating_mul(2) } else { limits.max_bytes } {
-            return Err(GiveUp::Memory(limits.max_bytes));
-        } else if step.reason != Reason::End && (is_violated || step.reason == Reason::Memory && !is_large) {
+    fn step(&mut self, step: Step<'_>, context: &mut CheckContext) -> Result<bool, StreamError> {
+        let limits = context.limits;
+        let is_violated = context.results.violation.is_some();
+        // After a violation, more operations only improve its description, which is worth less memory.
+        let max_bytes = if is_violated { limits.exact_bytes.saturating_mul(2) } else { limits.max_bytes };
+        if self.bytes > max_bytes {
+            return Err(StreamError::Memory(limits.max_bytes));
+        }
+        let should_forget = self.should_forget(&limits);
+        let should_check = match step.reason {
+            StepReason::Memory => !is_violated && should_forget,
+            StepReason::Request => !is_violated,
+            StepReason::End => true,
+        };
+        if !should_check {
             return Ok(false);
         }
+
+        // The open operations and the checkpoint are only added for this step.
         self.operations.extend_from_slice(step.open);
         let checkpoint = self.checkpoints.restore(&mut self.operations, context)?;
         self.operations.splice(..0, checkpoint);
-        let is_valid = self.check(step.reason == Reason::End, context)?;
+        let is_end = step.reason == StepReason::End;
+        let is_valid = self.check(is_end, context)?;
         self.operations.retain(|operation| is_recent(operation.invoke_index));
-        if is_large && is_valid && step.reason != Reason::End {
-            let (before, horizon) = (
-                self.operations.len(),
-                step.open.iter().map(|open| open.invoke_index).fold(step.window_start, u64::min),
-            );
-            self.is_forced |= self.bytes > limits.exact_bytes;
-            self.checkpoints.forget(&mut self.operations, horizon, self.is_forced, context)?;
-            self.has_forgotten |= self.operations.len() < before;
+        if should_forget && is_valid && !is_end {
+            self.forget(step, context)?;
         }
-        self.operations.retain(|operation| operation.complete_index.is_some());
-        if is_large {
+        remove_open(&mut self.operations);
+        if should_forget {
             self.bytes = total_bytes(&self.operations);
             self.kept_bytes = self.bytes;
         }

@@ -51,7 +51,7 @@ impl VerdictSoFar {
     pub const FILE: &str = "progress.json";
 
     fn of(check: &StreamCheck, [ok, fail, info]: [u64; 3]) -> Self {
-        let (verdict, reason) = match (check.violation(), check.doubt()) {
+        let (verdict, reason) = match (check.violation(), check.unknown_reason()) {
             (Some(found), _) => (Verdict::Invalid, Some(format!("{}. {}", found.summary, found.checker.reason))),
             (None, None) if check.valid_until() > Time::ZERO => (Verdict::Valid, None),
             (None, doubt) => (Verdict::Unknown, doubt.map(Into::into)),
@@ -111,7 +111,7 @@ impl LiveCheck {
                 valid_so_far.send_replace(so_far.valid_until_ns);
                 progress.valid_until(so_far.valid_until_ns);
                 check.violation().inspect(|_| violated.request());
-                if let Some(reason) = check.violation().map(|found| found.summary.as_str()).or(check.doubt())
+                if let Some(reason) = check.violation().map(|found| found.summary.as_str()).or(check.unknown_reason())
                     && reported.replace(so_far.verdict) != Some(so_far.verdict)
                 {
                     progress.notice(&format!(

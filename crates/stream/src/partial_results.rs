@@ -7,16 +7,16 @@ use rashomon_plan::CheckResult;
 use rashomon_report::Verdict;
 use rashomon_workloads::{Checked, Model, ModelReport};
 
-use crate::checkpoint::{RANGE, is_recent};
+use crate::checkpoint::{is_recent, original_position};
 
 const CHECKPOINT_NOTE: &str = " Older operations were valid and have been replaced by a checkpoint: words such as \"never\", \"no client\" and \
                                \"only\" refer to the operations since then.";
 
 #[derive(Default)]
-pub(crate) struct Findings {
+pub(crate) struct PartialResults {
     pub(crate) violation: Option<CheckResult>,
     /// The first reason why the history is not known to be valid.
-    pub(crate) doubt: Option<String>,
+    pub(crate) unknown_reason: Option<String>,
     /// The result of the first valid part, or else of one that had nothing to decide.
     pass: Option<CheckResult>,
     has_unverified_part: bool,
@@ -33,9 +33,12 @@ pub(crate) fn verdict(checked: &Checked) -> Verdict {
     }
 }
 
-impl Findings {
-    pub(crate) fn add_doubt(&mut self, reason: impl ToString) {
-        self.doubt.get_or_insert_with(|| reason.to_string());
+impl PartialResults {
+    /// Makes the verdict `unknown`, unless there is a violation. The first reason stays.
+    pub(crate) fn mark_unknown(&mut self, reason: impl ToString) {
+        if self.unknown_reason.is_none() {
+            self.unknown_reason = Some(reason.to_string());
+        }
     }
 
     /// Adds the final result of a part. `has_forgotten` is whether the part once had more operations.
@@ -43,9 +46,11 @@ impl Findings {
         self.has_observations = self.has_observations || checked.has_observations(operations);
         match verdict(checked) {
             Verdict::Invalid => {
-                _ = self.violation.get_or_insert_with(|| describe(checked.clone(), operations, has_forgotten))
+                if self.violation.is_none() {
+                    self.violation = Some(describe(checked.clone(), operations, has_forgotten));
+                }
             }
-            Verdict::Unknown => self.add_doubt(CheckResult::of(checked, operations).checker.reason),
+            Verdict::Unknown => self.mark_unknown(CheckResult::of(checked, operations).checker.reason),
             Verdict::Valid => {
                 self.has_unverified_part |= checked.verification == Some(Verification::OutOfTime);
                 if self.pass.as_ref().is_none_or(|pass| pass.checker.verdict != Verdict::Valid) {
@@ -57,12 +62,13 @@ impl Findings {
 
     /// `None` if there was nothing to check.
     pub(crate) fn into_result(self, model: Model) -> Option<CheckResult> {
-        let doubt = self.doubt.map(|reason| {
+        let unknown = self.unknown_reason.map(|reason| {
             let mut result = CheckResult::of_failed_model(reason);
-            (result.summary, result.checker.name) = ("the check has no result".into(), model.name().into());
+            result.summary = "the check has no result".into();
+            result.checker.name = model.name().into();
             result
         });
-        let mut result = self.violation.or(doubt).or(self.pass)?;
+        let mut result = self.violation.or(unknown).or(self.pass)?;
         if result.checker.verdict == Verdict::Valid {
             // It has the counts of one part.
             result.checker.reason.clear();
@@ -84,7 +90,10 @@ pub(crate) fn describe(mut checked: Checked, operations: &[Operation], has_forgo
             && matches!(checked.model, Model::Register | Model::Queue)
         {
             let shown = Vec::from_iter(witness.operations.iter().map(|operation| operation.text.as_str())).join("; ");
-            (witness.kind, witness.damage, needs_note) = (Kind::NotLinearizable, None, false);
+            // The write may only have been forgotten. The new explanation says that, and replaces the note.
+            needs_note = false;
+            witness.kind = Kind::NotLinearizable;
+            witness.damage = None;
             witness.summary = "a client received a value that was long gone, or that no client had written".into();
             witness.explanation = format!(
                 "{shown}. {} did not have this value at its last checkpoint, and no operation since then can have written it in time. \
@@ -103,7 +112,7 @@ pub(crate) fn describe(mut checked: Checked, operations: &[Operation], has_forgo
             if !is_recent(record.index) {
                 record.text.insert_str(0, "(checkpoint) ");
             }
-            record.index %= RANGE;
+            record.index = original_position(record.index);
         }
     }
     result
