@@ -28,8 +28,11 @@ etcd_options() {
 
 # Dropbear, because the package of OpenSSH would start a server on the machine.
 start_ssh() {
-    echo "root:x:0:0::$folder:/bin/sh" >"$folder/passwd"
-    mount --bind "$folder/passwd" /etc/passwd
+    # The mount covers the folder. Linux removes a mount on /etc/passwd from all namespaces when that file is replaced,
+    # as `useradd` of another test does. Then root would have its real home folder again, without our keys.
+    mkdir /run/etc
+    echo "root:x:0:0::$folder:/bin/sh" >/run/etc/passwd
+    mount -t overlay -o lowerdir=/run/etc:/etc overlay /etc
     mkdir -m 700 "$folder/.ssh"
     ssh-keygen -q -t ed25519 -N '' -f "$folder/.ssh/id_ed25519"
     cp "$folder/.ssh/id_ed25519.pub" "$folder/.ssh/authorized_keys"
