@@ -41,3 +41,9 @@ jobs:
         env:
           # Its data has no public download: see tests/histories/README.md.
           MAY_NOT_RUN: ".*::elles_own_cases_.*"
+      - name: Keep the results and durations of the tests
+        if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@v4
+        with:
+          name: junit
+          path: target/nextest/*/junit.xml

@@ -5,13 +5,15 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::sync::LazyLock;
 
 use flate2::read::GzDecoder;
 use rashomon::history::history_file;
 use rashomon_testing::not_run;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tempfile::TempDir;
+
+use crate::once::once;
 
 /// The binary under test.
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_rashomon");
@@ -24,6 +26,7 @@ pub(crate) fn rashomon(arguments: &[&str]) -> Command {
 }
 
 /// The result of a command.
+#[derive(Serialize, Deserialize)]
 pub(crate) struct CommandOutput {
     pub(crate) code: Option<i32>,
     pub(crate) stdout: String,
@@ -94,11 +97,11 @@ pub(crate) fn run_rashomon(arguments: &[&str]) -> CommandOutput {
 
 /// Whether this machine can create sandboxes. If not, records the reason.
 pub(crate) fn can_build_sandboxes() -> bool {
-    static DOCTOR: LazyLock<CommandOutput> = LazyLock::new(|| run_rashomon(&["doctor"]));
-    if DOCTOR.code != Some(0) {
-        not_run(format!("this machine can't build sandboxes:\n{}", DOCTOR.stdout));
+    let doctor = once("doctor", || run_rashomon(&["doctor"]));
+    if doctor.code != Some(0) {
+        not_run(format!("this machine can't build sandboxes:\n{}", doctor.stdout));
     }
-    DOCTOR.code == Some(0)
+    doctor.code == Some(0)
 }
 
 /// Whether these programs are installed, and sandboxes work. If not, records the reason.

@@ -3,31 +3,26 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
-use std::sync::{LazyLock, OnceLock};
 
-use rashomon_testing::not_run;
+use rashomon_testing::{not_run, or_not_run};
 use tempfile::TempDir;
 
-use crate::rashomon::{BINARY, CommandOutput, Finish, Run, can_build_sandboxes};
+use crate::once::once;
+use crate::rashomon::{BINARY, Finish, Run, can_build_sandboxes};
 
 const USER: &str = "rashomon-test";
 
-/// Creates the user if this process is root. If that is impossible, records the reason.
-fn user_exists() -> bool {
-    let is_root = fs::metadata("/proc/self").is_ok_and(|own| std::os::unix::fs::MetadataExt::uid(&own) == 0);
-    if !is_root {
-        not_run("only root can create a user and switch to it");
-        return false;
+/// Creates the user unless it exists.
+fn create_user() -> Result<(), String> {
+    if !nix::unistd::geteuid().is_root() {
+        return Err("only root can create a user and switch to it".to_owned());
     }
-    let known = || Command::new("id").arg(USER).output().is_ok_and(|output| output.status.success());
-    if !known() {
-        let made = Command::new("useradd").args(["--system", "--no-create-home", USER]).output();
-        println!("useradd: {made:?}");
+    let exists = || Command::new("id").arg(USER).output().is_ok_and(|output| output.status.success());
+    if exists() {
+        return Ok(());
     }
-    if !known() {
-        not_run(format!("the user {USER} can't be made"));
-    }
-    known()
+    let output = Command::new("useradd").args(["--system", "--no-create-home", USER]).output();
+    if exists() { Ok(()) } else { Err(format!("the user {USER} can't be created: {output:?}")) }
 }
 
 /// An ordinary user who can create sandboxes.
@@ -39,10 +34,7 @@ pub(crate) struct OrdinaryUser {
 impl OrdinaryUser {
     /// `None`, with the reason printed, if there can be no such user on this machine.
     pub(crate) fn new() -> Option<Self> {
-        static EXISTS: LazyLock<bool> = LazyLock::new(user_exists);
-        if !*EXISTS {
-            return None;
-        }
+        or_not_run(once("user", create_user))?;
         let folder = tempfile::tempdir_in("/var/tmp").unwrap();
         fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o777)).unwrap();
         // If this process wrote the copy, a child of another test could inherit the descriptor, and the copy could not be run.
@@ -52,8 +44,7 @@ impl OrdinaryUser {
                 || Command::new("cp").arg(BINARY).arg(copy).status().unwrap().success()
         );
         let user = Self { folder };
-        static DOCTOR: OnceLock<CommandOutput> = OnceLock::new();
-        let doctor = DOCTOR.get_or_init(|| user.rashomon().arg("doctor").finish());
+        let doctor = once("doctor-of-user", || user.rashomon().arg("doctor").finish());
         if doctor.code != Some(0) {
             not_run(format!("an ordinary user can't build sandboxes:\n{}", doctor.stdout));
             assert!(doctor.stdout.contains("sysctl") || doctor.stdout.contains("apt-get"), "{}", doctor.stdout);

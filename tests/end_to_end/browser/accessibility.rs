@@ -1,18 +1,17 @@
 //! Checks pages with axe-core from the npm registry.
 
 use std::process::Command;
-use std::sync::OnceLock;
 
 use rashomon_testing::or_not_run;
 use serde_json::json;
 
 use super::Browser;
+use crate::once::once;
 
 impl Browser {
     /// Fails if axe-core finds a problem in the light or the dark color scheme, with everything unfolded.
     pub(crate) fn expect_accessible_page(&mut self) {
-        static AXE: OnceLock<Result<String, String>> = OnceLock::new();
-        let Some(axe) = or_not_run(AXE.get_or_init(download).as_ref()) else { return };
+        let Some(axe) = or_not_run(once("axe-core", download)) else { return };
         self.evaluate("document.querySelectorAll('details').forEach((part) => { part.open = true; })");
         self.evaluate(&format!("{axe}; 0"));
         for is_dark in [false, true] {

@@ -7,21 +7,21 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::LazyLock;
 
 use serde_json::Value;
 
+use crate::once::once;
 use crate::rashomon::{BINARY, Run, has};
 use crate::unprivileged::OrdinaryUser;
 
 const FOLDER: &str = "tests/end_to_end/known_servers";
 
-static GO_SERVER: LazyLock<PathBuf> = LazyLock::new(|| {
+fn build_go_server() -> PathBuf {
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("server");
     let built = Command::new("go").args(["build", "-o"]).arg(&program).arg("server.go").current_dir(FOLDER).status();
     assert!(built.unwrap().success());
     program
-});
+}
 
 /// A server, how it is tested, and the expected verdict.
 #[derive(Clone, Copy)]
@@ -139,7 +139,9 @@ impl Case {
         fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
         // A program that this process has written can't be run while a child of another test still has its descriptor.
         let mut copy = Command::new("cp");
-        copy.current_dir(FOLDER).args(["launch.sh", "server.py"]).args(go_behavior.map(|_| &*GO_SERVER));
+        copy.current_dir(FOLDER)
+            .args(["launch.sh", "server.py"])
+            .args(go_behavior.map(|_| once("go-server", build_go_server)));
         assert!(copy.arg(folder.path()).status().unwrap().success());
         let description = folder.path().join("known.toml");
         fs::write(&description, self.description(go_behavior)).unwrap();

@@ -5,7 +5,6 @@ use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::process::Command;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use rashomon_description::template::{NodeValues, Template};
@@ -32,6 +31,7 @@ pub(super) struct Cluster {
     pub(super) servers: Vec<Process>,
     pub(super) nodes: Arc<[SocketAddr]>,
     _data: TempDir,
+    _network: LoopbackNetwork,
 }
 
 /// Pauses clients.
@@ -55,14 +55,21 @@ impl PauseGate for Pause {
     }
 }
 
-/// A free address of this machine for every node: all of 127.0.0.0/8 is local. Clusters of one process have a network
-/// each.
-fn addresses(nodes: usize, port: u16) -> Vec<Ipv4Addr> {
-    static CLUSTERS: AtomicU8 = AtomicU8::new(77);
-    let network = CLUSTERS.fetch_add(1, Ordering::Relaxed);
-    let is_free = |address: &Ipv4Addr| TcpListener::bind((*address, port)).is_ok();
-    let own = u8::try_from(std::process::id() % 250).unwrap_or(0);
-    (1..=250).map(|last| Ipv4Addr::new(127, network, own, last)).filter(is_free).take(nodes).collect()
+/// Addresses that no other test uses, also in other processes. All of 127.0.0.0/8 is local.
+struct LoopbackNetwork {
+    /// Its port is the number of the network. Linux gives a port to only one listener at a time.
+    reservation: TcpListener,
+}
+
+impl LoopbackNetwork {
+    fn reserve() -> Self {
+        Self { reservation: TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port") }
+    }
+
+    fn addresses(&self) -> impl Iterator<Item = Ipv4Addr> {
+        let [high, low] = self.reservation.local_addr().expect("an address").port().to_be_bytes();
+        (1..u8::MAX).map(move |host| Ipv4Addr::new(127, high, low, host))
+    }
 }
 
 impl Cluster {
@@ -77,10 +84,12 @@ impl Cluster {
             fs::create_dir(&folder).expect("a folder");
             NodeValues { number, name: format!("n{number}"), ip: ip.into(), data: folder }
         };
-        let hosts: Vec<NodeValues> = (1..).zip(addresses(nodes, description.port)).map(host).collect();
+        let network = LoopbackNetwork::reserve();
+        let hosts: Vec<NodeValues> = (1..).zip(network.addresses().take(nodes)).map(host).collect();
         let settings = description.default_settings().expect("valid defaults").as_map().clone();
         let nodes = hosts.iter().map(|host| (host.ip, description.port).into()).collect();
-        let mut cluster = Self { description, programs, settings, hosts, servers: Vec::new(), nodes, _data: data };
+        let mut cluster =
+            Self { description, programs, settings, hosts, servers: Vec::new(), nodes, _data: data, _network: network };
         for node in 0..cluster.hosts.len() {
             for (path, content) in cluster.template(node).files().expect("templates") {
                 fs::write(cluster.hosts[node].data.join(path), content).expect("written");
