@@ -5,6 +5,8 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
+use rashomon_testing::shifted_seed;
+
 use crate::rashomon::{BINARY, can_build_sandboxes, can_install, has, has_fuse};
 
 /// A command, and the exit codes that its comment promises.
@@ -23,6 +25,7 @@ fn commands(document: &str) -> Vec<Documented> {
     let documented = |line: &str| {
         let (command, comment) = line.split_once('#').unwrap_or((line, ""));
         let codes: &[i32] = if comment.trim_end().ends_with("invalid") { &[1] } else { &[0, 2] };
+        let command = command.replace("--simulate --seed 1 ", &format!("--simulate --seed {} ", shifted_seed(1)));
         Documented { command: shorten(command.trim(), codes != [1]), codes }
     };
     lines.map(documented).collect()

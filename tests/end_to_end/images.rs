@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use rashomon_command::Guard;
+use rashomon_testing::shifted_seed;
 use tempfile::TempDir;
 
 use crate::rashomon::{Finish, Run, can_install, has, has_fuse, rashomon, split};
@@ -62,7 +63,8 @@ impl Project {
     }
 
     fn test(&self, rashomon: Command, options: &str) -> Run {
-        Run::by(self.with_cache(rashomon), &split(&format!("test {} --seed 1 {options}", self.path("kv.toml"))))
+        let seed = shifted_seed(1);
+        Run::by(self.with_cache(rashomon), &split(&format!("test {} --seed {seed} {options}", self.path("kv.toml"))))
     }
 }
 

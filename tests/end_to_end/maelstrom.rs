@@ -3,12 +3,14 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
+use rashomon_testing::shifted_seed;
+
 use crate::rashomon::{Run, can_build_sandboxes, has, rashomon, split};
 
 const NODE: &str = "examples/maelstrom/node.py";
 
 fn maelstrom(program: &str, options: &str) -> Run {
-    Run::by(rashomon(&["maelstrom", "test", "--bin", program, "--seed", "1"]), &split(options))
+    Run::by(rashomon(&["maelstrom", "test", "--bin", program, "--seed", &shifted_seed(1).to_string()]), &split(options))
 }
 
 fn can_run() -> bool {

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use crate::faults::scheduled;
 use crate::rashomon::{Run, has, has_fuse};
 
 /// A client program for `examples/python/locks.py`.
@@ -52,8 +53,8 @@ fn a_lock_service_is_tested_through_its_http_api() {
 #[test]
 fn the_lock_service_survives_power_losses() {
     if cfg!(target_arch = "x86_64") && has(&["python3"]) && has_fuse() {
-        let faults = "--nemesis power:unsynced --fault-gap 3s --fault-duration 100ms";
-        let run = Run::of(&format!("examples/python/locks.toml --simulate --seed 1 --time-limit 10s {faults}"));
+        let faults = [3.0, 6.0, 9.0].map(|at| (at, 0.1, "power:unsynced", ""));
+        let run = scheduled("examples/python/locks.toml --simulate --time-limit 10s", &faults);
         assert_eq!(run.checker("lease-lock")["verdict"], "valid", "{}", run.output);
     }
 }

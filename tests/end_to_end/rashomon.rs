@@ -8,7 +8,7 @@ use std::process::{Command, Output};
 
 use flate2::read::GzDecoder;
 use rashomon::history::history_file;
-use rashomon_testing::not_run;
+use rashomon_testing::{not_run, shifted_seed};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -148,6 +148,11 @@ impl Run {
     /// Like [`Run::new`], with arguments that are separated by spaces.
     pub(crate) fn of(line: &str) -> Self {
         Self::new(&split(line))
+    }
+
+    /// Like [`Run::of`], for real servers in virtual time. The test must pass with every seed.
+    pub(crate) fn in_virtual_time(line: &str) -> Self {
+        Self::of(&format!("{line} --simulate --seed {}", shifted_seed(1)))
     }
 
     /// Like [`Run::new`], with a command that passes its arguments to `rashomon test`.

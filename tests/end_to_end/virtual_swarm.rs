@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::rashomon::{BINARY, Run, can_install, has, has_fuse, read_json, split};
 
 /// Short and cheap runs.
-const SMALL: &str = "--simulate --time-limit 4s --clients 2 --workload set";
+const SMALL: &str = "--time-limit 4s --clients 2 --workload set";
 
 fn can_simulate_redis() -> bool {
     cfg!(target_arch = "x86_64") && can_install("redis")
@@ -17,8 +17,8 @@ fn a_failure_of_a_swarm_repeats_exactly_and_a_changed_run_is_noticed() {
     if !can_simulate_redis() || !has_fuse() {
         return;
     }
-    let swarm = Run::of(&format!(
-        "redis --set appendfsync=no --nemesis power:unsynced {SMALL} --seed 1 --count 20 --threads 1"
+    let swarm = Run::in_virtual_time(&format!(
+        "redis --set appendfsync=no --nemesis power:unsynced {SMALL} --count 20 --threads 1"
     ));
     swarm.output.expect_printed(1, &[", exactly reproducible", "runs/min"]);
     let (verdict, mut plan) = (swarm.verdict(), swarm.plan());
@@ -43,8 +43,8 @@ fn a_failure_of_a_swarm_repeats_exactly_and_a_changed_run_is_noticed() {
 #[test]
 fn a_valid_swarm_keeps_only_its_summary() {
     if can_simulate_redis() {
-        let swarm = Run::of(&format!(
-            "redis --nemesis kill,starve --fault-when kill=after-response {SMALL} --seed 1 --count 2 --json"
+        let swarm = Run::in_virtual_time(&format!(
+            "redis --nemesis kill,starve --fault-when kill=after-response {SMALL} --count 2 --json"
         ));
         swarm.output.expect_printed(0, &[r#""count":2"#, r#""idle":0"#]);
         assert_eq!(

@@ -7,18 +7,30 @@ use std::process::{Command, Stdio};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use rashomon_testing::shifted_seed;
 use tempfile::TempDir;
 
+use crate::faults::scheduled;
 use crate::rashomon::{BINARY, Run, can_install, has, has_fuse, rashomon, split};
 use crate::unprivileged::OrdinaryUser;
 
-const SHORT_FAULTS: &str = "--simulate --seed 1 --clients 2 --fault-gap 500ms --fault-duration 500ms";
+const SHORT_RUN: &str = "--clients 2 --time-limit 2s";
+
+/// A short run with this fault, twice. Without a schedule, the seed could make the faults wait for an event that never happens.
+fn run_with_fault(system: &str, fault: &str) -> Run {
+    let faults = [0.5, 1.25].map(|at| (at, 0.5, fault, ""));
+    scheduled(&format!("{system} --simulate {SHORT_RUN}"), &faults)
+}
+
+fn run_without_faults(system: &str) -> Run {
+    Run::in_virtual_time(&format!("{system} --nemesis none {SHORT_RUN}"))
+}
 
 fn can_simulate(system: &str) -> bool {
     cfg!(target_arch = "x86_64") && can_install(system)
 }
 
-/// A folder that all users can read, with a server that first runs this line of Python.
+/// A folder that all users can read, with a server that first runs this line of Python, and the path of its description.
 fn server_with(line: &str) -> (TempDir, String) {
     let folder = tempfile::tempdir().unwrap();
     fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
@@ -26,14 +38,14 @@ fn server_with(line: &str) -> (TempDir, String) {
     fs::write(folder.path().join("odd_server.py"), format!("{line}\n{server}")).unwrap();
     let description = folder.path().join("odd.toml");
     fs::copy("tests/end_to_end/odd_server.toml", &description).unwrap();
-    (folder, format!("{} --nemesis kill --time-limit 2s {SHORT_FAULTS}", description.display()))
+    (folder, description.display().to_string())
 }
 
 #[test]
 fn a_member_of_etcd_that_is_cut_off_returns_old_values_in_the_same_way_twice() {
     if can_simulate("etcd") {
-        let faults = "--nemesis partition --fault-target any --fault-gap 500ms --fault-duration 3s";
-        let run = Run::of(&format!("etcd --set reads=serializable --simulate --seed 1 --time-limit 4s {faults}"));
+        let partition = (0.5, 3.0, "partition", "target = 'n3'");
+        let run = scheduled("etcd --set reads=serializable --simulate --time-limit 4s", &[partition]);
         run.expect_verdict("invalid", 1);
         assert_eq!(run.verdict()["replay"]["other_hash"], run.verdict()["replay"]["hash"]);
         assert!(run.read("nodes/n1/node.log").contains("2027-01-15T08:00:0"));
@@ -43,7 +55,7 @@ fn a_member_of_etcd_that_is_cut_off_returns_old_values_in_the_same_way_twice() {
 #[test]
 fn the_processes_of_postgres_recover_from_a_kill() {
     if can_simulate("postgres") {
-        let run = Run::of(&format!("postgres --nemesis kill --nodes 1 --time-limit 2s {SHORT_FAULTS}"));
+        let run = run_with_fault("postgres --nodes 1", "kill");
         assert_ne!(run.verdict()["verdict"], "invalid", "{}", run.output);
         let log = run.read("nodes/n1/node.log");
         let (_, after_kill) = log.split_once("automatic recovery in progress").expect("a recovery");
@@ -59,8 +71,7 @@ fn faults_delay_responses_by_their_amount() {
     for (fault, milliseconds) in
         [("none", 0..40), ("packet:delay=100ms", 90..500), ("disk:slow-sync=200ms", 200..450), ("pause", 400..550)]
     {
-        let timing = if fault == "none" { "--simulate --seed 1" } else { SHORT_FAULTS };
-        let run = Run::of(&format!("redis --nemesis {fault} --time-limit 2s {timing}"));
+        let run = if fault == "none" { run_without_faults("redis") } else { run_with_fault("redis", fault) };
         let history = rashomon::history::read_history(&run.folder().join("history.jsonl")).unwrap();
         let latencies =
             history.operations().iter().filter_map(|operation| Some(operation.completed?.0 - operation.invoked.0));
@@ -73,8 +84,8 @@ fn faults_delay_responses_by_their_amount() {
 fn a_server_sees_its_clock_jump() {
     if cfg!(target_arch = "x86_64") && has(&["python3"]) {
         let watch = "import threading as h, time as t; h.Thread(target=lambda: [t.sleep(0.1) or print('offset', round(t.time() - t.monotonic()), flush=True) for _ in range(99)]).start()";
-        let (_folder, arguments) = server_with(watch);
-        let log = Run::of(&arguments.replace("kill", "clock:jump=60s")).read("nodes/n1/node.log");
+        let (_folder, server) = server_with(watch);
+        let log = run_with_fault(&server, "clock:jump=60s").read("nodes/n1/node.log");
         let offsets = Vec::from_iter(log.lines().filter_map(|line| line.strip_prefix("offset ")?.parse::<i64>().ok()));
         assert!(offsets.iter().any(|offset| (offset - offsets[0]).abs() == 60), "{log}");
     }
@@ -84,8 +95,8 @@ fn a_server_sees_its_clock_jump() {
 #[test]
 fn a_disk_keeps_its_device_number_after_a_power_loss() {
     if cfg!(target_arch = "x86_64") && has(&["python3"]) && has_fuse() {
-        let (_folder, arguments) = server_with("import os; print('device', os.stat('.').st_dev, flush=True)");
-        let log = Run::of(&arguments.replace("--nemesis kill", "--nemesis power")).read("nodes/n1/node.log");
+        let (_folder, server) = server_with("import os; print('device', os.stat('.').st_dev, flush=True)");
+        let log = run_with_fault(&server, "power:unsynced").read("nodes/n1/node.log");
         let devices = Vec::from_iter(log.lines().filter(|line| line.starts_with("device")));
         let expected = format!("device {}", nix::sys::stat::makedev(0, (1 << 16) + 1));
         assert!(devices.len() > 1 && devices.iter().all(|device| *device == expected), "{log}");
@@ -94,16 +105,12 @@ fn a_disk_keeps_its_device_number_after_a_power_loss() {
 
 /// The log of a server that opens the file `f` twice, and evaluates `steps` after 0.8 s, while its disk has a fault. Then it loses power.
 fn log_with_disk(fault: &str, steps: &str) -> String {
-    let (folder, arguments) = server_with(&format!(
+    let (_folder, server) = server_with(&format!(
         "import ctypes, os, threading as h; c = ctypes.CDLL(None); f, g = [os.open('f', os.O_CREAT | os.O_RDWR) for _ in 'fg']; \
          print('found', os.read(f, 9), flush=True); h.Timer(0.8, lambda: print([{steps}], flush=True)).start()"
     ));
-    let entry = |at, name| format!("[[fault]]\nat = '{at}'\nduration = '1s'\nname = '{name}'\ntarget = 'all'\n");
-    let schedule = folder.path().join("schedule.toml");
-    fs::write(&schedule, entry("10ms", fault) + &entry("1200ms", "power:unsynced")).unwrap();
-    let description = arguments.split(' ').next().unwrap();
-    Run::of(&format!("{description} --simulate --seed 1 --time-limit 3s --schedule {}", schedule.display()))
-        .read("nodes/n1/node.log")
+    let faults = [(0.01, 1.0, fault, "target = 'all'"), (1.2, 1.0, "power:unsynced", "target = 'all'")];
+    scheduled(&format!("{server} --simulate --time-limit 3s"), &faults).read("nodes/n1/node.log")
 }
 
 /// Group commit that assumes more loses data.
@@ -134,24 +141,28 @@ fn a_server_learns_of_each_failed_sync() {
 #[test]
 fn a_starved_thread_is_held_back_between_two_reads_of_the_clock() {
     if cfg!(target_arch = "x86_64") && has(&["python3"]) {
-        let (_folder, arguments) = server_with(
-            "import threading as h, time as t; h.Thread(target=lambda: [t.sleep(0.001) or \
+        let (_folder, server) = server_with(
+            "import threading as h, time as t; h.Thread(target=lambda: [t.sleep(0.005) or \
              -t.monotonic() + t.monotonic() > 1e-4 and print('held back', flush=True) for _ in range(3000)]).start()",
         );
         let is_held = |fault| {
-            Run::of(&arguments.replace("--nemesis kill", fault)).read("nodes/n1/node.log").contains("held back")
+            // The strength of each fault is random, and a weak one may miss the thread.
+            let faults = Vec::from_iter((0..10_u8).map(|second| (f32::from(second), 0.5, fault, "")));
+            scheduled(&format!("{server} --simulate --rate 5 --time-limit 10s"), &faults)
+                .read("nodes/n1/node.log")
+                .contains("held back")
         };
-        assert_eq!(["--nemesis starve", "--nemesis pause"].map(is_held), [true, false]);
+        assert_eq!(["starve", "pause"].map(is_held), [true, false]);
     }
 }
 
 #[test]
 fn a_server_that_dies_at_its_start_is_reported_with_its_crash_and_its_rejected_calls() {
     if cfg!(target_arch = "x86_64") && has(&["python3"]) {
-        let (_folder, arguments) = server_with(
+        let (_folder, server) = server_with(
             "import ctypes; ctypes.CDLL(None).syscall(425); print('panic: no ring' + 'frame\\n' * 30); exit(2)",
         );
-        Run::of(&arguments).output.expect_error(255, &["panic: no ring", "io_uring_setup of python"]);
+        run_without_faults(&server).output.expect_error(255, &["panic: no ring", "io_uring_setup of python"]);
     }
 }
 
@@ -162,7 +173,9 @@ fn the_hash_does_not_depend_on_the_user_the_cores_or_the_folder() {
     else {
         return;
     };
-    let (_folder, arguments) = server_with("");
+    let (_folder, server) = server_with("");
+    let kills = "--nemesis kill --fault-gap 500ms --fault-duration 500ms";
+    let arguments = format!("{server} {SHORT_RUN} {kills} --simulate --seed {}", shifted_seed(1));
     let (mut on_one_core, mut of_user) = (Command::new("taskset"), user.rashomon());
     on_one_core.args(["1", BINARY, "test"]).env("PATH", "/usr/bin:/bin");
     of_user.arg("test").env("HOME", "/var/empty");
@@ -174,9 +187,9 @@ fn the_hash_does_not_depend_on_the_user_the_cores_or_the_folder() {
 #[test]
 fn an_unsupported_system_call_makes_the_run_unknown() {
     if cfg!(target_arch = "x86_64") && has(&["python3"]) {
-        let (_folder, arguments) =
+        let (_folder, server) =
             server_with("import ctypes, threading; threading.Timer(1, ctypes.CDLL(None).msgrcv).start()");
-        let run = Run::of(&arguments.replace("--nemesis kill", "--nemesis pause"));
+        let run = run_without_faults(&server);
         run.expect_verdict("unknown", 2);
         assert!(
             run.verdict()["summary"].as_str().unwrap().contains("on n1 used the system call msgrcv"),
@@ -191,7 +204,7 @@ fn a_replay_stops_at_a_time_and_leaves_the_processes_for_a_debugger() {
     if !can_simulate("redis") {
         return;
     }
-    let run = Run::of("redis --simulate --seed 1 --nemesis none --time-limit 2s");
+    let run = Run::in_virtual_time("redis --nemesis none --time-limit 2s");
     run.replay(&["--until", "1h"]).output.expect_error(254, &["the run ends before"]);
     let (out, folder) = (tempfile::tempdir().unwrap(), run.folder());
     let mut replay =

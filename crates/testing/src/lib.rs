@@ -1,4 +1,4 @@
-//! What the tests of all crates share: the list of tests that could not run, and the paths of test data.
+//! What the tests of all crates share: the list of tests that could not run, seeds, and the paths of test data.
 //!
 //! A test that lacks something on this machine calls [`not_run`] before it returns. `make test` ends with the list of
 //! these tests, and `.ci/run` fails if there are any.
@@ -34,6 +34,18 @@ pub fn not_run(reason: impl Display) {
 /// The value, or `None` after recording the error with [`not_run`].
 pub fn or_not_run<T>(prerequisite: Result<T, impl Display>) -> Option<T> {
     prerequisite.map_err(not_run).ok()
+}
+
+/// A seed for a run in virtual time: this one plus `RASHOMON_SEED_SHIFT` (default: 0).
+///
+/// On another machine, a seed gives another run, because programs and libraries differ. So a test must pass with every shift.
+///
+/// # Panics
+/// If the variable is not a number.
+#[must_use]
+pub fn shifted_seed(seed: u64) -> u64 {
+    let shift = env::var("RASHOMON_SEED_SHIFT").map_or(Ok(0), |shift| shift.parse());
+    seed + shift.expect("RASHOMON_SEED_SHIFT is a number")
 }
 
 /// The path of a file or folder in `tests/histories`.

@@ -6,6 +6,7 @@ mod network;
 
 use std::fs;
 
+use rashomon_testing::shifted_seed;
 use serde_json::Value;
 
 use crate::rashomon::{Run, run_rashomon, split};
@@ -20,7 +21,8 @@ pub(crate) fn scheduled(options: &str, faults: &[(f32, f32, &str, &str)]) -> Run
     };
     let schedule = folder.path().join("schedule.toml");
     fs::write(&schedule, faults.iter().map(fault).collect::<String>()).unwrap();
-    Run::new(&[split(options), vec!["--seed", "1", "--schedule", schedule.to_str().unwrap()]].concat())
+    let seed = shifted_seed(1).to_string();
+    Run::new(&[split(options), vec!["--seed", &seed, "--schedule", schedule.to_str().unwrap()]].concat())
 }
 
 fn events(run: &Run) -> Vec<Value> {

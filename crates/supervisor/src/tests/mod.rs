@@ -5,7 +5,7 @@ use std::io::Write;
 use std::process::{Command, Output};
 use std::time::Duration;
 
-use rashomon_testing::not_run;
+use rashomon_testing::{not_run, shifted_seed};
 
 use crate::{Ending, Options, PrivateFiles, Report, supervise};
 
@@ -50,6 +50,7 @@ fn unshare(options: &str, command: impl FnOnce(&mut Command) -> &mut Command) ->
 
 /// Returns the report, and what the program has printed.
 fn run(seed: u64, arguments: &[&str]) -> Option<(Report, String)> {
+    let seed = shifted_seed(seed);
     let output = unshare("-Urpfmi", |command| {
         command.arg(std::env::current_exe().unwrap()).args(["--exact", "tests::supervise_the_job", "--quiet"]);
         command.env(JOB, format!("{seed}\n{}", arguments.join("\n"))).env(REPORT, "/dev/stderr")
