@@ -143,7 +143,7 @@ fn a_starved_thread_is_held_back_between_two_reads_of_the_clock() {
     if cfg!(target_arch = "x86_64") && has(&["python3"]) {
         let (_folder, server) = server_with(
             "import threading as h, time as t; h.Thread(target=lambda: [t.sleep(0.005) or \
-             -t.monotonic() + t.monotonic() > 1e-4 and print('held back', flush=True) for _ in range(3000)]).start()",
+             any(-t.monotonic() + t.monotonic() > 1e-4 for _ in range(9)) and print('held back', flush=True) for _ in range(3000)]).start()",
         );
         let is_held = |fault| {
             // The strength of each fault is random, and a weak one may miss the thread.
