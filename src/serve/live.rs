@@ -8,7 +8,7 @@ use maud::html;
 use super::index::RunIndex;
 use super::links::{link, run_folder};
 use super::page::{Problem, page};
-use super::progress::Follower;
+use super::progress::RunWatcher;
 use super::response::{self, Response};
 use rashomon_run::results::FoundRun;
 
@@ -55,16 +55,14 @@ pub(super) fn show(index: &RunIndex, path: &str) -> Result<Response, Problem> {
 
 /// Sends the progress of a run once a second, until it has ended.
 pub(super) fn events(index: &RunIndex, path: &str) -> Result<Response, Problem> {
-    let follower = Follower::new(run_folder(index, path)?);
-    let events = stream::unfold(Some((follower, Duration::ZERO)), |state| async move {
-        let (mut follower, wait) = state?;
+    let watcher = RunWatcher::new(run_folder(index, path)?);
+    let events = stream::unfold(Some((watcher, Duration::ZERO)), |state| async move {
+        let (mut watcher, wait) = state?;
         tokio::time::sleep(wait).await;
         let poll = move || {
-            let (text, is_over) = {
-                let progress = follower.poll();
-                (serde_json::to_string(&progress), progress.is_over)
-            };
-            (text, (!is_over).then_some((follower, INTERVAL)))
+            let progress = watcher.poll();
+            let next = (!progress.is_over).then_some((watcher, INTERVAL));
+            (serde_json::to_string(&progress), next)
         };
         let (text, next) = tokio::task::spawn_blocking(poll).await.ok()?;
         Some((text.ok()?, next))

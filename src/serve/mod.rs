@@ -4,6 +4,7 @@
 //! have scripts of their own, so browsers open them in a sandbox: they reach neither the token nor other runs.
 
 mod access;
+mod activity;
 mod comparison;
 mod files;
 mod index;
@@ -15,6 +16,7 @@ mod pages;
 mod progress;
 mod query;
 mod response;
+mod watched_history;
 
 use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};

@@ -88,6 +88,12 @@ impl SegmentReader {
         Self { run: run.into(), open, number: 1, current: None }
     }
 
+    /// The number of the segment that is being read.
+    #[must_use]
+    pub fn segment(&self) -> u64 {
+        self.number
+    }
+
     /// Continues with the first line of this segment.
     pub fn start_at(&mut self, number: u64) {
         (self.number, self.current) = (number, None);

@@ -6,16 +6,19 @@ use std::path::PathBuf;
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::time::{Duration, Instant};
 
-use rashomon_history::{Batch, History, HistoryError, ReadOptions};
+use rashomon_history::{Batch, Format, History, HistoryError, ReadOptions};
 
 use crate::StreamCheck;
 
+/// How far the parser may be ahead of the check.
 const WAITING_BATCHES: usize = 16;
-/// The pause between two checks of the newest operations. It grows to this multiple of the time that a check takes.
+/// The pause between two checks of the newest operations.
 const MIN_PAUSE: Duration = Duration::from_millis(500);
+/// The pause grows to this multiple of the time that a check takes.
 const PAUSE_FACTOR: u32 = 10;
-/// Longer only if checks would leave too little time to read.
 const MAX_PAUSE: Duration = Duration::from_secs(3);
+/// Overrides [`MAX_PAUSE`]: slow checks must leave time to read.
+const MIN_PAUSE_FACTOR: u32 = 2;
 
 /// The bytes of a history; see [`ReadOptions::stream`].
 pub struct Source {
@@ -25,8 +28,16 @@ pub struct Source {
     pub options: ReadOptions,
     /// The first bytes.
     pub head: Vec<u8>,
-    /// The other bytes. Reads may wait for a writer.
+    /// The other bytes. Reads may wait for a writer, see [`Tail`](crate::Tail).
     pub rest: Box<dyn Read + Send>,
+}
+
+impl Source {
+    /// A history that our own recorder writes, so that nothing has to be detected.
+    pub fn recorded(path: PathBuf, lines: impl Read + Send + 'static) -> Self {
+        let options = ReadOptions { format: Some(Format::Jsonl), ..ReadOptions::default() };
+        Self { path, options, head: Vec::new(), rest: Box::new(lines) }
+    }
 }
 
 /// How far [`follow`] came.
@@ -48,27 +59,45 @@ pub fn follow(
     let (sender, batches) = sync_channel(WAITING_BATCHES);
     // It is only joined at the end of the history: it may wait for a pipe forever.
     let reader = std::thread::spawn(move || {
-        let mut send = |batch| sender.send(batch).map_or(ControlFlow::Break(()), ControlFlow::Continue);
+        let mut send = |batch| match sender.send(batch) {
+            Ok(()) => ControlFlow::Continue(()),
+            Err(_) => ControlFlow::Break(()),
+        };
         source.options.stream(&source.path, &source.head, &mut source.rest, &mut send)
     });
-    let mut due = Instant::now() + MIN_PAUSE;
+    let mut next_check = Instant::now() + MIN_PAUSE;
     loop {
-        match batches.recv_timeout(due.saturating_duration_since(Instant::now())) {
-            Ok(batch) if observe(check, Some(&batch)).is_break() => return Followed::Stopped,
-            Ok(batch) => check.push(batch),
+        match batches.recv_timeout(next_check.saturating_duration_since(Instant::now())) {
+            Ok(batch) => {
+                if observe(check, Some(&batch)).is_break() {
+                    return Followed::Stopped;
+                }
+                check.push(batch);
+            }
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => break,
         }
         let now = Instant::now();
-        if now >= due {
+        if now >= next_check {
             check.check();
-            due = Instant::now() + (now.elapsed() * PAUSE_FACTOR).clamp(MIN_PAUSE, MAX_PAUSE).max(2 * now.elapsed());
+            next_check = Instant::now() + pause_after(now.elapsed());
             if observe(check, None).is_break() {
                 return Followed::Stopped;
             }
         }
     }
     check.check();
-    let read = reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-    read.inspect(|_| check.end()).map_or_else(Followed::Error, Followed::End)
+    match reader.join() {
+        Ok(Ok(history)) => {
+            check.end();
+            Followed::End(history)
+        }
+        Ok(Err(error)) => Followed::Error(error),
+        Err(panic) => std::panic::resume_unwind(panic),
+    }
+}
+
+fn pause_after(check_time: Duration) -> Duration {
+    let pause = (check_time * PAUSE_FACTOR).clamp(MIN_PAUSE, MAX_PAUSE);
+    pause.max(check_time * MIN_PAUSE_FACTOR)
 }

@@ -33,6 +33,7 @@ mod size;
 mod store;
 mod strategy;
 mod stream_check;
+mod tail;
 mod window;
 
 pub use excerpt::Excerpt;
@@ -40,3 +41,4 @@ pub use follow::{Followed, Source, follow};
 pub use limits::Limits;
 pub use strategy::can_forget;
 pub use stream_check::StreamCheck;
+pub use tail::Tail;

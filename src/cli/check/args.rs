@@ -176,6 +176,7 @@ impl CheckArgs {
             calls: CallNames(self.calls.clone()),
             not_found: self.not_found.clone(),
             budget: ReadBudget { time: Some(self.time_budget), memory_bytes: Some(self.memory_budget) },
+            starts_midway: false,
         }
     }
 

@@ -6,16 +6,18 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use rashomon_history::segments::{self, SegmentReader};
+use rashomon_stream::Tail;
 
 use rashomon_run::results::{FoundRun, RunState};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const BLOCK_BYTES: usize = 256 << 10;
+const WAITING_BLOCKS: usize = 4;
 
 /// Opens a file, a folder of segments, or `-`.
 pub(super) fn open(path: &Path) -> io::Result<Box<dyn Read + Send>> {
@@ -93,25 +95,35 @@ impl Received {
     }
 }
 
+/// Returns at the end of the source, or when the receiver is gone. An error must not look like the end, so it is repeated.
+fn send_blocks(mut source: impl Read, sender: &SyncSender<io::Result<Vec<u8>>>) {
+    loop {
+        let mut block = vec![0; BLOCK_BYTES];
+        let message = match source.read(&mut block) {
+            Ok(0) => return,
+            Ok(bytes) => {
+                block.truncate(bytes);
+                Ok(block)
+            }
+            Err(error) => Err(error),
+        };
+        if sender.send(message).is_err() {
+            return;
+        }
+    }
+}
+
 impl Growing {
     /// With `interrupted`, a file only ends when this flag is set, or when the run that writes it has ended.
     pub(super) fn open(path: &Path, interrupted: Option<Arc<AtomicBool>>, max_copy_bytes: u64) -> io::Result<Self> {
-        let (mut source, path, (sender, blocks)) = (open(path)?, path.to_owned(), sync_channel(4));
-        let mut is_over = false;
-        let mut next = move || loop {
-            let mut block = vec![0; BLOCK_BYTES];
-            let bytes = source.read(&mut block)?;
-            block.truncate(bytes);
-            let Some(interrupted) = interrupted.as_ref().filter(|_| bytes == 0 && !is_over) else { return Ok(block) };
-            std::thread::sleep(POLL_INTERVAL);
-            is_over = interrupted.load(Ordering::Relaxed)
-                || state_of_run(&path).is_some_and(|state| !matches!(state, RunState::Running));
-        };
-        std::thread::spawn(move || {
-            std::iter::repeat_with(&mut next)
-                .take_while(|block| !block.as_ref().is_ok_and(Vec::is_empty))
-                .all(|block| sender.send(block).is_ok())
-        });
+        let mut source = open(path)?;
+        if let Some(interrupted) = interrupted {
+            let path = path.to_owned();
+            let has_run_ended = move || state_of_run(&path).is_some_and(|state| !matches!(state, RunState::Running));
+            source = Box::new(Tail::new(source, move || interrupted.load(Ordering::Relaxed) || has_run_ended()));
+        }
+        let (sender, blocks) = sync_channel(WAITING_BLOCKS);
+        std::thread::spawn(move || send_blocks(source, &sender));
         let copy = tempfile::tempfile()
             .map_err(|error| io::Error::other(format!("can't create a file in TMPDIR: {error}")))?;
         let received = Received { blocks, bytes: 0, copy: Some(copy), max_copy_bytes };

@@ -51,6 +51,7 @@ fn read_event(bytes: &[u8], line: usize, pairing: &mut Pairing, scanner: &mut Sc
                 operation.is_final = event.is_final;
                 Ok(())
             }
+            ScannedKind::Complete(..) if pairing.has_missed_invocation(event.process) => Ok(()),
             ScannedKind::Complete(repeated, outcome) => {
                 pairing.complete(&position, event.process, repeated.as_ref(), outcome)?;
                 pairing.responding_node(event.process, event.node);

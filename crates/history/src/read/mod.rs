@@ -134,6 +134,9 @@ pub struct ReadOptions {
     pub not_found: Vec<String>,
     /// Limits for time and memory.
     pub budget: ReadBudget,
+    /// Whether a [stream](Self::stream) of our own JSON lines starts after the first line. Completions without an invocation are
+    /// then skipped, so the operations are good for statistics, but not for a check.
+    pub starts_midway: bool,
 }
 
 /// Whether the values of Jepsen's operations are `[key value]`, as with Jepsen's independent keys.

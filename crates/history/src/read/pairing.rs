@@ -76,6 +76,8 @@ pub(crate) struct Pairing {
     pub(crate) notes: Vec<String>,
     /// Whether the file has only completions.
     pub(crate) lacks_invocations: bool,
+    /// See [`ReadOptions::starts_midway`](crate::ReadOptions::starts_midway).
+    pub(crate) starts_midway: bool,
     /// The keys that transactions use as sets.
     pub(crate) sets: BTreeSet<Key>,
 }
@@ -138,6 +140,7 @@ impl Pairing {
                 }
                 Ok(())
             }
+            ClientEventKind::Complete(_) if self.has_missed_invocation(process) => Ok(()),
             ClientEventKind::Complete(outcome) => {
                 if matches!(call, Call::LogTxn { .. }) || self.open(process).len() > 1 {
                     self.complete_steps(position, process, steps, &outcome)?;
@@ -148,6 +151,11 @@ impl Pairing {
                 Ok(())
             }
         }
+    }
+
+    /// Whether a completion of this process belongs to an invocation before the first line that was read.
+    pub(crate) fn has_missed_invocation(&self, process: ProcessId) -> bool {
+        self.starts_midway && self.open(process).is_empty()
     }
 
     /// Sets the node that responded to the last operation of a process.

@@ -92,6 +92,7 @@ impl ReadOptions {
             take(Err("its format does not show which operations are open".into()))?;
         } else if format == Format::Jsonl {
             let pairing = RefCell::new(Pairing::default());
+            pairing.borrow_mut().starts_midway = self.starts_midway;
             let ending =
                 pass(&mut || take(pairing.borrow_mut().take_batch()), &|input| jsonl::read_into(input, &pairing))?;
             return Ok((ending, Vec::new()));

@@ -1,5 +1,6 @@
 //! Streaming checks against checks of the whole history.
 
+mod following;
 mod system;
 
 use std::fs;

@@ -6,24 +6,22 @@ use std::ops::ControlFlow;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
 
 use crate::clients::Stop;
 use anyhow::{Context, Result, anyhow};
 use rashomon_command::masked;
 use rashomon_core::Time;
 use rashomon_history::segments::SegmentReader;
-use rashomon_history::{Format, History, ReadOptions, Recorder, shortened};
+use rashomon_history::{History, Recorder, shortened};
 use rashomon_plan::{CheckResult, Streamed};
 use rashomon_report::{Leadership, Verdict};
-use rashomon_stream::{Excerpt, Followed, Limits, Source, StreamCheck, follow};
+use rashomon_stream::{Excerpt, Followed, Limits, Source, StreamCheck, Tail, follow};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use crate::phases::Run;
 use crate::results::RunFolder;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const BLOCK_BYTES: u64 = 128 << 10;
 /// The file is overwritten in place, which also works on a full disk.
 const FILE_BYTES: usize = 4096;
@@ -85,16 +83,9 @@ impl LiveCheck {
         let file = File::create_new(folder.path().join(VerdictSoFar::FILE))
             .context("creating the file for the verdict so far")?;
         let (ended, (valid_so_far, valid_until)) = (Stop::default(), watch::channel(Time::ZERO));
-        let lines = BufReader::new(SegmentReader::new(folder.path()).take(0));
-        let tail = Tail {
-            lines,
-            recorder: run.workload.recorder(),
-            written_bytes: 0,
-            ended: ended.clone(),
-            block: Cursor::default(),
-        };
-        let options = ReadOptions { format: Some(Format::Jsonl), ..ReadOptions::default() };
-        let source = Source { path: folder.history(), options, head: Vec::new(), rest: Box::new(tail) };
+        let lines = RecordedLines::new(folder, run.workload.recorder());
+        let writer_ended = ended.clone();
+        let source = Source::recorded(folder.history(), Tail::new(lines, move || writer_ended.is_requested()));
         let (workload, guarantees, folder) = (run.plan.workload, run.plan.guarantees(), folder.clone());
         let (violated, stop, progress) = (run.violated.clone(), run.stop.clone(), run.progress.clone());
         let clients = Arc::clone(&run.workload);
@@ -110,7 +101,9 @@ impl LiveCheck {
                 let _ = so_far.write(&file);
                 valid_so_far.send_replace(so_far.valid_until_ns);
                 progress.valid_until(so_far.valid_until_ns);
-                check.violation().inspect(|_| violated.request());
+                if check.violation().is_some() {
+                    violated.request();
+                }
                 if let Some(reason) = check.violation().map(|found| found.summary.as_str()).or(check.unknown_reason())
                     && reported.replace(so_far.verdict) != Some(so_far.verdict)
                 {
@@ -152,37 +145,53 @@ impl LiveCheck {
     }
 }
 
-/// The lines that the recorder has written, without secrets. Waits for more until the run has ended.
-struct Tail {
+/// The lines that the recorder has written so far, without secrets.
+struct RecordedLines {
+    /// Limited to what the recorder has finished writing.
     lines: BufReader<Take<SegmentReader>>,
     recorder: Arc<Recorder>,
     written_bytes: u64,
-    ended: Stop,
+    /// Whether the last read has reported the end. The recorder is only flushed after that, because its lock delays the clients.
+    is_at_end: bool,
     block: Cursor<String>,
 }
 
-impl Read for Tail {
+impl RecordedLines {
+    fn new(folder: &RunFolder, recorder: Arc<Recorder>) -> Self {
+        let lines = BufReader::new(SegmentReader::new(folder.path()).take(0));
+        Self { lines, recorder, written_bytes: 0, is_at_end: false, block: Cursor::default() }
+    }
+
+    fn extend_to_recorder(&mut self) {
+        // Completions would wait for the next invocation. Clients report it if the history can't be written.
+        let _ = self.recorder.flush();
+        let new_bytes = self.recorder.written_bytes() - self.written_bytes;
+        self.written_bytes += new_bytes;
+        self.lines.get_mut().set_limit(new_bytes);
+    }
+
+    fn read_block(&mut self) -> io::Result<()> {
+        if self.is_at_end {
+            self.extend_to_recorder();
+        }
+        let mut block = Vec::with_capacity(2 * BLOCK_BYTES as usize);
+        self.lines.by_ref().take(BLOCK_BYTES).read_to_end(&mut block)?;
+        // A secret that is split between two blocks would not be found.
+        self.lines.read_until(b'\n', &mut block)?;
+        self.is_at_end = block.is_empty();
+        if self.is_at_end && self.lines.get_ref().limit() > 0 {
+            return Err(io::Error::other("another program has shortened the history"));
+        }
+        let text = std::str::from_utf8(&block).map_err(io::Error::other)?;
+        self.block = Cursor::new(masked(text).into());
+        Ok(())
+    }
+}
+
+impl Read for RecordedLines {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.block.fill_buf()?.is_empty() {
-            if self.lines.fill_buf()?.is_empty() {
-                if self.lines.get_ref().limit() > 0 {
-                    return Err(io::Error::other("another program has shortened the history"));
-                }
-                thread::sleep(POLL_INTERVAL);
-                let is_over = self.ended.is_requested();
-                // Completions would wait for the next invocation. Clients report it if the history can't be written.
-                let _ = self.recorder.flush();
-                let new_bytes = self.recorder.written_bytes() - self.written_bytes;
-                if is_over && new_bytes == 0 {
-                    return Ok(0);
-                }
-                self.written_bytes += new_bytes;
-                self.lines.get_mut().set_limit(new_bytes);
-            }
-            let mut block = Vec::with_capacity(2 * BLOCK_BYTES as usize);
-            self.lines.by_ref().take(BLOCK_BYTES).read_to_end(&mut block)?;
-            self.lines.read_until(b'\n', &mut block)?;
-            self.block = Cursor::new(masked(std::str::from_utf8(&block).map_err(io::Error::other)?).into());
+        if self.block.fill_buf()?.is_empty() {
+            self.read_block()?;
         }
         self.block.read(buffer)
     }
