@@ -140,7 +140,8 @@ impl Variant {
 
     /// The number after `=`, in the base unit of the variant's [`Amount`].
     pub(crate) fn amount(&self) -> Option<i32> {
-        let (Parameter::Amount(amount), text) = (self.info()?.parameter, self.text()?) else { return None };
+        let Parameter::Amount(amount) = self.info()?.parameter else { return None };
+        let text = self.text()?;
         let scaled = |(unit, factor): &(&str, f64)| Some(text.strip_suffix(unit)?.parse::<f64>().ok()? * factor);
         let number = amount.units.iter().find_map(scaled)?.round() as i32;
         (number != 0 && amount.range.contains(&number)).then_some(number)

@@ -103,7 +103,8 @@ impl Generator for TableGenerator {
     }
 
     fn observe(&mut self, _: usize, call: &Call, outcome: &Outcome) {
-        let (Some(key), Outcome::Ok(returned)) = (call.key(), outcome) else { return };
+        let Some(key) = call.key() else { return };
+        let Outcome::Ok(returned) = outcome else { return };
         let recent = self.recent.entry((key.clone(), call.f().into())).or_default();
         recent.push_front([call.json_fields()["value"].take(), returned.json_fields()["result"].take()]);
         recent.truncate(RECENT);

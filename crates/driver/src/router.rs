@@ -183,7 +183,8 @@ impl State {
     }
 
     fn status(&self) -> RouterStatus {
-        let (balancer, now) = (self.balancer(), self.now());
+        let balancer = self.balancer();
+        let now = self.now();
         let load = |((node, address), server): (&(NodeId, SocketAddr), &crate::balancer::Server)| NodeLoad {
             node: node.to_string(),
             address: *address,

@@ -190,7 +190,12 @@ impl Sandbox {
 impl Drop for Sandbox {
     /// The data of a cluster that did not start may explain why.
     fn drop(&mut self) {
-        self.nodes.values().for_each(|node| drop((node.kill(), node.unmount_disk(), node.reclaim_files())));
+        for node in self.nodes.values() {
+            // Each step is useful even if the one before has failed.
+            let _ = node.kill();
+            let _ = node.unmount_disk();
+            let _ = node.reclaim_files();
+        }
     }
 }
 

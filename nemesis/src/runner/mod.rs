@@ -150,7 +150,8 @@ impl Nemesis {
                     if trigger.event == Event::LeaderChange { LEADER_POLL_INTERVAL } else { EVENT_POLL_INTERVAL };
                 poll = Some((watch(&trigger.event, (!trigger.hits_source).then_some(targets)), interval));
             }
-            let (origin, next_check) = (started_at + *self.delay.borrow(), self.next_check());
+            let origin = started_at + *self.delay.borrow();
+            let next_check = self.next_check();
             let next_step = self.executor.next_step_ms().map(|at_ms| origin + Duration::from_millis(at_ms));
             tokio::select! {
                 biased;

@@ -45,7 +45,8 @@ pub const MEMBERSHIP_ERRORS: &[&str] = &["change-in-progress", "change-impossibl
 pub(super) fn client(plan: &Plan, assigned_node: NodeId, shared: Option<&SharedState>) -> Box<dyn ClientMachine> {
     let sessions = plan.settings.is_on("sessions");
     let client = Client::new(ClientOptions { assigned_node, nodes: plan.nodes, sessions });
-    let (Some(policy), Some(shared)) = (reads::policy(&plan.settings), shared) else { return Box::new(client) };
+    let Some(policy) = reads::policy(&plan.settings) else { return Box::new(client) };
+    let Some(shared) = shared else { return Box::new(client) };
     let balancer = || Mutex::new(Balancer::new(policy, plan.nodes.into(), plan.seed));
     Box::new(client.with_balancer(shared.get_or_create(balancer)))
 }

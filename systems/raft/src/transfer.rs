@@ -33,7 +33,8 @@ impl<M: StateMachine> Raft<M> {
     /// Asks the chosen member to start an election as soon as it holds the whole log.
     pub(super) fn advance_transfer(&mut self) {
         let keeps_lease = self.has(Bug::KeepLeaseInTransfer);
-        let (Role::Leader(leader), Some(transfer)) = (&mut self.role, &mut self.transfer) else { return };
+        let Role::Leader(leader) = &mut self.role else { return };
+        let Some(transfer) = &mut self.transfer else { return };
         let to = transfer.to;
         let ready = leader.progress.get(&to).is_some_and(|progress| progress.matched == self.log.last_index());
         if ready && !transfer.is_sent {

@@ -81,7 +81,10 @@ impl Generator for MixedGenerator {
     }
 
     fn observe(&mut self, _client: usize, call: &Call, outcome: &Outcome) {
-        let (Call::Txn { ops }, true) = (call, self.has_lists) else { return };
+        let Call::Txn { ops } = call else { return };
+        if !self.has_lists {
+            return;
+        }
         for op in ops {
             let needs_read = match op {
                 MicroOp::Append { .. } => !matches!(outcome, Outcome::Fail(_)),

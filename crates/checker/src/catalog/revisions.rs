@@ -29,9 +29,12 @@ impl Revisions {
     pub(super) fn of(operations: &[Operation], initial: &Value, has_gaps: bool) -> Self {
         let mut keys: BTreeMap<&Key, Beginning> = BTreeMap::new();
         for operation in operations {
-            let (Some(key), false) = (operation.call.key(), matches!(operation.outcome, Outcome::Fail(_))) else {
+            let Some(key) = operation.call.key() else {
                 continue;
             };
+            if matches!(operation.outcome, Outcome::Fail(_)) {
+                continue;
+            }
             let beginning = keys.entry(key).or_insert(Beginning { max: u64::MAX, unknown: 0 });
             match &operation.outcome {
                 Outcome::Ok(Returned::Versioned { version, returned }) => {

@@ -222,7 +222,8 @@ impl<M: Model> Check<'_, '_, M> {
         }
         let cutoff = proven?;
         let stuck = cutoff.next_completion(partition)?;
-        let (reason, (completed, _)) = (Stopped::Late, cutoff.completed(partition));
+        let reason = Stopped::Late;
+        let (completed, _) = cutoff.completed(partition);
         Some(ObjectVerdict::Open(Open::Stopped { reason, suspects: [stuck; 2], completed }))
     }
 

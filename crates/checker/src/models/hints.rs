@@ -15,9 +15,10 @@ pub(crate) fn complete(witness: &mut Witness, operations: &[Operation]) {
 }
 
 pub(super) fn name_failed_write(witness: &mut Witness, operations: &[Operation]) {
-    let (Kind::NeverWritten | Kind::ReadBeforeWrite, [Claim::NoWrite { key, value, scope }]) =
-        (witness.kind, &witness.claims[..])
-    else {
+    if !matches!(witness.kind, Kind::NeverWritten | Kind::ReadBeforeWrite) {
+        return;
+    }
+    let [Claim::NoWrite { key, value, scope }] = &witness.claims[..] else {
         return;
     };
     let Some(reader) = scope.except else { return };

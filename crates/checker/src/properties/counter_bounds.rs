@@ -217,8 +217,10 @@ fn is_sum(run: &mut Run<'_>, key: &Key, position: u32, observed: i128, bounds: &
             run.push(&mut others, usize::try_from(by.unsigned_abs()).unwrap_or(usize::MAX))?;
         }
     }
-    let (Ok(wanted), Ok(width)) = (usize::try_from(observed - bounds.min), usize::try_from(bounds.max - bounds.min))
-    else {
+    let Ok(wanted) = usize::try_from(observed - bounds.min) else {
+        return Ok(true);
+    };
+    let Ok(width) = usize::try_from(bounds.max - bounds.min) else {
         return Ok(true);
     };
     if width.saturating_mul(others.len()) > MAX_STEPS {

@@ -321,7 +321,10 @@ impl<'a> TotalQueue<'a> {
             run.step()?;
             let position = run.order[index];
             let operation = run.operation(position);
-            let (Call::Enqueue { key, value }, Outcome::Ok(_)) = (&operation.call, &operation.outcome) else {
+            let Call::Enqueue { key, value } = &operation.call else {
+                continue;
+            };
+            let Outcome::Ok(_) = &operation.outcome else {
                 continue;
             };
             let Some(queue) = self.keys.get(key) else { continue };

@@ -91,7 +91,8 @@ pub(crate) fn entry<'a>(
     };
     if !model.knows(&operation.call, returned) {
         let call = describe_call(&operation.call, returned);
-        let (model, known) = (model.name(), model.known_calls());
+        let known = model.known_calls();
+        let model = model.name();
         return Err(CheckError::NotOfTheModel { position, call, model, known });
     }
     let completed = match (returned, operation.complete_index) {

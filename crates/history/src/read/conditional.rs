@@ -32,7 +32,8 @@ pub(crate) fn settle(operations: &mut [Operation], mut conditions: Vec<Condition
     conditions.sort_by_key(|condition| operations[condition.index].invoked);
     for Condition { index, version } in conditions {
         let operation = &mut operations[index];
-        let (Outcome::Info(_), Call::Write { key, value }) = (&operation.outcome, &operation.call) else { continue };
+        let Outcome::Info(_) = &operation.outcome else { continue };
+        let Call::Write { key, value } = &operation.call else { continue };
         if observed.takes_effect(key, version + 1, value) {
             operation.outcome = Outcome::Ok(Returned::Done.with_version(version + 1));
             operation.completed = end.map(|Time(end)| Time(end + 1));
@@ -56,9 +57,10 @@ impl ObservedVersions {
     fn of(operations: &[Operation]) -> Self {
         let mut observed = Self::default();
         for operation in operations {
-            let (Some(key), Outcome::Ok(Returned::Versioned { version, returned })) =
-                (operation.call.key(), &operation.outcome)
-            else {
+            let Some(key) = operation.call.key() else {
+                continue;
+            };
+            let Outcome::Ok(Returned::Versioned { version, returned }) = &operation.outcome else {
                 continue;
             };
             let latest = observed.latest.entry(key.clone()).or_default();

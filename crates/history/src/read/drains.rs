@@ -24,7 +24,8 @@ impl Drains {
     /// Call this before an event of a client, with the name of its call. Returns whether the event is an invocation
     /// that needs no operation of its own.
     pub(crate) fn before(&mut self, pairing: &mut Pairing, process: ProcessId, f: Option<&str>) -> bool {
-        let (Some("dequeue" | "drain"), [open]) = (f, pairing.open(process)) else { return false };
+        let Some("dequeue" | "drain") = f else { return false };
+        let [open] = pairing.open(process) else { return false };
         let Call::Drain { key } = &open.call else { return false };
         if f == Some("drain") {
             return self.continued.remove(&process);

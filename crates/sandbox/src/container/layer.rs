@@ -65,7 +65,8 @@ impl Layer {
         layer.mount_overlay(image)?;
         layer.fill_dev()?;
         for (path, owner) in owners {
-            let (Some(parent), name) = (Path::new(path).parent(), Path::new(path).file_name()) else { continue };
+            let Some(parent) = Path::new(path).parent() else { continue };
+            let name = Path::new(path).file_name();
             owner.chown(&resolve_in(&layer.root(), parent)?.join(name.unwrap_or_default()))?;
         }
         Ok(layer)
@@ -96,7 +97,8 @@ impl Layer {
         let (mut folders, mut files) = (vec![(self.path("upper"), PathBuf::from("/"))], Vec::new());
         while let Some((folder, inside)) = folders.pop() {
             for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-                let (path, Ok(file)) = (inside.join(entry.file_name()), entry.metadata()) else { continue };
+                let path = inside.join(entry.file_name());
+                let Ok(file) = entry.metadata() else { continue };
                 let is_lock = path.extension().is_some_and(|end| end == "lock" || end == "pid");
                 if file.is_dir() && path != Path::new("/run") && path != Path::new("/var/run") {
                     folders.push((entry.path(), path));

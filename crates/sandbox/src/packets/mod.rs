@@ -81,7 +81,8 @@ impl Sandbox {
         let not_started = || SandboxError::NoPacketQueue { error: io::Error::other("the queues were not started") };
         let mut loading = Vec::new();
         for (receiver, (namespace, links)) in &self.packet_queues.get().ok_or_else(not_started)?.0 {
-            let (mut links, mut senders) = (lock(links), Vec::new());
+            let mut links = lock(links);
+            let mut senders = Vec::new();
             links.values_mut().for_each(|link| link.disturbance = Disturbance::default());
             for ((sender, _), disturbance) in disturbances.iter().filter(|((_, to), _)| to == receiver) {
                 links.entry(*sender).or_default().disturbance = *disturbance;

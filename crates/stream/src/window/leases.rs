@@ -46,7 +46,10 @@ fn session(operation: &Operation) -> Option<&Value> {
 }
 
 fn lock_and_token(operation: &Operation) -> Option<(&Key, u64)> {
-    let (Call::Acquire { key, .. }, Returned::Token(token)) = (&operation.call, operation.outcome.returned()?) else {
+    let Call::Acquire { key, .. } = &operation.call else {
+        return None;
+    };
+    let Returned::Token(token) = operation.outcome.returned()? else {
         return None;
     };
     Some((key, *token))

@@ -252,7 +252,8 @@ impl Read for Trickle<'_> {
 fn batches_have_the_operations_of_the_whole_file() {
     let mut compared = 0;
     for path in files_below(&rashomon_testing::histories("")) {
-        let (Ok(history), bytes) = (read_history(&path), fs::read(&path).unwrap()) else { continue };
+        let Ok(history) = read_history(&path) else { continue };
+        let bytes = fs::read(&path).unwrap();
         let ((head, rest), mut operations, mut open) = (bytes.split_at(bytes.len() * 2 / 3), Vec::new(), Vec::new());
         let read = ReadOptions::default().stream(&path, head, &mut Trickle(rest), &mut |batch| {
             operations.extend(batch.completed);

@@ -111,7 +111,8 @@ impl RunningStatistics {
                 *self.errors.entry(error).or_default() += 1;
             }
         }
-        let (invoked, Some(time)) = (operation.invoked, operation.completed) else { return };
+        let invoked = operation.invoked;
+        let Some(time) = operation.completed else { return };
         let (outcome, latency_ns) = (OutcomeKind::from(&operation.outcome), time.0 - invoked.0);
         update(&mut self.latencies, operation.call.f(), |by_outcome| by_outcome[outcome as usize].add(latency_ns, 1));
         self.period =

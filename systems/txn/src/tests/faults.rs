@@ -26,8 +26,9 @@ pub(super) fn inject_faults(world: &mut World, faults: &[Fault], seed: u64, unti
     let nodes: Vec<NodeId> = world.cluster.nodes().collect();
     while world.cluster.now() < until {
         let fault = faults[rng.below(faults.len())];
-        let mut victims = || nodes.iter().copied().filter(|_| rng.chance(35)).collect::<Vec<NodeId>>();
-        let (victims, others) = (victims(), victims());
+        let mut choose_nodes = || nodes.iter().copied().filter(|_| rng.chance(35)).collect::<Vec<NodeId>>();
+        let victims = choose_nodes();
+        let others = choose_nodes();
         begin(world, fault, &victims, &mut rng);
         if rng.chance(30) {
             world.pass(rng.between(0, 400));

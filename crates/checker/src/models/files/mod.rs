@@ -208,7 +208,10 @@ impl Model for Files {
     }
 
     fn describe(&self, call: &Call, returned: Option<&Returned>) -> String {
-        let (Some(file_call), Some(directory)) = (FileCall::of(call), call.key()) else {
+        let Some(file_call) = FileCall::of(call) else {
+            return describe_call(call, returned);
+        };
+        let Some(directory) = call.key() else {
             return describe_call(call, returned);
         };
         let path = |name: &Value| match name {

@@ -103,7 +103,10 @@ impl Model for KeyValue {
         let lost_effects: FxHashSet<u64> = lost.iter().map(|call| self.effect(call)).collect();
         let lost_texts: FxHashSet<(&Key, Cow<'_, str>)> = lost.iter().filter_map(|call| put(call)).collect();
         let is_needed = |entry: &Entry<'_, Call, Returned>| {
-            let (Call::Read { key }, Some(Returned::Value(observed))) = (entry.call, entry.returned) else {
+            let Call::Read { key } = entry.call else {
+                return false;
+            };
+            let Some(Returned::Value(observed)) = entry.returned else {
                 return false;
             };
             let observation = pieces::observed(key, &text(observed));

@@ -219,7 +219,10 @@ fn sort(items: &[Item]) -> Vec<u32> {
     loop {
         put_end += by_put_end[put_end..].iter().take_while(|index| is_done[**index as usize]).count();
         taken_end += by_taken_end[taken_end..].iter().take_while(|index| is_done[**index as usize]).count();
-        let (Some(first_put), Some(first_taken)) = (by_put_end.get(put_end), by_taken_end.get(taken_end)) else {
+        let Some(first_put) = by_put_end.get(put_end) else {
+            return sorted;
+        };
+        let Some(first_taken) = by_taken_end.get(taken_end) else {
             return sorted;
         };
         let (first_put, first_taken) = (items[*first_put as usize].put_end, items[*first_taken as usize].taken_end);

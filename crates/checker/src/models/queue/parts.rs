@@ -37,10 +37,14 @@ pub(crate) fn sub_history<'p, C, R, V: Eq + Hash + 'p>(
     takes_help: DependentDequeues,
     step: impl Fn(&Entry<'p, C, R>) -> Option<QueueStep<&'p V>>,
 ) -> SubHistory<C, R> {
-    let (Some(kept), Some(dropped)) = (operations_of(kept, &step), operations_of(dropped, &step)) else {
+    let Some(kept) = operations_of(kept, &step) else {
         return SubHistory::Unsound;
     };
-    let (put, lost) = (put(&kept), put(&dropped));
+    let Some(dropped) = operations_of(dropped, &step) else {
+        return SubHistory::Unsound;
+    };
+    let lost = put(&dropped);
+    let put = put(&kept);
     let takes = |value: &V| {
         let is_take = |other: &&QueueOperation<&V>| other.is_known && other.step == QueueStep::Dequeue(value);
         kept.iter().filter(is_take).count()

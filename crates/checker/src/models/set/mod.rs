@@ -125,7 +125,10 @@ impl Model for Set {
         let mut operations = Vec::with_capacity(partition.len());
         let mut only: Option<&Value> = None;
         for entry in partition.iter() {
-            let (Some((_, value)), Some(step)) = (element(entry.call), element_step(entry.call, entry.returned)) else {
+            let Some((_, value)) = element(entry.call) else {
+                return whole(partition);
+            };
+            let Some(step) = element_step(entry.call, entry.returned) else {
                 return whole(partition);
             };
             if *only.get_or_insert(value) != value {

@@ -184,7 +184,8 @@ pub(super) struct Completed<'a> {
 impl Completed<'_> {
     /// Whether the response shows that the request created its revision. That of a revoked lease does not show it.
     pub(super) fn is_write(&self) -> bool {
-        let (Some(txn), Some(result)) = (&self.request.txn, &self.response.txn) else { return false };
+        let Some(txn) = &self.request.txn else { return false };
+        let Some(result) = &self.response.txn else { return false };
         txn.steps(result.failure).iter().any(|step| step.r#type == StepType::Put)
             || result.results.iter().any(|result| result.deleted > 0)
     }

@@ -15,7 +15,8 @@ pub(super) fn fixed_edges(problem: &Problem, level: Level, nodes: Nodes) -> (Vec
         problem.ids().for_each(|id| add(nodes.begin(id), nodes.commit(id), Link::Snapshot));
     }
     for (earlier, later) in &problem.followed {
-        let (Some(from), Some(to)) = (problem.writer(*earlier), problem.writer(*later)) else { continue };
+        let Some(from) = problem.writer(*earlier) else { continue };
+        let Some(to) = problem.writer(*later) else { continue };
         // If two transactions write the same key, the snapshot of the later one must include the earlier one.
         let is_observed = level.visible == Visible::Snapshot { first_committer_wins: true };
         let to = if is_observed { nodes.begin(to) } else { nodes.commit(to) };

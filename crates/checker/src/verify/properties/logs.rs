@@ -254,7 +254,10 @@ impl<'a> Consumer<'a> {
     }
 
     fn assign(&mut self, step: &'a Operation) {
-        let (Call::Assign { keys }, false) = (&step.call, has_failed(step)) else { return };
+        let Call::Assign { keys } = &step.call else { return };
+        if has_failed(step) {
+            return;
+        }
         let assigned = if is_ok(step) { keys.as_slice() } else { &[] };
         let keeps = step.log_details().keeps_positions;
         let continues = keeps && !self.is_subscriber;

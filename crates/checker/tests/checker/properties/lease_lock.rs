@@ -244,7 +244,8 @@ fn token_anomalies(history: &[Operation]) -> [bool; 2] {
     let mut found = [false; 2];
     for one in history {
         for other in history {
-            let (Some(first), Some(second)) = (token(one), token(other)) else { continue };
+            let Some(first) = token(one) else { continue };
+            let Some(second) = token(other) else { continue };
             if one.call.key() != other.call.key() || std::ptr::eq(one, other) {
                 continue;
             }

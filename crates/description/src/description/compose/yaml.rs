@@ -138,7 +138,8 @@ impl<'a> Entry<'a> {
     }
 
     pub(super) fn error(&self, problem: impl Display) {
-        let (mut errors, error) = (self.document.errors.borrow_mut(), format!("{}: {problem}", self.path));
+        let mut errors = self.document.errors.borrow_mut();
+        let error = format!("{}: {problem}", self.path);
         if !errors.contains(&error) {
             errors.push(error);
         }
