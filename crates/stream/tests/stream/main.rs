@@ -69,28 +69,38 @@ fn streamed(
     rng: &mut Rng,
 ) -> CheckResult {
     let mut stream = StreamCheck::new(vec![Check::consistency(model, parameters)], limits, &std::env::temp_dir());
-    let (mut rest, mut open, mut now) = (operations.iter().peekable(), Vec::<&Operation>::new(), 0);
-    while let Some(next) =
-        open.iter().filter_map(|open| open.complete_index).chain(rest.peek().map(|next| next.invoke_index)).min()
-    {
-        now = next.max(now) + rng.between(1, (4 + operations.len() as u64 / 50).min(40));
-        open.extend(std::iter::from_fn(|| {
-            rest.next_if(|next| next.invoke_index < now || next.log_details().continues_transaction)
-        }));
+    let max_batch_events = (4 + operations.len() as u64 / 50).min(40);
+    let mut rest = operations.iter().peekable();
+    let mut open = Vec::<&Operation>::new();
+    let mut now = 0;
+    loop {
+        let next_invocation = rest.peek().map(|next| next.invoke_index);
+        let completions = open.iter().filter_map(|open| open.complete_index);
+        let Some(next_event) = completions.chain(next_invocation).min() else { break };
+        now = next_event.max(now) + rng.between(1, max_batch_events);
+        // The steps of a transaction on logs start and complete together with the first one.
+        while let Some(next) = rest.next_if(|next| next.invoke_index < now || next.log_details().continues_transaction)
+        {
+            open.push(next);
+        }
+        let mut completed = Vec::new();
         let mut is_complete = false;
-        let completed = open.extract_if(.., |open| {
-            if !open.log_details().continues_transaction {
-                is_complete = open.complete_index.is_some_and(|index| index < now);
+        for operation in std::mem::take(&mut open) {
+            if !operation.log_details().continues_transaction {
+                is_complete = operation.complete_index.is_some_and(|index| index < now);
             }
-            is_complete
-        });
+            if is_complete {
+                completed.push(operation.clone());
+            } else {
+                open.push(operation);
+            }
+        }
         let unknown = |open: &&Operation| Operation {
             outcome: Outcome::Info(String::new()),
             completed: None,
             complete_index: None,
             ..(*open).clone()
         };
-        let completed = completed.cloned().collect();
         stream.push(Batch { completed, open: open.iter().map(unknown).collect(), time: Time(now), ..Batch::default() });
         if rng.chance(10) {
             stream.check();
@@ -100,19 +110,31 @@ fn streamed(
     stream.results().remove(0)
 }
 
-/// Returns for each case how many histories were valid, invalid, and invalid after a checkpoint.
-fn compare(count: u64, exact_bytes: usize, is_allowed: fn(Verdict) -> bool) -> Vec<[u64; 3]> {
-    let (mut all, mut differences) = (Vec::new(), Vec::new());
+#[derive(Debug, Default)]
+struct VerdictCounts {
+    valid: u64,
+    invalid: u64,
+    invalid_after_checkpoint: u64,
+}
+
+/// Checks `count` histories of each case in both ways. A stream may only differ with a verdict that `is_allowed`.
+fn compare(count: u64, exact_bytes: usize, is_allowed: fn(Verdict) -> bool) -> Vec<VerdictCounts> {
+    let mut all = Vec::new();
+    let mut differences = Vec::new();
     for (model, level) in CASES {
-        let (parameters, mut counts, mut wrong) = (parameters(model, level), [0; 3], Vec::new());
+        let parameters = parameters(model, level);
+        let mut counts = VerdictCounts::default();
+        let mut wrong = Vec::new();
         for seed in 0..count {
-            let (operations, mut rng) = (system::history(model, !level.is_empty(), seed), Rng::stream(seed, "batches"));
+            let operations = system::history(model, !level.is_empty(), seed);
+            let mut rng = Rng::stream(seed, "batches");
             let limits = Limits { window_bytes: rng.pick(&[0, 0, 1000]), exact_bytes, ..Limits::default() };
             let expected = whole(model, &parameters, &operations).unwrap().checker;
             let found = streamed(model, &parameters, &operations, limits, &mut rng).checker;
-            counts[0] += u64::from(found.verdict == Verdict::Valid);
-            counts[1] += u64::from(found.verdict == Verdict::Invalid);
-            counts[2] += u64::from(found.verdict == Verdict::Invalid && found.reason.contains("checkpoint"));
+            counts.valid += u64::from(found.verdict == Verdict::Valid);
+            counts.invalid += u64::from(found.verdict == Verdict::Invalid);
+            counts.invalid_after_checkpoint +=
+                u64::from(found.verdict == Verdict::Invalid && found.reason.contains("checkpoint"));
             if found.verdict != expected.verdict && !is_allowed(found.verdict) {
                 wrong.push((
                     operations.len(),
@@ -124,12 +146,9 @@ fn compare(count: u64, exact_bytes: usize, is_allowed: fn(Verdict) -> bool) -> V
             }
         }
         println!("{model} {level}: {counts:?}");
-        differences.extend(
-            wrong
-                .iter()
-                .min()
-                .map(|(_, smallest)| format!("{model} {level}: {} differ, such as {smallest}", wrong.len())),
-        );
+        if let Some((_, smallest)) = wrong.iter().min() {
+            differences.push(format!("{model} {level}: {} differ, such as {smallest}", wrong.len()));
+        }
         all.push(counts);
     }
     assert!(differences.is_empty(), "{}", differences.join("\n\n"));
@@ -138,21 +157,18 @@ fn compare(count: u64, exact_bytes: usize, is_allowed: fn(Verdict) -> bool) -> V
 
 #[test]
 fn random_histories_keep_their_verdict_with_tiny_windows() {
-    for ((model, level), [valid, invalid, after_checkpoint]) in
-        CASES.into_iter().zip(compare(seeds(1000), usize::MAX, |_| false))
-    {
-        assert!(valid > 20 && invalid > 50, "{model} {level}");
-        assert!(after_checkpoint > 20 || matches!(model, Model::SetFull | Model::TotalQueue), "{model} {level}");
+    let counts_by_case = compare(seeds(1000), usize::MAX, |_| false);
+    for ((model, level), counts) in CASES.into_iter().zip(counts_by_case) {
+        assert!(counts.valid > 20 && counts.invalid > 50, "{model} {level}");
+        let has_no_checkpoints = matches!(model, Model::SetFull | Model::TotalQueue);
+        assert!(counts.invalid_after_checkpoint > 20 || has_no_checkpoints, "{model} {level}");
     }
 }
 
 #[test]
 fn without_memory_a_verdict_is_right_or_unknown() {
-    assert!(
-        compare(seeds(300), 0, |verdict| verdict == Verdict::Unknown)
-            .iter()
-            .all(|[valid, invalid, _]| valid + invalid > 50)
-    );
+    let counts_by_case = compare(seeds(300), 0, |verdict| verdict == Verdict::Unknown);
+    assert!(counts_by_case.iter().all(|counts| counts.valid + counts.invalid > 50));
 }
 
 #[test]
@@ -180,13 +196,16 @@ fn events(events: &[(u64, &str, &str, &str)]) -> Vec<Operation> {
 #[test]
 fn what_a_much_later_operation_contradicts_is_kept() {
     let keep_alive = |process, kind, owner| (process, kind, "keep-alive", owner);
-    let (s, expired) = (r#""owner":"s""#, r#""owner":"s","error":"session-expired""#);
+    let s = r#""owner":"s""#;
+    let expired = r#""owner":"s","error":"session-expired""#;
     let renew = |owner| vec![keep_alive(0, "invoke", owner), keep_alive(0, "ok", owner)];
-    let (start, end) = (vec![keep_alive(1, "invoke", s)], vec![keep_alive(1, "fail", expired)]);
+    let start = vec![keep_alive(1, "invoke", s)];
+    let end = vec![keep_alive(1, "fail", expired)];
     let revived = [renew(s), start, renew(s), end, renew(r#""owner":"t""#).repeat(50), renew(s)];
 
     let read = |balances| vec![(0, "invoke", "read", r#""key":"""#), (0, "ok", "read", balances)];
-    let (first, other) = (read(r#""value":{"a":5}"#), read(r#""value":{"a":5,"c":0}"#));
+    let first = read(r#""value":{"a":5}"#);
+    let other = read(r#""value":{"a":5,"c":0}"#);
     let transfer = |kind| vec![(1, kind, "transfer", r#""value":{"from":"a","to":"c","amount":1}"#)];
     let excused = [first.repeat(5), other, transfer("invoke"), first.repeat(50), transfer("fail")];
 
@@ -204,7 +223,8 @@ fn a_late_drain_with_dequeues_ends_the_stream() {
             "{{:process 0 :type :invoke :f :drain}}\n{dequeue}{{:process 0 :type :ok :f :drain :value :exhausted}}\n"
         )
     };
-    let (head, rest) = (drain(""), drain("{:process 0 :type :ok :f :dequeue :value 1}\n"));
+    let head = drain("");
+    let rest = drain("{:process 0 :type :ok :f :dequeue :value 1}\n");
     let read = ReadOptions::default()
         .stream("test".as_ref(), head.as_bytes(), &mut rest.as_bytes(), &mut |_| ControlFlow::Continue(()));
     assert!(read.unwrap_err().to_string().contains("later drains"));
@@ -217,10 +237,12 @@ fn files_below(folder: &Path) -> Vec<PathBuf> {
 
 #[test]
 fn the_histories_of_the_tests_keep_their_verdict() {
-    let (mut compared, mut differences) = (0, Vec::new());
+    let mut compared = 0;
+    let mut differences = Vec::new();
     for path in files_below(&rashomon_testing::histories("")) {
         let Ok(history) = read_history(&path) else { continue };
-        let (operations, parameters) = (history.operations(), Parameters::default());
+        let operations = history.operations();
+        let parameters = Parameters::default();
         let Ok(model) = Model::infer(operations) else { continue };
         let Some(expected) = whole(model, &parameters, operations) else { continue };
         let found = streamed(
@@ -254,7 +276,9 @@ fn batches_have_the_operations_of_the_whole_file() {
     for path in files_below(&rashomon_testing::histories("")) {
         let Ok(history) = read_history(&path) else { continue };
         let bytes = fs::read(&path).unwrap();
-        let ((head, rest), mut operations, mut open) = (bytes.split_at(bytes.len() * 2 / 3), Vec::new(), Vec::new());
+        let (head, rest) = bytes.split_at(bytes.len() * 2 / 3);
+        let mut operations = Vec::new();
+        let mut open = Vec::new();
         let read = ReadOptions::default().stream(&path, head, &mut Trickle(rest), &mut |batch| {
             operations.extend(batch.completed);
             open = batch.open;

@@ -8,6 +8,8 @@ use rashomon_workloads::Model;
 
 /// In events, which take a nanosecond each.
 pub(crate) const TTL: u64 = 25;
+/// Lower numbers are those of the first processes and sessions.
+const MAX_CLIENTS: u64 = 100;
 
 #[derive(Clone, Default)]
 struct State {
@@ -58,15 +60,24 @@ impl System {
     }
 
     fn call(&mut self, client: &Client) -> Call {
-        let (key, value, dice) = (self.key(), self.value(), self.rng.below(10));
-        let (owner, permits) = (Value::Int(client.session), 1);
+        let key = self.key();
+        let value = self.value();
+        let dice = self.rng.below(10);
+        let owner = Value::Int(client.session);
+        let permits = 1;
         match (self.model, dice) {
             _ if self.has_transactions => {
-                let step = |_| match self.rng.chance(50) {
-                    true => MicroOp::Read { key: self.key(), observed: None },
-                    false => MicroOp::Append { key: self.key(), value: self.value() },
-                };
-                Call::Txn { ops: (0..=dice % 3).map(step).collect() }
+                let mut ops = Vec::new();
+                for _ in 0..=dice % 3 {
+                    let is_read = self.rng.chance(50);
+                    let key = self.key();
+                    if is_read {
+                        ops.push(MicroOp::Read { key, observed: None });
+                    } else {
+                        ops.push(MicroOp::Append { key, value: self.value() });
+                    }
+                }
+                Call::Txn { ops }
             }
             (Model::Register | Model::Set | Model::SetFull | Model::Counter | Model::ListAppend, ..4) => {
                 Call::Read { key }
@@ -105,10 +116,14 @@ impl System {
     }
 
     fn apply(&mut self, Operation { call, process, .. }: &Operation) -> Outcome {
-        let (is_terse, all_keys, now) = (self.rng.chance(self.terse_percent), self.all_keys(), self.now);
-        let (key, state) = (call.key().cloned().unwrap_or("".into()), &mut self.state);
+        let is_terse = self.rng.chance(self.terse_percent);
+        let all_keys = self.all_keys();
+        let now = self.now;
+        let key = call.key().cloned().unwrap_or("".into());
+        let state = &mut self.state;
         let current = state.values.entry(key.clone()).or_default();
-        let (list, sum) = (state.lists.entry(key.clone()).or_default(), state.sums.entry(key).or_default());
+        let list = state.lists.entry(key.clone()).or_default();
+        let sum = state.sums.entry(key).or_default();
         if let (
             Call::KeepAlive { owner } | Call::Acquire { owner, .. } | Call::Release { owner, .. },
             Model::LeaseLock,
@@ -131,7 +146,10 @@ impl System {
             (Call::Read { .. }, _) => returned = Returned::List(list.clone()),
             (Call::Write { value, .. }, _) => *current = value,
             (Call::Delete { .. }, _) => *current = Value::Nil,
-            (Call::Cas { from, to, .. }, _) if from == *current => (*current, returned) = (to, Returned::Swapped),
+            (Call::Cas { from, to, .. }, _) if from == *current => {
+                *current = to;
+                returned = Returned::Swapped;
+            }
             (Call::Cas { .. }, _) => returned = Returned::NotSwapped { current: (!is_terse).then(|| current.clone()) },
             (Call::Add { .. }, Model::Fencing) => {
                 *sum += 1;
@@ -161,11 +179,9 @@ impl System {
                 let mut records = Vec::new();
                 for key in all_keys {
                     let position = state.positions.entry((*process, key.clone())).or_default();
-                    for value in state.lists.entry(key.clone()).or_default().iter().skip(*position).take(if is_terse {
-                        3
-                    } else {
-                        999
-                    }) {
+                    let log = state.lists.entry(key.clone()).or_default();
+                    let max_records = if is_terse { 3 } else { 999 };
+                    for value in log.iter().skip(*position).take(max_records) {
                         records.push(Record { key: key.clone(), offset: 2 * *position as u64, value: value.clone() });
                         *position += 1;
                     }
@@ -186,7 +202,7 @@ impl System {
             }
             (Call::Release { owner, .. }, model) => {
                 match list.iter().position(|holder| *holder == owner || model == Model::Mutex) {
-                    Some(at) => _ = list.remove(at),
+                    Some(index) => _ = list.remove(index),
                     None => return Outcome::Fail("not-held".into()),
                 }
             }
@@ -216,10 +232,12 @@ impl Client {
             _ => {}
         }
         if let Outcome::Info(_) = outcome {
-            (self.process, self.is_assigned) = (self.process + 100, false);
+            self.process += MAX_CLIENTS;
+            self.is_assigned = false;
         }
         if model == Model::LeaseLock && matches!(outcome.reason(), Some("session-expired" | "timeout")) {
-            (self.session, self.held) = (100 + *invoke_index as i64, Vec::new());
+            self.session = (MAX_CLIENTS + invoke_index) as i64;
+            self.held.clear();
         }
     }
 }
@@ -247,14 +265,16 @@ pub(crate) fn history(model: Model, has_transactions: bool, seed: u64) -> Vec<Op
     // These need a search, which takes seconds for longer histories.
     let max_events =
         if model == Model::Queue || model == Model::ListAppend && system.repeats_values { 80 } else { 200 };
-    let (events, unknown_percent, bug_per_mille) =
-        (rng.between(40, max_events), rng.pick(&[2, 5, 12]), rng.pick(&[0, 15, 40]));
+    let events = rng.between(40, max_events);
+    let unknown_percent = rng.pick(&[2, 5, 12]);
+    let bug_per_mille = rng.pick(&[0, 15, 40]);
     run(system, clients, rng, events, unknown_percent, bug_per_mille)
 }
 
 /// A valid history with unique values and without unknown outcomes.
 pub(crate) fn long_history(model: Model, has_transactions: bool, keys: u64, key_events: u64) -> Vec<Operation> {
-    let (rng, state) = (Rng::from_seed(1), State::default());
+    let rng = Rng::from_seed(1);
+    let state = State::default();
     let system = System {
         model,
         has_transactions,
@@ -280,10 +300,13 @@ fn run(
 ) -> Vec<Operation> {
     let mut clients =
         Vec::from_iter((0..clients).map(|process| Client { process, session: process as i64, ..Client::default() }));
-    let (mut operations, mut late, mut states) = (Vec::<Operation>::new(), Vec::<usize>::new(), vec![State::default()]);
+    let mut operations = Vec::<Operation>::new();
+    let mut late = Vec::<usize>::new();
+    let mut states = vec![State::default()];
     while system.now < events {
         if !late.is_empty() && rng.chance(3) {
-            system.apply(&operations[late.swap_remove(rng.below(late.len()))]);
+            let index = late.swap_remove(rng.below(late.len()));
+            system.apply(&operations[index]);
         }
         // The last clients are slow.
         let number = rng.below(clients.len()).min(rng.below(clients.len() + 1));
@@ -300,31 +323,41 @@ fn run(
                 ));
                 system.now += 1;
             }
-            Some((at, None)) if rng.chance(unknown_percent) => {
+            Some((index, None)) if rng.chance(unknown_percent) => {
                 match rng.below(3) {
-                    0 => late.push(at),
-                    1 => _ = system.apply(&operations[at]),
+                    0 => late.push(index),
+                    1 => _ = system.apply(&operations[index]),
                     _ => {}
                 }
-                client.open = Some((at, Some(Outcome::Info("timeout".into()))));
+                client.open = Some((index, Some(Outcome::Info("timeout".into()))));
             }
-            Some((at, None)) => {
-                let (is_wrong, max_age) = (rng.per_mille(bug_per_mille), rng.pick(&[4, 10, 100]).min(states.len()));
-                let right = is_wrong.then(|| {
-                    std::mem::replace(&mut system.state, states[states.len() - 1 - rng.below(max_age)].clone())
-                });
-                let outcome = system.apply(&operations[at]);
-                right.into_iter().filter(|_| rng.chance(70)).for_each(|right| system.state = right);
-                states.extend((bug_per_mille > 0).then(|| system.state.clone()));
-                client.open = Some((
-                    at,
-                    Some(if rng.per_mille(bug_per_mille / 8) { Outcome::Fail("wrong".into()) } else { outcome }),
-                ));
+            Some((index, None)) => {
+                let is_wrong = rng.per_mille(bug_per_mille);
+                let max_age = rng.pick(&[4, 10, 100]).min(states.len());
+                let mut right_state = None;
+                if is_wrong {
+                    let old_state = states[states.len() - 1 - rng.below(max_age)].clone();
+                    right_state = Some(std::mem::replace(&mut system.state, old_state));
+                }
+                let mut outcome = system.apply(&operations[index]);
+                // Most bugs affect one step. The others roll the store back for good.
+                if let Some(right_state) = right_state
+                    && rng.chance(70)
+                {
+                    system.state = right_state;
+                }
+                if bug_per_mille > 0 {
+                    states.push(system.state.clone());
+                }
+                if rng.per_mille(bug_per_mille / 8) {
+                    outcome = Outcome::Fail("wrong".into());
+                }
+                client.open = Some((index, Some(outcome)));
             }
-            Some((at, Some(outcome))) => {
-                let Operation { process, call, invoke_index, .. } = operations[at].clone();
-                operations[at] = Operation::new(process, call, outcome, invoke_index, Some(system.now));
-                client.observe(&operations[at], system.model);
+            Some((index, Some(outcome))) => {
+                let Operation { process, call, invoke_index, .. } = operations[index].clone();
+                operations[index] = Operation::new(process, call, outcome, invoke_index, Some(system.now));
+                client.observe(&operations[index], system.model);
                 system.now += 1;
             }
         }
