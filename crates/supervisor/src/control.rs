@@ -58,7 +58,7 @@ pub struct Starvation {
 pub enum Breakpoint {
     /// A thread has begun a sync, and its writes are not durable yet.
     BeforeSync,
-    /// A sync has finished, and the host has not told anyone yet.
+    /// A sync has finished, and the host has not sent anything since.
     AfterSync,
     /// The host has sent three messages within a millisecond.
     AfterBurst,
@@ -123,6 +123,7 @@ impl DiskRequest {
     }
 }
 
+/// One for each method of [`Control`], with its arguments.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
     Hello,
@@ -142,7 +143,8 @@ pub(crate) enum Request {
     AffectedPackets(BTreeSet<Link>),
 }
 
-/// Proof that this is the first process of a supervised run. The errors of its methods are those of the kernel in the supervisor.
+/// Proof that this is the first process of a supervised run. The errors of its methods are those of the kernel in the
+/// supervisor.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Control(());
 
@@ -186,8 +188,8 @@ impl Control {
         self.request(&Request::NextExit(child))
     }
 
-    /// Signals all processes of a host at the same instant, and returns their number. After SIGKILL they are dead. SIGSTOP and
-    /// SIGCONT pause and resume them, and no process notices that.
+    /// Signals all processes of a host at the same instant, and returns their number. After SIGKILL they are dead.
+    /// SIGSTOP and SIGCONT pause and resume them, and no process notices that.
     pub fn signal(self, host: HostId, signal: i32) -> io::Result<usize> {
         self.request(&Request::Signal(host, signal))
     }
@@ -233,9 +235,10 @@ impl Control {
     }
 
     fn request<T: DeserializeOwned>(self, request: &Request) -> io::Result<T> {
-        let (request, mut response) =
-            (postcard::to_stdvec(request).map_err(io::Error::other)?, vec![0; MAX_RESPONSE_BYTES]);
+        let request = postcard::to_stdvec(request).map_err(io::Error::other)?;
+        let mut response = vec![0; MAX_RESPONSE_BYTES];
         sys::call_supervisor(&request, &mut response)?;
-        postcard::from_bytes::<Result<T, String>>(&response).map_err(io::Error::other)?.map_err(io::Error::other)
+        let result: Result<T, String> = postcard::from_bytes(&response).map_err(io::Error::other)?;
+        result.map_err(io::Error::other)
     }
 }

@@ -15,9 +15,12 @@ use nix::unistd::Pid;
 
 use crate::{SupervisorError, sys};
 
+const THIS_THREAD: Pid = Pid::from_raw(0);
 const NOTHING: Option<&str> = None;
 /// Programs leave files there that later runs would find.
 const TEMPORARY: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
+/// These show the size and the load of the machine.
+const HIDDEN: [&str; 2] = ["/sys/fs/cgroup", PROCESSORS];
 const PROCESSORS: &str = "/sys/devices/system/cpu";
 
 /// One core for this process and all that it starts. Switching between threads is several times faster on one core.
@@ -30,22 +33,37 @@ impl Core {
     /// Takes a core that no other run in this network namespace has, or else the current one.
     #[must_use]
     pub fn claim() -> Self {
-        let (this, current) = (Pid::from_raw(0), sched_getcpu().unwrap_or(0));
-        let allowed = sched_getaffinity(this).unwrap_or_default();
-        let claim = |core| {
-            let name = SocketAddr::from_abstract_name(format!("rashomon-core-{core}")).ok()?;
-            Some((core, UnixDatagram::bind_addr(&name).ok()?))
-        };
-        let mut cores = (current..CpuSet::count()).chain(0..current).filter(|core| allowed.is_set(*core) == Ok(true));
-        let (core, claim) = cores.find_map(claim).unzip();
-        let mut only = CpuSet::new();
-        // Without it, the run is only slower.
-        let _ = only.set(core.unwrap_or(current)).and_then(|()| sched_setaffinity(this, &only));
-        Self { _claim: claim }
+        let current = sched_getcpu().unwrap_or(0);
+        let allowed = sched_getaffinity(THIS_THREAD).unwrap_or_default();
+        for core in (current..CpuSet::count()).chain(0..current) {
+            if allowed.is_set(core) == Ok(true)
+                && let Ok(claim) = lock_core(core)
+            {
+                pin_to(core);
+                return Self { _claim: Some(claim) };
+            }
+        }
+        pin_to(current);
+        Self { _claim: None }
     }
 }
 
-/// A view of the files in which those of the machine are read-only, and `/tmp`, `/var/tmp` and `/dev/shm` are empty and in memory.
+/// Only one socket can have an abstract name, and the kernel frees the name however the process ends.
+fn lock_core(core: usize) -> io::Result<UnixDatagram> {
+    let name = SocketAddr::from_abstract_name(format!("rashomon-core-{core}"))?;
+    UnixDatagram::bind_addr(&name)
+}
+
+fn pin_to(core: usize) {
+    let mut cores = CpuSet::new();
+    if cores.set(core).is_ok() {
+        // If it fails, the run is only slower.
+        let _ = sched_setaffinity(THIS_THREAD, &cores);
+    }
+}
+
+/// A view of the files in which those of the machine are read-only, and `/tmp`, `/var/tmp` and `/dev/shm` are empty and
+/// in memory.
 #[derive(Clone, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct PrivateFiles {
     /// Files or folders of the machine, each with a path in one of the empty folders at which it is visible.
@@ -53,18 +71,16 @@ pub struct PrivateFiles {
 }
 
 impl PrivateFiles {
-    /// Keeps the entries of the temporary folders that a text names, such as `/tmp/project` for `/tmp/project/server.py`.
+    /// Keeps the entries of the temporary folders that a text names, such as `/tmp/project` for
+    /// `/tmp/project/server.py`.
     pub fn keep_named_in(&mut self, text: &str) {
-        for folder in TEMPORARY {
-            let entries = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
-            let is_named = |path: &PathBuf| {
-                let Some(path) = path.to_str() else { return false };
-                let continues =
-                    |rest: &str| rest.starts_with(|next: char| next.is_alphanumeric() || "-_.".contains(next));
-                text.split(path).skip(1).any(|rest| !continues(rest))
-            };
-            if text.contains(folder) {
-                self.visible.extend(entries.filter(is_named).map(|path| (path.clone(), path)));
+        for folder in TEMPORARY.into_iter().filter(|folder| text.contains(folder)) {
+            let Ok(entries) = fs::read_dir(folder) else { continue };
+            for entry in entries.flatten() {
+                let path = entry.path();
+                if is_named_in(&path, text) {
+                    self.visible.push((path.clone(), path));
+                }
             }
         }
         self.visible.sort();
@@ -75,32 +91,60 @@ impl PrivateFiles {
     /// # Errors
     /// A mount failed.
     pub fn mount(&self) -> Result<(), SupervisorError> {
-        let flags =
-            MsFlags::MS_REMOUNT | MsFlags::MS_BIND | MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
-        sys::make_mounts_read_only()
-            .and_then(|()| mount(NOTHING, "/proc", NOTHING, flags, NOTHING))
-            .map_err(SupervisorError::of("make the files of this machine read-only, which needs Linux 5.12"))?;
-        let open = |path| File::options().read(true).custom_flags(libc::O_PATH).open(path).ok();
-        let sources = Vec::from_iter(self.visible.iter().filter_map(|(source, target)| Some((open(source)?, target))));
-        for folder in
-            TEMPORARY.into_iter().chain(["/sys/fs/cgroup", PROCESSORS]).filter(|path| Path::new(path).is_dir())
-        {
-            let mounted = mount(Some("tmpfs"), folder, Some("tmpfs"), MsFlags::empty(), NOTHING);
-            mounted.map_err(SupervisorError::of(format!("mount an empty {folder}")))?;
+        make_read_only()
+            .map_err(SupervisorError::context("make the files of this machine read-only, which needs Linux 5.12"))?;
+
+        // The empty folders may hide the sources, so these are opened first.
+        let mut sources = Vec::new();
+        for (source, target) in &self.visible {
+            if let Ok(source) = File::options().read(true).custom_flags(libc::O_PATH).open(source) {
+                sources.push((source, target));
+            }
         }
-        // Without /sys, programs ask the kernel.
-        let _ = fs::create_dir(format!("{PROCESSORS}/cpu0"));
-        for list in ["online", "possible", "present"] {
-            let _ = fs::write(format!("{PROCESSORS}/{list}"), "0\n");
+        for folder in TEMPORARY.into_iter().chain(HIDDEN) {
+            if Path::new(folder).is_dir() {
+                mount(Some("tmpfs"), folder, Some("tmpfs"), MsFlags::empty(), NOTHING)
+                    .map_err(SupervisorError::context(format!("mount an empty {folder}")))?;
+            }
         }
-        sources.into_iter().try_for_each(|(source, target)| {
-            show(&source, target).map_err(SupervisorError::of(format!("mount {}", target.display())))
-        })
+        list_one_processor();
+        for (source, target) in sources {
+            bind_mount(&source, target).map_err(SupervisorError::context(format!("mount {}", target.display())))?;
+        }
+        Ok(())
     }
 }
 
-fn show(source: &File, target: &Path) -> io::Result<()> {
-    if source.metadata()?.is_dir() { fs::create_dir_all(target) } else { fs::write(target, "") }?;
+/// `/tmp/a` is named in `/tmp/a/b`, but not in `/tmp/ab`.
+fn is_named_in(path: &Path, text: &str) -> bool {
+    let Some(path) = path.to_str() else { return false };
+    let continues_name = |next: char| next.is_alphanumeric() || "-_.".contains(next);
+    text.split(path).skip(1).any(|rest| !rest.starts_with(continues_name))
+}
+
+/// `/proc` stays writable: the supervisor replaces the vDSO through it.
+fn make_read_only() -> nix::Result<()> {
+    sys::make_mounts_read_only()?;
+    let flags = MsFlags::MS_REMOUNT | MsFlags::MS_BIND | MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
+    mount(NOTHING, "/proc", NOTHING, flags, NOTHING)
+}
+
+/// It does nothing without `/sys`. Programs then use sched_getaffinity(2), which also returns one processor.
+fn list_one_processor() {
+    let _ = fs::create_dir(format!("{PROCESSORS}/cpu0"));
+    for list in ["online", "possible", "present"] {
+        let _ = fs::write(format!("{PROCESSORS}/{list}"), "0\n");
+    }
+}
+
+fn bind_mount(source: &File, target: &Path) -> io::Result<()> {
+    // A mount point must be of the same kind as its source.
+    if source.metadata()?.is_dir() {
+        fs::create_dir_all(target)?;
+    } else {
+        fs::write(target, "")?;
+    }
     let source = format!("/proc/self/fd/{}", source.as_raw_fd());
-    Ok(mount(Some(source.as_str()), target, NOTHING, MsFlags::MS_BIND | MsFlags::MS_REC, NOTHING)?)
+    mount(Some(source.as_str()), target, NOTHING, MsFlags::MS_BIND | MsFlags::MS_REC, NOTHING)?;
+    Ok(())
 }

@@ -1,10 +1,12 @@
 //! Runs unmodified Linux programs deterministically: one thread at a time, in virtual time, on a simulated network.
 //!
-//! [`supervise`] starts one program, and follows it and all that it starts with ptrace(2). Linux keeps doing files, memory, signals
-//! and epoll. The supervisor owns waiting, time, randomness and the network. The clock jumps when no thread can run. The same seed
-//! gives the same run, and a [`RunHash`] proves it. It needs x86-64 and Linux 5.12, but no root, KVM or performance counters.
+//! [`supervise`] starts one program, and follows it and all that it starts with ptrace(2). Linux keeps doing files,
+//! memory, signals and epoll. The supervisor owns waiting, time, randomness and the network. The clock jumps when no
+//! thread can run. The same seed gives the same run, and a [`RunHash`] proves it. It needs x86-64 and Linux 5.12, but
+//! no root, KVM or performance counters.
 //!
-//! The first process may ask for more hosts and for faults with [`Control`]. A process moves to a host by entering its network namespace.
+//! The first process may ask for more hosts and for faults with [`Control`]. A process moves to a host by entering its
+//! network namespace.
 //!
 //! ```no_run
 //! use rashomon_supervisor::{Ending, Options, supervise};
@@ -14,8 +16,8 @@
 //! # Ok::<(), rashomon_supervisor::SupervisorError>(())
 //! ```
 //!
-//! `engine/calls/table.rs` lists every system call. Threads only switch at system calls, and computing takes no time. So races on
-//! memory stay hidden, and a thread that spins on memory ends the run.
+//! `engine/calls/table.rs` lists every system call. Threads only switch at system calls, and computing takes no time.
+//! So races on memory stay hidden, and a thread that spins on memory ends the run.
 
 mod control;
 mod engine;

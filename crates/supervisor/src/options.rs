@@ -5,7 +5,8 @@ use std::time::Duration;
 use rashomon_core::Time;
 use serde::{Deserialize, Serialize};
 
-/// The options of [`supervise`](crate::supervise). Points in time count from [`Control::start_clock`](crate::Control::start_clock).
+/// The options of [`supervise`](crate::supervise). Points in time count from
+/// [`Control::start_clock`](crate::Control::start_clock).
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Options {
     /// It determines latencies, the order of threads, and the random bytes that programs get.
@@ -26,8 +27,14 @@ impl Options {
     /// A run of at most a day, in which a thread may compute for ten seconds.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        let (time_limit, spin_limit) = (Duration::from_secs(24 * 3600), Duration::from_secs(10));
-        Self { seed, branch: None, until: None, time_limit, spin_limit, records_messages: false }
+        Self {
+            seed,
+            branch: None,
+            until: None,
+            time_limit: Duration::from_secs(24 * 3600),
+            spin_limit: Duration::from_secs(10),
+            records_messages: false,
+        }
     }
 }
 

@@ -23,11 +23,13 @@ pub struct Report {
     pub hash: RunHash,
     /// It shows where two runs begin to differ.
     pub trace: Trace,
-    /// In the order in which they were sent; empty without [`Options::records_messages`](crate::Options::records_messages).
+    /// In the order in which they were sent; empty without
+    /// [`Options::records_messages`](crate::Options::records_messages).
     pub messages: Vec<Message>,
     /// The programs that were executed, sorted.
     pub programs: Vec<PathBuf>,
-    /// The system calls of other hosts than the first that failed only because of the supervisor, such as `io_uring_setup of node`.
+    /// The system calls of other hosts than the first that failed only because of the supervisor, such as
+    /// `io_uring_setup of node`.
     pub rejected: Vec<String>,
 }
 
@@ -59,8 +61,8 @@ pub enum Ending {
     /// A thread has computed for this many seconds without a system call.
     /// If its host is starved, it may wait for the spinlock of a thread that is held back.
     Spinning { thread: String, seconds: u64, is_starved: bool },
-    /// The processes have computed for this many seconds, far longer than the virtual time so far. The thread is the first one of the
-    /// busiest process.
+    /// The processes have computed for this many seconds, far longer than the virtual time so far. The thread is the
+    /// first one of the busiest process.
     Overloaded { thread: String, seconds: u64 },
     /// A thread waits in the kernel, in a system call that is passed on.
     BlockedInKernel { thread: String, call: String },
@@ -127,7 +129,8 @@ pub struct SupervisorError {
 }
 
 impl SupervisorError {
-    pub(crate) fn of<E: Into<io::Error>>(doing: impl Into<String>) -> impl FnOnce(E) -> Self {
+    /// For `map_err`: adds what was attempted to an error.
+    pub(crate) fn context<E: Into<io::Error>>(doing: impl Into<String>) -> impl FnOnce(E) -> Self {
         move |error| Self { doing: doing.into(), error: error.into() }
     }
 }

@@ -10,8 +10,8 @@ use crate::engine::call_name;
 /// Later steps only change the hash. These need 100 MB.
 const MAX_STEPS: usize = 1 << 22;
 
-/// Covers every step of a run, and the bytes that programs wrote or sent. It is shown as 16 hexadecimal digits, and is not
-/// cryptographic.
+/// Covers every step of a run, and the bytes that programs wrote or sent. It is shown as 16 hexadecimal digits, and is
+/// not cryptographic.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct RunHash(pub u64);
 
@@ -20,13 +20,22 @@ impl RunHash {
     #[must_use]
     pub fn with(self, bytes: &[u8]) -> Self {
         let (words, rest) = bytes.as_chunks();
-        let words = words.iter().copied().map(u64::from_le_bytes).chain(rest.iter().copied().map(u64::from));
-        words.fold(self.with_word(bytes.len() as u64), Self::with_word)
+        let mut hash = self.with_word(bytes.len() as u64);
+        for word in words {
+            hash = hash.with_word(u64::from_le_bytes(*word));
+        }
+        for byte in rest {
+            hash = hash.with_word(u64::from(*byte));
+        }
+        hash
     }
 
-    /// Each part can be reversed, so hashes that differ stay different.
+    /// Each operation can be reversed, so hashes that differ stay different.
     fn with_word(self, word: u64) -> Self {
-        let product = (self.0 ^ word).wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        /// 2^64 divided by the golden ratio. It is odd, so the multiplication loses nothing.
+        const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
+        let product = (self.0 ^ word).wrapping_add(1).wrapping_mul(MULTIPLIER);
+        // A multiplication only spreads differences to higher bits. The shift brings them back down.
         Self(product ^ (product >> 29))
     }
 }
@@ -58,9 +67,20 @@ struct Step {
     check: u32,
 }
 
+impl Step {
+    /// Whether the steps differ at most in their bytes.
+    fn is_same_call(&self, other: &Self) -> bool {
+        Self { check: other.check, ..*self } == *other
+    }
+}
+
 impl Trace {
+    pub(crate) fn new(first_host: String, origin: Time) -> Self {
+        Self { hosts: vec![first_host], origin, ..Self::default() }
+    }
+
     pub(crate) fn record(&mut self, at: Time, host: u16, thread: i32, call: u64) {
-        self.hash = [at.0, thread.cast_unsigned().into(), call].into_iter().fold(self.hash, RunHash::with_word);
+        self.hash = self.hash.with_word(at.0).with_word(thread.cast_unsigned().into()).with_word(call);
         if self.steps.len() < MAX_STEPS {
             self.steps.push(Step { at, host, thread, call: call as u16, check: self.hash.0 as u32 });
         }
@@ -90,11 +110,15 @@ impl Trace {
     #[must_use]
     pub fn first_difference(&self, other: &Self) -> Option<String> {
         let same = self.steps.iter().zip(&other.steps).take_while(|(a, b)| a == b).count();
-        let (number, steps) = (count(same as u64 + 1), (self.steps.get(same), other.steps.get(same)));
-        let (first, second) = (self.describe(steps.0), other.describe(steps.1));
-        match steps {
+        let number = count(same as u64 + 1);
+        let own_step = self.steps.get(same);
+        let other_step = other.steps.get(same);
+        let first = self.describe(own_step);
+        let second = other.describe(other_step);
+        match (own_step, other_step) {
+            // The runs may have had more steps than were kept.
             (None, None) => (self.hash != other.hash).then(|| format!("the runs differ at or after step {number}")),
-            (Some(a), Some(b)) if (Step { check: b.check, ..*a }) == *b => {
+            (Some(own_step), Some(other_step)) if own_step.is_same_call(other_step) => {
                 Some(format!("in step {number}, {first} with other bytes"))
             }
             _ => Some(format!("in step {number}, {first} in one run, and {second} in the other")),

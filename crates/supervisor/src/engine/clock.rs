@@ -9,6 +9,19 @@ use rashomon_core::Time;
 use super::Supervisor;
 use crate::{HostId, sys};
 
+pub(super) const NS_PER_US: u64 = 1000;
+const NS_PER_MS: u64 = 1_000_000;
+pub(super) const NS_PER_SECOND: u64 = 1_000_000_000;
+/// The unit of times(2), and of processor time in `/proc`.
+pub(super) const TICK: Duration = Duration::from_millis(10);
+
+/// The size of the shared memory. The seccomp filter must fit into it.
+const SHARED_WORDS: usize = 1024;
+// The indexes of the words that `vdso.s` uses.
+const MONOTONIC_NS: usize = 0;
+const WALL_OFFSET_NS: usize = 1;
+const READS_LEFT: usize = 2;
+
 /// Where each process has the shared memory. Without address randomization, nothing else is there.
 pub(crate) const CLOCK_ADDRESS: u64 = 0x6f00_0000_0000;
 /// The address of an empty `timespec` in each process.
@@ -20,12 +33,14 @@ pub(super) const START: Time = Time(1_000_000_000_000);
 /// The wall clock at the start, 2027-01-15 08:00 UTC, in nanoseconds since 1970.
 const WALL_START_NS: i64 = 1_800_000_000_000_000_000;
 
-/// How often a thread may read the time before it must yield. Each read takes 50 ns.
+/// How often a thread may read the time before it must yield.
 const READS_BEFORE_YIELD: u64 = 2000;
+/// How long a read takes, here and in `vdso.s`. Without it, a loop that waits for the time would never end.
 const READ_NS: u64 = 50;
 
-/// The words of `vdso.s`: the monotonic time, what the wall clock adds to it, and the reads that are left.
+/// The monotonic clock of all hosts.
 pub(super) struct Clock {
+    /// For shmat(2).
     pub(super) memory_id: i32,
     words: &'static [AtomicU64],
     now: Time,
@@ -33,7 +48,7 @@ pub(super) struct Clock {
 
 impl Clock {
     pub(super) fn new() -> nix::Result<Self> {
-        let (memory_id, words) = sys::shared_words(1024)?;
+        let (memory_id, words) = sys::shared_words(SHARED_WORDS)?;
         Ok(Self { memory_id, words, now: START })
     }
 
@@ -49,15 +64,16 @@ impl Clock {
 
     /// Shows the time to the thread that runs next. It yields when it has used up its reads.
     pub(super) fn publish(&self, wall_offset_ns: i64, reads: Option<u64>) {
-        let reads = reads.unwrap_or(READS_BEFORE_YIELD);
-        for (word, value) in self.words.iter().zip([self.now.0, wall_offset_ns.cast_unsigned(), reads]) {
-            word.store(value, Relaxed);
-        }
+        self.words[MONOTONIC_NS].store(self.now.0, Relaxed);
+        self.words[WALL_OFFSET_NS].store(wall_offset_ns.cast_unsigned(), Relaxed);
+        self.words[READS_LEFT].store(reads.unwrap_or(READS_BEFORE_YIELD), Relaxed);
     }
 
-    /// Adds the reads of the thread that has run, and returns their number. It could have written anything.
+    /// Adds the reads of the thread that has run, and returns their number.
     pub(super) fn collect(&mut self) -> u64 {
-        let reads = (self.words[0].load(Relaxed).saturating_sub(self.now.0) / READ_NS).min(READS_BEFORE_YIELD + 1);
+        let elapsed_ns = self.words[MONOTONIC_NS].load(Relaxed).saturating_sub(self.now.0);
+        // The thread could have written anything.
+        let reads = (elapsed_ns / READ_NS).min(READS_BEFORE_YIELD + 1);
         self.now.0 += reads * READ_NS;
         reads
     }
@@ -65,18 +81,23 @@ impl Clock {
 
 impl Supervisor {
     pub(super) fn set_time(&mut self, now: Time) {
-        const MILLISECOND: u64 = 1_000_000;
-        if std::mem::replace(&mut self.clock.now, now).0 / MILLISECOND != now.0 / MILLISECOND {
-            let wall_time = self.wall_time(HostId::FIRST);
-            self.hosts.iter().filter_map(|host| host.disk.as_ref()).for_each(|disk| disk.set_time(wall_time));
-        }
+        let is_new_millisecond = self.clock.now.0 / NS_PER_MS != now.0 / NS_PER_MS;
+        self.clock.now = now;
         self.network.now = now;
+        // Updating the disks at every event would be slow.
+        if is_new_millisecond {
+            let wall_time = self.wall_time(HostId::FIRST);
+            for disk in self.disks() {
+                disk.set_time(wall_time);
+            }
+        }
     }
 
     /// The wall clock of a host minus the monotonic clock.
     pub(super) fn wall_offset_ns(&self, host: HostId) -> i64 {
         let offset = WALL_START_NS - START.0.cast_signed();
-        offset.saturating_add(self.host(host).clock.ahead_at(offset + self.clock.now.0.cast_signed()))
+        let correct_wall_ns = offset + self.clock.now.0.cast_signed();
+        offset.saturating_add(self.host(host).clock.ahead_at(correct_wall_ns))
     }
 
     /// Since 1970.
@@ -87,5 +108,10 @@ impl Supervisor {
 
 /// Saturates at [`Time::MAX`].
 pub(super) fn after(time: Time, duration: Duration) -> Time {
-    Time(time.0.saturating_add(duration.as_nanos().try_into().unwrap_or(u64::MAX)))
+    Time(time.0.saturating_add(nanoseconds(duration)))
+}
+
+/// Saturates: programs use huge timeouts for "forever".
+pub(super) fn nanoseconds(duration: Duration) -> u64 {
+    duration.as_nanos().try_into().unwrap_or(u64::MAX)
 }

@@ -12,8 +12,8 @@ use crate::{Ending, Exit, HostId};
 
 impl Supervisor {
     /// One after the other, so that their files are closed in the same order each time.
-    pub(super) fn kill_processes(&mut self, processes: Vec<Pid>) {
-        for process in processes {
+    pub(super) fn kill_processes(&mut self, processes: &[Pid]) {
+        for &process in processes {
             // It may have died with its parent.
             if self.processes.contains_key(&process) && kill(process, Signal::SIGKILL).is_ok() {
                 self.handle_exits();
@@ -24,17 +24,10 @@ impl Supervisor {
     /// Waits for all threads that are being killed, and removes those that have ended. No thread may be running.
     pub(super) fn handle_exits(&mut self) {
         // A process may kill others as it ends.
-        while let Some(dying) = self.threads.keys().find(|id| !self.unhandled.contains_key(id) && self.is_dying(**id)) {
-            while !self.unhandled.contains_key(dying) {
-                match sys::wait(None, 0) {
-                    Ok((id, status)) => drop(self.unhandled.insert(id, status)),
-                    Err(Errno::EINTR) => {}
-                    Err(_) => drop(self.unhandled.insert(*dying, libc::SIGKILL)),
-                }
-            }
+        while let Some(dying) = self.next_dying_thread() {
+            self.wait_for_exit(dying);
         }
-        // These are orphans that had ended before their parent.
-        while sys::wait(None, libc::WNOHANG).is_ok_and(|(id, _)| id.as_raw() != 0) {}
+        reap_orphans();
         for (id, status) in std::mem::take(&mut self.unhandled) {
             let Some(Thread { process, host, .. }) = self.remove_thread(id) else { continue };
             self.wake_shared_futexes(host);
@@ -47,17 +40,32 @@ impl Supervisor {
         }
     }
 
-    /// The kernel denies requests for a thread that has left its stop.
-    fn is_dying(&self, id: Pid) -> bool {
-        Tracee(id).event_message().is_err()
+    fn next_dying_thread(&self) -> Option<Pid> {
+        // The kernel denies requests for a thread that has left its stop, which only a kill can make it do.
+        let is_dying = |id: Pid| Tracee(id).event_message().is_err();
+        self.threads.keys().copied().find(|id| !self.unhandled.contains_key(id) && is_dying(*id))
+    }
+
+    /// It waits for any thread, because the kernel reports the first thread of a process only after all others.
+    fn wait_for_exit(&mut self, dying: Pid) {
+        while !self.unhandled.contains_key(&dying) {
+            match sys::wait(None, 0) {
+                Ok((id, status)) => {
+                    self.unhandled.insert(id, status);
+                }
+                Err(Errno::EINTR) => {}
+                // No thread is left that could be reported.
+                Err(_) => {
+                    self.unhandled.insert(dying, libc::SIGKILL);
+                }
+            }
+        }
     }
 
     /// A thread has executed a program. It is now the only one, and has the number of its process.
     pub(super) fn replace_threads(&mut self, id: Pid, process: Pid) {
         let host = self.threads[&id].host;
-        for other in
-            Vec::from_iter(self.threads.iter().filter(|(_, thread)| thread.process == process).map(|(id, _)| *id))
-        {
+        for other in self.threads_of(process) {
             self.remove_thread(other);
             self.unhandled.remove(&other);
         }
@@ -68,12 +76,14 @@ impl Supervisor {
     fn remove_thread(&mut self, id: Pid) -> Option<Thread> {
         self.schedule(id, Time::MAX);
         self.polling.remove(&id);
-        self.futexes.retain(|waiter| waiter.thread != id);
+        self.leave_futex(id);
         self.threads.remove(&id)
     }
 
     fn release_vfork_parent(&mut self, child: Pid) {
-        if let Some(parent) = self.processes.get_mut(&child).and_then(|child| child.vfork_parent.take()) {
+        if let Some(child) = self.processes.get_mut(&child)
+            && let Some(parent) = child.vfork_parent.take()
+        {
             self.schedule(parent, self.clock.now());
         }
     }
@@ -86,20 +96,41 @@ impl Supervisor {
         if id == self.first {
             return self.end(Ending::Exited { status });
         }
+
+        // Another process may still listen on a port, through a socket that they shared.
         self.network.handle_closed_sockets();
         let listening = self.network.listening(host);
         process.ports.retain(|port| listening.iter().all(|address| address.port() != *port));
         let exit = Exit { process: id.as_raw(), status, name: process.name, closed_ports: process.ports };
         self.exits.entry(process.ancestor).or_default().push_back(exit);
-        // Its parent gets SIGCHLD, or else a process that adopts orphans. Its children may have asked for a signal, too.
-        let is_orphan = !self.processes.contains_key(&process.parent);
-        let is_related = |other: &Pid| {
-            let other = &self.processes[other];
-            other.parent == id || is_orphan && other.ancestor == process.ancestor
-        };
-        for other in Vec::from_iter(self.processes.keys().copied().filter(is_related).chain([process.parent])) {
-            self.notify_process(other);
-        }
+
+        self.notify_relatives(id, process.parent, process.ancestor);
         self.wake_all(|_, wait| wait.is_for_exit);
+    }
+
+    /// The parent of a process that has ended gets SIGCHLD, or else a process that adopts orphans. Its children may
+    /// have requested a signal, too.
+    fn notify_relatives(&mut self, ended: Pid, parent: Pid, ancestor: Pid) {
+        let is_orphan = !self.processes.contains_key(&parent);
+        let mut relatives = Vec::new();
+        for (id, process) in &self.processes {
+            let may_have_adopted = is_orphan && process.ancestor == ancestor;
+            if process.parent == ended || may_have_adopted {
+                relatives.push(*id);
+            }
+        }
+        relatives.push(parent);
+        for relative in relatives {
+            self.notify_process(relative);
+        }
+    }
+}
+
+/// Removes the zombies that had ended before their parent, and now belong to the supervisor.
+fn reap_orphans() {
+    while let Ok((id, _)) = sys::wait(None, libc::WNOHANG) {
+        if id.as_raw() == 0 {
+            break;
+        }
     }
 }

@@ -16,8 +16,10 @@ use rashomon_core::Time;
 use rashomon_disk::Disk;
 
 use super::Supervisor;
+use super::calls::ipv4_sockaddr;
 use super::clock::after;
-use crate::{Breakpoint, HostId, Starvation, WallClock, sys};
+use crate::sys::{self, InterfaceRequest, Plain, Unpadded};
+use crate::{Breakpoint, HostId, Starvation, WallClock};
 
 /// The abstract name of [`Host::listener`].
 pub(super) const LISTENER_NAME: &[u8] = b"rashomon-supervisor";
@@ -33,7 +35,9 @@ pub(super) struct Host {
     pub(super) interfaces: OwnedFd,
     pub(super) clock: WallClock,
     pub(super) starvation: Option<Starvation>,
+    /// How often starvation has delayed a thread.
     pub(super) starved: u64,
+    /// The breakpoint that a fault waits for.
     pub(super) breakpoint: Option<Breakpoint>,
     /// When the pause at the last breakpoint ends, if it was reached.
     pub(super) continues_at: Option<Time>,
@@ -42,6 +46,7 @@ pub(super) struct Host {
     pub(super) disk: Option<Disk>,
     /// What a fault adds to each sync. The disk itself must not wait in real time.
     pub(super) slow_sync: Duration,
+    /// How many syncs that fault has delayed.
     pub(super) slow_syncs: u64,
 }
 
@@ -63,17 +68,17 @@ impl Host {
             slow_sync: Duration::ZERO,
             slow_syncs: 0,
         };
-        host.configure("lo", libc::SIOCSIFFLAGS as u16, &libc::IFF_UP.to_le_bytes())?;
+        host.configure("lo", libc::SIOCSIFFLAGS, &libc::IFF_UP.to_le_bytes())?;
         Ok(host)
     }
 
     /// Lets programs find the address if they list the interfaces. No packet reaches the kernel.
     pub(super) fn show_address(&self, address: Ipv4Addr) -> nix::Result<()> {
-        self.configure("lo:0", libc::SIOCSIFADDR as u16, &[[libc::AF_INET as u8, 0, 0, 0], address.octets()].concat())
+        self.configure("lo:0", libc::SIOCSIFADDR, ipv4_sockaddr(address, 0).as_bytes())
     }
 
-    fn configure(&self, interface: &str, request: u16, value: &[u8]) -> nix::Result<()> {
-        let mut data = [0; 40];
+    fn configure(&self, interface: &str, request: libc::Ioctl, value: &[u8]) -> nix::Result<()> {
+        let mut data = InterfaceRequest::zeroed();
         data[..interface.len()].copy_from_slice(interface.as_bytes());
         data[libc::IFNAMSIZ..][..value.len()].copy_from_slice(value);
         sys::interface_request(self.interfaces.as_fd(), request, &mut data)
@@ -81,7 +86,8 @@ impl Host {
 
     /// Pauses the host if a fault waits for this.
     pub(super) fn reach(&mut self, breakpoint: Breakpoint, now: Time) {
-        if self.breakpoint.take_if(|wanted| *wanted == breakpoint).is_some() {
+        if self.breakpoint == Some(breakpoint) {
+            self.breakpoint = None;
             self.continues_at = Some(after(now, BREAKPOINT_PAUSE));
         }
     }
@@ -105,6 +111,14 @@ impl Supervisor {
 
     pub(super) fn host_mut(&mut self, host: HostId) -> &mut Host {
         &mut self.hosts[usize::from(host.0)]
+    }
+
+    pub(super) fn host_name(&self, host: HostId) -> &str {
+        &self.trace.hosts[usize::from(host.0)]
+    }
+
+    pub(super) fn disks(&self) -> impl Iterator<Item = &Disk> {
+        self.hosts.iter().filter_map(|host| host.disk.as_ref())
     }
 
     /// A process is on the host of its first thread.

@@ -1,82 +1,140 @@
 //! The memory of a stopped thread. Its addresses and lengths are untrusted.
 
 use std::io::{IoSlice, IoSliceMut};
+use std::marker::PhantomData;
 
 use nix::Result;
 use nix::errno::Errno;
+use nix::libc;
 use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use nix::unistd::Pid;
 
-/// The most that is copied at once.
+use crate::sys::{Plain, Unpadded};
+
+/// The maximum that is copied at once.
 pub(super) const MAX_BYTES: usize = 1 << 20;
-/// `UIO_MAXIOV`.
-const MAX_PARTS: u64 = 1024;
+pub(super) const PAGE_BYTES: u64 = 4096;
 
 #[derive(Clone, Copy)]
 pub(super) struct Memory(pub(super) Pid);
 
+/// The address of a `T` in the memory of a program.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Ptr<T> {
+    pub(super) address: u64,
+    target: PhantomData<T>,
+}
+
 /// The buffers of a read or a write.
 pub(super) struct Buffers(Vec<RemoteIoVec>);
 
+impl<T> Ptr<T> {
+    pub(super) const NULL: Self = Self::new(0);
+
+    pub(super) const fn new(address: u64) -> Self {
+        Self { address, target: PhantomData }
+    }
+
+    pub(super) fn is_null(&self) -> bool {
+        self.address == 0
+    }
+
+    pub(super) fn cast<U>(self) -> Ptr<U> {
+        Ptr::new(self.address)
+    }
+
+    /// The field of the struct at this offset in bytes.
+    pub(super) fn field<U>(self, offset: usize) -> Ptr<U> {
+        Ptr::new(self.address.wrapping_add(offset as u64))
+    }
+
+    /// An element of the array that starts here.
+    pub(super) fn element(self, index: usize) -> Self {
+        self.field(index * size_of::<T>())
+    }
+}
+
 impl Memory {
-    pub(super) fn read(self, address: u64, len: usize) -> Result<Vec<u8>> {
-        if len > MAX_BYTES { Err(Errno::EINVAL) } else { self.gather(&Buffers::one(address, len as u64), len) }
+    pub(super) fn read<T: Plain>(self, source: Ptr<T>) -> Result<T> {
+        let bytes = self.read_bytes(source.cast(), size_of::<T>())?;
+        T::all_in(&bytes).next().ok_or(Errno::EFAULT)
     }
 
-    pub(super) fn array<const N: usize>(self, address: u64) -> Result<[u8; N]> {
-        self.read(address, N)?.try_into().map_err(|_| Errno::EFAULT)
+    /// Returns `None` for a null pointer.
+    pub(super) fn read_optional<T: Plain>(self, source: Ptr<T>) -> Result<Option<T>> {
+        if source.is_null() {
+            return Ok(None);
+        }
+        self.read(source).map(Some)
     }
 
-    pub(super) fn int(self, address: u64) -> Result<i32> {
-        self.array(address).map(i32::from_le_bytes)
+    pub(super) fn read_array<T: Plain>(self, source: Ptr<T>, count: usize) -> Result<Vec<T>> {
+        let bytes = self.read_bytes(source.cast(), count.saturating_mul(size_of::<T>()))?;
+        Ok(T::all_in(&bytes).collect())
     }
 
-    pub(super) fn words<const N: usize>(self, address: u64) -> Result<[u64; N]> {
-        let bytes = self.read(address, N * 8)?;
-        Ok(std::array::from_fn(|index| u64::from_le_bytes(bytes.as_chunks().0[index])))
+    pub(super) fn read_bytes(self, source: Ptr<u8>, len: usize) -> Result<Vec<u8>> {
+        if len > MAX_BYTES {
+            return Err(Errno::EINVAL);
+        }
+        self.gather(&Buffers::one(source, len), len)
+    }
+
+    /// Reads a C string of at most one page; empty if it is not readable.
+    pub(super) fn read_string(self, source: Ptr<u8>) -> Vec<u8> {
+        let read = |len: u64| self.read_bytes(source, len as usize);
+        // The page after the end of the string may not be readable.
+        let rest_of_page = PAGE_BYTES - source.address % PAGE_BYTES;
+        let bytes = read(PAGE_BYTES).or_else(|_| read(rest_of_page)).unwrap_or_default();
+        bytes.into_iter().take_while(|byte| *byte != 0).collect()
+    }
+
+    pub(super) fn read_buffers(self, parts: Ptr<libc::iovec>, count: usize) -> Result<Buffers> {
+        if count > libc::UIO_MAXIOV as usize {
+            return Err(Errno::EINVAL);
+        }
+        let parts = self.read_array(parts, count)?;
+        let remote = |part: libc::iovec| RemoteIoVec { base: part.iov_base.addr(), len: part.iov_len };
+        Ok(Buffers(parts.into_iter().map(remote).collect()))
     }
 
     /// Does nothing for a null pointer: the caller of a system call does not want the result then.
-    pub(super) fn write(self, address: u64, bytes: &[u8]) -> Result<()> {
-        if address == 0 { Ok(()) } else { self.scatter(&Buffers::one(address, bytes.len() as u64), bytes) }
+    pub(super) fn write<T: Unpadded>(self, target: Ptr<T>, value: T) -> Result<()> {
+        self.write_array(target, &[value])
     }
 
     /// Like [`Self::write`].
-    pub(super) fn write_words(self, address: u64, words: &[u64]) -> Result<()> {
-        self.write(address, &Vec::from_iter(words.iter().flat_map(|word| word.to_le_bytes())))
-    }
-
-    /// Reads an array of `struct iovec`.
-    pub(super) fn buffers(self, address: u64, count: u64) -> Result<Buffers> {
-        if count > MAX_PARTS {
-            return Err(Errno::EINVAL);
+    pub(super) fn write_array<T: Unpadded>(self, target: Ptr<T>, values: &[T]) -> Result<()> {
+        if target.is_null() {
+            return Ok(());
         }
-        let bytes = self.read(address, count as usize * 16)?;
-        let part = |[base, len]: &[[u8; 8]; 2]| RemoteIoVec {
-            base: usize::from_le_bytes(*base),
-            len: usize::from_le_bytes(*len),
-        };
-        Ok(Buffers(bytes.as_chunks().0.as_chunks().0.iter().map(part).collect()))
+        let bytes = T::slice_as_bytes(values);
+        self.scatter(&Buffers::one(target.cast(), bytes.len()), bytes)
     }
 
-    /// The first bytes of the buffers, at most `max`.
+    /// Reads the first bytes of the buffers, at most `max`.
     pub(super) fn gather(self, buffers: &Buffers, max: usize) -> Result<Vec<u8>> {
         let mut bytes = vec![0; buffers.len().min(max).min(MAX_BYTES)];
-        let is_complete = bytes.is_empty()
-            || process_vm_readv(self.0, &mut [IoSliceMut::new(&mut bytes)], &buffers.0)? == bytes.len();
-        if is_complete { Ok(bytes) } else { Err(Errno::EFAULT) }
+        if bytes.is_empty() {
+            return Ok(bytes);
+        }
+        let copied = process_vm_readv(self.0, &mut [IoSliceMut::new(&mut bytes)], &buffers.0)?;
+        if copied == bytes.len() { Ok(bytes) } else { Err(Errno::EFAULT) }
     }
 
+    /// Writes the bytes to the start of the buffers.
     pub(super) fn scatter(self, buffers: &Buffers, bytes: &[u8]) -> Result<()> {
-        let is_complete =
-            bytes.is_empty() || process_vm_writev(self.0, &[IoSlice::new(bytes)], &buffers.0)? == bytes.len();
-        if is_complete { Ok(()) } else { Err(Errno::EFAULT) }
+        if bytes.is_empty() {
+            return Ok(());
+        }
+        let copied = process_vm_writev(self.0, &[IoSlice::new(bytes)], &buffers.0)?;
+        if copied == bytes.len() { Ok(()) } else { Err(Errno::EFAULT) }
     }
 }
 
 impl Buffers {
-    pub(super) fn one(address: u64, len: u64) -> Self {
-        Self(vec![RemoteIoVec { base: address as usize, len: len as usize }])
+    pub(super) fn one(start: Ptr<u8>, len: usize) -> Self {
+        Self(vec![RemoteIoVec { base: start.address as usize, len }])
     }
 
     pub(super) fn len(&self) -> usize {
@@ -84,12 +142,14 @@ impl Buffers {
     }
 
     /// Without the first bytes.
-    pub(super) fn after(&self, mut skipped: usize) -> Self {
-        let rest = |part: &RemoteIoVec| {
-            let done = skipped.min(part.len);
-            skipped -= done;
-            RemoteIoVec { base: part.base.wrapping_add(done), len: part.len - done }
-        };
-        Self(self.0.iter().map(rest).collect())
+    pub(super) fn after(&self, mut to_skip: usize) -> Self {
+        let mut parts = self.0.clone();
+        for part in &mut parts {
+            let skipped = to_skip.min(part.len);
+            part.base = part.base.wrapping_add(skipped);
+            part.len -= skipped;
+            to_skip -= skipped;
+        }
+        Self(parts)
     }
 }

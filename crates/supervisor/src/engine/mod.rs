@@ -1,22 +1,29 @@
-//! The loop of the supervisor. It takes the next event in virtual time: a thread runs until it would wait, a packet arrives, or a
-//! timer expires.
+//! The state of a run, and its loop. The loop takes the next event in virtual time: a thread runs until it would wait,
+//! a packet arrives, or a timer expires.
+//!
+//! To follow a system call, read [`scheduler`] (which thread runs), [`stops`] (the thread runs until it makes a call),
+//! [`execution`] (the call gets a result or waits), and its handler in [`calls`].
 
 mod calls;
 mod clock;
+mod ending;
+mod execution;
 mod exits;
 mod host;
 mod instructions;
 mod memory;
 mod network;
 mod new_program;
+mod procfs;
 mod random;
 mod scheduler;
+mod seccomp;
 mod stops;
+mod threads;
 mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
-use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
@@ -26,16 +33,17 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rashomon_core::Time;
 
-use crate::sys::{self, Tracee};
-use crate::{Ending, Exit, HostId, Options, Report, SupervisorError, Trace};
+use crate::sys::{self, CpuidResult};
+use crate::{Ending, Exit, Options, Report, SupervisorError, Trace};
 pub(crate) use calls::name as call_name;
-use calls::{Call, Completions, FileNames, FutexWaiter, Timer, TimerId, Wait};
+use calls::{Completions, FutexWaiter, Timer, TimerId, VirtualMetadata};
 #[cfg(target_arch = "x86_64")]
 pub(crate) use clock::CLOCK_ADDRESS;
 use clock::{Clock, START, after};
 use host::Host;
 use network::Network;
 use random::Random;
+use threads::{Process, Thread};
 
 /// A run in progress. All threads but the one that runs are stopped by ptrace.
 struct Supervisor {
@@ -45,6 +53,7 @@ struct Supervisor {
     random: Random,
     hosts: Vec<Host>,
     network: Network,
+    /// The process of the command. It may use [`Control`](crate::Control), and the run ends with it.
     first: Pid,
     processes: BTreeMap<Pid, Process>,
     threads: BTreeMap<Pid, Thread>,
@@ -54,19 +63,22 @@ struct Supervisor {
     polling: BTreeSet<Pid>,
     /// The threads that would have run if they were not paused.
     held: BTreeSet<Pid>,
-    /// In the order in which they began to wait.
+    /// In the order in which they started to wait.
     futexes: Vec<FutexWaiter>,
+    /// By the process that owns them.
     timers: BTreeMap<(Pid, TimerId), Timer>,
     /// By process and context of Linux AIO.
     completions: BTreeMap<(Pid, u64), Completions>,
-    file_names: FileNames,
+    metadata: VirtualMetadata,
     /// By the child of the first process from which they descend.
     exits: BTreeMap<Pid, VecDeque<Exit>>,
     /// Changes of other threads that the kernel reported during a wait, in an order that the seed does not determine.
     unhandled: BTreeMap<Pid, i32>,
     /// The results of `cpuid` by its two inputs.
-    processor: BTreeMap<(u32, u32), [u32; 4]>,
+    cpuid_cache: BTreeMap<(u32, u32), CpuidResult>,
+    /// See [`Report::programs`].
     programs: BTreeSet<PathBuf>,
+    /// See [`Report::rejected`].
     rejected: BTreeSet<String>,
     trace: Trace,
     /// Whether the origin of the trace is final. A process that uses [`Control`](crate::Control) sets it later.
@@ -74,67 +86,46 @@ struct Supervisor {
     ending: Option<Ending>,
 }
 
-struct Process {
-    /// Its pidfd, to copy its descriptors.
-    handle: OwnedFd,
-    name: String,
-    parent: Pid,
-    /// The child of the first process from which it descends.
-    ancestor: Pid,
-    /// The thread that waits in `vfork` until this process executes a program or ends.
-    vfork_parent: Option<Pid>,
-    /// The TCP ports that it has opened for other hosts.
-    ports: BTreeSet<u16>,
-    /// The signals that it reads from a signalfd, one bit each.
-    signalfd_mask: u64,
-    /// Whether a fault or another process has sent it SIGSTOP.
-    is_stopped: bool,
-}
-
-struct Thread {
-    process: Pid,
-    host: HostId,
-    /// The system call that it has not finished. It is tried again when the thread runs.
-    call: Option<Box<Call>>,
-    wait: Option<Wait>,
-    /// Its time in the queue; [`Time::MAX`] if it is not in it.
-    runs_at: Time,
-    /// Its system calls since it last had to wait.
-    busy_calls: u32,
-    /// Its calls of `sched_yield` since then.
-    yields: u32,
-    /// How often it may still read the clock before it is starved.
-    reads_left: Option<u64>,
-    may_have_signals: bool,
+/// Events at the same time happen in this order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Event {
+    Packet,
+    Timer(Pid, TimerId),
+    Thread(Pid),
 }
 
 /// Runs the command until its process ends, and then kills all others.
 ///
-/// For the same run each time, call it in new PID, IPC and mount namespaces with [`PrivateFiles`](crate::PrivateFiles), give the
-/// command a fixed environment, and redirect its output to files. The calling thread must have no other children, and ends up in a new
-/// network namespace, for which it needs `CAP_SYS_ADMIN` in its user namespace. It handles SIGALRM and SIGSEGV.
+/// For the same run each time, call it in new PID, IPC and mount namespaces with [`PrivateFiles`](crate::PrivateFiles),
+/// give the command a fixed environment, and redirect its output to files. The calling thread must have no other
+/// children, and ends up in a new network namespace, for which it needs `CAP_SYS_ADMIN` in its user namespace. It
+/// handles SIGALRM and SIGSEGV.
 ///
 /// # Errors
 /// This is not x86-64, ptrace or seccomp is forbidden, or the program can't be executed.
 pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, SupervisorError> {
     if !cfg!(target_arch = "x86_64") {
-        return Err(SupervisorError::of("use virtual time")(io::Error::other("it needs an x86-64 processor")));
+        return Err(SupervisorError::context("use virtual time")(io::Error::other("it needs an x86-64 processor")));
     }
     // Each connection needs two descriptors here.
-    let _ = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(_, max)| setrlimit(Resource::RLIMIT_NOFILE, max, max));
+    if let Ok((_, hard_limit)) = getrlimit(Resource::RLIMIT_NOFILE) {
+        let _ = setrlimit(Resource::RLIMIT_NOFILE, hard_limit, hard_limit);
+    }
     // Otherwise another process would remove orphans, at times that the seed does not determine.
-    nix::sys::prctl::set_child_subreaper(true).map_err(SupervisorError::of("adopt orphans"))?;
-    let _watchdog = watchdog::start().map_err(SupervisorError::of("start a timer"))?;
-    let traps = sys::OwnTraps::new().map_err(SupervisorError::of("handle SIGSEGV"))?;
-    let clock = Clock::new().map_err(SupervisorError::of("create shared memory"))?;
-    let host = Host::create().map_err(SupervisorError::of("create a network namespace"))?;
-    let network = Network::new(options).map_err(SupervisorError::of("create an epoll"))?;
+    nix::sys::prctl::set_child_subreaper(true).map_err(SupervisorError::context("adopt orphans"))?;
+    let _watchdog = watchdog::start().map_err(SupervisorError::context("start a timer"))?;
+    let traps = sys::OwnTraps::new().map_err(SupervisorError::context("handle SIGSEGV"))?;
+    let clock = Clock::new().map_err(SupervisorError::context("create shared memory"))?;
+    let host = Host::create().map_err(SupervisorError::context("create a network namespace"))?;
+    let network = Network::new(options).map_err(SupervisorError::context("create an epoll"))?;
+
     sys::trace_from_start(command);
     let doing = format!("start {} with ptrace", command.get_program().display());
-    let first = Pid::from_raw(command.spawn().map_err(SupervisorError::of(&doing))?.id().cast_signed());
-    let mut trace = Trace::default();
-    (trace.hosts, trace.origin) =
-        (vec![nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into()], START);
+    let first = command.spawn().map_err(SupervisorError::context(&doing))?.id();
+    let first = Pid::from_raw(first.cast_signed());
+
+    let host_name = nix::unistd::gethostname().unwrap_or_default();
+    let trace = Trace::new(host_name.to_string_lossy().into(), START);
     let mut supervisor = Supervisor {
         options: *options,
         traps,
@@ -151,10 +142,10 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         futexes: Vec::new(),
         timers: BTreeMap::new(),
         completions: BTreeMap::new(),
-        file_names: FileNames::new(),
+        metadata: VirtualMetadata::new(),
         exits: BTreeMap::new(),
         unhandled: BTreeMap::new(),
-        processor: BTreeMap::new(),
+        cpuid_cache: BTreeMap::new(),
         programs: BTreeSet::new(),
         rejected: BTreeSet::new(),
         trace,
@@ -162,99 +153,54 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         ending: None,
     };
     if let Err(error) = supervisor.adopt_first() {
-        let _ = (kill(first, Signal::SIGKILL), sys::wait(Some(first), 0));
-        return Err(SupervisorError::of(doing + " and seccomp")(error));
+        let _ = kill(first, Signal::SIGKILL);
+        let _ = sys::wait(Some(first), 0);
+        return Err(SupervisorError::context(doing + " and seccomp")(error));
     }
-    let ending = loop {
-        match supervisor.ending.take() {
-            Some(ending) => break ending,
-            None => supervisor.handle_next_event(),
+    loop {
+        if let Some(ending) = supervisor.ending.take() {
+            return Ok(supervisor.finish(ending));
         }
-    };
-    Ok(supervisor.finish(ending))
+        supervisor.handle_next_event();
+    }
 }
 
 impl Supervisor {
     fn handle_next_event(&mut self) {
         self.wake_pollers();
-        let thread = self.queue.first().copied();
-        let (packet_at, timer) = (self.network.next_arrival(), self.next_timer());
-        let at = [thread.map(|(at, _)| at), packet_at, timer.map(|(at, _)| at)].into_iter().flatten().min();
-        let Some(at) = at else { return self.end(Ending::Deadlock) };
-        let (now, origin) = (self.clock.now().max(at), self.trace.origin);
-        let has_passed = |time: Time| now >= after(origin, Duration::from_nanos(time.0));
-        let is_started = self.is_clock_started;
-        if is_started && self.options.until.is_some_and(has_passed) {
+        let Some((due_at, event)) = self.next_event() else { return self.end(Ending::Deadlock) };
+        // Reading the clock takes time, so the event may be overdue.
+        let now = self.clock.now().max(due_at);
+        if self.options.until.is_some_and(|until| self.has_passed(until, now)) {
             return self.stop_for_debuggers();
         }
         if now > after(START, self.options.time_limit) {
             return self.end(Ending::TimeLimit);
         }
-        if let Some(branch) = self.options.branch.take_if(|branch| is_started && has_passed(branch.at)) {
+        if let Some(branch) = self.options.branch
+            && self.has_passed(branch.at, now)
+        {
+            self.options.branch = None;
             self.random = Random::new(branch.seed);
-            self.network.reseed(branch.seed);
+            self.network.links.reseed(branch.seed);
         }
         self.set_time(now);
-        match (thread, timer) {
-            _ if packet_at == Some(at) => self.network.deliver_next(),
-            (_, Some((timer_at, timer))) if timer_at == at => self.expire(timer),
-            (Some((_, thread)), _) => self.run(thread),
-            (None, _) => {}
+        match event {
+            Event::Packet => self.network.deliver_next(),
+            Event::Timer(owner, timer) => self.expire(owner, timer),
+            Event::Thread(thread) => self.run(thread),
         }
     }
 
-    /// The first reason counts.
-    fn end(&mut self, ending: Ending) {
-        self.ending.get_or_insert(ending);
+    fn next_event(&self) -> Option<(Time, Event)> {
+        let packet = self.network.next_arrival().map(|at| (at, Event::Packet));
+        let timer = self.next_timer().map(|(at, owner, timer)| (at, Event::Timer(owner, timer)));
+        let thread = self.queue.first().map(|&(at, thread)| (at, Event::Thread(thread)));
+        [packet, timer, thread].into_iter().flatten().min()
     }
 
-    /// `thread 57 of etcd on n1`, or `thread 57 (Writer) of mongod on n1` if it has a name of its own.
-    fn describe(&self, id: Pid) -> String {
-        let Some(thread) = self.threads.get(&id) else { return format!("thread {id}") };
-        let name = self.processes.get(&thread.process).map_or("?", |process| &process.name);
-        let own = std::fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
-        let own = if ["", name].contains(&own.trim_end()) { String::new() } else { format!(" ({})", own.trim_end()) };
-        format!("thread {id}{own} of {name} on {}", self.trace.hosts[usize::from(thread.host.0)])
-    }
-
-    /// A debugger can only attach to a thread that nobody traces.
-    fn stop_for_debuggers(&mut self) {
-        let describe = |(id, process): (&Pid, &Process)| {
-            let host = usize::from(self.threads.get(id)?.host.0);
-            Some((id.as_raw(), self.trace.hosts[host].clone(), process.name.clone()))
-        };
-        let processes = self.processes.iter().filter_map(describe).collect();
-        for (id, thread) in std::mem::take(&mut self.threads) {
-            // With a signal pending for each thread, calls that would wait return at once, and no instruction runs.
-            let _ = sys::queue_signal(thread.process, Some(id), nix::libc::SIGSTOP, nix::libc::SI_QUEUE, [0; 2]);
-            let _ = Tracee(id).detach();
-        }
-        self.processes.clear();
-        self.end(Ending::Stopped { processes });
-    }
-
-    fn finish(mut self, ending: Ending) -> Report {
-        let since_origin = |time: Time| Time(time.0.saturating_sub(self.trace.origin.0));
-        let ended_at = since_origin(self.clock.now());
-        let mut messages = self.network.take_messages();
-        for message in &mut messages {
-            (message.sent_at, message.received_at) =
-                (since_origin(message.sent_at), message.received_at.map(since_origin));
-        }
-        if !matches!(ending, Ending::Stopped { .. }) {
-            self.kill_processes(Vec::from_iter(self.processes.keys().copied()));
-            // This leaves their files in the data folders.
-            self.hosts.iter().filter_map(|host| host.disk.as_ref()).for_each(|disk| drop(disk.unmount()));
-        }
-        let programs = self.programs.into_iter().filter(|path| path.to_str().is_some()).collect();
-        Report {
-            ending,
-            ended_at,
-            hash: self.trace.hash,
-            trace: self.trace,
-            messages,
-            programs,
-            rejected: Vec::from_iter(self.rejected),
-        }
+    /// Whether a time of the options is reached. These count from the origin of the trace.
+    fn has_passed(&self, since_origin: Time, now: Time) -> bool {
+        self.is_clock_started && now >= after(self.trace.origin, Duration::from_nanos(since_origin.0))
     }
 }

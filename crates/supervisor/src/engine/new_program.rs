@@ -9,12 +9,12 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::Pid;
 
-use super::calls::{Call, TimerId, nr, seccomp_filter};
-use super::clock::{CLOCK_ADDRESS, SCRATCH};
-use super::memory::Memory;
-use super::stops::CALL_BYTES;
-use super::{Process, Supervisor};
-use crate::sys::{self, Tracee};
+use super::calls::{Call, TimerId, nr};
+use super::clock::CLOCK_ADDRESS;
+use super::execution::CALL_BYTES;
+use super::stops::Watch;
+use super::{Process, Supervisor, Thread, procfs};
+use crate::sys::{self, Plain, Tracee};
 use crate::{Ending, HostId};
 
 const OPTIONS: i32 = libc::PTRACE_O_TRACESECCOMP
@@ -28,80 +28,90 @@ const OPTIONS: i32 = libc::PTRACE_O_TRACESECCOMP
 const USER_CS: u64 = 0x33;
 /// The offset of the instruction `syscall` in `vdso.s`.
 const CALL_OFFSET: u64 = 64;
+/// The number of random bytes that the kernel gives a new program. See getauxval(3).
+const AT_RANDOM_BYTES: usize = 16;
 
 impl Supervisor {
-    /// All later processes inherit what this sets.
+    /// All later processes inherit the options of ptrace, the trap for `rdtsc`, and the seccomp filter.
     pub(super) fn adopt_first(&mut self) -> Result<()> {
         let id = self.first;
         self.processes.insert(id, Process::new(id, id)?);
-        self.add_thread(id, id, HostId::FIRST);
-        self.wait_for_stop(id, false)?;
+        self.add_thread(id, Thread::new(id, HostId::FIRST));
+        self.wait_for_stop(id, Watch::Thread)?;
         Tracee(id).set_options(OPTIONS)?;
-        let filter = seccomp_filter();
-        let program = [&[filter.len() as u64, SCRATCH + 16], filter.as_slice()].concat();
-        let seccomp = [libc::SECCOMP_SET_MODE_FILTER.into(), libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW, SCRATCH];
-        self.install_clock(id, HostId::FIRST, |supervisor, call| {
-            Memory(id).write_words(SCRATCH, &program)?;
-            supervisor.inject(call, nr::prctl, [libc::PR_SET_NO_NEW_PRIVS as u64, 1, 0])?;
-            supervisor.inject(call, nr::prctl, [libc::PR_SET_TSC as u64, libc::PR_TSC_SIGSEGV as u64, 0])?;
-            supervisor.inject(call, nr::seccomp, seccomp)
-        })
+        self.note_program(id);
+
+        let registers = Tracee(id).registers()?;
+        let mut call = self.make_deterministic(id, HostId::FIRST, registers)?;
+        self.execute_checked(&mut call, nr::prctl, &[libc::PR_SET_TSC as u64, libc::PR_TSC_SIGSEGV as u64])?;
+        self.install_seccomp_filter(&mut call)?;
+        Tracee(id).set_registers(registers)
     }
 
+    /// Sets up again what `execve` has removed.
     pub(super) fn prepare_program(&mut self, id: Pid, host: HostId) -> Result<()> {
         // The kernel sets the result of `execve` after this stop.
         Tracee(id).resume_until_call()?;
-        self.wait_for_stop(id, false)?;
+        self.wait_for_stop(id, Watch::Thread)?;
+        // As in Linux, a new program keeps its alarm, but no POSIX timers.
         self.timers.retain(|(owner, timer), _| *owner != id || !matches!(timer, TimerId::Posix(_)));
-        if self.install_clock(id, host, |_, _| Ok(())).is_err() {
+        self.note_program(id);
+
+        let registers = Tracee(id).registers()?;
+        if self.make_deterministic(id, host, registers).is_err() {
             let what = "a program that is not for x86-64, or has no room for the clock".into();
             self.end(Ending::Unsupported { thread: self.describe(id), what });
             return Err(Errno::ENOEXEC);
         }
-        Ok(())
-    }
-
-    /// Replaces the vDSO and the random bytes that the kernel gave the program, and calls `more` with a way to make system calls.
-    fn install_clock(
-        &mut self,
-        id: Pid,
-        host: HostId,
-        more: impl FnOnce(&mut Self, &mut Call) -> Result<()>,
-    ) -> Result<()> {
-        let program = fs::read_link(format!("/proc/{id}/exe")).unwrap_or_default();
-        let name =
-            String::from_utf8_lossy(&fs::read(format!("/proc/{id}/comm")).unwrap_or_default()).trim_end().to_owned();
-        self.processes.entry(id).and_modify(|process| (process.name, process.ports) = (name, [].into()));
-        self.programs.insert(program);
-        let registers = Tracee(id).registers()?;
-        if registers.cs != USER_CS {
-            return Err(Errno::ENOEXEC);
-        }
-        let vdso = replace_start_values(id, &self.random.bytes(host, 16)).map_err(|_| Errno::EPERM)?;
-        let mut call = Call::new(id, id, host, registers, self.clock.now());
-        (call.registers.rip, call.is_executed) = (vdso + CALL_OFFSET + CALL_BYTES, true);
-        self.inject(&mut call, nr::shmat, [self.clock.memory_id as u64, CLOCK_ADDRESS, 0])?;
-        // Not every processor can trap `cpuid`.
-        let _ = self.inject(&mut call, nr::arch_prctl, [sys::ARCH_SET_CPUID, 0, 0]);
-        more(self, &mut call)?;
         Tracee(id).set_registers(registers)
     }
 
-    fn inject(&mut self, call: &mut Call, number: u64, [a, b, c]: [u64; 3]) -> Result<()> {
-        let result = self.execute(call, number, [a, b, c, 0, 0, 0])?;
-        if result < 0 { Err(Errno::from_raw(-result as i32)) } else { Ok(()) }
+    fn note_program(&mut self, id: Pid) {
+        self.programs.insert(fs::read_link(format!("/proc/{id}/exe")).unwrap_or_default());
+        if let Some(process) = self.processes.get_mut(&id) {
+            process.name = procfs::thread_name(id);
+            process.ports.clear();
+        }
+    }
+
+    /// Gives the program the virtual clock, random bytes from the seed, and the trap for `cpuid`. Returns a call with
+    /// which more system calls can be [executed](Self::execute). The caller must then restore the registers.
+    fn make_deterministic(&mut self, id: Pid, host: HostId, registers: sys::Registers) -> Result<Call> {
+        if registers.cs != USER_CS {
+            return Err(Errno::ENOEXEC);
+        }
+        let random = self.random.bytes(host, AT_RANDOM_BYTES);
+        let vdso = replace_start_values(id, &random).map_err(|_| Errno::EPERM)?;
+
+        // The thread is not in a system call. This pretends that it has just left one in the new vDSO.
+        let mut call = Call::new(id, id, host, registers, self.clock.now());
+        call.registers.rip = vdso + CALL_OFFSET + CALL_BYTES;
+        call.is_executed = true;
+
+        self.execute_checked(&mut call, nr::shmat, &[self.clock.memory_id as u64, CLOCK_ADDRESS])?;
+        // Not every processor can trap `cpuid`.
+        let _ = self.execute(&mut call, nr::arch_prctl, &[sys::ARCH_SET_CPUID, false.into()]);
+        Ok(call)
     }
 }
 
-/// Returns the address of the vDSO. Its pages are private to the process once they are written.
+/// Overwrites the random bytes and the vDSO that the kernel gave the program, and returns the address of the vDSO.
 fn replace_start_values(id: Pid, random: &[u8]) -> io::Result<u64> {
     let vector = fs::read(format!("/proc/{id}/auxv"))?;
-    let find = |key: u64| {
-        let entry = vector.as_chunks().0.as_chunks().0.iter().find(|[other, _]| u64::from_le_bytes(*other) == key);
-        entry.map(|[_, value]| u64::from_le_bytes(*value)).ok_or(io::ErrorKind::NotFound)
-    };
-    let (memory, vdso) = (File::options().write(true).open(format!("/proc/{id}/mem"))?, find(libc::AT_SYSINFO_EHDR)?);
-    memory.write_all_at(random, find(libc::AT_RANDOM)?)?;
-    memory.write_all_at(sys::vdso(), vdso)?;
-    Ok(vdso)
+    let vdso_address = auxiliary_value(&vector, libc::AT_SYSINFO_EHDR)?;
+    let random_address = auxiliary_value(&vector, libc::AT_RANDOM)?;
+    // This file can also change read-only pages. They are private to the process once they are written.
+    let memory = File::options().write(true).open(format!("/proc/{id}/mem"))?;
+    memory.write_all_at(random, random_address)?;
+    memory.write_all_at(sys::vdso(), vdso_address)?;
+    Ok(vdso_address)
+}
+
+fn auxiliary_value(vector: &[u8], wanted_key: u64) -> io::Result<u64> {
+    for [key, value] in <[u64; 2]>::all_in(vector) {
+        if key == wanted_key {
+            return Ok(value);
+        }
+    }
+    Err(io::ErrorKind::NotFound.into())
 }

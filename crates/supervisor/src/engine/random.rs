@@ -1,4 +1,5 @@
-//! The random choices for hosts. Each host and purpose has its own stream, so that a fault at one changes little at the others.
+//! The random choices for hosts. Each host and purpose has its own stream, so that a fault at one changes little at the
+//! others.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,6 +8,7 @@ use rashomon_core::Rng;
 
 use crate::HostId;
 
+/// The names of the variants are part of the names of the streams. Renaming one changes the run of every seed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Purpose {
     /// The bytes that programs get.
@@ -39,7 +41,7 @@ impl Random {
         }
     }
 
-    pub(super) fn of(&mut self, host: HostId, purpose: Purpose) -> &mut Rng {
+    pub(super) fn stream(&mut self, host: HostId, purpose: Purpose) -> &mut Rng {
         self.streams
             .entry((host, purpose))
             .or_insert_with(|| Rng::stream(self.seed, &format!("{purpose:?} {}", host.0)))
@@ -48,11 +50,16 @@ impl Random {
     /// Between a tenth of `max` and `max`.
     pub(super) fn duration(&mut self, host: HostId, purpose: Purpose, max: Duration) -> Duration {
         let max = max.as_nanos().try_into().unwrap_or(u64::MAX / 2);
-        Duration::from_nanos(self.of(host, purpose).between(max / 10, max))
+        Duration::from_nanos(self.stream(host, purpose).between(max / 10, max))
     }
 
     pub(super) fn bytes(&mut self, host: HostId, len: usize) -> Vec<u8> {
-        let rng = self.of(host, Purpose::Entropy);
-        std::iter::repeat_with(|| rng.next_u64().to_le_bytes()).flatten().take(len).collect()
+        let rng = self.stream(host, Purpose::Entropy);
+        let mut bytes = vec![0; len];
+        for chunk in bytes.chunks_mut(size_of::<u64>()) {
+            let word = rng.next_u64().to_le_bytes();
+            chunk.copy_from_slice(&word[..chunk.len()]);
+        }
+        bytes
     }
 }

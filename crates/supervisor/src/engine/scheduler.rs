@@ -16,15 +16,24 @@ use crate::HostId;
 
 /// A thread that never waits lets time pass after this many system calls.
 const CALLS_PER_TURN: u32 = 256;
-const TURN: Duration = Duration::from_micros(100);
+/// The pause after its first turn. Each further turn adds as much, up to [`MAX_TURNS`] times.
+const PAUSE_PER_TURN: Duration = Duration::from_micros(100);
 const MAX_TURNS: u32 = 100;
+/// Starvation that waits for a read of the clock starts after at most this many.
 const MAX_READS_LEFT: u64 = 100;
 
+/// What waits for a file.
+enum Poller {
+    Network,
+    Thread(Pid),
+}
+
 impl Supervisor {
-    /// Replaces the time at which a thread runs.
+    /// Replaces the time at which a thread runs. [`Time::MAX`] removes it from the queue.
     pub(super) fn schedule(&mut self, id: Pid, at: Time) {
         let Some(thread) = self.threads.get_mut(&id) else { return };
-        self.queue.remove(&(std::mem::replace(&mut thread.runs_at, at), id));
+        self.queue.remove(&(thread.runs_at, id));
+        thread.runs_at = at;
         if at != Time::MAX {
             self.queue.insert((at, id));
         }
@@ -33,10 +42,10 @@ impl Supervisor {
     /// When a thread runs that can run at this time.
     pub(super) fn soon_after(&mut self, host: HostId, time: Time) -> Time {
         if time == Time::MAX {
-            time
-        } else {
-            after(time, self.random.duration(host, Purpose::Scheduling, self.random.max_wake_up))
+            return time;
         }
+        let delay = self.random.duration(host, Purpose::Scheduling, self.random.max_wake_up);
+        after(time, delay)
     }
 
     /// Lets a thread that waits try its call again. That is always correct, since a call that can't finish waits again.
@@ -46,59 +55,95 @@ impl Supervisor {
 
     pub(super) fn wake_after(&mut self, id: Pid, delay: Duration) {
         let Some(thread) = self.threads.get_mut(&id).filter(|thread| thread.wait.is_some()) else { return };
-        thread.wait.take_if(|_| delay.is_zero());
-        let (host, runs_at) = (thread.host, thread.runs_at);
+        // With a delay the thread still counts as waiting, so that another event can wake it sooner.
+        if delay.is_zero() {
+            thread.wait = None;
+        }
+        let host = thread.host;
+        let runs_at = thread.runs_at;
         self.polling.remove(&id);
         let soon = self.soon_after(host, after(self.clock.now(), delay));
         self.schedule(id, soon.min(runs_at));
     }
 
-    pub(super) fn wake_all(&mut self, wants: impl Fn(&Call, &Wait) -> bool) {
-        let waiting = self.threads.values().filter_map(|thread| Some((thread.call.as_deref()?, thread.wait.as_ref()?)));
-        for id in Vec::from_iter(waiting.filter(|(call, wait)| wants(call, wait)).map(|(call, _)| call.thread)) {
+    pub(super) fn wake_all(&mut self, should_wake: impl Fn(&Call, &Wait) -> bool) {
+        let mut woken = Vec::new();
+        for thread in self.threads.values() {
+            if let Some(call) = &thread.call
+                && let Some(wait) = &thread.wait
+                && should_wake(call, wait)
+            {
+                woken.push(call.thread);
+            }
+        }
+        for id in woken {
             self.wake(id);
         }
     }
 
+    /// Keeps the thread stopped in its call until it is woken, or until its deadline.
     pub(super) fn block(&mut self, mut call: Box<Call>, wait: Wait) {
-        let (id, at) = (call.thread, self.soon_after(call.host, wait.until));
-        let Some(thread) = self.threads.get_mut(&id) else { return };
+        let runs_at = self.soon_after(call.host, wait.until);
+        let Some(thread) = self.threads.get_mut(&call.thread) else { return };
         if !wait.files.is_empty() {
-            self.polling.insert(id);
+            self.polling.insert(call.thread);
         }
+        thread.wait = Some(wait);
+        thread.busy_calls = 0;
         call.has_waited = true;
-        (thread.call, thread.wait, thread.busy_calls) = (Some(call), Some(wait), 0);
-        self.schedule(id, at);
+        self.postpone(call, runs_at);
+    }
+
+    /// Lets the thread try its call at this time.
+    pub(super) fn postpone(&mut self, call: Box<Call>, until: Time) {
+        self.schedule(call.thread, until);
+        if let Some(thread) = self.threads.get_mut(&call.thread) {
+            thread.call = Some(call);
+        }
     }
 
     /// Until when a thread must let others run before it makes a new call; `None` if it continues.
     pub(super) fn preemption(&mut self, id: Pid) -> Option<Time> {
         let now = self.clock.now();
         if self.paused_until(id).is_some() {
+            // The thread is held when it gets its next turn.
             return Some(now);
         }
         let thread = self.threads.get_mut(&id)?;
         thread.busy_calls += 1;
-        let (host, calls, switch_per_mille) = (thread.host, thread.busy_calls, self.random.switch_per_mille);
-        if calls.is_multiple_of(CALLS_PER_TURN) {
-            return Some(after(now, TURN * (calls / CALLS_PER_TURN).min(MAX_TURNS)));
+        if thread.busy_calls.is_multiple_of(CALLS_PER_TURN) {
+            let turns = thread.busy_calls / CALLS_PER_TURN;
+            return Some(after(now, PAUSE_PER_TURN * turns.min(MAX_TURNS)));
         }
+        let host = thread.host;
         if let Some(delay) = self.starve(id, host) {
             self.host_mut(host).starved += 1;
             return Some(after(now, delay));
         }
         // The first host watches the others, and is not under test.
-        let is_observer = host == HostId::FIRST && self.hosts.len() > 1;
-        let switches = !is_observer && self.random.of(host, Purpose::Scheduling).per_mille(switch_per_mille);
-        switches.then(|| self.soon_after(host, now))
+        if host == HostId::FIRST && self.hosts.len() > 1 {
+            return None;
+        }
+        let switch_per_mille = self.random.switch_per_mille;
+        if self.random.stream(host, Purpose::Scheduling).per_mille(switch_per_mille) {
+            return Some(self.soon_after(host, now));
+        }
+        None
     }
 
-    /// For how long a fault holds back the thread now. Half of the time it lets the thread go on until a later read of the clock:
-    /// programs measure their steps, so that is often between two steps that have no system call between them.
+    /// For how long a fault holds back the thread now. Half of the time it lets the thread go on until a later read of
+    /// the clock: programs measure their steps, so that is often between two steps that have no system call between
+    /// them.
     fn starve(&mut self, id: Pid, host: HostId) -> Option<Duration> {
-        let (starvation, thread) = (self.host(host).starvation, self.threads.get_mut(&id)?);
-        let is_due = thread.reads_left.take_if(|left| *left == 0).is_some();
-        let (starvation, rng) = (starvation?, self.random.of(host, Purpose::Scheduling));
+        let starvation = self.host(host).starvation;
+        let thread = self.threads.get_mut(&id)?;
+        let is_due = thread.reads_left == Some(0);
+        if is_due {
+            // Also if the fault has ended: otherwise the thread would yield at every read.
+            thread.reads_left = None;
+        }
+        let starvation = starvation?;
+        let rng = self.random.stream(host, Purpose::Scheduling);
         if !is_due && !rng.per_mille(starvation.per_mille.into()) {
             return None;
         }
@@ -112,9 +157,20 @@ impl Supervisor {
     /// `None` if the thread may run now.
     pub(super) fn paused_until(&self, id: Pid) -> Option<Time> {
         let thread = self.threads.get(&id)?;
-        let host = self.host(thread.host);
-        let is_paused = self.processes.get(&thread.process)?.is_stopped;
-        if is_paused { Some(Time::MAX) } else { host.continues_at.filter(|at| *at > self.clock.now()) }
+        if self.processes.get(&thread.process)?.is_stopped {
+            return Some(Time::MAX);
+        }
+        self.host(thread.host).continues_at.filter(|at| *at > self.clock.now())
+    }
+
+    /// Pauses or resumes processes, like SIGSTOP and SIGCONT. The kernel does not know of it.
+    pub(super) fn set_stopped(&mut self, processes: &[Pid], is_stopped: bool) {
+        for id in processes {
+            if let Some(process) = self.processes.get_mut(id) {
+                process.is_stopped = is_stopped;
+            }
+        }
+        self.release_held();
     }
 
     /// A pause has ended. Threads that are still paused will notice it.
@@ -128,28 +184,41 @@ impl Supervisor {
 
     /// Wakes the threads whose files are ready, and notices sockets that were closed.
     pub(super) fn wake_pollers(&mut self) {
-        let (mut files, mut owners) = (vec![PollFd::new(self.network.closed_sockets(), PollFlags::POLLIN)], vec![None]);
+        // This happens before each event, so one system call checks everything.
+        let mut files = vec![PollFd::new(self.network.closed_sockets(), PollFlags::POLLIN)];
+        let mut pollers = vec![Poller::Network];
         for id in &self.polling {
-            for (file, events) in self.threads[id].wait.iter().flat_map(|wait| &wait.files) {
+            let Some(wait) = &self.threads[id].wait else { continue };
+            for (file, events) in &wait.files {
                 files.push(PollFd::new(file.as_fd(), *events));
-                owners.push(Some(*id));
+                pollers.push(Poller::Thread(*id));
             }
         }
         if poll_now(&mut files) == 0 {
             return;
         }
-        let ready =
-            Vec::from_iter(files.iter().zip(owners).filter(|(file, _)| file.any() != Some(false)).map(|(_, id)| id));
-        for owner in ready {
-            match owner {
-                Some(id) => self.wake(id),
-                None => {
+        let mut ready = Vec::new();
+        for (file, poller) in files.iter().zip(pollers) {
+            // `None` stands for an event that `nix` does not know, such as POLLRDHUP.
+            if file.any().unwrap_or(true) {
+                ready.push(poller);
+            }
+        }
+        for poller in ready {
+            match poller {
+                Poller::Thread(id) => self.wake(id),
+                Poller::Network => {
                     self.network.now = self.clock.now();
                     self.network.handle_closed_sockets();
                 }
             }
         }
     }
+}
+
+/// Whether a file has one of these events, an error or a hang-up.
+pub(super) fn is_ready(file: impl AsFd, events: PollFlags) -> bool {
+    poll_now(&mut [PollFd::new(file.as_fd(), events)]) > 0
 }
 
 /// Returns the number of files that are ready.

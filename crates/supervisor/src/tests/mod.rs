@@ -18,10 +18,11 @@ const REPORT: &str = "SUPERVISED_REPORT";
 /// It only does something in a process of [`run`].
 #[test]
 fn supervise_the_job() {
-    let (Ok(job), Some(report)) = (std::env::var(JOB), std::env::var_os(REPORT)) else { return };
-    let (mut report, mut words) = (File::create(report).unwrap(), job.lines());
-    let options =
-        Options { spin_limit: Duration::from_secs(1), ..Options::new(words.next().unwrap().parse().unwrap()) };
+    let Ok(job) = std::env::var(JOB) else { return };
+    let mut report = File::create(std::env::var_os(REPORT).unwrap()).unwrap();
+    let mut arguments = job.lines();
+    let seed = arguments.next().unwrap().parse().unwrap();
+    let options = Options { spin_limit: Duration::from_secs(1), ..Options::new(seed) };
     let mut files = PrivateFiles::default();
     files.keep_named_in(&job);
     files.mount().unwrap();
@@ -29,7 +30,7 @@ fn supervise_the_job() {
     let mut python = Command::new("python3");
     python
         .args(["-S", "-B"])
-        .args(words)
+        .args(arguments)
         .stdout(log.try_clone().unwrap())
         .stderr(log)
         .env_remove(JOB)
@@ -66,7 +67,8 @@ fn programs_get_what_they_get_from_linux() {
         return;
     };
     assert!(real.status.success(), "the checks are wrong: {real:?}");
-    let [(first, printed), (second, _)] = [1, 1].map(|seed| run(seed, &[LINUX]).unwrap());
+    let (first, printed) = run(1, &[LINUX]).unwrap();
+    let (second, _) = run(1, &[LINUX]).unwrap();
     assert_eq!(first.ending, Ending::Exited { status: 0 }, "{printed}");
     assert_eq!(first.trace.first_difference(&second.trace), None);
 }
@@ -76,7 +78,8 @@ fn the_seed_determines_all_that_a_program_sees() {
     let Some((first, printed)) = run(1, &[DIFFERENCES]) else { return };
     assert_eq!(first.ending, Ending::Exited { status: 0 }, "{printed}");
     assert!((3600.0..3601.0).contains(&first.ended_at.as_secs_f64()), "{}", first.ended_at);
-    let [(same, printed_again), (other, printed_by_other)] = [1, 2].map(|seed| run(seed, &[DIFFERENCES]).unwrap());
+    let (same, printed_again) = run(1, &[DIFFERENCES]).unwrap();
+    let (other, printed_by_other) = run(2, &[DIFFERENCES]).unwrap();
     assert_eq!((&printed_again, same.hash), (&printed, first.hash));
     for name in ["order", "random"] {
         let line = |text: &str| text.lines().find(|line| line.starts_with(name)).map(str::to_owned);

@@ -1,40 +1,52 @@
-//! Linux AIO, see io_submit(2). Each request is complete when it has been submitted, as it is in Linux without `O_DIRECT`.
+//! Linux AIO, see io_submit(2). Each request is complete when it has been submitted, as it is in Linux without
+//! `O_DIRECT`.
 
 use std::collections::VecDeque;
 
 use nix::errno::Errno;
-use nix::libc;
+use nix::libc::{self, iocb, iovec, timespec};
 
-use super::files::is_synchronous;
-use super::{Action, Call, DONE, Handled, OnSignal, Wait, nr};
-use crate::engine::Supervisor;
+use super::storage::is_synchronous;
+use super::{Action, Call, DONE, Handled, OnSignal, Ptr, Supervisor, Wait, nr};
 use crate::engine::clock::SCRATCH;
+use crate::sys::IoEvent;
 
-/// The `struct io_event` of each request that was not collected yet.
-pub(in crate::engine) type Completions = VecDeque<[u64; 4]>;
+/// The results of a context that were not collected yet.
+pub(in crate::engine) type Completions = VecDeque<IoEvent>;
 
 const MAX_CONTEXTS: u64 = 4096;
-/// `IOCB_FLAG_RESFD`.
-const HAS_EVENTFD: u64 = 1;
+
+// From `linux/aio_abi.h`, which `libc` does not cover.
+const IOCB_CMD_PREAD: u16 = 0;
+const IOCB_CMD_PWRITE: u16 = 1;
+const IOCB_CMD_FSYNC: u16 = 2;
+const IOCB_CMD_FDSYNC: u16 = 3;
+const IOCB_CMD_PREADV: u16 = 7;
+const IOCB_CMD_PWRITEV: u16 = 8;
+const IOCB_FLAG_RESFD: u32 = 1;
 
 impl Supervisor {
-    /// libaio reads from the address that is the id of a context, and makes system calls if it finds no ring there.
-    pub(super) fn create_context(&mut self, call: &mut Call) -> Handled {
-        let id = (SCRATCH..SCRATCH + MAX_CONTEXTS).find(|id| !self.completions.contains_key(&(call.process, *id)));
-        let id = id.ok_or(Errno::EAGAIN)?;
-        self.completions.insert((call.process, id), Completions::new());
-        call.memory.write_words(call.args[1], &[id]).and(DONE)
+    pub(super) fn io_setup(&mut self, call: &mut Call, _capacity: u32, context_target: Ptr<u64>) -> Handled {
+        // The id of a context must be a readable address. libaio makes system calls if it finds no ring there.
+        let is_free = |context: &u64| !self.completions.contains_key(&(call.process, *context));
+        let context = (SCRATCH..SCRATCH + MAX_CONTEXTS).find(is_free).ok_or(Errno::EAGAIN)?;
+        self.completions.insert((call.process, context), Completions::new());
+        call.memory.write(context_target, context)?;
+        DONE
     }
 
-    pub(super) fn destroy_context(&mut self, call: &mut Call) -> Handled {
-        self.wake_collectors(call);
-        self.completions.remove(&(call.process, call.args[0])).ok_or(Errno::EINVAL).and(DONE)
+    pub(super) fn io_destroy(&mut self, call: &mut Call, context: u64) -> Handled {
+        self.wake_collectors(call, context);
+        self.completions.remove(&(call.process, context)).ok_or(Errno::EINVAL)?;
+        DONE
     }
 
-    pub(super) fn submit(&mut self, call: &mut Call) -> Handled {
-        while (call.done as u64) < call.args[1] {
-            match self.submit_next(call) {
+    /// `requests` is an array of the addresses of `struct iocb`.
+    pub(super) fn io_submit(&mut self, call: &mut Call, context: u64, count: usize, requests: Ptr<u64>) -> Handled {
+        while call.done < count {
+            match self.submit(call, context, requests.element(call.done)) {
                 Ok(Action::Return(_)) => call.done += 1,
+                // The call only fails if nothing was submitted.
                 Err(_) if call.done > 0 => break,
                 wait_or_error => return wait_or_error,
             }
@@ -42,58 +54,88 @@ impl Supervisor {
         Ok(Action::Return(call.done as i64))
     }
 
-    fn submit_next(&mut self, call: &mut Call) -> Handled {
-        let context = (call.process, call.args[0]);
-        self.completions.get(&context).ok_or(Errno::EINVAL)?;
-        let [address] = call.memory.words(call.args[2].wrapping_add(8 * call.done as u64))?;
-        // `struct iocb`.
-        let [data, flags, operation, mut parts, mut count, offset, _, notification] = call.memory.words(address)?;
-        let (fd, flags) = (operation >> 32, flags >> 32 & !(libc::RWF_NOWAIT as u64));
-        let file = self.file(call, fd as i32)?;
-        let number = match operation as u16 {
-            _ if !matches!(file.kind, libc::S_IFREG | libc::S_IFDIR) => return Err(Errno::EINVAL),
-            0 | 7 => nr::preadv2,
-            1 | 8 => nr::pwritev2,
-            2 | 3 => nr::fsync,
-            _ => return Err(Errno::EINVAL),
-        };
-        if operation as u16 <= 1 {
-            call.memory.write_words(SCRATCH, &[parts, count])?;
-            (parts, count) = (SCRATCH, 1);
+    pub(super) fn io_getevents(
+        &mut self,
+        call: &mut Call,
+        context: u64,
+        min: usize,
+        max: usize,
+        target: Ptr<IoEvent>,
+        timeout: Ptr<timespec>,
+    ) -> Handled {
+        let until = call.deadline(timeout)?;
+        let completions = self.completions.get_mut(&(call.process, context)).ok_or(Errno::EINVAL)?;
+        if completions.len() < min && self.clock.now() < until {
+            return Ok(Action::Wait(Wait::until(until, OnSignal::Fail)));
         }
-        let args = [fd, parts, count, offset, 0, flags];
-        if number == nr::pwritev2 {
-            self.file_names.note_write(&file, self.wall_time(call.host));
+        let count = completions.len().min(max);
+        let events: Vec<IoEvent> = completions.drain(..count).collect();
+        call.memory.write_array(target, &events)?;
+        Ok(Action::Return(count as i64))
+    }
+
+    fn submit(&mut self, call: &mut Call, context: u64, entry: Ptr<u64>) -> Handled {
+        if !self.completions.contains_key(&(call.process, context)) {
+            return Err(Errno::EINVAL);
         }
-        let action = if number == nr::fsync || number == nr::pwritev2 && is_synchronous(&file, flags) {
-            self.execute_sync(call, number, args)?
-        } else {
-            Action::Return(self.execute(call, number, args)?)
-        };
+        let request_address = call.memory.read(entry)?;
+        let request: iocb = call.memory.read(Ptr::new(request_address))?;
+        let action = self.execute_request(call, &request)?;
         if let Action::Return(result) = action {
-            self.completions.entry(context).or_default().push_back([data, address, result.cast_unsigned(), 0]);
-            if notification & HAS_EVENTFD != 0 {
-                nix::unistd::write(self.descriptor(call, (notification >> 32) as i32)?, &1u64.to_le_bytes())?;
+            let event = IoEvent { data: request.aio_data, request_address, result, second_result: 0 };
+            self.completions.entry((call.process, context)).or_default().push_back(event);
+            if request.aio_flags & IOCB_FLAG_RESFD != 0 {
+                let eventfd = self.descriptor(call, request.aio_resfd.cast_signed())?;
+                nix::unistd::write(eventfd, &1u64.to_le_bytes())?;
             }
-            self.wake_collectors(call);
+            self.wake_collectors(call, context);
         }
         Ok(action)
     }
 
-    pub(super) fn collect(&mut self, call: &mut Call) -> Handled {
-        let [context, min, max, events, timeout, _] = call.args;
-        let until = call.deadline(timeout, 1)?;
-        let completions = self.completions.get_mut(&(call.process, context)).ok_or(Errno::EINVAL)?;
-        if (completions.len() as u64) < min && self.clock.now() < until {
-            return Ok(Action::Wait(Wait::until(until, OnSignal::Fail)));
+    /// Makes the ordinary system call that does the same as the request.
+    fn execute_request(&mut self, call: &mut Call, request: &iocb) -> Handled {
+        let file = self.file(call, request.aio_fildes.cast_signed())?;
+        // Other files could block.
+        if !matches!(file.kind, libc::S_IFREG | libc::S_IFDIR) {
+            return Err(Errno::EINVAL);
         }
-        let taken = Vec::from_iter(completions.drain(..completions.len().min(max as usize)));
-        call.memory.write_words(events, taken.as_flattened()).map(|()| Action::Return(taken.len() as i64))
+        let number = match request.aio_lio_opcode {
+            IOCB_CMD_PREAD | IOCB_CMD_PREADV => nr::preadv2,
+            IOCB_CMD_PWRITE | IOCB_CMD_PWRITEV => nr::pwritev2,
+            IOCB_CMD_FSYNC | IOCB_CMD_FDSYNC => nr::fsync,
+            _ => return Err(Errno::EINVAL),
+        };
+        let mut parts = Ptr::new(request.aio_buf);
+        let mut count = request.aio_nbytes;
+        if matches!(request.aio_lio_opcode, IOCB_CMD_PREAD | IOCB_CMD_PWRITE) {
+            // Only the calls for vectors take flags, so the buffer becomes a vector with one part.
+            let start = std::ptr::without_provenance_mut(request.aio_buf as usize);
+            parts = Ptr::new(SCRATCH);
+            count = 1;
+            call.memory.write(parts, iovec { iov_base: start, iov_len: request.aio_nbytes as usize })?;
+        }
+        // With this flag, the result would depend on the page cache of the machine.
+        let flags = request.aio_rw_flags & !libc::RWF_NOWAIT;
+        let offset = request.aio_offset.cast_unsigned();
+        let offset_high = 0;
+        let arguments = [request.aio_fildes.into(), parts.address, count, offset, offset_high, flags as u64];
+
+        let is_write = number == nr::pwritev2;
+        if is_write {
+            self.metadata.note_write(file.id, self.wall_time(call.host));
+        }
+        if number == nr::fsync || (is_write && is_synchronous(&file, flags)) {
+            return self.timed_sync(call, |supervisor, call| supervisor.execute(call, number, &arguments));
+        }
+        let result = self.execute(call, number, &arguments)?;
+        Ok(Action::Return(result))
     }
 
-    fn wake_collectors(&mut self, call: &Call) {
-        self.wake_all(|other, _| {
-            (other.number, other.process, other.args[0]) == (nr::io_getevents, call.process, call.args[0])
+    fn wake_collectors(&mut self, call: &Call, context: u64) {
+        self.wake_all(|waiting, _| {
+            let [awaited_context, ..] = waiting.registers.arguments();
+            waiting.number == nr::io_getevents && waiting.process == call.process && awaited_context == context
         });
     }
 }

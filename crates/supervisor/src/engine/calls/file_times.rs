@@ -1,80 +1,169 @@
-//! The calls other than writes that change the times of files. The kernel sets real times, so the supervisor notes the virtual ones.
+//! The calls other than writes that change the times of files. The kernel sets real times, so the supervisor notes the
+//! virtual ones.
 
 use std::ffi::OsString;
+use std::os::fd::RawFd;
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
 use nix::libc;
 
-use super::{Action, Call, Handled, nr};
-use crate::engine::Supervisor;
+use super::metadata::Change;
+use super::{Action, Call, Handled, Ptr, Supervisor};
 
-const PAGE: u64 = 4096;
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Change {
-    /// It changes `st_mtime` and `st_ctime`.
-    Content,
-    /// It only changes `st_ctime`.
-    Status,
-    /// A name was added or removed.
-    Name,
-    /// The file is new, or else unchanged.
-    Creation,
+/// How a call names a file.
+#[derive(Clone, Copy)]
+enum Location {
+    Path(Ptr<u8>),
+    Descriptor(RawFd),
+    /// A path relative to a folder, as in openat(2).
+    PathAt(RawFd, Ptr<u8>),
 }
 
-/// The indexes of the arguments with a descriptor and with a path, of which a call has one or both.
-type Location = (Option<usize>, Option<usize>);
-
-const PATH: Location = (None, Some(0));
-const DESCRIPTOR: Location = (Some(0), None);
-const PATH_AT: Location = (Some(0), Some(1));
-
 impl Supervisor {
-    pub(super) fn change_file(&mut self, call: &mut Call) -> Handled {
-        let opening = |flags: i32| if flags & libc::O_TRUNC == 0 { Change::Creation } else { Change::Content };
-        let (change, locations): (_, &[Location]) = match call.number {
-            nr::open => (opening(call.int(1)), &[PATH]),
-            nr::openat => (opening(call.int(2)), &[PATH_AT]),
-            nr::creat | nr::truncate | nr::utime | nr::utimes => (Change::Content, &[PATH]),
-            nr::ftruncate => (Change::Content, &[DESCRIPTOR]),
-            nr::utimensat | nr::futimesat => (Change::Content, &[PATH_AT]),
-            nr::chmod => (Change::Status, &[PATH]),
-            nr::fchmod => (Change::Status, &[DESCRIPTOR]),
-            nr::fchmodat => (Change::Status, &[PATH_AT]),
-            nr::mkdir | nr::rmdir | nr::unlink => (Change::Name, &[PATH]),
-            nr::mkdirat | nr::unlinkat => (Change::Name, &[PATH_AT]),
-            nr::rename => (Change::Name, &[PATH, (None, Some(1))]),
-            _ => (Change::Name, &[PATH_AT, (Some(2), Some(3))]),
-        };
-        let (result, now) = (self.execute_unchanged(call)?, self.wall_time(call.host));
-        for path in locations.iter().filter(|_| result >= 0).map(|location| call.path(*location)) {
-            let is_new = self.file_names.note_change(&path, change, now);
-            if let Some(folder) = path.parent().filter(|_| is_new || change == Change::Name) {
-                self.file_names.note_change(folder, Change::Content, now);
+    pub(super) fn open(&mut self, call: &mut Call, path: Ptr<u8>, flags: i32) -> Handled {
+        self.change_files(call, change_by_open(flags), &[Location::Path(path)])
+    }
+
+    pub(super) fn openat(&mut self, call: &mut Call, folder: RawFd, path: Ptr<u8>, flags: i32) -> Handled {
+        self.change_files(call, change_by_open(flags), &[Location::PathAt(folder, path)])
+    }
+
+    pub(super) fn creat(&mut self, call: &mut Call, path: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Content, &[Location::Path(path)])
+    }
+
+    pub(super) fn truncate(&mut self, call: &mut Call, path: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Content, &[Location::Path(path)])
+    }
+
+    pub(super) fn ftruncate(&mut self, call: &mut Call, fd: RawFd) -> Handled {
+        self.change_files(call, Change::Content, &[Location::Descriptor(fd)])
+    }
+
+    pub(super) fn utime(&mut self, call: &mut Call, path: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Content, &[Location::Path(path)])
+    }
+
+    pub(super) fn utimes(&mut self, call: &mut Call, path: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Content, &[Location::Path(path)])
+    }
+
+    pub(super) fn utimensat(&mut self, call: &mut Call, folder: RawFd, path: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Content, &[Location::PathAt(folder, path)])
+    }
+
+    pub(super) fn futimesat(&mut self, call: &mut Call, folder: RawFd, path: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Content, &[Location::PathAt(folder, path)])
+    }
+
+    pub(super) fn chmod(&mut self, call: &mut Call, path: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Status, &[Location::Path(path)])
+    }
+
+    pub(super) fn fchmod(&mut self, call: &mut Call, fd: RawFd) -> Handled {
+        self.change_files(call, Change::Status, &[Location::Descriptor(fd)])
+    }
+
+    pub(super) fn fchmodat(&mut self, call: &mut Call, folder: RawFd, path: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Status, &[Location::PathAt(folder, path)])
+    }
+
+    pub(super) fn mkdir(&mut self, call: &mut Call, path: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Name, &[Location::Path(path)])
+    }
+
+    pub(super) fn mkdirat(&mut self, call: &mut Call, folder: RawFd, path: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Name, &[Location::PathAt(folder, path)])
+    }
+
+    pub(super) fn rmdir(&mut self, call: &mut Call, path: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Name, &[Location::Path(path)])
+    }
+
+    pub(super) fn unlink(&mut self, call: &mut Call, path: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Name, &[Location::Path(path)])
+    }
+
+    pub(super) fn unlinkat(&mut self, call: &mut Call, folder: RawFd, path: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Name, &[Location::PathAt(folder, path)])
+    }
+
+    pub(super) fn rename(&mut self, call: &mut Call, old: Ptr<u8>, new: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Name, &[Location::Path(old), Location::Path(new)])
+    }
+
+    pub(super) fn renameat(
+        &mut self,
+        call: &mut Call,
+        old_folder: RawFd,
+        old: Ptr<u8>,
+        new_folder: RawFd,
+        new: Ptr<u8>,
+    ) -> Handled {
+        self.change_files(call, Change::Name, &[Location::PathAt(old_folder, old), Location::PathAt(new_folder, new)])
+    }
+
+    pub(super) fn renameat2(
+        &mut self,
+        call: &mut Call,
+        old_folder: RawFd,
+        old: Ptr<u8>,
+        new_folder: RawFd,
+        new: Ptr<u8>,
+    ) -> Handled {
+        self.change_files(call, Change::Name, &[Location::PathAt(old_folder, old), Location::PathAt(new_folder, new)])
+    }
+
+    /// Makes the call, and notes the time of the change if it succeeds.
+    fn change_files(&mut self, call: &mut Call, change: Change, locations: &[Location]) -> Handled {
+        let result = self.execute_unchanged(call)?;
+        if result < 0 {
+            return Ok(Action::Return(result));
+        }
+        let now = self.wall_time(call.host);
+        for location in locations {
+            let path = location.resolve(call);
+            let is_new = self.metadata.note_change(&path, change, now);
+            // The names of its files are the content of a folder.
+            let changes_folder = is_new || change == Change::Name;
+            if changes_folder && let Some(folder) = path.parent() {
+                self.metadata.note_change(folder, Change::Content, now);
             }
         }
         Ok(Action::Return(result))
     }
 }
 
-impl Call {
-    /// Where the supervisor finds a file of the caller.
-    fn path(&self, (descriptor, path): Location) -> PathBuf {
-        let path = path.map(|index| self.text(self.args[index])).unwrap_or_default();
-        let start = match descriptor.map_or(libc::AT_FDCWD, |index| self.int(index)) {
-            _ if path.starts_with(b"/") => "root".into(),
-            libc::AT_FDCWD => "cwd".into(),
-            fd => format!("fd/{fd}"),
-        };
-        let start = format!("/proc/{}/{start}{}", self.thread, if path.is_empty() { "" } else { "/" });
-        OsString::from_vec([start.into_bytes(), path].concat()).into()
-    }
+/// The seccomp filter only stops the calls that have `O_CREAT` or `O_TRUNC`.
+fn change_by_open(flags: i32) -> Change {
+    if flags & libc::O_TRUNC == 0 { Change::Creation } else { Change::Content }
+}
 
-    /// The page after its end may not be readable.
-    fn text(&self, address: u64) -> Vec<u8> {
-        let read = |len: u64| self.memory.read(address, len as usize);
-        let bytes = read(PAGE).or_else(|_| read(PAGE - address % PAGE)).unwrap_or_default();
-        bytes.into_iter().take_while(|byte| *byte != 0).collect()
+impl Location {
+    /// Where the supervisor finds the file. The caller may have another root and another working directory.
+    fn resolve(self, call: &Call) -> PathBuf {
+        let fd = match self {
+            Self::Path(_) => libc::AT_FDCWD,
+            Self::Descriptor(fd) | Self::PathAt(fd, _) => fd,
+        };
+        let path = match self {
+            Self::Path(path) | Self::PathAt(_, path) => call.memory.read_string(path),
+            Self::Descriptor(_) => Vec::new(),
+        };
+        let thread = call.thread;
+        let start = if path.starts_with(b"/") {
+            format!("/proc/{thread}/root")
+        } else if fd == libc::AT_FDCWD {
+            format!("/proc/{thread}/cwd")
+        } else {
+            format!("/proc/{thread}/fd/{fd}")
+        };
+        let mut resolved = start.into_bytes();
+        if !path.is_empty() {
+            resolved.push(b'/');
+            resolved.extend(path);
+        }
+        OsString::from_vec(resolved).into()
     }
 }

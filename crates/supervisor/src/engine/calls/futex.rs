@@ -1,50 +1,88 @@
-//! futex(2), with which threads wait for each other.
+//! futex(2), with which threads wait for each other. The supervisor keeps the queue instead of the kernel.
 
 use nix::errno::Errno;
-use nix::libc;
+use nix::libc::{self, timespec};
 use nix::unistd::Pid;
 use rashomon_core::Time;
 
-use super::{Action, Call, DONE, Handled, OnSignal, Wait};
+use super::time_structs::TimeStruct;
+use super::{Action, Call, DONE, Handled, OnSignal, Ptr, Supervisor, Wait};
 use crate::HostId;
-use crate::engine::Supervisor;
+use crate::engine::memory::PAGE_BYTES;
 
-const PAGE: u64 = 4096;
+/// `FUTEX_BITSET_MATCH_ANY`.
+const ALL_BITS: u32 = u32::MAX;
 
-pub(in crate::engine) struct FutexWaiter {
-    pub(in crate::engine) thread: Pid,
+#[derive(Clone, Copy)]
+struct Futex {
     process: Pid,
-    address: u64,
-    bits: u32,
+    word: Ptr<u32>,
     /// The host, if other processes may have the word.
     shared_on: Option<HostId>,
 }
 
+pub(in crate::engine) struct FutexWaiter {
+    thread: Pid,
+    futex: Futex,
+    /// A wake-up must have one of these bits.
+    bits: u32,
+}
+
+impl Futex {
+    fn is_same(self, other: Self) -> bool {
+        self.process == other.process && self.word == other.word
+    }
+
+    /// Another process may have the same word at another address, but not elsewhere in its page.
+    fn may_be_alias(self, other: Self) -> bool {
+        self.process != other.process
+            && self.shared_on.is_some()
+            && self.shared_on == other.shared_on
+            && self.word.address % PAGE_BYTES == other.word.address % PAGE_BYTES
+    }
+}
+
 impl Supervisor {
-    pub(super) fn futex(&mut self, call: &mut Call) -> Handled {
-        let [address, _, value, timeout, other_address, third] = call.args;
-        let command = call.int(1) & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME);
-        let bits =
-            if matches!(command, libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET) { third as u32 } else { u32::MAX };
+    /// What `value` and `value3` mean depends on the operation. They are named as in the manual.
+    pub(super) fn futex(
+        &mut self,
+        call: &mut Call,
+        word: Ptr<u32>,
+        operation: i32,
+        value: u32,
+        timeout: Ptr<timespec>,
+        other_word: Ptr<u32>,
+        value3: u32,
+    ) -> Handled {
+        let command = operation & libc::FUTEX_CMD_MASK;
+        let is_shared = operation & libc::FUTEX_PRIVATE_FLAG == 0;
+        let futex = Futex { process: call.process, word, shared_on: is_shared.then_some(call.host) };
         match command {
-            libc::FUTEX_WAIT => self.wait_at_futex(call, bits, call.deadline(timeout, 1)?),
-            libc::FUTEX_WAIT_BITSET if timeout == 0 => self.wait_at_futex(call, bits, Time::MAX),
+            libc::FUTEX_WAIT => self.futex_wait(call, futex, value, ALL_BITS, call.deadline(timeout)?),
             libc::FUTEX_WAIT_BITSET => {
-                let is_wall = call.int(1) & libc::FUTEX_CLOCK_REALTIME != 0;
-                self.wait_at_futex(call, bits, self.monotonic(call, call.duration(timeout, 1)?, is_wall))
+                // Its timeout is a point in time.
+                let is_wall = operation & libc::FUTEX_CLOCK_REALTIME != 0;
+                let clock = if is_wall { libc::CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
+                let until = match call.memory.read_optional(timeout)? {
+                    Some(time) => self.to_monotonic(call, clock, time.to_duration()?),
+                    None => Time::MAX,
+                };
+                self.futex_wait(call, futex, value, value3, until)
             }
             libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => {
-                Ok(Action::Return(self.wake_futex(call, bits, value as u32) as i64))
+                let bits = if command == libc::FUTEX_WAKE { ALL_BITS } else { value3 };
+                let woken = self.futex_wake(futex, value, bits);
+                Ok(Action::Return(woken.into()))
             }
-            libc::FUTEX_CMP_REQUEUE if call.memory.int(address)? != third as i32 => Err(Errno::EAGAIN),
             libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
-                let woken = self.wake_futex(call, bits, value as u32);
-                let waiting = self
-                    .futexes
-                    .iter_mut()
-                    .filter(|waiter| (waiter.process, waiter.address) == (call.process, address));
-                let moved = waiting.take(timeout as u32 as usize).map(|waiter| waiter.address = other_address).count();
-                Ok(Action::Return((woken + moved) as i64))
+                if command == libc::FUTEX_CMP_REQUEUE && call.memory.read(word)? != value3 {
+                    return Err(Errno::EAGAIN);
+                }
+                // These operations have a number instead of the timeout.
+                let max_moved = timeout.address as u32;
+                let woken = self.futex_wake(futex, value, ALL_BITS);
+                let moved = self.futex_requeue(futex, other_word, max_moved);
+                Ok(Action::Return((woken + moved).into()))
             }
             // The C library tries this to learn whether there is priority inheritance.
             libc::FUTEX_UNLOCK_PI => Err(Errno::ENOSYS),
@@ -52,46 +90,72 @@ impl Supervisor {
         }
     }
 
-    fn wait_at_futex(&mut self, call: &Call, bits: u32, until: Time) -> Handled {
-        let Call { thread, process, args: [address, ..], .. } = *call;
+    fn futex_wait(&mut self, call: &Call, futex: Futex, expected: u32, bits: u32, until: Time) -> Handled {
         if !call.has_waited {
-            if call.memory.int(address)? != call.int(2) {
+            if call.memory.read(futex.word)? != expected {
                 return Err(Errno::EAGAIN);
             }
-            let shared_on = (call.int(1) & libc::FUTEX_PRIVATE_FLAG == 0).then_some(call.host);
-            self.futexes.push(FutexWaiter { thread, process, address, bits, shared_on });
+            self.futexes.push(FutexWaiter { thread: call.thread, futex, bits });
         }
-        let Some(index) = self.futexes.iter().rposition(|waiter| waiter.thread == thread) else { return DONE };
+        let Some(index) = self.futexes.iter().rposition(|waiter| waiter.thread == call.thread) else {
+            // A wake-up has removed the thread from the queue.
+            return DONE;
+        };
         if self.clock.now() >= until {
             self.futexes.remove(index);
             return Err(Errno::ETIMEDOUT);
         }
-        Ok(Action::Wait(Wait::until(until, if until == Time::MAX { OnSignal::Restart } else { OnSignal::Fail })))
+        let on_signal = if until == Time::MAX { OnSignal::Restart } else { OnSignal::Fail };
+        Ok(Action::Wait(Wait::until(until, on_signal)))
     }
 
-    /// Other processes may have the word at another address, but not elsewhere in its page. All of them are woken: programs must expect
-    /// wake-ups without a reason.
-    fn wake_futex(&mut self, call: &Call, bits: u32, max: u32) -> usize {
-        let (address, is_shared, mut count) = (call.args[0], call.int(1) & libc::FUTEX_PRIVATE_FLAG == 0, 0);
-        self.wake_waiters(|waiter| {
-            if waiter.process != call.process {
-                return is_shared && waiter.shared_on == Some(call.host) && waiter.address % PAGE == address % PAGE;
+    /// Returns the number of threads that it has woken in the process of the caller.
+    fn futex_wake(&mut self, futex: Futex, max: u32, bits: u32) -> u32 {
+        // Linux wakes one thread even if the maximum is 0.
+        let max = max.max(1);
+        let mut count = 0;
+        let mut woken = Vec::new();
+        for waiter in &self.futexes {
+            if waiter.futex.is_same(futex) && waiter.bits & bits != 0 && count < max {
+                count += 1;
+                woken.push(waiter.thread);
+            } else if waiter.futex.may_be_alias(futex) {
+                // Waking too many is safe: programs must expect spurious wake-ups.
+                woken.push(waiter.thread);
             }
-            let is_woken = waiter.address == address && waiter.bits & bits != 0 && count < max.max(1) as usize;
-            count += usize::from(is_woken);
-            is_woken
-        });
+        }
+        self.wake_waiters(&woken);
         count
     }
 
-    /// When a thread ends, the kernel changes its id word and its robust mutexes. It does not know who waits for them.
-    pub(in crate::engine) fn wake_shared_futexes(&mut self, host: HostId) {
-        self.wake_waiters(|waiter| waiter.shared_on == Some(host));
+    /// Returns the number of threads that now wait for the other word.
+    fn futex_requeue(&mut self, futex: Futex, other_word: Ptr<u32>, max: u32) -> u32 {
+        let mut count = 0;
+        for waiter in &mut self.futexes {
+            if waiter.futex.is_same(futex) && count < max {
+                waiter.futex.word = other_word;
+                count += 1;
+            }
+        }
+        count
     }
 
-    fn wake_waiters(&mut self, mut is_woken: impl FnMut(&FutexWaiter) -> bool) {
-        for waiter in Vec::from_iter(self.futexes.extract_if(.., |waiter| is_woken(waiter))) {
-            self.wake(waiter.thread);
+    /// When a thread ends, the kernel changes its id word and its robust mutexes, but does not know their waiters.
+    pub(in crate::engine) fn wake_shared_futexes(&mut self, host: HostId) {
+        let waiters = self.futexes.iter().filter(|waiter| waiter.futex.shared_on == Some(host));
+        let threads: Vec<Pid> = waiters.map(|waiter| waiter.thread).collect();
+        self.wake_waiters(&threads);
+    }
+
+    fn wake_waiters(&mut self, threads: &[Pid]) {
+        for &thread in threads {
+            self.leave_futex(thread);
+            self.wake(thread);
         }
+    }
+
+    /// Removes a thread from the queue, if it is there.
+    pub(in crate::engine) fn leave_futex(&mut self, thread: Pid) {
+        self.futexes.retain(|waiter| waiter.thread != thread);
     }
 }

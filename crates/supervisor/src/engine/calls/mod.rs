@@ -1,66 +1,85 @@
-//! The system calls that the supervisor emulates. A handler never waits. It says what the thread waits for, and is called again when
-//! that may have happened.
+//! The system calls that the supervisor emulates. [`table`] lists them.
+//!
+//! A handler has the name of its system call. Its parameters are those of the kernel, in the same order, without
+//! unused ones at the end. A handler never waits. It returns what the thread waits for, and is called again from its
+//! start when that may have happened. What it must remember until then is in [`Call`].
 
+#![expect(clippy::too_many_arguments, reason = "a system call has up to six")]
+
+mod arguments;
 mod async_io;
+mod descriptors;
+mod epoll;
 mod file_status;
 mod file_times;
-mod files;
 mod futex;
+mod kill;
+mod locks;
 mod machine;
+mod machine_files;
+mod metadata;
 mod poll;
 mod processes;
+mod read;
 mod requests;
+mod select;
 mod signals;
+mod socket_addresses;
+mod socket_options;
 mod sockets;
+mod storage;
 mod table;
 mod time;
+mod time_structs;
+mod timers;
 mod transfer;
+mod write;
 
-use std::os::fd::{AsFd, OwnedFd};
-use std::time::Duration;
+use std::os::fd::OwnedFd;
 
 use nix::errno::Errno;
-use nix::libc;
-use nix::poll::{PollFd, PollFlags};
+use nix::poll::PollFlags;
 use nix::unistd::Pid;
 use rashomon_core::Time;
-use rustix::fs::{AtFlags, OFlags, StatxFlags};
-use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
 
 use super::Supervisor;
-use super::clock::after;
-use super::memory::Memory;
-use super::scheduler::poll_now;
+use super::memory::{Memory, Ptr};
 use crate::sys::Registers;
 use crate::{Ending, HostId};
 pub(super) use async_io::Completions;
-pub(super) use file_status::FileNames;
+use descriptors::File;
 pub(super) use futex::FutexWaiter;
+pub(super) use metadata::VirtualMetadata;
+use signals::SignalSet;
+pub(super) use socket_addresses::ipv4_sockaddr;
+use storage::PendingSync;
 pub(crate) use table::name;
-pub(super) use table::{is_recorded, nr, seccomp_filter};
-pub(super) use time::{Timer, TimerId};
+pub(super) use table::{PASSED, is_recorded, nr};
+pub(super) use timers::{Timer, TimerId};
 
 /// An error is the result for the program.
 type Handled = Result<Action, Errno>;
 
-/// A system call that a thread has begun.
+const DONE: Handled = Ok(Action::Return(0));
+
+/// A system call that a thread has started.
 pub(super) struct Call {
     pub(super) thread: Pid,
     process: Pid,
     pub(super) host: HostId,
     pub(super) number: u64,
-    args: [u64; 6],
-    memory: Memory,
+    pub(super) memory: Memory,
+    /// As they were at the start of the call.
     pub(super) registers: Registers,
     /// Its timeouts count from here.
     started_at: Time,
+    /// Whether its handler has returned [`Action::Wait`] before.
     pub(super) has_waited: bool,
-    /// See [`Supervisor::execute`].
+    /// Whether [`Supervisor::execute`] has made a system call in its place.
     pub(super) is_executed: bool,
-    /// The bytes that it has transferred so far.
+    /// The bytes that it has transferred so far; for `io_submit`, the requests.
     pub(super) done: usize,
-    /// When the sync ends that it has begun, and its result.
-    sync: Option<(Time, i64)>,
+    sync: Option<PendingSync>,
     /// The file for which it waits. Another thread may close the descriptor meanwhile, and use its number again.
     file: Option<File>,
 }
@@ -68,18 +87,21 @@ pub(super) struct Call {
 pub(super) enum Action {
     /// The kernel makes the call. It must not block.
     Pass,
+    /// The call ends with this result, which is negative for an error.
     Return(i64),
     Wait(Wait),
 }
 
 pub(super) struct Wait {
+    /// [`Time::MAX`] if there is no deadline.
     pub(super) until: Time,
+    /// It ends if one of these files has one of its events.
     pub(super) files: Vec<(OwnedFd, PollFlags)>,
     /// Whether the end of a process or thread ends it.
     pub(super) is_for_exit: bool,
     pub(super) on_signal: OnSignal,
     /// The signals that are blocked meanwhile, if not those of the thread.
-    signal_mask: Option<u64>,
+    signal_mask: Option<SignalSet>,
 }
 
 /// What happens if a signal arrives during a wait. See signal(7).
@@ -91,30 +113,18 @@ pub(super) enum OnSignal {
     Restart,
     /// The kernel makes the call, which it then interrupts itself.
     Pass,
+    /// The wait goes on, and the signal stays pending.
     Continue,
-}
-
-/// A copy of a descriptor of a program.
-struct File {
-    fd: OwnedFd,
-    kind: u32,
-    device: (u32, u32),
-    inode: u64,
-    /// The number of a character device.
-    special: (u32, u32),
 }
 
 impl Call {
     pub(super) fn new(thread: Pid, process: Pid, host: HostId, registers: Registers, started_at: Time) -> Self {
-        let Registers { orig_rax: number, rdi, rsi, rdx, r10, r8, r9, .. } = registers;
-        let (args, memory) = ([rdi, rsi, rdx, r10, r8, r9], Memory(thread));
         Self {
             thread,
             process,
             host,
-            number,
-            args,
-            memory,
+            number: registers.orig_rax,
+            memory: Memory(thread),
             registers,
             started_at,
             has_waited: false,
@@ -124,33 +134,6 @@ impl Call {
             file: None,
         }
     }
-
-    /// An argument of the type `int`. The upper half of its register may be anything.
-    fn int(&self, index: usize) -> i32 {
-        self.args[index] as i32
-    }
-
-    /// Reads a `timespec`, or with the unit 1,000 a `timeval`.
-    fn duration(&self, address: u64, unit_ns: u64) -> Result<Duration, Errno> {
-        let [seconds, fraction] = self.memory.words(address)?;
-        let is_valid = seconds.cast_signed() >= 0 && fraction < 1_000_000_000 / unit_ns;
-        if is_valid { Ok(Duration::new(seconds, (fraction * unit_ns) as u32)) } else { Err(Errno::EINVAL) }
-    }
-
-    /// Like [`Self::duration`], for a timeout. A null pointer means none.
-    fn deadline(&self, address: u64, unit_ns: u64) -> Result<Time, Errno> {
-        if address == 0 { Ok(Time::MAX) } else { Ok(after(self.started_at, self.duration(address, unit_ns)?)) }
-    }
-
-    fn write_duration(&self, address: u64, ns: u64, unit_ns: u64) -> Result<(), Errno> {
-        self.memory.write_words(address, &[ns / 1_000_000_000, ns % 1_000_000_000 / unit_ns])
-    }
-}
-
-impl Action {
-    pub(super) fn failure(errno: Errno) -> Self {
-        Self::Return(-(errno as i64))
-    }
 }
 
 impl Wait {
@@ -158,65 +141,24 @@ impl Wait {
         Self { until, files: Vec::new(), is_for_exit: false, on_signal, signal_mask: None }
     }
 
-    fn for_exit(on_signal: OnSignal) -> Handled {
-        Ok(Action::Wait(Self { is_for_exit: true, ..Self::until(Time::MAX, on_signal) }))
-    }
-}
-
-impl File {
-    fn flags(&self) -> OFlags {
-        rustix::fs::fcntl_getfl(&self.fd).unwrap_or(OFlags::empty())
-    }
-
-    fn is_ready(&self, events: PollFlags) -> bool {
-        poll_now(&mut [PollFd::new(self.fd.as_fd(), events)]) > 0
-    }
-
-    /// The path, or a text such as `anon_inode:[signalfd]`.
-    fn path(fd: &OwnedFd) -> String {
-        let path = std::fs::read_link(format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(fd)));
-        path.unwrap_or_default().to_string_lossy().into_owned()
+    fn for_exit(on_signal: OnSignal) -> Self {
+        Self { is_for_exit: true, ..Self::until(Time::MAX, on_signal) }
     }
 }
 
 impl Supervisor {
-    fn descriptor(&self, call: &Call, fd: i32) -> Result<OwnedFd, Errno> {
-        pidfd_getfd(&self.processes[&call.process].handle, fd, PidfdGetfdFlags::empty()).map_err(errno_of)
-    }
-
-    fn file(&self, call: &Call, fd: i32) -> Result<File, Errno> {
-        let fd = self.descriptor(call, fd)?;
-        let flags = AtFlags::EMPTY_PATH | AtFlags::STATX_DONT_SYNC;
-        let status = rustix::fs::statx(&fd, c"", flags, StatxFlags::TYPE | StatxFlags::INO).map_err(errno_of)?;
-        let (device, special) =
-            ((status.stx_dev_major, status.stx_dev_minor), (status.stx_rdev_major, status.stx_rdev_minor));
-        Ok(File { fd, kind: u32::from(status.stx_mode) & libc::S_IFMT, device, inode: status.stx_ino, special })
-    }
-
-    /// The file in the first argument, as it was when the call began.
-    fn first_file(&self, call: &mut Call) -> Result<File, Errno> {
-        call.file.take().map_or_else(|| self.file(call, call.int(0)), Ok)
-    }
-
-    /// Whether the kernel would now find another file than [this one](Self::first_file).
-    fn is_replaced(&self, call: &Call, file: &File) -> bool {
-        call.has_waited
-            && !self.file(call, call.int(0)).is_ok_and(|now| (now.device, now.inode) == (file.device, file.inode))
-    }
-
-    /// Makes the call of the program as it is, so that the handler can change the result.
-    fn execute_unchanged(&mut self, call: &mut Call) -> Result<i64, Errno> {
-        self.execute(call, call.number, call.args)
-    }
-
+    /// Ends the run.
     fn unsupported(&mut self, call: &Call, what: &str) -> Handled {
         self.end(Ending::Unsupported { thread: self.describe(call.thread), what: what.into() });
         Err(Errno::ENOSYS)
     }
 }
 
-fn errno_of(error: rustix::io::Errno) -> Errno {
-    Errno::from_raw(error.raw_os_error())
+/// An error as the result of a system call.
+pub(super) const fn raw_error(errno: Errno) -> i64 {
+    -(errno as i64)
 }
 
-const DONE: Handled = Ok(Action::Return(0));
+pub(super) fn errno_of(error: rustix::io::Errno) -> Errno {
+    Errno::from_raw(error.raw_os_error())
+}

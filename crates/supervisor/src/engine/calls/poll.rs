@@ -1,152 +1,108 @@
-//! Waiting for several files. The supervisor polls copies of their descriptors.
+//! poll(2). The supervisor polls copies of the descriptors.
 
-use std::os::fd::{AsFd, OwnedFd};
-use std::time::Duration;
+use std::os::fd::{AsFd, OwnedFd, RawFd};
 
-use nix::errno::Errno;
-use nix::libc;
+use nix::libc::{pollfd, timespec};
 use nix::poll::{PollFd, PollFlags};
 use rashomon_core::Time;
 
-use super::time::MIN_SLEEP;
-use super::{Action, Call, DONE, File, Handled, OnSignal, Wait, nr};
-use crate::engine::Supervisor;
-use crate::engine::clock::after;
+use super::descriptors::is_signalfd;
+use super::{Action, Call, Handled, OnSignal, Ptr, SignalSet, Supervisor, Wait};
 use crate::engine::scheduler::poll_now;
 
-pub(super) const SIGNALFD: &str = "anon_inode:[signalfd]";
+/// A descriptor of a program, and the events that the program waits for.
+#[derive(Clone, Copy)]
+pub(super) struct Interest {
+    pub(super) fd: RawFd,
+    pub(super) events: PollFlags,
+}
 
-/// The result of polling: the events of each descriptor, and how to wait for them.
-struct Polled {
-    events: Vec<PollFlags>,
-    files: Vec<(OwnedFd, PollFlags)>,
+pub(super) struct Polled {
+    /// The events that were found, for each interest.
+    pub(super) events: Vec<PollFlags>,
+    /// What to wait for if there are none.
+    pub(super) files: Vec<(OwnedFd, PollFlags)>,
 }
 
 impl Supervisor {
-    pub(super) fn poll(&mut self, call: &mut Call) -> Handled {
-        let (until, mask) = match call.number {
-            nr::poll => (deadline_in_ms(call, 2), 0),
-            _ => (call.deadline(call.args[2], 1)?, call.args[3]),
-        };
-        // Each `struct pollfd` has the descriptor, the wanted events and the found ones.
-        let mut bytes = call.memory.read(call.args[0], call.args[1] as u32 as usize * 8)?;
-        let entries = bytes.as_chunks_mut::<8>().0;
-        let wanted = |[a, b, c, d, e, f, ..]: [u8; 8]| {
-            (i32::from_le_bytes([a, b, c, d]), PollFlags::from_bits_retain(i16::from_le_bytes([e, f])))
-        };
-        let Polled { events, files } = self.poll_files(call, &Vec::from_iter(entries.iter().copied().map(wanted)));
-        let count = events.iter().filter(|events| !events.is_empty()).count();
-        if count == 0 && self.clock.now() < until {
-            return wait(call, files, until, mask);
-        }
-        entries
-            .iter_mut()
-            .zip(events)
-            .for_each(|(entry, events)| entry[6..].copy_from_slice(&events.bits().to_le_bytes()));
-        call.memory.write(call.args[0], &bytes).map(|()| Action::Return(count as i64))
+    pub(super) fn poll(&mut self, call: &mut Call, array: Ptr<pollfd>, count: u32, timeout_ms: i32) -> Handled {
+        self.poll_until(call, array, count, call.deadline_in_ms(timeout_ms), Ptr::NULL)
     }
 
-    pub(super) fn select(&mut self, call: &mut Call) -> Handled {
-        const EVENTS: [PollFlags; 3] = [PollFlags::POLLIN, PollFlags::POLLOUT, PollFlags::POLLPRI];
-        let (mut count, timeout) = (usize::try_from(call.int(0)).map_err(|_| Errno::EINVAL)?, call.args[4]);
-        if count > libc::FD_SETSIZE {
-            // Programs pass their limit of descriptors with a small set. Linux stops at the end of their table.
-            let status = std::fs::read_to_string(format!("/proc/{}/status", call.thread)).unwrap_or_default();
-            let size = status.lines().find_map(|line| line.strip_prefix("FDSize:")?.trim().parse().ok());
-            count = count.min(size.unwrap_or(count));
-        }
-        let (unit_ns, mask) = match call.args[5] {
-            _ if call.number == nr::select => (1000, 0),
-            0 => (1, 0),
-            address => (1, call.memory.words::<1>(address)?[0]),
-        };
-        let (mut wanted, len) = (Vec::new(), count.div_ceil(64) * 8);
-        for (address, events) in call.args[1..4].iter().zip(EVENTS).filter(|(address, _)| **address != 0) {
-            let set = call.memory.read(*address, len)?;
-            wanted.extend((0..count).filter(|fd| set[fd / 8] >> (fd % 8) & 1 == 1).map(|fd| (fd as i32, events)));
-        }
-        let mut until = call.deadline(timeout, unit_ns)?;
-        if count == 0 && until > call.started_at {
-            until = until.max(after(call.started_at, MIN_SLEEP));
-        }
-        let Polled { events, files } = self.poll_files(call, &wanted);
-        if events.contains(&PollFlags::POLLNVAL) {
-            return Err(Errno::EBADF);
-        }
-        let is_ready = |((_, wanted), found): &(&(i32, PollFlags), PollFlags)| match *wanted {
-            PollFlags::POLLIN => !found.is_empty(),
-            PollFlags::POLLOUT => found.intersects(PollFlags::POLLOUT | PollFlags::POLLERR),
-            _ => found.contains(PollFlags::POLLPRI),
-        };
-        let ready = Vec::from_iter(wanted.iter().zip(events).filter(is_ready).map(|(wanted, _)| *wanted));
-        if ready.is_empty() && self.clock.now() < until {
-            return wait(call, files, until, mask);
-        }
-        for (address, events) in call.args[1..4].iter().zip(EVENTS) {
-            let mut set = vec![0u8; len];
-            ready
-                .iter()
-                .filter(|(_, found)| *found == events)
-                .for_each(|(fd, _)| set[*fd as usize / 8] |= 1 << (fd % 8));
-            call.memory.write(*address, &set)?;
-        }
-        call.write_duration(timeout, until.0.saturating_sub(self.clock.now().0), unit_ns)?;
-        Ok(Action::Return(ready.len() as i64))
+    pub(super) fn ppoll(
+        &mut self,
+        call: &mut Call,
+        array: Ptr<pollfd>,
+        count: u32,
+        timeout: Ptr<timespec>,
+        mask: Ptr<SignalSet>,
+    ) -> Handled {
+        self.poll_until(call, array, count, call.deadline(timeout)?, mask)
     }
 
-    pub(super) fn epoll_wait(&mut self, call: &mut Call) -> Handled {
-        let until =
-            if call.number == nr::epoll_pwait2 { call.deadline(call.args[3], 1)? } else { deadline_in_ms(call, 3) };
-        let mask = if call.number == nr::epoll_wait { 0 } else { call.args[4] };
-        let is_over = self.clock.now() >= until;
-        let has_signal = self.has_signalfd_input(call);
-        if has_signal || call.is_executed {
-            match self.execute(call, nr::epoll_wait, [call.args[0], call.args[1], call.args[2], 0, 0, 0])? {
-                0 if !is_over => {}
-                result => return Ok(Action::Return(result)),
-            }
+    fn poll_until(
+        &mut self,
+        call: &Call,
+        array: Ptr<pollfd>,
+        count: u32,
+        until: Time,
+        mask: Ptr<SignalSet>,
+    ) -> Handled {
+        let mut entries = call.memory.read_array(array, count as usize)?;
+        let interest = |entry: &pollfd| Interest { fd: entry.fd, events: PollFlags::from_bits_retain(entry.events) };
+        let interests: Vec<Interest> = entries.iter().map(interest).collect();
+        let polled = self.poll_files(call, &interests);
+        let ready = polled.events.iter().filter(|found| !found.is_empty()).count();
+        if ready == 0 && self.clock.now() < until {
+            return wait_for_files(call, polled.files, until, mask);
         }
-        let files = vec![(self.descriptor(call, call.int(0))?, PollFlags::POLLIN)];
-        match () {
-            () if call.is_executed => wait(call, files, until, 0),
-            () if poll_now(&mut [PollFd::new(files[0].0.as_fd(), PollFlags::POLLIN)]) > 0 => Ok(Action::Pass),
-            () if is_over => DONE,
-            () => wait(call, files, until, mask),
+        for (entry, found) in entries.iter_mut().zip(polled.events) {
+            entry.revents = found.bits();
         }
+        call.memory.write_array(array, &entries)?;
+        Ok(Action::Return(ready as i64))
     }
 
     /// Negative descriptors are ignored.
-    fn poll_files(&mut self, call: &Call, wanted: &[(i32, PollFlags)]) -> Polled {
-        let (mut events, mut files, mut indexes) = (vec![PollFlags::empty(); wanted.len()], Vec::new(), Vec::new());
+    pub(super) fn poll_files(&mut self, call: &Call, interests: &[Interest]) -> Polled {
         let has_signal = self.has_signalfd_input(call);
-        for (index, (fd, wanted)) in wanted.iter().copied().enumerate().filter(|(_, (fd, _))| *fd >= 0) {
-            match self.descriptor(call, fd) {
-                Ok(file) if has_signal && File::path(&file) == SIGNALFD => events[index] = wanted & PollFlags::POLLIN,
+        let mut events = vec![PollFlags::empty(); interests.len()];
+        let mut files = Vec::new();
+        // For each file, the index of its interest.
+        let mut indexes = Vec::new();
+        for (index, interest) in interests.iter().enumerate() {
+            if interest.fd < 0 {
+                continue;
+            }
+            match self.descriptor(call, interest.fd) {
+                Ok(file) if has_signal && is_signalfd(&file) => events[index] = interest.events & PollFlags::POLLIN,
                 Ok(file) => {
-                    files.push((file, wanted));
+                    files.push((file, interest.events));
                     indexes.push(index);
                 }
                 Err(_) => events[index] = PollFlags::POLLNVAL,
             }
         }
-        let mut polled = Vec::from_iter(files.iter().map(|(file, wanted)| PollFd::new(file.as_fd(), *wanted)));
-        poll_now(&mut polled);
-        // The wrapper does not know POLLRDHUP.
-        let found = |(file, (_, wanted)): (&PollFd<'_>, &(OwnedFd, PollFlags))| {
-            file.revents().unwrap_or(*wanted - PollFlags::POLLPRI)
-        };
-        indexes.into_iter().zip(polled.iter().zip(&files).map(found)).for_each(|(index, found)| events[index] = found);
+
+        let mut entries: Vec<_> = files.iter().map(|(file, wanted)| PollFd::new(file.as_fd(), *wanted)).collect();
+        poll_now(&mut entries);
+        for (entry, index) in entries.iter().zip(indexes) {
+            // `nix` returns no events if POLLRDHUP is among them. The file then counts as ready, without urgent data.
+            events[index] = entry.revents().unwrap_or(interests[index].events - PollFlags::POLLPRI);
+        }
         Polled { events, files }
     }
 }
 
-/// `mask` is the address of the signals that are blocked meanwhile, or null. Only the kernel can run a handler with them.
-fn wait(call: &Call, files: Vec<(OwnedFd, PollFlags)>, until: Time, mask: u64) -> Handled {
-    let (signal_mask, on_signal) =
-        if mask == 0 { (None, OnSignal::Fail) } else { (Some(call.memory.words::<1>(mask)?[0]), OnSignal::Pass) };
+/// `mask` has the signals that are blocked meanwhile, or is null.
+pub(super) fn wait_for_files(
+    call: &Call,
+    files: Vec<(OwnedFd, PollFlags)>,
+    until: Time,
+    mask: Ptr<SignalSet>,
+) -> Handled {
+    let signal_mask = call.memory.read_optional(mask)?;
+    // Only the kernel can run a signal handler with a temporary mask.
+    let on_signal = if signal_mask.is_some() { OnSignal::Pass } else { OnSignal::Fail };
     Ok(Action::Wait(Wait { files, signal_mask, ..Wait::until(until, on_signal) }))
-}
-
-fn deadline_in_ms(call: &Call, index: usize) -> Time {
-    u64::try_from(call.int(index)).map_or(Time::MAX, |ms| after(call.started_at, Duration::from_millis(ms)))
 }

@@ -1,58 +1,107 @@
 //! Children, namespaces, and the end of threads.
 
+use std::os::fd::RawFd;
 use std::os::unix::fs::MetadataExt;
 
-use nix::libc;
+use nix::libc::{self, rusage, siginfo_t};
 
-use super::{Action, Call, Handled, OnSignal, Wait, nr};
+use super::{Action, Call, Handled, OnSignal, Ptr, Supervisor, Wait, nr};
 use crate::HostId;
-use crate::engine::Supervisor;
+use crate::engine::host::Host;
+use crate::sys::Plain;
+
+/// The offset of `si_pid` in `siginfo_t`. The field is private in `libc`.
+const SI_PID_OFFSET: usize = 16;
+
+/// With these flags, the supervisor would lose the ids of a process, its host, its clock, or the process itself.
+const UNSUPPORTED_FLAGS: [(i32, &str); 4] = [
+    (libc::CLONE_NEWPID, "a new PID namespace"),
+    (libc::CLONE_NEWNET, "a new network namespace"),
+    (libc::CLONE_NEWIPC, "a new IPC namespace"),
+    (libc::CLONE_UNTRACED, "CLONE_UNTRACED"),
+];
 
 impl Supervisor {
-    pub(super) fn wait_for_child(&mut self, call: &mut Call) -> Handled {
-        let (options, usage) = if call.number == nr::wait4 { (2, call.args[3]) } else { (3, call.args[4]) };
-        let mut args = call.args;
-        args[options] |= libc::WNOHANG as u64;
-        let result = self.execute(call, call.number, args)?;
-        // The field `si_pid` is 0 if no child has changed.
-        let has_changed = result != 0
-            || call.number == nr::waitid && (args[2] == 0 || call.memory.int(args[2].wrapping_add(16))? != 0);
-        if !has_changed && call.int(options) & libc::WNOHANG == 0 {
-            return Wait::for_exit(OnSignal::Restart);
-        }
-        call.memory.write(usage, &[0; size_of::<libc::rusage>()]).map(|()| Action::Return(result))
+    pub(super) fn clone(&mut self, call: &mut Call, flags: i32) -> Handled {
+        self.pass_if_supported(call, flags)
     }
 
-    /// The first thread stays until it is the last one. Otherwise the files of its process could not be copied any more.
-    pub(super) fn exit_thread(&mut self, call: &mut Call) -> Handled {
-        let is_last = || self.threads.iter().all(|(id, thread)| thread.process != call.process || *id == call.thread);
-        if call.thread != call.process || is_last() { Ok(Action::Pass) } else { Wait::for_exit(OnSignal::Continue) }
+    pub(super) fn unshare(&mut self, call: &mut Call, flags: i32) -> Handled {
+        self.pass_if_supported(call, flags)
     }
 
-    pub(super) fn check_namespaces(&mut self, call: &mut Call) -> Handled {
-        let unsupported = [
-            (libc::CLONE_NEWPID, "a new PID namespace"),
-            (libc::CLONE_NEWNET, "a new network namespace"),
-            (libc::CLONE_NEWIPC, "a new IPC namespace"),
-            (libc::CLONE_UNTRACED, "CLONE_UNTRACED"),
-        ];
-        match unsupported.into_iter().find(|(flag, _)| call.int(0) & flag != 0) {
-            Some((_, what)) => self.unsupported(call, what),
-            None => Ok(Action::Pass),
-        }
-    }
-
-    pub(super) fn enter_host(&mut self, call: &mut Call) -> Handled {
-        let inode = self.file(call, call.int(0))?.inode;
-        let Some(host) =
-            self.hosts.iter().position(|host| host.namespace.metadata().is_ok_and(|found| found.ino() == inode))
-        else {
+    /// Moves the thread to another host.
+    pub(super) fn setns(&mut self, call: &mut Call, namespace: RawFd) -> Handled {
+        let inode = self.file(call, namespace)?.id.inode;
+        let has_namespace = |host: &Host| host.namespace.metadata().is_ok_and(|status| status.ino() == inode);
+        let Some(index) = self.hosts.iter().position(has_namespace) else {
             return self.unsupported(call, "setns with a namespace that is not that of a host");
         };
         let result = self.execute_unchanged(call)?;
-        if result == 0 {
-            self.threads.entry(call.thread).and_modify(|thread| thread.host = HostId(host as u16));
+        if result == 0
+            && let Some(thread) = self.threads.get_mut(&call.thread)
+        {
+            thread.host = HostId(index as u16);
         }
         Ok(Action::Return(result))
+    }
+
+    /// The first thread stays until it is the last one. Otherwise the files of its process could not be copied any
+    /// more.
+    pub(super) fn exit(&mut self, call: &mut Call) -> Handled {
+        if call.thread == call.process && self.threads_of(call.process).len() > 1 {
+            return Ok(Action::Wait(Wait::for_exit(OnSignal::Continue)));
+        }
+        Ok(Action::Pass)
+    }
+
+    pub(super) fn wait4(
+        &mut self,
+        call: &mut Call,
+        id: i32,
+        status: Ptr<i32>,
+        options: i32,
+        usage: Ptr<rusage>,
+    ) -> Handled {
+        let without_waiting = options | libc::WNOHANG;
+        let result = self.execute(call, nr::wait4, &[id as u64, status.address, without_waiting as u64])?;
+        if result == 0 && options & libc::WNOHANG == 0 {
+            return Ok(Action::Wait(Wait::for_exit(OnSignal::Restart)));
+        }
+        // The real usage differs between runs.
+        call.memory.write(usage, rusage::zeroed())?;
+        Ok(Action::Return(result))
+    }
+
+    pub(super) fn waitid(
+        &mut self,
+        call: &mut Call,
+        id_type: u32,
+        id: u32,
+        info: Ptr<siginfo_t>,
+        options: i32,
+        usage: Ptr<rusage>,
+    ) -> Handled {
+        let without_waiting = options | libc::WNOHANG;
+        let arguments = [id_type.into(), id.into(), info.address, without_waiting as u64];
+        let result = self.execute(call, nr::waitid, &arguments)?;
+        // The result is 0 whether or not a child has changed. Only `si_pid` shows the difference.
+        if result == 0 && options & libc::WNOHANG == 0 && !info.is_null() {
+            let child: libc::pid_t = call.memory.read(info.field(SI_PID_OFFSET))?;
+            if child == 0 {
+                return Ok(Action::Wait(Wait::for_exit(OnSignal::Restart)));
+            }
+        }
+        call.memory.write(usage, rusage::zeroed())?;
+        Ok(Action::Return(result))
+    }
+
+    fn pass_if_supported(&mut self, call: &Call, flags: i32) -> Handled {
+        for (flag, description) in UNSUPPORTED_FLAGS {
+            if flags & flag != 0 {
+                return self.unsupported(call, description);
+            }
+        }
+        Ok(Action::Pass)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::io;
 use std::os::fd::AsRawFd;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::libc;
@@ -11,81 +11,105 @@ use rashomon_disk::Disk;
 use rashomon_disk::model::Loss;
 use serde::Serialize;
 
-use super::{Call, DONE, Handled, OnSignal, Wait};
+use super::{Action, Call, DONE, Handled, Memory, OnSignal, Ptr, Supervisor, Wait};
 use crate::control::Request;
-use crate::engine::Supervisor;
 use crate::engine::host::Host;
 use crate::{DiskRequest, HostId, HostStatus, sys};
 
+/// The descriptors for the namespaces of hosts start here, far above the inherited ones.
 const NAMESPACE_DESCRIPTORS: i32 = 700;
 
+/// Where the caller expects the response.
+struct ResponseBuffer {
+    memory: Memory,
+    start: Ptr<u8>,
+    capacity: usize,
+}
+
+impl ResponseBuffer {
+    /// An error of the request is part of the response, so that the caller gets its text.
+    fn send(self, result: io::Result<impl Serialize>) -> Handled {
+        let result = result.map_err(|error| error.to_string());
+        let bytes = postcard::to_stdvec(&result).map_err(|_| Errno::EINVAL)?;
+        if bytes.len() > self.capacity {
+            return Err(Errno::EMSGSIZE);
+        }
+        self.memory.write_array(self.start, &bytes)?;
+        DONE
+    }
+}
+
 impl Supervisor {
-    pub(super) fn request(&mut self, call: &mut Call) -> Handled {
+    pub(super) fn control(
+        &mut self,
+        call: &mut Call,
+        request: Ptr<u8>,
+        request_len: usize,
+        response: Ptr<u8>,
+        capacity: usize,
+    ) -> Handled {
+        // The programs under test must not inject faults.
         if call.process != self.first {
             return Err(Errno::ENOSYS);
         }
-        let request =
-            postcard::from_bytes(&call.memory.read(call.args[0], call.args[1] as usize)?).map_err(|_| Errno::EINVAL)?;
+        let request = call.memory.read_bytes(request, request_len)?;
+        let request = postcard::from_bytes(&request).map_err(|_| Errno::EINVAL)?;
+        let response = ResponseBuffer { memory: call.memory, start: response, capacity };
         match request {
             Request::Hello => {
+                // The caller will send `StartClock` when its set-up is done.
                 self.is_clock_started = false;
-                respond(call, Ok(()))
+                response.send(Ok(()))
             }
             Request::StartClock => {
-                (self.trace.origin, self.is_clock_started) = (self.clock.now(), true);
-                respond(call, Ok(()))
+                self.trace.origin = self.clock.now();
+                self.is_clock_started = true;
+                response.send(Ok(()))
             }
-            Request::AddHost(name) => respond(call, self.add_host(name)),
+            Request::AddHost(name) => response.send(self.add_host(name)),
             Request::AssignAddress(host, address) => {
                 self.network.assign_address(host, address);
-                respond(call, self.host(host).show_address(address).map_err(Into::into))
+                response.send(self.host(host).show_address(address).map_err(Into::into))
             }
-            Request::Status(host) => respond(call, Ok(self.status(host))),
-            Request::NextExit(child) => {
-                let child = Pid::from_raw(child);
-                match self.exits.get_mut(&child).and_then(std::collections::VecDeque::pop_front) {
-                    None if self.processes.values().any(|process| process.ancestor == child) => {
-                        Wait::for_exit(OnSignal::Continue)
-                    }
-                    exit => respond(call, Ok(exit)),
-                }
-            }
-            Request::Signal(host, signal) => respond(call, Ok(self.signal_host(host, signal))),
+            Request::Status(host) => response.send(Ok(self.status(host))),
+            Request::NextExit(child) => self.next_exit(Pid::from_raw(child), response),
+            Request::Signal(host, signal) => response.send(Ok(self.signal_host(host, signal))),
             Request::SetClock(host, clock) => {
                 self.host_mut(host).clock = clock;
+                // Deadlines on the wall clock have moved.
                 self.wake_all(|call, _| call.host == host);
-                respond(call, Ok(()))
+                response.send(Ok(()))
             }
             Request::Starve(host, starvation) => {
                 self.host_mut(host).starvation = starvation;
-                respond(call, Ok(()))
+                response.send(Ok(()))
             }
             Request::SetBreakpoint(host, breakpoint) => {
                 let host = self.host_mut(host);
-                (host.breakpoint, host.continues_at) = (breakpoint, None);
+                host.breakpoint = breakpoint;
+                host.continues_at = None;
                 self.release_held();
-                respond(call, Ok(()))
+                response.send(Ok(()))
             }
             Request::MountDisk(host, mount_point, storage) => {
-                let disk = Disk::mount(&mount_point, &storage, Some(self.wall_time(HostId::FIRST)));
-                disk.iter().for_each(|_| self.file_names.note_disk(host, &mount_point));
-                respond(call, disk.map(|disk| self.host_mut(host).disk = Some(disk)))
+                response.send(self.mount_disk(host, &mount_point, &storage))
             }
-            Request::Disk(host, request) => respond(call, self.change_disk(host, request)),
+            Request::Disk(host, request) => response.send(self.change_disk(host, request)),
             Request::Cut(links) => {
                 self.network.links.cut = links;
-                respond(call, Ok(()))
+                response.send(Ok(()))
             }
             Request::Disturb(links) => {
                 self.network.links.disturbances = links;
-                respond(call, Ok(()))
+                response.send(Ok(()))
             }
-            Request::AffectedPackets(links) => respond(call, Ok(self.network.links.affected_packets(&links))),
+            Request::AffectedPackets(links) => response.send(Ok(self.network.links.affected_packets(&links))),
         }
     }
 
     fn add_host(&mut self, name: String) -> io::Result<(HostId, PathBuf)> {
-        let (id, host) = (HostId(self.hosts.len().try_into().map_err(io::Error::other)?), Host::create()?);
+        let id = HostId(self.hosts.len().try_into().map_err(io::Error::other)?);
+        let host = Host::create()?;
         // The number of a descriptor here depends on what this process has inherited, and programs see the path.
         let number = NAMESPACE_DESCRIPTORS + i32::from(id.0);
         let namespace = std::fs::File::from(rustix::io::fcntl_dupfd_cloexec(&host.namespace, number)?);
@@ -95,8 +119,17 @@ impl Supervisor {
         Ok((id, path.into()))
     }
 
-    fn status(&mut self, id: HostId) -> HostStatus {
-        let (processes, host) = (self.processes_on(id), self.host(id));
+    fn next_exit(&mut self, child: Pid, response: ResponseBuffer) -> Handled {
+        let exit = self.exits.entry(child).or_default().pop_front();
+        if exit.is_none() && self.processes.values().any(|process| process.ancestor == child) {
+            return Ok(Action::Wait(Wait::for_exit(OnSignal::Continue)));
+        }
+        response.send(Ok(exit))
+    }
+
+    fn status(&self, id: HostId) -> HostStatus {
+        let processes = self.processes_on(id);
+        let host = self.host(id);
         HostStatus {
             processes: processes.len(),
             threads: self.threads.values().filter(|thread| processes.contains(&thread.process)).count(),
@@ -109,18 +142,15 @@ impl Supervisor {
     }
 
     fn signal_host(&mut self, host: HostId, signal: i32) -> usize {
-        let processes = Vec::from_iter(self.processes_on(host).into_iter().filter(|process| *process != self.first));
+        let mut processes = self.processes_on(host);
+        processes.retain(|process| *process != self.first);
         match signal {
-            libc::SIGKILL => self.kill_processes(processes.clone()),
-            libc::SIGSTOP | libc::SIGCONT => {
-                for id in &processes {
-                    self.processes.entry(*id).and_modify(|process| process.is_stopped = signal == libc::SIGSTOP);
-                }
-                self.release_held();
-            }
+            libc::SIGKILL => self.kill_processes(&processes),
+            libc::SIGSTOP => self.set_stopped(&processes, true),
+            libc::SIGCONT => self.set_stopped(&processes, false),
             _ => {
                 for process in &processes {
-                    let _ = sys::queue_signal(*process, None, signal, libc::SI_QUEUE, [0; 2]);
+                    let _ = sys::queue_signal(*process, None, signal);
                     self.notify_process(*process);
                 }
             }
@@ -128,24 +158,26 @@ impl Supervisor {
         processes.len()
     }
 
+    fn mount_disk(&mut self, host: HostId, mount_point: &Path, storage: &Path) -> io::Result<()> {
+        let disk = Disk::mount(mount_point, storage, Some(self.wall_time(HostId::FIRST)))?;
+        self.metadata.note_disk(host, mount_point);
+        self.host_mut(host).disk = Some(disk);
+        Ok(())
+    }
+
     fn change_disk(&mut self, id: HostId, mut request: DiskRequest) -> io::Result<Loss> {
         let host = self.host_mut(id);
         if let DiskRequest::SetFailures(failures) = &mut request {
+            // The supervisor applies this delay. The disk would wait in real time.
             host.slow_sync = std::mem::take(&mut failures.slow_sync);
         }
         let disk = host.disk.as_ref().ok_or_else(|| io::Error::other("the host has no disk"))?;
-        let remounted = matches!(request, DiskRequest::LoseUnsynced { .. }).then(|| disk.mount_point().to_owned());
+        let remounts = matches!(request, DiskRequest::LoseUnsynced { .. });
         let loss = request.apply(disk)?;
-        remounted.into_iter().for_each(|mount_point| self.file_names.note_disk(id, &mount_point));
+        if remounts {
+            let mount_point = disk.mount_point().to_owned();
+            self.metadata.note_disk(id, &mount_point);
+        }
         Ok(loss)
-    }
-}
-
-fn respond(call: &Call, result: io::Result<impl Serialize>) -> Handled {
-    let bytes = postcard::to_stdvec(&result.map_err(|error| error.to_string())).map_err(|_| Errno::EINVAL)?;
-    if bytes.len() as u64 > call.args[3] {
-        Err(Errno::EMSGSIZE)
-    } else {
-        call.memory.write(call.args[2], &bytes).and(DONE)
     }
 }

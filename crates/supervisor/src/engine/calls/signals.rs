@@ -1,138 +1,127 @@
-//! Signals. The kernel keeps and delivers them. The supervisor only has to notice when one should end a wait.
+//! Waiting for signals. The kernel keeps and delivers them. The supervisor only has to notice when one ends a wait.
 
-use std::fs;
-use std::os::fd::AsRawFd;
+use std::os::fd::RawFd;
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::libc;
-use nix::unistd::{Pid, getpgid};
+use nix::libc::{self, siginfo_t, timespec};
+use nix::unistd::Pid;
 use rashomon_core::Time;
 
-use super::{Action, Call, DONE, Handled, OnSignal, Wait, nr};
-use crate::engine::Supervisor;
+use super::{Action, Call, Handled, OnSignal, Ptr, Supervisor, Wait};
+use crate::engine::procfs;
+
+/// `sigset_t` of the kernel, with one [`bit`] for each signal.
+pub(super) type SignalSet = u64;
 
 /// As in Linux, the first thread gets the signals of its process if it can.
 const OTHER_THREADS_AFTER: Duration = Duration::from_millis(1);
-/// Those that do nothing without a handler.
-const HARMLESS: u64 = bit(libc::SIGCHLD) | bit(libc::SIGURG) | bit(libc::SIGWINCH) | bit(libc::SIGCONT);
+const IGNORED_BY_DEFAULT: SignalSet = bit(libc::SIGCHLD) | bit(libc::SIGURG) | bit(libc::SIGWINCH) | bit(libc::SIGCONT);
 
-const fn bit(signal: i32) -> u64 {
+const fn bit(signal: i32) -> SignalSet {
     1 << (signal - 1)
 }
 
-/// Sets of signals of a thread.
 #[derive(Default)]
-struct Signals {
-    pending: u64,
-    blocked: u64,
-    /// A traced process gets these, too.
-    ignored: u64,
+struct ThreadSignals {
+    /// For the thread or for its process.
+    pending: SignalSet,
+    blocked: SignalSet,
+    /// In a traced process, these become pending, too.
+    ignored: SignalSet,
 }
 
 impl Supervisor {
-    pub(super) fn send_signal(&mut self, call: &mut Call) -> Handled {
-        let (first, second) = (Pid::from_raw(call.int(0)), Pid::from_raw(call.int(1)));
-        let (thread, signal) = match call.number {
-            nr::tkill => (Some(first), call.int(1)),
-            nr::tgkill | nr::rt_tgsigqueueinfo => (Some(second), call.int(2)),
-            _ => (None, call.int(1)),
-        };
-        let target =
-            if call.number == nr::pidfd_send_signal { self.process_of_pidfd(call)? } else { thread.unwrap_or(first) };
-        let group = |id| getpgid(Some(id)).ok();
-        let is_target = |id: &Pid| match target.as_raw() {
-            1.. => self.threads.get(&target).is_some_and(|thread| thread.process == *id),
-            0 => group(*id) == group(call.process),
-            -1 => *id != call.process,
-            _ => group(*id).is_some_and(|group| group.as_raw().checked_neg() == Some(target.as_raw())),
-        };
-        let processes = Vec::from_iter(self.processes.keys().copied().filter(is_target));
-        if signal == libc::SIGSTOP || signal == libc::SIGCONT {
-            for id in &processes {
-                self.processes.entry(*id).and_modify(|process| process.is_stopped = signal == libc::SIGSTOP);
-            }
-            self.release_held();
-        }
-        if signal == libc::SIGSTOP {
-            return if processes.is_empty() { Err(Errno::ESRCH) } else { DONE };
-        }
-        let result = self.execute_unchanged(call)?;
-        match thread {
-            _ if signal == 0 => {}
-            _ if signal == libc::SIGKILL => self.handle_exits(),
-            Some(thread) => self.notify(thread, Duration::ZERO),
-            None => processes.into_iter().for_each(|process| self.notify_process(process)),
-        }
-        Ok(Action::Return(result))
+    pub(super) fn pause(&mut self, _call: &mut Call) -> Handled {
+        Ok(Action::Wait(Wait::until(Time::MAX, OnSignal::Pass)))
     }
 
-    fn process_of_pidfd(&self, call: &Call) -> Result<Pid, Errno> {
-        let file = self.descriptor(call, call.int(0))?;
-        let details = fs::read_to_string(format!("/proc/self/fdinfo/{}", file.as_raw_fd())).unwrap_or_default();
-        let process = details.lines().find_map(|line| line.strip_prefix("Pid:")?.trim().parse().ok());
-        // One that has ended has the number -1.
-        Ok(Pid::from_raw(process.filter(|id| *id > 0).unwrap_or(i32::MAX)))
-    }
-
-    pub(super) fn suspend(&mut self, call: &mut Call) -> Handled {
-        let signal_mask = if call.number == nr::pause { None } else { Some(call.memory.words::<1>(call.args[0])?[0]) };
+    pub(super) fn rt_sigsuspend(&mut self, call: &mut Call, mask: Ptr<SignalSet>) -> Handled {
+        let signal_mask = Some(call.memory.read(mask)?);
         Ok(Action::Wait(Wait { signal_mask, ..Wait::until(Time::MAX, OnSignal::Pass) }))
     }
 
-    pub(super) fn wait_for_signal(&mut self, call: &mut Call) -> Handled {
-        let ([wanted], until) = (call.memory.words(call.args[0])?, call.deadline(call.args[2], 1)?);
+    pub(super) fn rt_sigtimedwait(
+        &mut self,
+        call: &mut Call,
+        wanted: Ptr<SignalSet>,
+        _info: Ptr<siginfo_t>,
+        timeout: Ptr<timespec>,
+    ) -> Handled {
+        let wanted = call.memory.read(wanted)?;
+        let until = call.deadline(timeout)?;
         // The kernel may have sent one, such as SIGPIPE.
-        self.threads.entry(call.thread).and_modify(|thread| thread.may_have_signals = true);
-        match self.signals(call).pending & wanted {
-            0 if self.clock.now() >= until => Err(Errno::EAGAIN),
-            0 => Ok(Action::Wait(Wait::until(until, OnSignal::Fail))),
-            _ => Ok(Action::Pass),
+        self.expect_signals(call.thread);
+        if self.signals(call).pending & wanted != 0 {
+            return Ok(Action::Pass);
         }
+        if self.clock.now() >= until {
+            return Err(Errno::EAGAIN);
+        }
+        Ok(Action::Wait(Wait::until(until, OnSignal::Fail)))
     }
 
-    pub(super) fn signalfd(&mut self, call: &mut Call) -> Handled {
-        let [mask] = call.memory.words(call.args[1])?;
-        self.processes.entry(call.process).and_modify(|process| process.signalfd_mask |= mask);
+    pub(super) fn signalfd(&mut self, call: &mut Call, _fd: RawFd, mask: Ptr<SignalSet>) -> Handled {
+        let mask = call.memory.read(mask)?;
+        if let Some(process) = self.processes.get_mut(&call.process) {
+            process.signalfd_mask |= mask;
+        }
         Ok(Action::Pass)
     }
 
-    /// Whether a signalfd of the caller may be readable. Polling it here would show the signals of the supervisor, and polling an
-    /// epoll that has it would even lose the event.
+    pub(super) fn signalfd4(&mut self, call: &mut Call, fd: RawFd, mask: Ptr<SignalSet>) -> Handled {
+        self.signalfd(call, fd, mask)
+    }
+
+    /// Whether a signalfd of the caller may be readable. Polling it here would show the signals of the supervisor, and
+    /// polling an epoll that has it would even lose the event.
     pub(super) fn has_signalfd_input(&mut self, call: &Call) -> bool {
         let mask = self.processes[&call.process].signalfd_mask;
         mask != 0 && self.signals(call).pending & mask != 0
     }
 
+    /// Whether a pending signal ends this wait.
     pub(in crate::engine) fn is_interrupted(&mut self, call: &Call, wait: &Wait) -> bool {
-        let Signals { pending, blocked, ignored } = self.signals(call);
-        wait.on_signal != OnSignal::Continue && pending & !ignored & !wait.signal_mask.unwrap_or(blocked) != 0
+        let signals = self.signals(call);
+        let blocked = wait.signal_mask.unwrap_or(signals.blocked);
+        let deliverable = signals.pending & !signals.ignored & !blocked;
+        wait.on_signal != OnSignal::Continue && deliverable != 0
     }
 
     /// A signal was sent to the process.
     pub(in crate::engine) fn notify_process(&mut self, process: Pid) {
-        for id in Vec::from_iter(self.threads.iter().filter(|(_, thread)| thread.process == process).map(|(id, _)| *id))
-        {
-            self.notify(id, if id == process { Duration::ZERO } else { OTHER_THREADS_AFTER });
+        for id in self.threads_of(process) {
+            let delay = if id == process { Duration::ZERO } else { OTHER_THREADS_AFTER };
+            self.notify(id, delay);
         }
     }
 
+    /// Lets a thread check its signals after the delay.
     pub(super) fn notify(&mut self, id: Pid, delay: Duration) {
-        self.threads.entry(id).and_modify(|thread| thread.may_have_signals = true);
+        self.expect_signals(id);
         self.wake_after(id, delay);
     }
 
-    fn signals(&mut self, call: &Call) -> Signals {
+    fn expect_signals(&mut self, id: Pid) {
+        if let Some(thread) = self.threads.get_mut(&id) {
+            thread.may_have_signals = true;
+        }
+    }
+
+    /// All sets are empty if no signal can be pending.
+    fn signals(&mut self, call: &Call) -> ThreadSignals {
         let Some(thread) = self.threads.get_mut(&call.thread).filter(|thread| thread.may_have_signals) else {
-            return Signals::default();
+            return ThreadSignals::default();
         };
-        let status = fs::read(format!("/proc/{}/task/{}/status", call.process, call.thread)).unwrap_or_default();
-        let status = String::from_utf8_lossy(&status);
+        let status = procfs::read(format!("/proc/{}/task/{}/status", call.process, call.thread));
         let set = |name| {
-            status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix(name)?.trim(), 16).ok()).unwrap_or(0)
+            let digits = procfs::value(&status, name).unwrap_or_default();
+            SignalSet::from_str_radix(digits, 16).unwrap_or(0)
         };
-        let pending = set("SigPnd:") | set("ShdPnd:");
+        let pending = set("SigPnd") | set("ShdPnd");
+        let with_handler = set("SigCgt");
+        let ignored = set("SigIgn") | (IGNORED_BY_DEFAULT & !with_handler);
         thread.may_have_signals = pending != 0;
-        Signals { pending, blocked: set("SigBlk:"), ignored: set("SigIgn:") | HARMLESS & !set("SigCgt:") }
+        ThreadSignals { pending, blocked: set("SigBlk"), ignored }
     }
 }

@@ -1,0 +1,134 @@
+//! Copies of the descriptors of programs, and waiting for one of them.
+
+use std::os::fd::{AsRawFd, OwnedFd, RawFd};
+use std::time::Duration;
+
+use nix::Result;
+use nix::errno::Errno;
+use nix::libc;
+use nix::poll::PollFlags;
+use nix::sys::socket::{getsockopt, sockopt};
+use rashomon_core::Time;
+use rustix::fs::{AtFlags, OFlags, StatxFlags};
+use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
+
+use super::time_structs::TimeStruct;
+use super::{Action, Call, Handled, OnSignal, Supervisor, Wait, errno_of};
+use crate::engine::clock::after;
+use crate::engine::scheduler;
+
+/// For the simple form of a call, whose other forms take flags.
+pub(super) const NO_FLAGS: i32 = 0;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct FileId {
+    pub(super) device: libc::dev_t,
+    pub(super) inode: u64,
+}
+
+/// An open file of a program.
+pub(super) struct File {
+    /// The copy in the supervisor. It shares the offset and the flags.
+    pub(super) fd: OwnedFd,
+    program_fd: RawFd,
+    /// `S_IFREG`, `S_IFSOCK` and so on.
+    pub(super) kind: u32,
+    pub(super) id: FileId,
+    /// The device that a file in `/dev` stands for.
+    pub(super) special_device: libc::dev_t,
+}
+
+impl File {
+    pub(super) fn flags(&self) -> OFlags {
+        rustix::fs::fcntl_getfl(&self.fd).unwrap_or(OFlags::empty())
+    }
+
+    /// Whether a call with these flags of send(2) or recv(2) waits until the file is ready.
+    pub(super) fn is_blocking(&self, flags: i32) -> bool {
+        flags & libc::MSG_DONTWAIT == 0 && !self.flags().contains(OFlags::NONBLOCK)
+    }
+
+    /// Regular files and devices never wait for another thread.
+    pub(super) fn is_always_ready(&self) -> bool {
+        matches!(self.kind, libc::S_IFREG | libc::S_IFCHR)
+    }
+
+    pub(super) fn is_ready(&self, events: PollFlags) -> bool {
+        scheduler::is_ready(&self.fd, events)
+    }
+
+    /// `SO_RCVTIMEO` or `SO_SNDTIMEO`, if this is a socket that has it.
+    fn timeout(&self, events: PollFlags) -> Option<Duration> {
+        let option = if events == PollFlags::POLLIN {
+            getsockopt(&self.fd, sockopt::ReceiveTimeout)
+        } else {
+            getsockopt(&self.fd, sockopt::SendTimeout)
+        };
+        let timeout: libc::timeval = *option.ok()?.as_ref();
+        timeout.to_duration().ok().filter(|timeout| !timeout.is_zero())
+    }
+}
+
+impl Supervisor {
+    /// Copies a descriptor of the caller.
+    pub(super) fn descriptor(&self, call: &Call, fd: RawFd) -> Result<OwnedFd> {
+        pidfd_getfd(&self.processes[&call.process].handle, fd, PidfdGetfdFlags::empty()).map_err(errno_of)
+    }
+
+    pub(super) fn file(&self, call: &Call, program_fd: RawFd) -> Result<File> {
+        let fd = self.descriptor(call, program_fd)?;
+        // The cached status is enough, and needs no request to a disk with FUSE.
+        let flags = AtFlags::EMPTY_PATH | AtFlags::STATX_DONT_SYNC;
+        let status = rustix::fs::statx(&fd, c"", flags, StatxFlags::TYPE | StatxFlags::INO).map_err(errno_of)?;
+        let device = libc::makedev(status.stx_dev_major, status.stx_dev_minor);
+        Ok(File {
+            fd,
+            program_fd,
+            kind: u32::from(status.stx_mode) & libc::S_IFMT,
+            id: FileId { device, inode: status.stx_ino },
+            special_device: libc::makedev(status.stx_rdev_major, status.stx_rdev_minor),
+        })
+    }
+
+    /// The file that had this descriptor when the call started.
+    pub(super) fn original_file(&self, call: &mut Call, fd: RawFd) -> Result<File> {
+        match call.file.take() {
+            Some(file) => Ok(file),
+            None => self.file(call, fd),
+        }
+    }
+
+    /// Whether the kernel would now find another file than [the original one](Self::original_file).
+    pub(super) fn is_replaced(&self, call: &Call, file: &File) -> bool {
+        call.has_waited && !self.file(call, file.program_fd).is_ok_and(|current| current.id == file.id)
+    }
+
+    /// For a call that can't continue until the file has these events. The flags are those of send(2) or recv(2).
+    pub(super) fn wait_if_blocking(&self, call: &mut Call, file: File, flags: i32, events: PollFlags) -> Handled {
+        let result_so_far = if call.done > 0 { Ok(Action::Return(call.done as i64)) } else { Err(Errno::EAGAIN) };
+        if !file.is_blocking(flags) {
+            return result_so_far;
+        }
+        let mut wait = match file.timeout(events) {
+            // Linux does not restart a call on a socket that has a timeout.
+            Some(timeout) => Wait::until(after(call.started_at, timeout), OnSignal::Fail),
+            None => Wait::until(Time::MAX, OnSignal::Restart),
+        };
+        if self.clock.now() >= wait.until {
+            return result_so_far;
+        }
+        let copy = file.fd.try_clone().map_err(|_| Errno::ENFILE)?;
+        wait.files.push((copy, events));
+        call.file = Some(file);
+        Ok(Action::Wait(wait))
+    }
+}
+
+pub(super) fn path_of(fd: &OwnedFd) -> String {
+    let path = std::fs::read_link(format!("/proc/self/fd/{}", fd.as_raw_fd()));
+    path.unwrap_or_default().to_string_lossy().into_owned()
+}
+
+pub(super) fn is_signalfd(fd: &OwnedFd) -> bool {
+    path_of(fd) == "anon_inode:[signalfd]"
+}

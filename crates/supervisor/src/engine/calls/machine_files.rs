@@ -1,0 +1,187 @@
+//! Replaces the content of the files in `/dev` and `/proc` that differ between runs. See proc(5).
+
+use nix::libc;
+use rustix::fs::SeekFrom;
+
+use super::descriptors::path_of;
+use super::machine::{FREE_MEMORY_BYTES, TOTAL_MEMORY_BYTES};
+use super::{Action, Call, File, Handled, Supervisor, errno_of};
+use crate::HostId;
+use crate::engine::memory::{Buffers, MAX_BYTES, PAGE_BYTES};
+use crate::engine::procfs::{self, STATE_FIELD};
+
+const DEV_RANDOM: libc::dev_t = libc::makedev(1, 8);
+const DEV_URANDOM: libc::dev_t = libc::makedev(1, 9);
+const UUID_BYTES: usize = 16;
+const KIB: u64 = 1024;
+
+/// The memory that each process seems to use.
+const PROCESS_BYTES: u64 = 64 << 20;
+const PROCESS_PAGES: u64 = PROCESS_BYTES / PAGE_BYTES;
+
+// The numbers of fields in proc_pid_stat(5).
+const FLAGS: usize = 9;
+const NICE: usize = 19;
+const START_TIME: usize = 22;
+const VIRTUAL_BYTES: usize = 23;
+const RESIDENT_PAGES: usize = 24;
+const WAIT_CHANNEL: usize = 35;
+const PROCESSOR: usize = 39;
+const IO_DELAY: usize = 42;
+const CHILDREN_GUEST_TIME: usize = 44;
+const EXIT_CODE: usize = 52;
+
+/// The lines of `/proc/PID/status` that are the same in each run.
+const STATUS_LINES: [&str; 14] = [
+    "Name", "Umask", "Tgid", "Pid", "PPid", "Uid", "Gid", "Threads", "SigBlk", "SigIgn", "SigCgt", "CapInh", "CapPrm",
+    "CapEff",
+];
+/// The same for `/proc/cpuinfo`.
+const PROCESSOR_LINES: [&str; 7] = ["vendor_id", "cpu family", "model", "stepping", "cache", "clflush", "flags"];
+
+/// `btime` is the wall clock minus the monotonic clock, in seconds.
+const MACHINE_STAT: &str = "\
+cpu  0 0 0 0 0 0 0 0 0 0
+cpu0 0 0 0 0 0 0 0 0 0 0
+ctxt 0
+btime 1799999000
+processes 1
+procs_running 1
+";
+
+const PROCESS_IO: &str = "\
+rchar: 0
+wchar: 0
+syscr: 0
+syscw: 0
+read_bytes: 0
+write_bytes: 0
+cancelled_write_bytes: 0
+";
+
+impl Supervisor {
+    /// Reads a regular file or a device. Without an offset, it uses and advances that of the file.
+    pub(super) fn read_file(&mut self, call: &Call, file: &File, buffers: &Buffers, offset: Option<u64>) -> Handled {
+        if file.kind == libc::S_IFCHR && matches!(file.special_device, DEV_RANDOM | DEV_URANDOM) {
+            let bytes = self.random.bytes(call.host, buffers.len().min(MAX_BYTES));
+            return call.return_bytes(buffers, &bytes);
+        }
+        if file.id.device != self.metadata.proc_device {
+            return Ok(Action::Pass);
+        }
+        let Some(text) = self.proc_file(call.host, &path_of(&file.fd)) else { return Ok(Action::Pass) };
+        let start = match offset {
+            Some(offset) => offset,
+            None => rustix::fs::tell(&file.fd).map_err(errno_of)?,
+        };
+        let bytes: Vec<u8> = text.bytes().skip(start as usize).take(buffers.len()).collect();
+        if offset.is_none() {
+            rustix::fs::seek(&file.fd, SeekFrom::Start(start + bytes.len() as u64)).map_err(errno_of)?;
+        }
+        call.return_bytes(buffers, &bytes)
+    }
+
+    /// `None` if programs get the real content.
+    fn proc_file(&mut self, host: HostId, path: &str) -> Option<String> {
+        let (folder, name) = path.rsplit_once('/')?;
+        if folder.ends_with(|last: char| last.is_ascii_digit()) {
+            return process_file(name, path);
+        }
+        if folder.ends_with("/pressure") {
+            return Some(String::new());
+        }
+        Some(match name {
+            "stat" => MACHINE_STAT.into(),
+            "meminfo" => meminfo(),
+            "cpuinfo" => cpuinfo(&procfs::read(path))?,
+            "loadavg" => "0.00 0.00 0.00 1/100 100\n".into(),
+            "uptime" => format!("{:.2} 0.00\n", self.clock.now().as_secs_f64()),
+            "file-nr" => "100\t0\t1000000\n".into(),
+            "boot_id" => "00000000-0000-4000-8000-000000000000\n".into(),
+            "uuid" => uuid(&self.random.bytes(host, UUID_BYTES)),
+            "vmstat" | "diskstats" | "cgroups" | "schedstat" | "interrupts" | "zoneinfo" | "locks" | "unix"
+            | "sockstat" => String::new(),
+            _ => return None,
+        })
+    }
+}
+
+/// A file in the folder of a process or of a thread.
+fn process_file(name: &str, path: &str) -> Option<String> {
+    Some(match name {
+        "stat" => process_stat(&procfs::read(path))?,
+        "status" => process_status(&procfs::read(path)),
+        "statm" => format!("{PROCESS_PAGES} {PROCESS_PAGES} 0 0 0 0 0\n"),
+        "schedstat" => "0 0 0\n".into(),
+        "io" => PROCESS_IO.into(),
+        "cgroup" => "0::/\n".into(),
+        "mountinfo" => "1 1 0:1 / / rw - tmpfs none rw\n".into(),
+        "mounts" => "none / tmpfs rw 0 0\n".into(),
+        "smaps" | "smaps_rollup" | "numa_maps" | "sched" | "pagemap" => String::new(),
+        _ => return None,
+    })
+}
+
+/// The real line without its counters, times and sizes.
+fn process_stat(real: &str) -> Option<String> {
+    let (id_and_name, real_fields) = real.rsplit_once(')')?;
+    let mut fields: Vec<String> = Vec::new();
+    for (number, value) in (STATE_FIELD..).zip(real_fields.split_ascii_whitespace()) {
+        fields.push(match number {
+            // A living process seems to sleep. It is really stopped by ptrace.
+            STATE_FIELD if value != "Z" => "S".into(),
+            // Page faults, processor times and the priority are between these.
+            FLAGS..=NICE => "0".into(),
+            START_TIME | WAIT_CHANNEL | PROCESSOR | IO_DELAY..=CHILDREN_GUEST_TIME | EXIT_CODE => "0".into(),
+            VIRTUAL_BYTES => PROCESS_BYTES.to_string(),
+            RESIDENT_PAGES => PROCESS_PAGES.to_string(),
+            _ => value.into(),
+        });
+    }
+    Some(format!("{id_and_name}) {}\n", fields.join(" ")))
+}
+
+fn process_status(real: &str) -> String {
+    let mut text = lines_starting_with(real, &STATUS_LINES);
+    text += "State:\tS (sleeping)\n";
+    text += "Cpus_allowed_list:\t0\n";
+    text += "Mems_allowed_list:\t0\n";
+    for name in ["VmPeak", "VmSize", "VmHWM", "VmRSS", "RssAnon"] {
+        text += &format!("{name}:\t{:8} kB\n", PROCESS_BYTES / KIB);
+    }
+    text
+}
+
+fn meminfo() -> String {
+    let sizes = [
+        ("MemTotal", TOTAL_MEMORY_BYTES),
+        ("MemFree", FREE_MEMORY_BYTES),
+        ("MemAvailable", FREE_MEMORY_BYTES),
+        ("Buffers", 0),
+        ("Cached", 0),
+        ("SwapTotal", 0),
+        ("SwapFree", 0),
+    ];
+    sizes.map(|(name, bytes)| format!("{name}: {} kB\n", bytes / KIB)).concat()
+}
+
+fn cpuinfo(real: &str) -> Option<String> {
+    let first_processor = real.split_inclusive("\n\n").next()?;
+    let mut text = String::from("processor\t: 0\n");
+    text += &lines_starting_with(first_processor, &PROCESSOR_LINES);
+    text += "cpu MHz\t\t: 2000.000\n";
+    text += "physical id\t: 0\n";
+    text += "core id\t\t: 0\n";
+    text += "cpu cores\t: 1\n\n";
+    Some(text)
+}
+
+/// The digits 4 and 8 are the version and the variant of a random UUID.
+fn uuid(random: &[u8]) -> String {
+    let hex: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
+    format!("{}-{}-4{}-8{}-{}\n", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..])
+}
+
+fn lines_starting_with(text: &str, names: &[&str]) -> String {
+    text.split_inclusive('\n').filter(|line| names.iter().any(|name| line.starts_with(name))).collect()
+}

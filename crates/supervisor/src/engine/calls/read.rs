@@ -1,0 +1,158 @@
+//! The calls that read, for all kinds of files.
+
+use std::mem::offset_of;
+use std::os::fd::{AsFd, RawFd};
+
+use nix::Result;
+use nix::errno::Errno;
+use nix::libc::{self, iovec, mmsghdr, msghdr, sockaddr, socklen_t};
+use nix::poll::PollFlags;
+
+use super::descriptors::{NO_FLAGS, is_signalfd};
+use super::transfer::{Layout, Transfer};
+use super::{Action, Call, File, Handled, Ptr, Supervisor};
+use crate::engine::memory::MAX_BYTES;
+use crate::engine::network::{Received, SocketId};
+
+impl Supervisor {
+    pub(super) fn read(&mut self, call: &mut Call, fd: RawFd, start: Ptr<u8>, len: usize) -> Handled {
+        self.read_any(call, fd, Layout::Buffer { start, len }, None)
+    }
+
+    pub(super) fn pread64(&mut self, call: &mut Call, fd: RawFd, start: Ptr<u8>, len: usize, offset: u64) -> Handled {
+        self.read_any(call, fd, Layout::Buffer { start, len }, Some(offset))
+    }
+
+    pub(super) fn readv(&mut self, call: &mut Call, fd: RawFd, parts: Ptr<iovec>, count: usize) -> Handled {
+        self.read_any(call, fd, Layout::Vector { parts, count }, None)
+    }
+
+    pub(super) fn preadv(
+        &mut self,
+        call: &mut Call,
+        fd: RawFd,
+        parts: Ptr<iovec>,
+        count: usize,
+        offset: u64,
+    ) -> Handled {
+        self.read_any(call, fd, Layout::Vector { parts, count }, Some(offset))
+    }
+
+    pub(super) fn preadv2(&mut self, call: &mut Call, fd: RawFd, parts: Ptr<iovec>, count: usize) -> Handled {
+        self.read_any(call, fd, Layout::Vector { parts, count }, None)
+    }
+
+    pub(super) fn recvfrom(
+        &mut self,
+        call: &mut Call,
+        fd: RawFd,
+        start: Ptr<u8>,
+        len: usize,
+        flags: i32,
+        address: Ptr<sockaddr>,
+        address_len: Ptr<socklen_t>,
+    ) -> Handled {
+        self.read_any(call, fd, Layout::Addressed { start, len, flags, address, address_len }, None)
+    }
+
+    pub(super) fn recvmsg(&mut self, call: &mut Call, fd: RawFd, header: Ptr<msghdr>, flags: i32) -> Handled {
+        self.read_any(call, fd, Layout::Message { header, flags }, None)
+    }
+
+    /// It may return fewer messages than requested; here it is always one.
+    pub(super) fn recvmmsg(
+        &mut self,
+        call: &mut Call,
+        fd: RawFd,
+        messages: Ptr<mmsghdr>,
+        _count: u32,
+        flags: i32,
+    ) -> Handled {
+        let file = self.original_file(call, fd)?;
+        let header = messages.field(offset_of!(mmsghdr, msg_hdr));
+        let transfer = Transfer::load(call.memory, Layout::Message { header, flags })?;
+        // Programs fall back to `recvmsg`.
+        let socket = self.socket_of(&file).ok_or(Errno::ENOSYS)?;
+        let len = match self.receive(call, socket, &file, &transfer) {
+            Err(Errno::EAGAIN) => return self.wait_if_blocking(call, file, flags, PollFlags::POLLIN),
+            result => result?,
+        };
+        call.memory.write(messages.field(offset_of!(mmsghdr, msg_len)), len as u32)?;
+        Ok(Action::Return(1))
+    }
+
+    fn read_any(&mut self, call: &mut Call, fd: RawFd, layout: Layout, offset: Option<u64>) -> Handled {
+        let file = self.original_file(call, fd)?;
+        let transfer = Transfer::load(call.memory, layout)?;
+        if let Some(socket) = self.socket_of(&file) {
+            return match self.receive(call, socket, &file, &transfer) {
+                Ok(len) => Ok(Action::Return(len as i64)),
+                Err(Errno::EAGAIN) => self.wait_if_blocking(call, file, transfer.flags, PollFlags::POLLIN),
+                Err(errno) => Err(errno),
+            };
+        }
+        if let Some(timer) = self.timer_of(&file) {
+            return self.read_timer(call, timer, file, &transfer.buffers);
+        }
+        if file.is_always_ready() {
+            return self.read_file(call, &file, &transfer.buffers, offset);
+        }
+        self.read_kernel_stream(call, file, &transfer)
+    }
+
+    /// For pipes, Unix sockets, eventfds and the like. The kernel makes the call as soon as that would not wait.
+    fn read_kernel_stream(&mut self, call: &mut Call, file: File, transfer: &Transfer) -> Handled {
+        let max = transfer.buffers.len();
+        if self.is_replaced(call, &file) && file.is_ready(PollFlags::POLLIN) {
+            // Only the supervisor still has the right file.
+            let mut bytes = vec![0; max.min(MAX_BYTES)];
+            let len = nix::unistd::read(&file.fd, &mut bytes)?;
+            return call.return_bytes(&transfer.buffers, &bytes[..len]);
+        }
+        if !file.is_blocking(transfer.flags) || max == 0 || file.is_ready(PollFlags::POLLIN) {
+            return Ok(Action::Pass);
+        }
+        if self.has_signalfd_input(call) && is_signalfd(&file.fd) {
+            return Ok(Action::Pass);
+        }
+        self.wait_if_blocking(call, file, transfer.flags, PollFlags::POLLIN)
+    }
+
+    /// Reads from a simulated socket. Fails with EAGAIN until the call is complete.
+    fn receive(&mut self, call: &mut Call, id: SocketId, file: &File, transfer: &Transfer) -> Result<usize> {
+        if transfer.has_flag(libc::MSG_OOB) || transfer.has_flag(libc::MSG_ERRQUEUE) {
+            return Err(Errno::EINVAL);
+        }
+        let is_peek = transfer.has_flag(libc::MSG_PEEK);
+        let fills_buffers = transfer.has_flag(libc::MSG_WAITALL) && !is_peek && !self.network.socket(id).is_datagram;
+        let mut result_flags = NO_FLAGS;
+        let sender = loop {
+            let rest = transfer.buffers.after(call.done);
+            let Received { sender, bytes } = match self.network.receive(id, file.fd.as_fd(), rest.len(), is_peek) {
+                Err(errno) if errno != Errno::EAGAIN && call.done > 0 => {
+                    self.network.socket(id).postpone(errno);
+                    break None;
+                }
+                result => result?,
+            };
+            let len = bytes.len().min(rest.len());
+            call.memory.scatter(&rest, &bytes[..len])?;
+            // With this flag, the result is the full length of a datagram that does not fit.
+            call.done += if transfer.has_flag(libc::MSG_TRUNC) { bytes.len() } else { len };
+            if len < bytes.len() {
+                result_flags = libc::MSG_TRUNC;
+            }
+            let is_end_of_stream = len == 0;
+            if !fills_buffers || is_end_of_stream || len == rest.len() {
+                break sender;
+            }
+        };
+        call.write_socket_address(transfer.address, transfer.address_len, sender, self.network.socket(id).is_ipv6)?;
+        if !transfer.header.is_null() {
+            // Simulated sockets have no control data.
+            call.memory.write(transfer.header.field(offset_of!(msghdr, msg_controllen)), 0usize)?;
+            call.memory.write(transfer.header.field(offset_of!(msghdr, msg_flags)), result_flags)?;
+        }
+        Ok(call.done)
+    }
+}

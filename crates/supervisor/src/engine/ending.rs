@@ -1,0 +1,74 @@
+//! The end of a run, and its report.
+
+use nix::libc;
+use nix::unistd::Pid;
+use rashomon_core::Time;
+
+use super::{Supervisor, procfs};
+use crate::sys::{self, Tracee};
+use crate::{Ending, Report};
+
+impl Supervisor {
+    /// Ends the run after the current event. The first reason counts.
+    pub(super) fn end(&mut self, ending: Ending) {
+        self.ending.get_or_insert(ending);
+    }
+
+    /// `thread 57 of etcd on n1`, or `thread 57 (Writer) of mongod on n1` if it has a name of its own.
+    pub(super) fn describe(&self, id: Pid) -> String {
+        let Some(thread) = self.threads.get(&id) else { return format!("thread {id}") };
+        let program = self.processes.get(&thread.process).map_or("?", |process| &process.name);
+        let host = self.host_name(thread.host);
+        let name = procfs::thread_name(id);
+        if name.is_empty() || name == program {
+            format!("thread {id} of {program} on {host}")
+        } else {
+            format!("thread {id} ({name}) of {program} on {host}")
+        }
+    }
+
+    /// Leaves all threads stopped, and detaches from them: a thread can only have one tracer.
+    pub(super) fn stop_for_debuggers(&mut self) {
+        let mut processes = Vec::new();
+        for (id, process) in std::mem::take(&mut self.processes) {
+            if let Some(first_thread) = self.threads.get(&id) {
+                processes.push((id.as_raw(), self.host_name(first_thread.host).to_owned(), process.name));
+            }
+        }
+        for (id, thread) in std::mem::take(&mut self.threads) {
+            // With a signal pending for each thread, calls that would wait return at once, and no instruction runs.
+            let _ = sys::queue_signal(thread.process, Some(id), libc::SIGSTOP);
+            let _ = Tracee(id).detach();
+        }
+        self.end(Ending::Stopped { processes });
+    }
+
+    pub(super) fn finish(mut self, ending: Ending) -> Report {
+        let since_origin = |time: Time| Time(time.0.saturating_sub(self.trace.origin.0));
+        let ended_at = since_origin(self.clock.now());
+        let mut messages = self.network.take_messages();
+        for message in &mut messages {
+            message.sent_at = since_origin(message.sent_at);
+            message.received_at = message.received_at.map(since_origin);
+        }
+        if !matches!(ending, Ending::Stopped { .. }) {
+            let processes: Vec<Pid> = self.processes.keys().copied().collect();
+            self.kill_processes(&processes);
+            for disk in self.disks() {
+                // This leaves its files in the data folder.
+                let _ = disk.unmount();
+            }
+        }
+        // Only paths in UTF-8 can be serialized.
+        let programs = self.programs.into_iter().filter(|path| path.to_str().is_some()).collect();
+        Report {
+            ending,
+            ended_at,
+            hash: self.trace.hash,
+            trace: self.trace,
+            messages,
+            programs,
+            rejected: Vec::from_iter(self.rejected),
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! Applies the decision of a handler to the stopped thread, and lets handlers make system calls in that thread.
+
+use nix::Result;
+use nix::errno::Errno;
+
+use super::Supervisor;
+use super::calls::{Action, Call, OnSignal, is_recorded, nr, raw_error};
+use super::stops::{Stop, Watch};
+use crate::sys::{Registers, Tracee};
+
+/// With it, the kernel repeats a call after a signal whose handler has `SA_RESTART`, and otherwise returns EINTR.
+const ERESTARTSYS: i64 = 512;
+/// The length of the instruction `syscall`.
+pub(super) const CALL_BYTES: u64 = 2;
+const ALL_SIGNALS: u64 = u64::MAX;
+
+/// The state of a thread after its handler has run.
+#[derive(PartialEq, Eq)]
+pub(super) enum Attempt {
+    /// The thread can be resumed.
+    Finished,
+    /// The thread stays stopped.
+    Waiting,
+}
+
+impl Supervisor {
+    /// Runs the handler of a call that is new or has waited.
+    pub(super) fn try_call(&mut self, mut call: Box<Call>) -> Result<Attempt> {
+        if is_recorded(call.number) {
+            self.trace.record(self.clock.now(), call.host.0, call.thread.as_raw(), call.number);
+        }
+        self.network.now = self.clock.now();
+        let handled = self.handle(&mut call);
+        if self.ending.is_some() {
+            return Ok(Attempt::Waiting);
+        }
+        match handled {
+            Ok(Action::Pass) => {}
+            Ok(Action::Return(result)) => self.set_result(&mut call, result)?,
+            Err(errno) => self.set_result(&mut call, raw_error(errno))?,
+            Ok(Action::Wait(wait)) => {
+                if !self.is_interrupted(&call, &wait) {
+                    self.block(call, wait);
+                    return Ok(Attempt::Waiting);
+                }
+                self.interrupt(&mut call, wait.on_signal)?;
+            }
+        }
+        Ok(Attempt::Finished)
+    }
+
+    /// Ends a call that would wait, because a signal is pending.
+    fn interrupt(&mut self, call: &mut Call, on_signal: OnSignal) -> Result<()> {
+        self.leave_futex(call.thread);
+        if call.done > 0 {
+            return self.set_result(call, call.done as i64);
+        }
+        match on_signal {
+            OnSignal::Pass => Ok(()),
+            OnSignal::Restart => self.set_result(call, -ERESTARTSYS),
+            OnSignal::Fail | OnSignal::Continue => self.set_result(call, raw_error(Errno::EINTR)),
+        }
+    }
+
+    /// Also restores the registers that [`Self::execute`] has changed.
+    fn set_result(&mut self, call: &mut Call, result: i64) -> Result<()> {
+        let may_restart = result == -ERESTARTSYS;
+        if may_restart && !call.is_executed {
+            // The kernel only restarts a call that it has made, so it gets a harmless one.
+            self.execute(call, nr::getpid, &[])?;
+        }
+        let mut registers = call.registers;
+        registers.rax = result.cast_unsigned();
+        registers.orig_rax = if may_restart { call.number } else { Registers::NO_CALL };
+        Tracee(call.thread).set_registers(registers)
+    }
+
+    /// Lets the thread make a system call that does not block, and returns its raw result. The handler must then
+    /// [return](Action::Return) a result or wait: the kernel no longer has the call of the program.
+    pub(super) fn execute(&mut self, call: &mut Call, number: u64, arguments: &[u64]) -> Result<i64> {
+        let tracee = Tracee(call.thread);
+        let sends_signal = matches!(number, nr::kill | nr::tkill | nr::tgkill | nr::pidfd_send_signal);
+        let watch = if sends_signal { Watch::AllThreads } else { Watch::Thread };
+        let mut registers = call.registers;
+        registers.set_arguments(arguments);
+        if call.is_executed {
+            // The thread has left its call. It must run the instruction again, and no signal handler before that.
+            registers.rip -= CALL_BYTES;
+            registers.rax = number;
+            registers.orig_rax = Registers::NO_CALL;
+            let signal_mask = tracee.signal_mask()?;
+            tracee.set_signal_mask(ALL_SIGNALS)?;
+            tracee.set_registers(registers)?;
+            // It stops when it enters the call, and when it leaves it.
+            self.run_to_call_boundary(tracee, watch)?;
+            self.run_to_call_boundary(tracee, watch)?;
+            tracee.set_signal_mask(signal_mask)?;
+        } else {
+            // The thread has just entered its own call, which this one replaces.
+            call.is_executed = true;
+            registers.orig_rax = number;
+            tracee.set_registers(registers)?;
+            self.run_to_call_boundary(tracee, watch)?;
+        }
+        Ok(tracee.registers()?.rax.cast_signed())
+    }
+
+    /// Like [`Self::execute`], but a negative result is an error.
+    pub(super) fn execute_checked(&mut self, call: &mut Call, number: u64, arguments: &[u64]) -> Result<i64> {
+        let result = self.execute(call, number, arguments)?;
+        if result < 0 {
+            return Err(Errno::from_raw(-result as i32));
+        }
+        Ok(result)
+    }
+
+    /// Makes the call of the program as it is, so that the handler can change the result.
+    pub(super) fn execute_unchanged(&mut self, call: &mut Call) -> Result<i64> {
+        self.execute(call, call.number, &call.registers.arguments())
+    }
+
+    /// Skips other stops on the way, such as that of the seccomp filter.
+    fn run_to_call_boundary(&mut self, tracee: Tracee, watch: Watch) -> Result<()> {
+        loop {
+            tracee.resume_until_call()?;
+            if self.wait_for_stop(tracee.0, watch)? == Stop::CallBoundary {
+                return Ok(());
+            }
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Reads the real `/proc`. See proc(5).
+
+use std::path::Path;
+
+use nix::unistd::Pid;
+
+/// The number of the first field after the name in proc_pid_stat(5).
+pub(super) const STATE_FIELD: usize = 3;
+const USER_TIME_FIELD: usize = 14;
+const SYSTEM_TIME_FIELD: usize = 15;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ThreadState {
+    Running,
+    Sleeping,
+    Zombie,
+    Other,
+}
+
+/// A part of a file such as `/proc/1/stat`.
+pub(super) struct Activity {
+    pub(super) state: ThreadState,
+    /// The processor time so far, in units of [`TICK`](super::clock::TICK).
+    pub(super) ticks: u32,
+}
+
+impl Activity {
+    pub(super) fn read(path: impl AsRef<Path>) -> Self {
+        let stat = read(path);
+        // The name is in parentheses, and may itself contain spaces and parentheses.
+        let after_name = stat.rsplit(')').next().unwrap_or_default();
+        let field = |number: usize| after_name.split_ascii_whitespace().nth(number - STATE_FIELD).unwrap_or_default();
+        let state = match field(STATE_FIELD) {
+            "R" => ThreadState::Running,
+            "S" => ThreadState::Sleeping,
+            "Z" => ThreadState::Zombie,
+            _ => ThreadState::Other,
+        };
+        let user_ticks: u32 = field(USER_TIME_FIELD).parse().unwrap_or(0);
+        let system_ticks: u32 = field(SYSTEM_TIME_FIELD).parse().unwrap_or(0);
+        Self { state, ticks: user_ticks + system_ticks }
+    }
+}
+
+/// The text of a file; empty if its process has ended. Names of threads need not be UTF-8.
+pub(super) fn read(path: impl AsRef<Path>) -> String {
+    let bytes = std::fs::read(path).unwrap_or_default();
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// The value in the line `name: value`.
+pub(super) fn value<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+    text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
+}
+
+pub(super) fn thread_name(id: Pid) -> String {
+    read(format!("/proc/{id}/comm")).trim_end().to_owned()
+}
+
+/// The number of the system call in which a thread waits.
+pub(super) fn current_call(id: Pid) -> Option<u64> {
+    read(format!("/proc/{id}/syscall")).split(' ').next()?.parse().ok()
+}

@@ -1,0 +1,133 @@
+//! The seccomp filter, which stops a thread at every system call that is not passed. See seccomp(2).
+//!
+//! Each stop costs about 10 µs, so some calls only stop with the arguments that need a handler.
+
+use std::mem::offset_of;
+use std::ops::RangeInclusive;
+
+use nix::Result;
+use nix::libc::{self, BPF_ABS, BPF_JEQ, BPF_JGE, BPF_JGT, BPF_JMP, BPF_JSET, BPF_LD, BPF_RET, BPF_W};
+use nix::libc::{seccomp_data, sock_filter, sock_fprog};
+
+use super::Supervisor;
+use super::calls::{Call, PASSED, nr};
+use super::clock::SCRATCH;
+use super::memory::Ptr;
+
+/// From `linux/audit.h`.
+const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
+
+const PASS: sock_filter = statement(BPF_RET, libc::SECCOMP_RET_ALLOW);
+const STOP: sock_filter = statement(BPF_RET, libc::SECCOMP_RET_TRACE);
+
+/// A call that only stops with some values of an argument.
+struct Rule {
+    call: u64,
+    /// It counts from 0.
+    argument: usize,
+    stops_if: Condition,
+}
+
+/// A test of the lower 32 bits of an argument.
+enum Condition {
+    /// BPF compares without a sign, so the ends of a range must have the same one.
+    InRanges(&'static [RangeInclusive<i32>]),
+    HasAnyBit(i32),
+}
+
+const WAITS_FOR_LOCK: Condition = Condition::InRanges(&[only(libc::F_SETLKW), only(libc::F_OFD_SETLKW)]);
+const IS_SOCKET_REQUEST: Condition = Condition::InRanges(&[
+    only(libc::TIOCOUTQ as i32),
+    only(libc::FIONREAD as i32),
+    libc::SIOCGIFADDR as i32..=libc::SIOCGIFNETMASK as i32,
+]);
+const TIMEOUT_IS_NOT_ZERO: Condition = Condition::InRanges(&[1..=i32::MAX, i32::MIN..=-1]);
+const CHANGES_FILE: Condition = Condition::HasAnyBit(libc::O_CREAT | libc::O_TRUNC);
+
+const RULES: [Rule; 6] = [
+    Rule { call: nr::fcntl, argument: 1, stops_if: WAITS_FOR_LOCK },
+    Rule { call: nr::ioctl, argument: 1, stops_if: IS_SOCKET_REQUEST },
+    Rule { call: nr::epoll_wait, argument: 3, stops_if: TIMEOUT_IS_NOT_ZERO },
+    Rule { call: nr::epoll_pwait, argument: 3, stops_if: TIMEOUT_IS_NOT_ZERO },
+    Rule { call: nr::open, argument: 1, stops_if: CHANGES_FILE },
+    Rule { call: nr::openat, argument: 2, stops_if: CHANGES_FILE },
+];
+
+impl Supervisor {
+    pub(super) fn install_seccomp_filter(&mut self, call: &mut Call) -> Result<()> {
+        let filter = filter();
+        let header = Ptr::<sock_fprog>::new(SCRATCH);
+        let instructions = Ptr::new(SCRATCH + size_of::<sock_fprog>() as u64);
+        call.memory.write(header.field(offset_of!(sock_fprog, len)), filter.len() as u16)?;
+        call.memory.write(header.field(offset_of!(sock_fprog, filter)), instructions.address)?;
+        call.memory.write_array(instructions, &filter)?;
+
+        // Without this, only a privileged process may have a filter.
+        self.execute_checked(call, nr::prctl, &[libc::PR_SET_NO_NEW_PRIVS as u64, true.into()])?;
+        // Some kernels would otherwise turn on a slow mitigation of Spectre.
+        let flags = libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
+        self.execute_checked(call, nr::seccomp, &[libc::SECCOMP_SET_MODE_FILTER.into(), flags, header.address])?;
+        Ok(())
+    }
+}
+
+fn filter() -> Vec<sock_filter> {
+    // The calls of 32-bit programs have other numbers.
+    let mut filter = vec![load(offset_of!(seccomp_data, arch))];
+    filter.extend(unless(BPF_JEQ, AUDIT_ARCH_X86_64, &[STOP]));
+
+    filter.push(load(offset_of!(seccomp_data, nr)));
+    for rule in RULES {
+        filter.extend(when(BPF_JEQ, rule.call as u32, &rule.instructions()));
+    }
+    for number in PASSED {
+        filter.extend(when(BPF_JEQ, *number, &[PASS]));
+    }
+    filter.push(STOP);
+    filter
+}
+
+impl Rule {
+    /// They always end the filter, since the argument replaces the number of the call in the accumulator.
+    fn instructions(&self) -> Vec<sock_filter> {
+        let mut instructions = vec![load(offset_of!(seccomp_data, args) + self.argument * size_of::<u64>())];
+        match self.stops_if {
+            Condition::InRanges(ranges) => {
+                for range in ranges {
+                    let stop_up_to_end = unless(BPF_JGT, range.end().cast_unsigned(), &[STOP]);
+                    instructions.extend(when(BPF_JGE, range.start().cast_unsigned(), &stop_up_to_end));
+                }
+            }
+            Condition::HasAnyBit(bits) => instructions.extend(when(BPF_JSET, bits.cast_unsigned(), &[STOP])),
+        }
+        instructions.push(PASS);
+        instructions
+    }
+}
+
+const fn only(value: i32) -> RangeInclusive<i32> {
+    value..=value
+}
+
+const fn statement(code: u32, operand: u32) -> sock_filter {
+    sock_filter { code: code as u16, jt: 0, jf: 0, k: operand }
+}
+
+/// Loads 32 bits of `struct seccomp_data` into the accumulator.
+fn load(offset: usize) -> sock_filter {
+    statement(BPF_LD | BPF_W | BPF_ABS, offset as u32)
+}
+
+/// Runs the body if the comparison of the accumulator with the operand is true.
+fn when(comparison: u32, operand: u32, body: &[sock_filter]) -> Vec<sock_filter> {
+    let mut jump = statement(BPF_JMP | comparison, operand);
+    jump.jf = body.len() as u8;
+    [&[jump], body].concat()
+}
+
+/// Runs the body if the comparison is false.
+fn unless(comparison: u32, operand: u32, body: &[sock_filter]) -> Vec<sock_filter> {
+    let mut jump = statement(BPF_JMP | comparison, operand);
+    jump.jt = body.len() as u8;
+    [&[jump], body].concat()
+}

@@ -1,0 +1,125 @@
+//! What the supervisor knows about processes and threads, and how it adopts new ones.
+
+use std::collections::BTreeSet;
+use std::os::fd::OwnedFd;
+use std::path::Path;
+
+use nix::Result;
+use nix::errno::Errno;
+use nix::unistd::Pid;
+use rashomon_core::Time;
+
+use super::Supervisor;
+use super::calls::{Call, Wait, errno_of};
+use super::stops::Watch;
+use crate::HostId;
+use crate::sys::Tracee;
+
+/// A process has the id of its first thread.
+pub(super) struct Process {
+    /// Its pidfd, to copy its descriptors.
+    pub(super) handle: OwnedFd,
+    pub(super) name: String,
+    pub(super) parent: Pid,
+    /// The child of the first process from which it descends.
+    pub(super) ancestor: Pid,
+    /// The thread that waits in `vfork` until this process executes a program or ends.
+    pub(super) vfork_parent: Option<Pid>,
+    /// The TCP ports that it has opened for other hosts.
+    pub(super) ports: BTreeSet<u16>,
+    /// The signals that it reads from a signalfd, one bit each.
+    pub(super) signalfd_mask: u64,
+    /// Whether a fault or another process has sent it SIGSTOP.
+    pub(super) is_stopped: bool,
+}
+
+pub(super) struct Thread {
+    pub(super) process: Pid,
+    pub(super) host: HostId,
+    /// The system call that it has not finished. It is tried again when the thread runs.
+    pub(super) call: Option<Box<Call>>,
+    /// What that call waits for; `None` once the thread is woken.
+    pub(super) wait: Option<Wait>,
+    /// Its time in the queue; [`Time::MAX`] if it is not in it.
+    pub(super) runs_at: Time,
+    /// Its system calls since it last had to wait.
+    pub(super) busy_calls: u32,
+    /// Its calls of `sched_yield` since then.
+    pub(super) yields: u32,
+    /// How often it may still read the clock before it is starved.
+    pub(super) reads_left: Option<u64>,
+    /// If it is false, the supervisor saves the time to read the pending signals from `/proc`.
+    pub(super) may_have_signals: bool,
+}
+
+impl Process {
+    pub(super) fn new(id: Pid, parent: Pid) -> Result<Self> {
+        let pid = rustix::process::Pid::from_raw(id.as_raw()).ok_or(Errno::ESRCH)?;
+        let handle = rustix::process::pidfd_open(pid, rustix::process::PidfdFlags::empty());
+        Ok(Self {
+            handle: handle.map_err(errno_of)?,
+            name: String::new(),
+            parent,
+            ancestor: id,
+            vfork_parent: None,
+            ports: BTreeSet::new(),
+            signalfd_mask: 0,
+            is_stopped: false,
+        })
+    }
+}
+
+impl Thread {
+    pub(super) fn new(process: Pid, host: HostId) -> Self {
+        Self {
+            process,
+            host,
+            call: None,
+            wait: None,
+            runs_at: Time::MAX,
+            busy_calls: 0,
+            yields: 0,
+            reads_left: None,
+            may_have_signals: false,
+        }
+    }
+}
+
+impl Supervisor {
+    /// Adds the thread or process that this thread has just created.
+    pub(super) fn adopt_child(&mut self, parent: Pid, is_vfork: bool) -> Result<()> {
+        let id = Pid::from_raw(Tracee(parent).event_message()? as i32);
+        // The kernel may have reported the first stop of the child before that of its parent.
+        if self.unhandled.remove(&id).is_none() {
+            self.wait_for_stop(id, Watch::Thread)?;
+        }
+        let Thread { process: parent_process, host, may_have_signals, .. } = self.threads[&parent];
+        let is_thread = Path::new(&format!("/proc/{parent_process}/task/{id}")).exists();
+        if !is_thread {
+            let inherited = &self.processes[&parent_process];
+            let child = Process {
+                name: inherited.name.clone(),
+                ancestor: if parent_process == self.first { id } else { inherited.ancestor },
+                vfork_parent: is_vfork.then_some(parent),
+                ports: inherited.ports.clone(),
+                signalfd_mask: inherited.signalfd_mask,
+                ..Process::new(id, parent_process)?
+            };
+            self.processes.insert(id, child);
+        }
+        let process = if is_thread { parent_process } else { id };
+        // A signal that is pending for the process may go to the new thread.
+        self.add_thread(id, Thread { may_have_signals, ..Thread::new(process, host) });
+        Ok(())
+    }
+
+    pub(super) fn add_thread(&mut self, id: Pid, thread: Thread) {
+        let runs_at = self.soon_after(thread.host, self.clock.now());
+        self.threads.insert(id, thread);
+        self.schedule(id, runs_at);
+    }
+
+    pub(super) fn threads_of(&self, process: Pid) -> Vec<Pid> {
+        self.threads.iter().filter(|(_, thread)| thread.process == process).map(|(id, _)| *id).collect()
+    }
+}

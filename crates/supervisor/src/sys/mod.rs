@@ -1,0 +1,18 @@
+//! All `unsafe` code of the crate: the system calls that have no safe wrapper, or none that accepts real-time signals,
+//! and the conversion between structs of the kernel and bytes.
+
+#![expect(unsafe_code, reason = "see above")]
+
+mod calls;
+mod plain;
+mod ptrace;
+mod signals;
+mod traps;
+mod x86;
+
+pub(crate) use calls::{InterfaceRequest, call_supervisor, interface_request, make_mounts_read_only, shared_words};
+pub(crate) use plain::{IoEvent, Plain, Unpadded};
+pub(crate) use ptrace::{Registers, Tracee, trace_from_start, wait};
+pub(crate) use signals::{interrupt_with, queue_signal, queue_timer_signal};
+pub(crate) use traps::{ARCH_SET_CPUID, OwnTraps};
+pub(crate) use x86::{CpuidResult, cpuid, vdso};

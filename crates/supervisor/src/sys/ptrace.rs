@@ -1,0 +1,175 @@
+//! ptrace(2): starts a traced program, waits for its stops, and reads and changes its stopped threads.
+
+use std::io;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+
+use nix::Result;
+use nix::errno::Errno;
+use nix::libc::{self, c_int, c_long, c_uint};
+use nix::sys::personality::{self, Persona};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use nix::sys::signal::{SigHandler, Signal};
+use nix::sys::stat::{Mode, umask};
+use nix::unistd::Pid;
+
+// `libc` only has these requests and the registers for some processors, but the crate must compile for all.
+const PTRACE_GETREGS: c_uint = 12;
+const PTRACE_SETREGS: c_uint = 13;
+
+/// The limits of the first process. Programs size their tables by them, and the stack moves all other mappings.
+const LIMITS: [(Resource, libc::rlim_t); 3] =
+    [(Resource::RLIMIT_STACK, 8 << 20), (Resource::RLIMIT_NOFILE, 16_384), (Resource::RLIMIT_CORE, 0)];
+
+/// `struct user_regs_struct` of x86-64.
+#[derive(Clone, Copy, Debug, Default)]
+#[repr(C)]
+pub(crate) struct Registers {
+    r15: u64,
+    r14: u64,
+    r13: u64,
+    r12: u64,
+    rbp: u64,
+    pub(crate) rbx: u64,
+    r11: u64,
+    r10: u64,
+    r9: u64,
+    r8: u64,
+    /// The number of a system call before the instruction `syscall`, and its result afterwards.
+    pub(crate) rax: u64,
+    pub(crate) rcx: u64,
+    pub(crate) rdx: u64,
+    rsi: u64,
+    rdi: u64,
+    /// The number of the system call that the thread is in, or [`Self::NO_CALL`].
+    pub(crate) orig_rax: u64,
+    pub(crate) rip: u64,
+    pub(crate) cs: u64,
+    eflags: u64,
+    rsp: u64,
+    ss: u64,
+    fs_base: u64,
+    gs_base: u64,
+    ds: u64,
+    es: u64,
+    fs: u64,
+    gs: u64,
+}
+
+impl Registers {
+    /// With this in `orig_rax`, the kernel skips the system call, and does not restart it.
+    pub(crate) const NO_CALL: u64 = u64::MAX;
+
+    /// The arguments of a system call.
+    pub(crate) fn arguments(&self) -> [u64; 6] {
+        [self.rdi, self.rsi, self.rdx, self.r10, self.r8, self.r9]
+    }
+
+    /// Missing arguments are 0.
+    pub(crate) fn set_arguments(&mut self, arguments: &[u64]) {
+        let mut all = [0; 6];
+        all[..arguments.len()].copy_from_slice(arguments);
+        [self.rdi, self.rsi, self.rdx, self.r10, self.r8, self.r9] = all;
+    }
+}
+
+/// A thread that is stopped for this process.
+#[derive(Clone, Copy)]
+pub(crate) struct Tracee(pub(crate) Pid);
+
+impl Tracee {
+    /// Continues it, with a signal unless that is 0.
+    pub(crate) fn resume(self, signal: c_int) -> Result<()> {
+        self.request(libc::PTRACE_CONT, signal)
+    }
+
+    /// Continues it until it enters or leaves a system call.
+    pub(crate) fn resume_until_call(self) -> Result<()> {
+        self.request(libc::PTRACE_SYSCALL, 0)
+    }
+
+    pub(crate) fn detach(self) -> Result<()> {
+        self.request(libc::PTRACE_DETACH, 0)
+    }
+
+    pub(crate) fn set_options(self, options: c_int) -> Result<()> {
+        self.request(libc::PTRACE_SETOPTIONS, options)
+    }
+
+    pub(crate) fn registers(self) -> Result<Registers> {
+        self.exchange(PTRACE_GETREGS, 0, Registers::default())
+    }
+
+    pub(crate) fn set_registers(self, registers: Registers) -> Result<()> {
+        self.exchange(PTRACE_SETREGS, 0, registers).map(drop)
+    }
+
+    /// The detail of the last event. It fails as soon as the thread is being killed.
+    pub(crate) fn event_message(self) -> Result<u64> {
+        self.exchange(libc::PTRACE_GETEVENTMSG, 0, 0)
+    }
+
+    pub(crate) fn signal_mask(self) -> Result<u64> {
+        self.exchange(libc::PTRACE_GETSIGMASK, size_of::<u64>(), 0)
+    }
+
+    pub(crate) fn set_signal_mask(self, mask: u64) -> Result<()> {
+        self.exchange(libc::PTRACE_SETSIGMASK, size_of::<u64>(), mask).map(drop)
+    }
+
+    fn request(self, request: c_uint, data: c_int) -> Result<()> {
+        let request = c_long::from(request);
+        // SAFETY: these requests take no pointers.
+        let result = unsafe { libc::syscall(libc::SYS_ptrace, request, self.0.as_raw(), 0usize, c_long::from(data)) };
+        Errno::result(result).map(drop)
+    }
+
+    fn exchange<T>(self, request: c_uint, address: usize, mut value: T) -> Result<T> {
+        let request = c_long::from(request);
+        // SAFETY: each caller passes the plain data that its request reads or writes.
+        let result = unsafe { libc::syscall(libc::SYS_ptrace, request, self.0.as_raw(), address, &raw mut value) };
+        Errno::result(result).map(|_| value)
+    }
+}
+
+/// Like waitpid(2), for threads too. Children of other threads of this process are left alone.
+pub(crate) fn wait(thread: Option<Pid>, flags: c_int) -> Result<(Pid, c_int)> {
+    const ANY_THREAD: libc::pid_t = -1;
+    let thread = thread.map_or(ANY_THREAD, Pid::as_raw);
+    let mut status = 0;
+    // SAFETY: the pointer is valid during the call.
+    let result = unsafe { libc::waitpid(thread, &raw mut status, libc::__WALL | libc::__WNOTHREAD | flags) };
+    let changed = Pid::from_raw(Errno::result(result)?);
+    Ok((changed, status))
+}
+
+/// Makes the command stop before its first instruction.
+pub(crate) fn trace_from_start(command: &mut Command) {
+    let prepare = || {
+        reset_inherited_state()?;
+        // This request ignores the id of the thread.
+        Tracee(Pid::from_raw(0)).request(libc::PTRACE_TRACEME, 0)?;
+        Ok(())
+    };
+    // SAFETY: between fork and exec, the closure only makes system calls, and neither locks nor allocates.
+    unsafe { command.pre_exec(prepare) };
+}
+
+/// A run must not depend on the shell or the program that has started the supervisor.
+fn reset_inherited_state() -> io::Result<()> {
+    nix::unistd::setsid()?;
+    umask(Mode::S_IWGRP | Mode::S_IWOTH);
+    personality::set(Persona::ADDR_NO_RANDOMIZE)?;
+    for (resource, wanted) in LIMITS {
+        let (_, hard_limit) = getrlimit(resource)?;
+        let limit = wanted.min(hard_limit);
+        setrlimit(resource, limit, limit)?;
+    }
+    for signal in Signal::iterator() {
+        // SAFETY: the default action is not a handler. It fails for the signals that always have it.
+        let _ = unsafe { nix::sys::signal::signal(signal, SigHandler::SigDfl) };
+    }
+    // SAFETY: the call takes no pointers, and the descriptors stay open until the program is executed.
+    unsafe { libc::syscall(libc::SYS_close_range, libc::STDERR_FILENO + 1, u32::MAX, libc::CLOSE_RANGE_CLOEXEC) };
+    Ok(())
+}
