@@ -22,7 +22,6 @@ extern crate rashomon_run;
 
 pub mod cli;
 mod embedded;
-mod repeat;
 mod serve;
 mod systems;
 

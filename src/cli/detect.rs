@@ -2,19 +2,19 @@
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
-use rashomon_plan::{SystemRef, parse_duration};
-use rashomon_search::detect::{Budget, Detected, Measured, Row, Trial, detect, markdown, put_into};
+use rashomon_plan::{Environment, SystemRef, parse_duration};
+use rashomon_run::process::ChildRuns;
+use rashomon_run::{Backend, backend};
+use rashomon_search::detect::{Budget, Detected, Measured, Row, Trial, control_trials, detect, markdown, put_into};
 use rashomon_server::BugDescription;
 
 use crate::cli::Failure;
 use crate::systems;
-use rashomon_run::process::interrupt::on_interrupt;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -51,8 +51,8 @@ pub(crate) struct DetectArgs {
 /// Exit code 0 if every bug was found in some trial and nothing was found in the correct systems, 1 if something was
 /// found there, 2 if a bug was missed or the measurement was stopped.
 pub(crate) fn run(args: &DetectArgs) -> Result<ExitCode, Failure> {
-    let stop = on_interrupt().map_err(Failure::Internal)?;
-    let measured = measure(&args.bugs().map_err(Failure::Input)?, args, &stop).map_err(Failure::Internal)?;
+    let backend = backend(Environment::Simulation, &ChildRuns::new().map_err(Failure::Internal)?);
+    let measured = measure(&args.bugs().map_err(Failure::Input)?, args, &*backend).map_err(Failure::Internal)?;
     let rows = Row::all(&measured);
     let text = markdown(&rows, args.per_trial());
     outln!("{text}");
@@ -60,7 +60,7 @@ pub(crate) fn run(args: &DetectArgs) -> Result<ExitCode, Failure> {
         write_page(file, &text).map_err(Failure::Input)?;
     }
     let right_is_right = rows.iter().all(|row| row.bug.is_some() || row.found == 0);
-    let all_found = rows.iter().all(|row| row.bug.is_none() || row.found > 0) && !stop.load(Ordering::Relaxed);
+    let all_found = rows.iter().all(|row| row.bug.is_none() || row.found > 0) && !backend.is_stopped();
     Ok(match (right_is_right, all_found) {
         (true, true) => ExitCode::SUCCESS,
         (true, false) => ExitCode::from(2),
@@ -83,32 +83,24 @@ impl DetectArgs {
 }
 
 /// Runs the trials of the bugs, and then the same runs of the correct systems.
-fn measure(bugs: &[(SystemRef, BugDescription)], args: &DetectArgs, stop: &AtomicBool) -> Result<Measured> {
+fn measure(bugs: &[(SystemRef, BugDescription)], args: &DetectArgs, backend: &dyn Backend) -> Result<Measured> {
     let trials = bugs.iter().flat_map(|(system, bug)| {
         (0..args.trials).map(|number| (Trial { system: system.clone(), bug: Some(*bug), number }, args.per_trial()))
     });
-    let mut measured = with_progress(&trials.collect::<Vec<_>>(), args.seed, stop)?;
-    let mut control: Vec<(Trial, Budget)> = Vec::new();
-    for (trial, detected) in measured.iter().filter(|(_, detected)| detected.found.is_some()) {
-        let same = Trial { bug: None, ..trial.clone() };
-        match control.iter_mut().find(|(known, _)| *known == same) {
-            Some((_, budget)) => budget.runs = budget.runs.max(detected.runs),
-            None => control.push((same, Budget { runs: detected.runs, time: Duration::MAX })),
-        }
-    }
-    measured.extend(with_progress(&control, args.seed, stop)?);
+    let mut measured = with_progress(&trials.collect::<Vec<_>>(), args.seed, backend)?;
+    measured.extend(with_progress(&control_trials(&measured), args.seed, backend)?);
     Ok(measured)
 }
 
-fn with_progress(trials: &[(Trial, Budget)], first_seed: u64, stop: &AtomicBool) -> Result<Measured> {
+fn with_progress(trials: &[(Trial, Budget)], first_seed: u64, backend: &dyn Backend) -> Result<Measured> {
     let bar = ProgressBar::new(trials.len() as u64);
     let style = ProgressStyle::with_template("{bar:30} {human_pos} of {human_len} trials, {msg}");
     bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
     bar.enable_steady_tick(Duration::from_millis(200));
-    let measured = detect(trials, first_seed, stop, |trial: &Trial, detected: &Detected| {
+    let measured = detect(backend, trials, first_seed, |trial: &Trial, detected: &Detected| {
         bar.inc(1);
         let what = trial.bug.map_or_else(|| format!("{} without bugs", trial.system.name()), |bug| bug.id.to_owned());
-        let how = detected.found.as_ref().map_or("nothing".to_owned(), |(_, finding)| finding.kind.clone());
+        let how = detected.found.as_ref().map_or("nothing".to_owned(), |(_, signature)| signature.to_string());
         bar.set_message(format!("{what}: {how} in {} runs", detected.runs));
     });
     bar.finish_and_clear();

@@ -1,5 +1,6 @@
 //! The command line, with one file per command.
 
+mod bisect;
 mod campaign;
 mod check;
 mod clean;
@@ -13,19 +14,16 @@ mod init;
 mod install;
 mod list;
 mod maelstrom;
-mod many;
 mod node;
 mod output;
 mod real_run;
 mod replay;
 mod serve;
 mod shrink;
-mod simulated_run;
 mod single_run;
 mod test;
 mod tries;
-mod virtual_replay;
-mod virtual_run;
+mod variation;
 
 use std::process::ExitCode;
 
@@ -66,7 +64,7 @@ enum Command {
     /// Find the smallest run that fails in the same way
     Shrink(shrink::ShrinkArgs),
     /// Find the time at which a run in virtual time went wrong
-    Bisect(shrink::BisectArgs),
+    Bisect(bisect::BisectArgs),
     /// Compare systems, or runs: verdict, availability, throughput, latency
     Compare(Box<compare::CompareArgs>),
     /// Run a matrix of tests from a TOML file, for nightly CI
@@ -128,7 +126,7 @@ pub fn main() -> ExitCode {
         Command::Clean(args) => clean::run(&args),
         Command::Detect(args) => detect::run(&args),
         Command::Shrink(args) => shrink::run(&args),
-        Command::Bisect(args) => shrink::run_bisect(&args),
+        Command::Bisect(args) => bisect::run(&args),
         Command::List(args) => Ok(list::run(&args)),
         Command::Doctor => doctor::command(),
         Command::Install(args) => install::run(&args),

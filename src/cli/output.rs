@@ -38,8 +38,6 @@ pub(crate) struct OutputArgs {
 pub(crate) struct Output {
     /// Not a `PathBuf`: that can only be serialized if it is UTF-8.
     folder: OsString,
-    /// Whether the files of the run go directly to `folder`, instead of a new folder below it.
-    is_run_folder: bool,
     pub(super) fail_on_unknown: bool,
     pub(super) json: bool,
     /// Whether to print nothing but the verdict.
@@ -62,22 +60,7 @@ impl Output {
 
     /// The default output, with a new folder below `out`.
     pub(crate) fn below(out: &Path) -> Self {
-        Self { folder: out.into(), is_run_folder: false, fail_on_unknown: true, json: false, quiet: false }
-    }
-
-    /// The default output, with the files of the run directly in `folder`.
-    pub(crate) fn at(folder: &Path) -> Self {
-        Self { is_run_folder: true, ..Self::below(folder) }
-    }
-
-    /// Only prints the verdict and errors.
-    pub(crate) fn quiet(self) -> Self {
-        Self { quiet: true, ..self }
-    }
-
-    /// The same output for a child process, whose exit code must distinguish `unknown` from `valid`.
-    pub(crate) fn for_child(&self) -> Self {
-        Self { fail_on_unknown: true, ..self.clone() }
+        Self { folder: out.into(), fail_on_unknown: true, json: false, quiet: false }
     }
 
     /// The folder for results.
@@ -86,7 +69,7 @@ impl Output {
     }
 
     pub(crate) fn create_folder(&self, plan: &Plan) -> anyhow::Result<RunFolder> {
-        if self.is_run_folder { RunFolder::create_at(self.folder()) } else { RunFolder::create(self.folder(), plan) }
+        RunFolder::create(self.folder(), plan)
     }
 
     /// Prints the verdict of a run, and the paths of its files.

@@ -1,23 +1,23 @@
 //! `rashomon replay`: repeats a run.
 
-use std::fs;
-use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::anyhow;
 use clap::Args;
-use flate2::read::MultiGzDecoder;
-use rashomon_plan::{Environment, Finding};
-use rashomon_run::with_new_keys;
+use rashomon_core::Time;
+use rashomon_plan::Plan;
+use rashomon_run::plan_file::PlanFile;
+use rashomon_run::results::{RunFolder, first_different_line};
+use rashomon_run::{
+    Capabilities, CheckedRun, Location, Reference, RunOutcome, RunRequest, prepared_backend, with_new_keys,
+};
+use rashomon_search::Tries;
 
 use crate::cli::foreign_commands::confirm_plan;
 use crate::cli::output::{Output, OutputArgs, print_json};
-use crate::cli::tries::Tries;
-use crate::cli::{Failure, real_run, simulated_run, virtual_replay};
-use rashomon_run::plan_file::PlanFile;
-use rashomon_run::process::ChildRuns;
-use rashomon_run::results::{RunFolder, write_json};
+use crate::cli::{Failure, exit, single_run, tries};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -27,8 +27,8 @@ Examples:
 
 A simulated run is repeated exactly, and the command checks that its history is the same, byte for byte; for real servers in
 virtual time it compares the hash of the run. A run in real time gets the same requests and the same faults at the same times, but
-their timing differs. So the failure may come back or not: --tries shows how often. A failure is the same if the same check finds
-the same kind of violation.";
+their timing differs. So the failure may come back or not: --tries shows how often. A failure is the same if it has the same
+signature.";
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
@@ -43,8 +43,8 @@ pub(crate) struct ReplayArgs {
     tries: Option<u64>,
     /// Stop a run in virtual time at this time of its history, such as 12.5s, and leave its processes for a debugger
     #[arg(long, value_name = "TIME", value_parser = rashomon_plan::parse_duration, conflicts_with = "tries")]
-    until: Option<std::time::Duration>,
-    /// Also keep the files of tries that are valid or unknown
+    until: Option<Duration>,
+    /// Keep the files of all tries
     #[arg(long, requires = "tries")]
     keep_all: bool,
     #[command(flatten)]
@@ -53,7 +53,7 @@ pub(crate) struct ReplayArgs {
 
 /// Runs the plan again. The verdict determines the exit code.
 pub(crate) fn run(args: &ReplayArgs) -> Result<ExitCode, Failure> {
-    let mut file = PlanFile::read(&args.run, &crate::BuiltInSystems).map_err(Failure::Input)?;
+    let file = PlanFile::read(&args.run, &crate::BuiltInSystems).map_err(Failure::Input)?;
     let output = Output::new(&args.output);
     if let Some(version) = file.other_version().filter(|_| !output.quiet) {
         errln!(
@@ -62,86 +62,112 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<ExitCode, Failure> {
         );
     }
     confirm_plan(&file.plan, args.allow_commands)?;
-    file.plan = with_new_keys(file.plan);
     if let Some(until) = args.until {
-        return virtual_replay::stop_at(&file.plan, until, &args.output);
+        return stop_at(&file.plan, until, args);
     }
-    match (file.plan.environment, args.tries) {
-        (Environment::Sandbox | Environment::Hosts, Some(count)) => repeat(&file, count, args),
-        (Environment::VirtualTime, Some(count)) => virtual_replay::repeat(&file, count, args.keep_all, &args.output),
-        (Environment::Simulation, Some(_)) => {
-            Err(Failure::Input(anyhow!("a simulated run is repeated exactly: leave out --tries")))
-        }
-        (Environment::Sandbox | Environment::Hosts, None) => {
-            if !output.quiet {
-                errln!("repeating the same requests and faults; the timing of real servers will differ");
-            }
-            real_run::run(&file.plan, &output)
-        }
-        (Environment::VirtualTime, None) => virtual_replay::run(&file, &output),
-        (Environment::Simulation, None) => {
-            let (verdict, folder) = simulated_run::write_run(&file.plan, &output).map_err(Failure::Internal)?;
-            match (file.history(), &folder) {
-                (Some(before), Ok(folder)) => {
-                    outln!("{}", compare(&before, &folder.history()).map_err(Failure::Internal)?);
-                }
-                (Some(_), Err(_)) => {}
-                (None, _) => outln!("no history to compare with"),
-            }
-            output.exit(verdict.verdict, folder.map(drop))
-        }
+    if let Some(count) = args.tries {
+        return try_often(&file, count, args);
     }
+    if Capabilities::of(file.plan.environment).repeats_exactly {
+        return repeat_exactly(&file, &output);
+    }
+    if !output.quiet {
+        errln!("repeating the same requests and faults; the timing of real servers will differ");
+    }
+    single_run::run(&with_new_keys(file.plan), &output)
+}
+
+/// Runs the plan once, and compares the run with the one beside the plan: by its hash, or else by its history.
+fn repeat_exactly(file: &PlanFile, output: &Output) -> Result<ExitCode, Failure> {
+    let reference = Reference::beside(file).map_err(Failure::Input)?;
+    let (backend, _) = prepared_backend(&file.plan).map_err(Failure::Internal)?;
+    let request = RunRequest { reference, ..RunRequest::saved(Location::Below(output.folder().into())) };
+    let run = backend.run(&file.plan, &request).into_result().map_err(|error| Failure::Internal(error.into()))?;
+    warn_about_programs(file, &run);
+    output.print(&run.verdict, run.folder.as_ref());
+    let files = match (run.file_error, &run.folder) {
+        (Some(error), _) => Err(anyhow!(error)),
+        (None, Some(folder)) if run.verdict.replay.is_none() => compare_histories(file, folder, output),
+        (None, _) => Ok(()),
+    };
+    output.exit(run.verdict.verdict, files)
+}
+
+fn compare_histories(file: &PlanFile, folder: &RunFolder, output: &Output) -> anyhow::Result<()> {
+    let sentence = match file.history() {
+        None => "no history to compare with".to_owned(),
+        Some(before) => match first_different_line(&before, &folder.history())? {
+            None => format!("the history is identical to {}", before.display()),
+            Some(line) => format!("the history differs from {} from line {line} on", before.display()),
+        },
+    };
+    if output.json {
+        errln!("{sentence}");
+    } else {
+        outln!("{sentence}");
+    }
+    Ok(())
 }
 
 /// Runs the plan several times, and reports how often it fails in the same way.
-fn repeat(file: &PlanFile, count: u64, args: &ReplayArgs) -> Result<ExitCode, Failure> {
-    let OutputArgs { out, fail_on_unknown, json, quiet, .. } = &args.output;
-    let target = file.verdict().map_err(Failure::Input)?.as_ref().and_then(Finding::first_of);
-    let run = || -> Result<_> {
-        let children = ChildRuns::new()?;
-        let folder = RunFolder::of_tries(out, &file.plan)?;
-        write_json(&folder.plan(), &file.plan)?;
-        let (is_quiet, keep_all) = (*quiet || *json, args.keep_all);
-        Tries {
-            children: &children,
-            plan: &file.plan,
-            folder: &folder,
-            target,
-            count,
-            deadline: None,
-            keep_all,
-            is_quiet,
+fn try_often(file: &PlanFile, count: u64, args: &ReplayArgs) -> Result<ExitCode, Failure> {
+    let plan = &file.plan;
+    let capabilities = Capabilities::of(plan.environment);
+    if capabilities.repeats_exactly && !capabilities.has_hashes {
+        return Err(Failure::Input(anyhow!("a simulated run is repeated exactly: leave out --tries")));
+    }
+    let saved = file.verdict().map_err(Failure::Input)?;
+    let signature = saved.and_then(|saved| Some(saved.failures.first()?.signature.clone()));
+    let reference = Reference::beside(file).map_err(Failure::Input)?.unwrap_or_default();
+    let (backend, _) = prepared_backend(plan).map_err(Failure::Internal)?;
+    let folder = RunFolder::of_tries(&args.output.out, plan).map_err(Failure::Internal)?;
+
+    let output = Output::new(&args.output);
+    let series = Tries { plan, folder: &folder, signature, reference, count, deadline: None, keep_all: args.keep_all };
+    let (report, written) = series.run(&*backend, |ended, run| {
+        if let Some(run) = run.filter(|_| ended.number == 1) {
+            warn_about_programs(file, run);
         }
-        .run()
-    };
-    let tried = run().map_err(Failure::Internal)?;
-    if *json {
-        print_json(&tried.to_json());
+        if !output.quiet || run.is_none() {
+            tries::print_try(ended, count);
+        }
+    });
+    if output.json {
+        print_json(&report.to_json());
     } else {
-        outln!("{}", tried.summary());
+        tries::print_summary(&report);
     }
-    if !*json && !*quiet {
-        tried.print_details();
+    if !output.quiet {
+        tries::print_details(&report);
     }
-    Ok(ExitCode::from(tried.exit_code(*fail_on_unknown)))
+    exit::of_run(report.verdict(), written, output.fail_on_unknown || !report.summary.runs.is_complete())
 }
 
-/// Reports in a sentence whether both histories are identical.
-fn compare(before: &Path, now: &Path) -> Result<String> {
-    let read = |path: &Path| -> Result<Vec<u8>> {
-        let mut bytes = fs::read(path).with_context(|| format!("reading {}", path.display()))?;
-        if path.extension().is_some_and(|extension| extension == "gz") {
-            let packed = std::mem::take(&mut bytes);
-            let read = MultiGzDecoder::new(&packed[..]).read_to_end(&mut bytes);
-            read.with_context(|| format!("unpacking {}", path.display()))?;
-        }
-        Ok(bytes)
-    };
-    let name = before.display();
-    let (before, now) = (read(before)?, read(now)?);
-    if before == now {
-        return Ok(format!("the history is identical to {name}"));
+/// Runs the plan up to this time, and keeps its stopped processes until Ctrl-C.
+fn stop_at(plan: &Plan, until: Duration, args: &ReplayArgs) -> Result<ExitCode, Failure> {
+    if !Capabilities::of(plan.environment).can_stop {
+        return Err(Failure::Input(anyhow!("--until needs a run of real servers with --simulate")));
     }
-    let same = before.split(|byte| *byte == b'\n').zip(now.split(|byte| *byte == b'\n')).take_while(|(a, b)| a == b);
-    Ok(format!("the history differs from {name} from line {} on", same.count() + 1))
+    let time = Time(until.as_nanos().try_into().unwrap_or(u64::MAX));
+    let (backend, _) = prepared_backend(plan).map_err(Failure::Internal)?;
+    let folder = RunFolder::of_tries(&args.output.out, plan).map_err(Failure::Internal)?;
+    let request = RunRequest { stop_at: Some(time), ..RunRequest::saved(Location::At(folder.path().into())) };
+    match backend.run(plan, &request) {
+        RunOutcome::Interrupted => {
+            outln!("the history and the logs up to {time} are in {}", folder.path().display());
+            Ok(ExitCode::SUCCESS)
+        }
+        RunOutcome::Finished(_) => {
+            folder.remove().map_err(Failure::Internal)?;
+            Err(Failure::Input(anyhow!("the run ends before {time}: use an earlier time for --until")))
+        }
+        RunOutcome::Error(error) => Err(Failure::Internal(error.into())),
+    }
+}
+
+fn warn_about_programs(file: &PlanFile, run: &CheckedRun) {
+    let names = file.changed_programs(run).join(", ");
+    if !names.is_empty() {
+        errln!("warning: these programs differ from those of the original run, so the run may differ: {names}");
+    }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::rashomon::{CommandOutput, Finish, Run, can_build_sandboxes, rashomon, read_json, run_rashomon, violation};
+use crate::rashomon::{CommandOutput, Finish, Run, can_build_sandboxes, rashomon, read_json, run_rashomon};
 
 /// Runs a plan again, with this results folder.
 fn replay(run: &Path, out: &Path, more: &[&str]) -> CommandOutput {
@@ -20,8 +20,9 @@ fn expect_reproduced(arguments: &str) {
     let output = replay(&run.folder(), out.path(), &["--tries", "3", "--json", "--allow-commands"]);
     output.expect_code(1);
     let tried: Value = serde_json::from_str(&output.stdout).unwrap();
-    let (check, kind) = violation(&run.verdict());
-    assert_eq!((&tried["check"], &tried["kind"], &tried["runs"]), (&check, &kind, &3.into()), "{tried}");
+    let signature = &run.verdict()["failures"][0]["signature"];
+    assert!(signature.is_string());
+    assert_eq!((&tried["signature"], &tried["runs"]), (signature, &3.into()), "{tried}");
     let same: Vec<&Value> = tried["tries"].as_array().unwrap().iter().filter(|one| one["result"] == "same").collect();
     assert!(same.len() >= 2 && tried["same"] == same.len(), "{tried}");
     assert_eq!(tried["rate"], same.len() as f64 / 3.0);
@@ -29,9 +30,9 @@ fn expect_reproduced(arguments: &str) {
         let folder = Path::new(one["folder"].as_str().unwrap());
         assert!(folder.starts_with(out.path().canonicalize().unwrap()) && folder.join("report.html").exists(), "{one}");
         let verdict = read_json(&folder.join("verdict.json"));
-        let kinds = verdict["anomalies"].as_array().unwrap().iter().map(|anomaly| &anomaly["kind"]);
-        assert!(kinds.into_iter().any(|found| *found == kind), "{one}");
-        assert_eq!(read_json(&folder.ancestors().nth(3).unwrap().join("tries.json")), tried);
+        let failures = verdict["failures"].as_array().unwrap();
+        assert!(failures.iter().any(|failure| failure["signature"] == *signature), "{one}");
+        assert_eq!(read_json(&folder.with_file_name("tries.json")), tried);
     }
 }
 
@@ -69,6 +70,22 @@ fn only_runs_that_fail_are_kept_unless_all_are_wanted() {
         assert!(tries.join("tries.json").exists() && tries.join("plan.json").exists());
         assert_eq!((tries.join("1").exists(), tries.join("2").exists()), (is_kept, is_kept));
     }
+}
+
+#[test]
+fn tries_without_a_verdict_never_pass() {
+    if !can_build_sandboxes() {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let server = folder.path().join("odd_server.py");
+    let description = folder.path().join("odd.toml");
+    fs::copy("tests/end_to_end/odd_server.py", &server).unwrap();
+    fs::copy("tests/end_to_end/odd_server.toml", &description).unwrap();
+    let run = Run::of(&format!("{} --nemesis none --time-limit 1s", description.display()));
+    fs::write(server, "exit(3)").unwrap();
+    let tries = run.replay(&["--tries", "2", "--allow-commands", "--fail-on-unknown", "false"]);
+    tries.output.expect_printed(2, &["2 no verdict"]);
 }
 
 #[test]

@@ -5,9 +5,12 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::rashomon::{
-    CommandOutput, Run, can_build_sandboxes, can_install, has, has_fuse, read_json, run_rashomon, violation,
-};
+use crate::rashomon::{CommandOutput, Run, can_build_sandboxes, can_install, has, read_json, run_rashomon, violation};
+
+/// Shrinking ends when nothing more can be removed. The time budget must not end it before, however busy the machine is.
+const AMPLE_TIME: &str = "1h";
+/// In virtual time, a seed gives another run on another machine. So no single seed is sure to fail.
+const FIRST_FAILURE: &str = "--simulate --seed 1 --count 20 --threads 1";
 
 /// The first failing run of a swarm of short runs of Raft with this bug, and the folder of the shrunk run.
 fn shrunk(bug: &str) -> (Run, CommandOutput, PathBuf) {
@@ -19,8 +22,7 @@ fn run_and_shrink(system: &str, arguments: &[&str]) -> (Run, CommandOutput, Path
     let swarm = [system, "--simulate", "--count", "2000", "--seed", "1"];
     let run = Run::new(&[&swarm, arguments].concat());
     run.expect_verdict("invalid", 1);
-    // Shrinking ends when nothing more can be left out. On a busy machine that takes a while.
-    let output = run_rashomon(&["shrink", run.folder().to_str().unwrap(), "--time-budget", "10m"]);
+    let output = run_rashomon(&["shrink", run.folder().to_str().unwrap(), "--time-budget", AMPLE_TIME]);
     assert_eq!(output.code, Some(0), "{arguments:?}: {}{}", output.stdout, output.stderr);
     let folder = PathBuf::from(format!("{}-shrunk", run.folder().display()));
     assert!(folder.is_dir(), "{}", output.stdout);
@@ -93,8 +95,14 @@ fn the_history_of_a_shrunk_run_can_be_checked_alone() {
 #[test]
 fn shrinking_a_shrunk_run_does_not_enlarge_it() {
     let (_run, _, folder) = shrunk("RR-01");
-    let again =
-        run_rashomon(&["shrink", folder.join("plan.json").to_str().unwrap(), "--time-budget", "10s", "--threads", "1"]);
+    let again = run_rashomon(&[
+        "shrink",
+        folder.join("plan.json").to_str().unwrap(),
+        "--time-budget",
+        AMPLE_TIME,
+        "--threads",
+        "1",
+    ]);
     assert_eq!(again.code, Some(0), "{}{}", again.stdout, again.stderr);
     let (before, after) = (read_json(&folder.join("plan.json")), read_json(&folder.join("plan-shrunk/plan.json")));
     assert!(size(&after).1 <= size(&before).1, "{}", again.stdout);
@@ -115,17 +123,17 @@ fn valid_and_unreproducible_runs_are_not_shrunk() {
     fs::write(&file, plan.to_string()).unwrap();
     let output = run_rashomon(&["shrink", file.to_str().unwrap()]);
     assert_eq!(output.code, Some(254), "{}", output.stdout);
-    assert!(output.stderr.contains("the run is valid: there is nothing to shrink"), "{}", output.stderr);
+    assert!(output.stderr.contains("the run is valid"), "{}", output.stderr);
 
     let output = run_rashomon(&["shrink", run.folder().join("history.jsonl").to_str().unwrap()]);
     assert_eq!(output.code, Some(254), "{}", output.stderr);
 }
 
-/// Shrinks a small run of real servers that nearly always fails. Returns the output and the smallest plan. It ends when
-/// nothing more can be removed; on a busy machine that takes a while.
+/// Shrinks a small run of real servers that nearly always fails. Returns the output and the smallest plan.
 fn shrink_real_run(run: &Run) -> (CommandOutput, Value) {
-    run.expect_verdict("invalid", 1);
-    let output = run_rashomon(&["shrink", run.folder().to_str().unwrap(), "--allow-commands", "--time-budget", "5m"]);
+    run.output.expect_code(1);
+    let output =
+        run_rashomon(&["shrink", run.folder().to_str().unwrap(), "--allow-commands", "--time-budget", AMPLE_TIME]);
     assert_eq!(output.code, Some(0), "{}{}", output.stdout, output.stderr);
     assert!(output.stdout.contains("95% confidence"), "{}", output.stdout);
     let folder = PathBuf::from(format!("{}-shrunk", run.folder().display()));
@@ -144,7 +152,7 @@ fn a_real_run_is_shrunk_and_also_fails_in_the_simulation() {
     if !can_build_sandboxes() {
         return;
     }
-    let sizes = "--nodes 3 --clients 3 --rate 90 --time-limit 5s --nemesis pause --seed 1";
+    let sizes = "--nodes 3 --clients 3 --rate 90 --time-limit 5s --nemesis pause --seed 1 --count 5";
     let run = Run::new(&[&["raft", "--bug", "RR-02"], &sizes.split(' ').collect::<Vec<_>>()[..]].concat());
     let (output, _) = shrink_real_run(&run);
     let simulated = output.stdout.lines().find_map(|line| line.strip_prefix("simulated   rashomon test "));
@@ -158,7 +166,8 @@ fn the_settings_that_a_failure_needs_remain() {
     if !can_build_sandboxes() {
         return;
     }
-    let sizes = "--set bug=stale-reads --nodes 2 --clients 4 --rate 90 --time-limit 5s --nemesis pause --seed 1";
+    let sizes =
+        "--set bug=stale-reads --nodes 2 --clients 4 --rate 90 --time-limit 5s --nemesis pause --seed 1 --count 5";
     let run = Run::new(&[&["examples/python/http.toml"], &sizes.split(' ').collect::<Vec<_>>()[..]].concat());
     let (output, plan) = shrink_real_run(&run);
     assert_eq!(plan["settings"]["bug"], "stale-reads", "{}", output.stderr);
@@ -170,13 +179,9 @@ fn a_write_that_redis_loses_in_virtual_time_shrinks_to_a_few_operations_and_is_b
     if !can_install("redis") {
         return;
     }
-    let run = Run::of(
-        "redis --simulate --set appendonly=no --workload set --nemesis kill --rate 20 --time-limit 4s --seed 1",
-    );
-    run.expect_verdict("invalid", 1);
-    let output = run_rashomon(&["shrink", run.folder().to_str().unwrap(), "--threads", "1"]);
-    output.expect_printed(0, &["exactly reproducible"]);
-    let folder = PathBuf::from(format!("{}-shrunk", run.folder().display()));
+    let load = "--workload set --nemesis kill --rate 20 --time-limit 4s";
+    let run = Run::of(&format!("redis --set appendonly=no {load} {FIRST_FAILURE}"));
+    let (output, folder) = shrink_in_virtual_time(&run, &[]);
     expect_small(&run, &output, &folder);
     assert_eq!(length(&read_json(&folder.join("plan.json"))["schedule"]), 1, "{output}");
 
@@ -189,14 +194,44 @@ fn a_write_that_redis_loses_in_virtual_time_shrinks_to_a_few_operations_and_is_b
     assert!(fs::read_to_string(folder.join("report.html")).unwrap().contains("When did it go wrong?"));
 }
 
+/// Shrinks a run in virtual time until nothing more can be removed. Returns the output and the folder of the shrunk run.
+fn shrink_in_virtual_time(run: &Run, more: &[&str]) -> (CommandOutput, PathBuf) {
+    run.output.expect_code(1);
+    let folder = run.folder().display().to_string();
+    let arguments = ["shrink", &folder, "--threads", "1", "--allow-commands", "--time-budget", AMPLE_TIME];
+    let output = run_rashomon(&[&arguments, more].concat());
+    output.expect_printed(0, &["exactly reproducible"]);
+    (output, PathBuf::from(format!("{folder}-shrunk")))
+}
+
 #[test]
 fn a_race_that_needs_no_faults_shrinks_to_none_in_virtual_time() {
-    if cfg!(target_arch = "x86_64") && has(&["go"]) && has_fuse() {
-        let run = Run::of("examples/go/kv.toml --set bug=lost-updates --simulate --seed 1 --count 20 --threads 1");
-        let folder = run.folder().display().to_string();
-        let output = run_rashomon(&["shrink", &folder, "--threads", "1", "--allow-commands"]);
-        output.expect_printed(0, &["exactly reproducible"]);
-        let plan = read_json(Path::new(&format!("{folder}-shrunk/plan.json")));
+    if cfg!(target_arch = "x86_64") && has(&["go"]) {
+        // At this rate, requests overlap all the time. At a low one, only a fault may bring them together.
+        let load = "--nodes 2 --clients 5 --rate 300 --time-limit 3s --nemesis pause,clock";
+        let run = Run::of(&format!("examples/go/kv.toml --set bug=lost-updates {load} {FIRST_FAILURE}"));
+        assert!(length(&run.plan()["schedule"]) > 0);
+        let (output, folder) = shrink_in_virtual_time(&run, &[]);
+        let plan = read_json(&folder.join("plan.json"));
         assert!(size(&plan).1 <= 20 && length(&plan["schedule"]) == 0, "{output}");
     }
+}
+
+#[test]
+fn a_crash_does_not_shrink_to_another_crash() {
+    if !cfg!(target_arch = "x86_64") || !has(&["python3"]) {
+        return;
+    }
+    let load = "--nodes 2 --clients 2 --rate 40 --time-limit 1s --nemesis none";
+    let run = Run::of(&format!("tests/end_to_end/two_crashes.toml {load} {FIRST_FAILURE}"));
+    let unknown =
+        run_rashomon(&["shrink", run.folder().to_str().unwrap(), "--allow-commands", "--signature", "by zero"]);
+    unknown.expect_error(254, &["must match exactly one failure", "the index is full"]);
+
+    let (output, folder) = shrink_in_virtual_time(&run, &["--signature", "the index is full"]);
+    let failures = read_json(&folder.join("verdict.json"))["failures"].to_string();
+    assert!(failures.contains("the index is full") && !failures.contains("by zero"), "{output}");
+    let plan = read_json(&folder.join("plan.json"));
+    assert_eq!(plan["nodes"], 2, "a single node has the other crash: {output}");
+    assert_eq!(length(&plan["script"]["operations"]), 3, "{output}");
 }

@@ -1,8 +1,10 @@
 //! One test per planted bug: the swarm finds it within its budget of runs, by a check that matches the broken promises.
 
-use rashomon_plan::{Finding, SystemRef, TestOptions};
-use rashomon_search::old_swarm::{random_plan, simulate};
+use rashomon_plan::{SystemRef, TestOptions};
+use rashomon_search::random_plan;
 use rashomon_server::{BugDescription, Promise};
+
+use crate::simulation::{Violation, simulate};
 
 /// Each bug has a test of its own, which starts with the seed that is known to show it first.
 macro_rules! found_within {
@@ -21,10 +23,10 @@ macro_rules! found_within {
     };
 }
 
-/// Whether the finding matches the promises that the bug breaks. A bug that only breaks liveness must not be found by a
+/// Whether the violation matches the promises that the bug breaks. A bug that only breaks liveness must not be found by a
 /// wrong response, and one that only breaks safety must not be found by a cluster that does not respond.
-fn fits_promises(bug: &BugDescription, finding: &Finding) -> bool {
-    match finding.check.as_str() {
+fn fits_promises(bug: &BugDescription, violation: &Violation) -> bool {
+    match violation.check.as_str() {
         "liveness" => bug.breaks.contains(&Promise::Liveness) || bug.breaks.contains(&Promise::Convergence),
         _ => bug.breaks.iter().any(|promise| *promise != Promise::Liveness),
     }
@@ -34,17 +36,17 @@ fn fits_promises(bug: &BugDescription, finding: &Finding) -> bool {
 fn find(
     system: SystemRef,
     bug: BugDescription,
-    fits: fn(&BugDescription, &Finding) -> bool,
+    fits: fn(&BugDescription, &Violation) -> bool,
     known_seed: u64,
     runs: u64,
 ) {
     let options = TestOptions { bug: Some(bug.id.to_owned()), ..TestOptions::new(system).simulated() };
     let mut others = Vec::new();
     for seed in std::iter::once(known_seed).chain(1..=runs) {
-        let run = simulate(&random_plan(&options, seed).unwrap()).unwrap();
-        match run.verdict().unwrap().finding() {
-            Some(finding) if fits(&bug, &finding) => return,
-            Some(finding) => others.push(format!("seed {seed}: {}: {}", finding.check, finding.kind)),
+        let run = simulate(&random_plan(&options, seed).unwrap());
+        match Violation::of(&run.verdict) {
+            Some(violation) if fits(&bug, &violation) => return,
+            Some(violation) => others.push(format!("seed {seed}: {}: {}", violation.check, violation.kind)),
             None => {}
         }
     }
@@ -195,15 +197,16 @@ mod fast_paxos {
 /// Tests of the bugs of the lock service, of the store that it guards and of their clients.
 mod lock {
     use rashomon_lock::{Bug, LockService};
-    use rashomon_plan::Finding;
     use rashomon_server::{BugDescription, Promise};
+
+    use super::Violation;
 
     /// Invariants that reveal that a client would wait forever, before it happens.
     const WOULD_BLOCK: [&str; 4] = ["holder-alive", "no-orphan", "permits-counted", "lease-ends"];
 
     /// Bugs that only break liveness must be found by clients that wait forever, or would.
-    fn fits(bug: &BugDescription, finding: &Finding) -> bool {
-        if finding.check == "liveness" || WOULD_BLOCK.contains(&finding.kind.as_str()) {
+    fn fits(bug: &BugDescription, violation: &Violation) -> bool {
+        if violation.check == "liveness" || WOULD_BLOCK.contains(&violation.kind.as_str()) {
             bug.breaks.contains(&Promise::Liveness)
         } else {
             bug.breaks.iter().any(|promise| *promise != Promise::Liveness)
@@ -243,14 +246,15 @@ mod lock {
 
 /// Tests of the bugs of transactions: of atomic commitment and of isolation.
 mod txn {
-    use rashomon_plan::Finding;
     use rashomon_server::{BugDescription, Promise};
     use rashomon_txn::{Bug, Transactions};
 
+    use super::Violation;
+
     /// A bug that only breaks termination must not be found by a wrong decision, and one that only breaks safety must not
     /// be found by undecided transactions.
-    fn fits(bug: &BugDescription, finding: &Finding) -> bool {
-        match finding.check.as_str() {
+    fn fits(bug: &BugDescription, violation: &Violation) -> bool {
+        match violation.check.as_str() {
             "liveness" => bug.breaks.contains(&Promise::Termination),
             _ => bug.breaks.iter().any(|promise| *promise != Promise::Termination),
         }

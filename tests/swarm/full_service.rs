@@ -4,7 +4,7 @@ use rashomon_core::{NodeId, Time};
 use rashomon_history::Call;
 use rashomon_kv::{KvApi, KvRequest, KvResponse, OnRaft, Query, Store};
 use rashomon_plan::{Plan, SystemRef, TestOptions};
-use rashomon_search::old_swarm::random_plan;
+use rashomon_search::random_plan;
 use rashomon_server::{Input, Member, Output, Recovered, Server, Status};
 use rashomon_simulation::client_machine::ClientMachine;
 use rashomon_simulation::world::Build;

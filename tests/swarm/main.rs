@@ -6,5 +6,6 @@ mod plan_files;
 mod random_plans;
 mod scripts;
 mod seeds;
+mod simulation;
 mod versions;
 mod virtual_time;

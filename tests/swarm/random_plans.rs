@@ -7,7 +7,7 @@ use rashomon_kv::{OnRaft, Store};
 use rashomon_lock::LockService;
 use rashomon_nemesis::{Fault, FaultKind};
 use rashomon_plan::{LockSettings, Plan, Settings, System, SystemRef, TestOptions};
-use rashomon_search::old_swarm::random_plan;
+use rashomon_search::random_plan;
 use rashomon_simulation::SimulatedSystem;
 
 /// The approximate number of operations in one run.

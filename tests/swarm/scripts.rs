@@ -2,8 +2,10 @@
 
 use rashomon_kv::{OnRaft, Store};
 use rashomon_plan::{FinishedRun, SystemRef, TestOptions};
-use rashomon_search::old_swarm::{random_plan, simulate};
+use rashomon_search::random_plan;
 use rashomon_search::shrink::script_of;
+
+use crate::simulation::simulate;
 
 #[test]
 fn a_recorded_run_sends_the_same_calls_as_a_script() {
@@ -12,9 +14,9 @@ fn a_recorded_run_sends_the_same_calls_as_a_script() {
     let mut compared = 0;
     for seed in 1..4 {
         let plan = random_plan(&options, seed).unwrap();
-        let first = simulate(&plan).unwrap();
+        let first = simulate(&plan).details.unwrap().run;
         let script = script_of(&first).unwrap();
-        let second = simulate(&script).unwrap();
+        let second = simulate(&script).details.unwrap().run;
         let invocations = |run: &FinishedRun| {
             let operations = run.operations();
             let invocations = operations.iter().filter(|operation| !operation.is_final);

@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use rashomon_plan::{Finding, Plan};
+use rashomon_plan::Plan;
 use rashomon_run::plan_file::PlanFile;
-use rashomon_search::old_swarm::simulate;
+
+use crate::simulation::{Violation, simulate};
 
 /// The fields of such a file besides the plan.
 #[derive(Debug, Deserialize)]
@@ -47,18 +48,20 @@ fn read(path: &Path) -> (Kept, Plan) {
 
 /// The difference between the expected and the actual result, if there is one.
 fn problem(expected: &Expected, plan: &Plan) -> Option<String> {
-    let verdict = |plan: &Plan| simulate(plan).unwrap().verdict().unwrap();
     match expected {
         Expected::Valid => {
-            let verdict = verdict(plan);
-            (!verdict.passed_all_checks())
-                .then(|| format!("it should be valid: {:?}", (verdict.finding(), verdict.inconclusive_reason())))
+            let run = simulate(plan);
+            let has_passed = run.details.unwrap().run.verdict().unwrap().passed_all_checks();
+            (!has_passed)
+                .then(|| format!("it should be valid: {:?}", (Violation::of(&run.verdict), run.verdict.reason)))
         }
         Expected::Invalid { check, kinds, within_seeds } => {
-            let is_it = |found: &Option<Finding>| {
-                found.as_ref().is_some_and(|finding| finding.check == *check && kinds.contains(&finding.kind))
+            let is_it = |found: &Option<Violation>| {
+                found.as_ref().is_some_and(|violation| violation.check == *check && kinds.contains(&violation.kind))
             };
-            let shows = |number| verdict(&Plan { seed: plan.seed.wrapping_add(number), ..plan.clone() }).finding();
+            let shows = |number| {
+                Violation::of(&simulate(&Plan { seed: plan.seed.wrapping_add(number), ..plan.clone() }).verdict)
+            };
             let mut visited = Vec::new();
             for found in (0..*within_seeds).map(shows) {
                 if is_it(&found) {

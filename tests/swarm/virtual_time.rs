@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rashomon::find_system;
 use rashomon_nemesis::{FaultKind, ScheduledFault};
 use rashomon_plan::{FaultTarget, Plan, TestOptions};
-use rashomon_search::old_swarm::random_plan;
+use rashomon_search::random_plan;
 
 fn options(system: &str) -> TestOptions {
     TestOptions::new(find_system(system).unwrap()).simulated()

@@ -31,9 +31,11 @@ pub mod virtual_time;
 
 pub use backend::{
     Backend, Capabilities, CheckedRun, ChildProcess, Foreground, Keep, Location, RunDetails, RunError, RunOutcome,
-    RunRequest, backend, run_for_parent, run_in_foreground,
+    RunRequest, backend, prepared_backend, run_for_parent, run_in_foreground,
 };
 pub use clients::{new_key_suffix, system_error, with_new_keys};
 pub use environment::SandboxInjector;
 pub use phases::{Logs, NEVER_MS, ObservedRun, Progress, VerdictSoFar, check_and_save_simulated, run_in};
+pub use rashomon_supervisor::Branch;
 pub use systems::Systems;
+pub use virtual_time::Reference;

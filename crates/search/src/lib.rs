@@ -16,6 +16,7 @@
 //! }
 //! ```
 
+mod bisect;
 mod coverage;
 pub mod detect;
 mod finding;
@@ -24,17 +25,25 @@ mod known;
 mod occurrences;
 pub mod old_swarm;
 mod random_plan;
+mod rate;
 mod record;
+mod sequence;
 mod series;
 pub mod shrink;
 mod summary;
 mod swarm;
+mod tries;
+mod variation;
 
+pub use bisect::{Bisected, bisect};
 pub use finding::Finding;
 pub use known::{KnownFinding, KnownFindings};
 pub use occurrences::Occurrences;
 pub use random_plan::random_plan;
+pub use rate::Rate;
 pub use record::{RunRecord, RunStatus};
 pub use series::{EndedRun, Limits, Strategy, run_series};
 pub use summary::{RunCounts, SeriesSummary};
 pub use swarm::{Swarm, SwarmEnd};
+pub use tries::{Tries, TriesReport, Try, TryResult};
+pub use variation::{VariationError, VariationOptions};

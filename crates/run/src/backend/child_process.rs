@@ -33,7 +33,13 @@ pub struct ChildProcess {
 
 impl Backend for ChildProcess {
     fn capabilities(&self) -> Capabilities {
-        Capabilities { can_branch: false, ..Capabilities::of(self.environment) }
+        Capabilities {
+            can_branch: false,
+            can_stop: false,
+            has_hashes: false,
+            is_fast: false,
+            ..Capabilities::of(self.environment)
+        }
     }
 
     fn prepare(&self, plan: &Plan) -> Result<()> {

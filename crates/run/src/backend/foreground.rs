@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use rashomon_plan::{Environment, Plan};
 use rashomon_sandbox::{Entered, Inside, enter, enter_with_subordinate_ids};
 
-use super::{CheckedRun, Location, RunOutcome, RunRequest, backend};
+use super::{CheckedRun, Location, RunOutcome, RunRequest, backend, prepared_backend};
 use crate::phases::run_in;
 use crate::process::ChildRuns;
 use crate::{Progress, system_error};
@@ -38,9 +38,8 @@ pub fn run_in_foreground(plan: &Plan, location: Location, progress: fn() -> Prog
             backend(plan.environment, &ChildRuns::default()).run(plan, &RunRequest::saved(location))
         }
         Environment::VirtualTime => {
-            // Signals are only caught after the build, so that they end a build that hangs.
-            backend(plan.environment, &ChildRuns::default()).prepare(plan)?;
-            backend(plan.environment, &ChildRuns::new()?).run(plan, &RunRequest::saved(location))
+            let (backend, _) = prepared_backend(plan)?;
+            backend.run(plan, &RunRequest::saved(location))
         }
     };
     Ok(Foreground::Ran(outcome))

@@ -43,6 +43,12 @@ pub struct Capabilities {
     pub parallel_runs: usize,
     /// Whether [`RunRequest::branch`] works.
     pub can_branch: bool,
+    /// Whether [`RunRequest::stop_at`] works.
+    pub can_stop: bool,
+    /// Whether runs have hashes, which can be compared with [`RunRequest::reference`].
+    pub has_hashes: bool,
+    /// Whether a small run takes about a millisecond, so that a search can afford thousands.
+    pub is_fast: bool,
 }
 
 impl Capabilities {
@@ -50,15 +56,30 @@ impl Capabilities {
     #[must_use]
     pub fn of(environment: Environment) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        match environment {
-            Environment::Simulation => Self { repeats_exactly: true, parallel_runs: cores, can_branch: false },
-            Environment::VirtualTime => Self { repeats_exactly: true, parallel_runs: cores, can_branch: true },
-            // Another run on the same machine would change the timing.
-            Environment::Sandbox | Environment::Hosts => {
-                Self { repeats_exactly: false, parallel_runs: 1, can_branch: false }
-            }
+        let is_simulated = matches!(environment, Environment::Simulation | Environment::VirtualTime);
+        let is_supervised = environment == Environment::VirtualTime;
+        Self {
+            repeats_exactly: is_simulated,
+            // In real time, another run on the same machine would change the timing.
+            parallel_runs: if is_simulated { cores } else { 1 },
+            can_branch: is_supervised,
+            can_stop: is_supervised,
+            has_hashes: is_supervised,
+            is_fast: environment == Environment::Simulation,
         }
     }
+}
+
+/// [Prepares](Backend::prepare) the plan, and returns its backend. From now on, SIGINT and SIGTERM stop the returned runs instead of
+/// ending this process.
+///
+/// # Errors
+/// A program is missing, or this machine can't run the plan.
+pub fn prepared_backend(plan: &Plan) -> Result<(Box<dyn Backend>, ChildRuns)> {
+    // Signals are only caught after the build, so that they end a build that hangs.
+    backend(plan.environment, &ChildRuns::default()).prepare(plan)?;
+    let children = ChildRuns::new()?;
+    Ok((backend(plan.environment, &children), children))
 }
 
 /// The fastest backend for an environment. Its runs end when `children` are stopped.

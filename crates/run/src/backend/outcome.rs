@@ -1,15 +1,18 @@
 //! How a run has ended.
 
 use std::fmt;
+use std::path::PathBuf;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
+use rashomon_core::Time;
 use rashomon_plan::{FinishedRun, Plan};
 use rashomon_report::{Gap, GapScope, Verdict, VerdictFile};
 use serde::{Deserialize, Serialize};
 
 use super::{Backend, Keep, RunRequest};
+use crate::Logs;
+use crate::phases::{ObservedRun, write_verdict_and_report};
 use crate::results::RunFolder;
-use crate::{Logs, ObservedRun};
 
 /// How a run has ended.
 pub enum RunOutcome {
@@ -30,6 +33,8 @@ pub struct CheckedRun {
     pub gaps: Vec<Gap>,
     /// In the simulation: the calls, outcomes and errors that it did not have.
     pub never_seen: Vec<String>,
+    /// The time of the history at which the times of the plan begin.
+    pub clients_started_at: Time,
     /// Why its files are incomplete. The verdict counts anyway.
     pub file_error: Option<String>,
     /// Its files, if they are kept.
@@ -46,6 +51,10 @@ pub struct RunDetails {
     pub run: FinishedRun,
     /// When the nodes wrote which part of their logs. The lines can only be read if the files are kept.
     pub logs: Logs,
+    /// Details of the environment, for the report.
+    pub(crate) rows: Vec<(String, String)>,
+    /// In virtual time: the programs that were executed.
+    pub(crate) programs: Vec<PathBuf>,
 }
 
 /// Why a run has no verdict.
@@ -115,13 +124,42 @@ impl CheckedRun {
     /// A run of which only the verdict is known.
     #[must_use]
     pub fn of_verdict(verdict: VerdictFile) -> Self {
-        Self { verdict, gaps: Vec::new(), never_seen: Vec::new(), file_error: None, folder: None, details: None }
+        Self {
+            verdict,
+            gaps: Vec::new(),
+            never_seen: Vec::new(),
+            clients_started_at: Time::ZERO,
+            file_error: None,
+            folder: None,
+            details: None,
+        }
     }
 
     pub(super) fn new(verdict: VerdictFile, details: RunDetails) -> Self {
         let mut gaps = details.run.gaps();
         gaps.retain(|gap| gap.scope != GapScope::ThisRun);
-        Self { gaps, never_seen: details.run.never_seen(), details: Some(details), ..Self::of_verdict(verdict) }
+        Self {
+            gaps,
+            never_seen: details.run.never_seen(),
+            clients_started_at: details.run.clients_started_at,
+            details: Some(details),
+            ..Self::of_verdict(verdict)
+        }
+    }
+
+    /// Writes the verdict and the report again, after the caller has added to the verdict.
+    ///
+    /// # Errors
+    /// The files of the run were not kept, or can't be written.
+    pub fn rewrite_report(&self) -> Result<()> {
+        if let Some(error) = &self.file_error {
+            bail!("{error}");
+        }
+        let (Some(folder), Some(details)) = (&self.folder, &self.details) else {
+            bail!("writing the report again: the files or the details of the run were not kept");
+        };
+        let rows = Vec::from_iter(details.rows.iter().map(|(name, value)| (name.as_str(), value.clone())));
+        write_verdict_and_report(&details.run, &self.verdict, &rows, folder)
     }
 
     /// Notes where the files are, and whether all of them were `written`.
@@ -132,7 +170,10 @@ impl CheckedRun {
 
 impl From<ObservedRun> for CheckedRun {
     fn from(observed: ObservedRun) -> Self {
-        Self::new(observed.verdict, RunDetails { run: observed.run, logs: observed.logs })
+        Self::new(
+            observed.verdict,
+            RunDetails { run: observed.run, logs: observed.logs, rows: observed.rows, programs: observed.programs },
+        )
     }
 }
 

@@ -6,10 +6,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use rashomon_core::Time;
 use rashomon_plan::Plan;
 use rashomon_report::VerdictFile;
 use rashomon_supervisor::Branch;
 
+use crate::Reference;
 use crate::results::{RunFolder, no_links};
 
 /// How long the processes of a killed run may take to disappear.
@@ -25,6 +27,12 @@ pub struct RunRequest {
     pub keep: Keep,
     /// Other random choices from some time on. It needs [`can_branch`](crate::Capabilities::can_branch).
     pub branch: Option<Branch>,
+    /// At this time of the history, the processes are paused and listed for a debugger, until the user stops the backend. The run then counts
+    /// as interrupted. It needs [`can_stop`](crate::Capabilities::can_stop).
+    pub stop_at: Option<Time>,
+    /// The run to compare with, in the field `replay` of the verdict. Without it, a failure that keeps its files is run twice. It needs
+    /// [`has_hashes`](crate::Capabilities::has_hashes).
+    pub reference: Option<Reference>,
     /// Whether a simulated run records every message, which only suits small runs. It does not change the run.
     pub records_messages: bool,
 }

@@ -43,5 +43,6 @@ fn simulate(plan: &Plan, request: &RunRequest) -> Result<CheckedRun> {
             Err(error) => Err(error),
         };
     }
-    Ok(CheckedRun::new(verdict, RunDetails { run, logs: Logs::default() }).with_files(folder, written))
+    let details = RunDetails { run, logs: Logs::default(), rows: Vec::new(), programs: Vec::new() };
+    Ok(CheckedRun::new(verdict, details).with_files(folder, written))
 }

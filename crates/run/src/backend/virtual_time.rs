@@ -41,12 +41,16 @@ impl VirtualTime {
         check_disks(plan)?;
         // Details take time. A failure gets them from its repetition.
         let keeps_details = request.records_messages || matches!(request.keep, Keep::All);
-        let mut run = simulate(&self.children, plan, &RunOptions { branch: request.branch, keeps_details }, folder)?;
+        let options = RunOptions { branch: request.branch, until: request.stop_at, keeps_details };
+        let mut run = simulate(&self.children, plan, &options, folder)?;
         run.checked.run.ended_at = run.ended_at;
+        if let Some(reference) = &request.reference {
+            run.compare_with(reference);
+        }
         if !request.keep.accepts(&run.checked.verdict) {
             return Ok(run.checked.into());
         }
-        if request.branch.is_none() {
+        if request.branch.is_none() && request.reference.is_none() && request.stop_at.is_none() {
             run = run.repeat_if_invalid(&self.children, plan, folder);
         }
         let written = run.save(folder);

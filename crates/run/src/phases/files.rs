@@ -101,7 +101,7 @@ pub(super) fn environment_rows(
     rows.into_iter().map(|(name, value)| (name.into(), value)).collect()
 }
 
-fn write_verdict_and_report(
+pub(crate) fn write_verdict_and_report(
     run: &FinishedRun,
     verdict: &VerdictFile,
     environment_rows: &[(&str, String)],

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use flate2::read::GzDecoder;
 use rashomon_command::masked;
 use rashomon_core::{NodeId, Time};
 use rashomon_history::{Recorder, shortened};
@@ -145,6 +146,14 @@ impl Logs {
 }
 
 impl Log {
+    /// A large log is compressed when its run is saved.
+    fn open(&self) -> io::Result<Box<dyn Read>> {
+        match File::open(&self.path) {
+            Ok(plain) => Ok(Box::new(plain)),
+            Err(_) => Ok(Box::new(GzDecoder::new(File::open(self.path.with_extension("log.gz"))?))),
+        }
+    }
+
     fn poll(&mut self, recorder: &Recorder) {
         let size = fs::metadata(&self.path).map_or(0, |log| log.len());
         if self.sizes.last().map_or(0, |(_, last)| *last) != size {
@@ -158,7 +167,7 @@ impl Log {
 
     /// The lines closest to any of these periods, each with its distance.
     fn around(&self, intervals: &[(Time, Time)]) -> io::Result<Vec<(u64, LogLine)>> {
-        let mut log = BufReader::new(File::open(&self.path)?);
+        let mut log = BufReader::new(self.open()?);
         let (mut closest, mut bytes, mut end) = (Vec::new(), Vec::new(), 0);
         for (time, size) in &self.sizes {
             let distance = |(from, to): &(Time, Time)| from.0.saturating_sub(time.0).max(time.0.saturating_sub(to.0));

@@ -32,7 +32,7 @@ use crate::process::interrupt::stop_on_interrupt;
 use crate::results::{RunFolder, write_json};
 pub use faults::NEVER_MS;
 pub use files::check_and_save_simulated;
-pub(crate) use files::save_simulated;
+pub(crate) use files::{save_simulated, write_verdict_and_report};
 use invariants::Invariants;
 use log_times::LogWatch;
 pub use log_times::Logs;

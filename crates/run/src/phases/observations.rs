@@ -53,6 +53,8 @@ pub struct ObservedRun {
     pub(crate) rows: Vec<(String, String)>,
     /// When the nodes wrote which part of their logs.
     pub logs: Logs,
+    /// In virtual time: the programs that were executed.
+    pub(crate) programs: Vec<PathBuf>,
 }
 
 impl Observations {
@@ -101,7 +103,7 @@ impl Observations {
         self.logs.move_to(&folder.nodes());
         verdict.log_lines = verdict.anomalies.first().map_or_else(Vec::new, |first| self.logs.around(first));
         verdict.system_version = self.system_version.or(verdict.system_version);
-        Ok(ObservedRun { run, verdict, rows: self.rows, logs: self.logs })
+        Ok(ObservedRun { run, verdict, rows: self.rows, logs: self.logs, programs: Vec::new() })
     }
 }
 

@@ -1,6 +1,7 @@
 //! The folder of a run and its files. `docs/reference/run-directory.md` lists all of them.
 
 mod clean;
+mod difference;
 mod disk_space;
 mod find;
 pub mod no_links;
@@ -22,6 +23,7 @@ use rashomon_report::{GENERATOR, VerdictFile};
 use serde::Serialize;
 
 pub use clean::{Cleaning, Retention};
+pub use difference::first_different_line;
 pub(crate) use disk_space::{archive, disk_usage};
 pub use find::{FoundResults, FoundRun, FoundSetting, FoundVerdict, RunState};
 

@@ -9,7 +9,7 @@
 
 mod controller;
 mod messages;
-pub mod replay;
+mod replay;
 mod supervisor;
 
 use std::fs;
@@ -21,13 +21,13 @@ use anyhow::{Context, Result, bail, ensure};
 use jiff::Timestamp;
 use rashomon_core::Time;
 use rashomon_plan::Plan;
-pub use rashomon_supervisor::{Branch, Message, RunHash, Trace};
-use rashomon_supervisor::{Ending, Options, Report};
+use rashomon_supervisor::{Branch, Ending, Message, Options, Report, RunHash, Trace};
 
 use crate::phases::{Observations, ObservedRun};
 use crate::process::{ChildRuns, command_with_input};
 use crate::results::RunFolder;
 pub use controller::control;
+pub use replay::Reference;
 use supervisor::Job;
 pub use supervisor::supervise;
 
@@ -42,34 +42,37 @@ const EXTRA_TIME: Duration = Duration::from_secs(2 * 3600);
 
 /// How a plan is simulated. Times are those of the history.
 #[derive(Default)]
-pub struct RunOptions {
+pub(crate) struct RunOptions {
     /// Other random choices from some time on.
-    pub branch: Option<Branch>,
+    pub(crate) branch: Option<Branch>,
+    /// When to pause the processes for a debugger.
+    pub(crate) until: Option<Time>,
     /// Whether to record the messages, and to keep the data of the servers. It does not change the run.
-    pub keeps_details: bool,
+    pub(crate) keeps_details: bool,
 }
 
 /// A finished run, with its verdict.
-pub struct VirtualRun {
+pub(crate) struct VirtualRun {
     /// The history, the verdict and the logs.
-    pub checked: ObservedRun,
+    pub(crate) checked: ObservedRun,
     /// It covers every step of the supervisor, and the history.
-    pub hash: RunHash,
+    pub(crate) hash: RunHash,
     /// The steps, to find where two runs begin to differ.
-    pub trace: Trace,
-    /// The programs that were executed.
-    pub programs: Vec<PathBuf>,
+    pub(crate) trace: Trace,
     /// When the run ended.
-    pub ended_at: Time,
+    pub(crate) ended_at: Time,
 }
 
 /// Simulates a [prepared](Plan::prepare) plan in a child process, on one core, and checks it. The history and the logs go to `folder`.
 /// Several threads may call this at the same time.
-pub fn simulate(children: &ChildRuns, plan: &Plan, options: &RunOptions, folder: &RunFolder) -> Result<VirtualRun> {
+pub(crate) fn simulate(
+    children: &ChildRuns,
+    plan: &Plan,
+    options: &RunOptions,
+    folder: &RunFolder,
+) -> Result<VirtualRun> {
     let started_at = Timestamp::now();
-    let status =
-        children.run(&mut supervisor_command(plan, options, None, folder)?).context("starting the supervisor")?;
-    ensure!(!children.is_stopped() || status.success(), "the run was stopped");
+    let status = children.run(&mut supervisor_command(plan, options, folder)?).context("starting the supervisor")?;
     folder.mask_secrets(usize::MAX);
     let take = |name| {
         let path = folder.path().join(name);
@@ -80,9 +83,11 @@ pub fn simulate(children: &ChildRuns, plan: &Plan, options: &RunOptions, folder:
         String::from_utf8_lossy(&take(name))
             .replace(RUN_FOLDER, &folder.path().to_string_lossy().replace(['"', '\\'], "?"))
     };
-    let (observations, log) = (text(OBSERVATIONS_FILE), text(CONTROLLER_LOG));
-    let Some(Report { ending, ended_at, hash, trace, messages, programs, rejected }) =
-        Report::from_bytes(&take(REPORT_FILE))
+    let observations = text(OBSERVATIONS_FILE);
+    let log = text(CONTROLLER_LOG);
+    let report = take(REPORT_FILE);
+    ensure!(!children.is_stopped() || status.success(), "the run was stopped");
+    let Some(Report { ending, ended_at, hash, trace, messages, programs, rejected }) = Report::from_bytes(&report)
     else {
         bail!("the supervisor failed ({status})");
     };
@@ -111,30 +116,18 @@ pub fn simulate(children: &ChildRuns, plan: &Plan, options: &RunOptions, folder:
     let outside = |path: PathBuf| {
         moved.iter().find_map(|(real, seen)| Some(real.join(path.strip_prefix(seen).ok()?))).unwrap_or(path)
     };
-    let programs = programs.into_iter().map(outside).collect();
-    Ok(VirtualRun { checked, hash, trace, programs, ended_at })
+    checked.programs = programs.into_iter().map(outside).collect();
+    Ok(VirtualRun { checked, hash, trace, ended_at })
 }
 
-/// Simulates the plan up to this time, lists its stopped processes, and keeps them until Ctrl-C. Returns `false` if the run ends earlier.
-pub fn stop_at(children: &ChildRuns, plan: &Plan, until: Time, folder: &RunFolder) -> Result<bool> {
-    let mut command = supervisor_command(plan, &RunOptions::default(), Some(until), folder)?;
-    let status = children.run(&mut command).context("starting the supervisor")?;
-    folder.mask_secrets(usize::MAX);
-    [REPORT_FILE, OBSERVATIONS_FILE, CONTROLLER_LOG]
-        .into_iter()
-        .for_each(|name| drop(fs::remove_file(folder.path().join(name))));
-    ensure!(children.is_stopped() || status.success(), "the supervisor failed ({status})");
-    Ok(children.is_stopped())
-}
-
-fn supervisor_command(plan: &Plan, options: &RunOptions, until: Option<Time>, folder: &RunFolder) -> Result<Command> {
+fn supervisor_command(plan: &Plan, options: &RunOptions, folder: &RunFolder) -> Result<Command> {
     // This writes the package to the cache, which is read-only for the run.
     rashomon_description::provide_python_package(&mut Command::new("python3"));
     let job = Job {
         plan: serde_json::to_string(&(plan, ()))?,
         options: Options {
             branch: options.branch,
-            until,
+            until: options.until,
             time_limit: Duration::from_millis(plan.time_limit_ms) * 2 + EXTRA_TIME,
             records_messages: options.keeps_details,
             ..Options::new(plan.seed)

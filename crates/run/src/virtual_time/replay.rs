@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 
 use anyhow::{Context, Result};
 use flate2::Compression;
@@ -14,22 +15,39 @@ use rashomon_report::{Replay, Verdict};
 use serde::Serialize;
 
 use super::{RunOptions, Trace, VirtualRun, simulate};
+use crate::CheckedRun;
+use crate::plan_file::PlanFile;
 use crate::process::ChildRuns;
 use crate::results::{RunFolder, no_links, write_bytes, write_json};
 
 /// The file with the steps of a run.
-pub const TRACE_FILE: &str = "trace.gz";
+const TRACE_FILE: &str = "trace.gz";
 /// The folder below that of a run with the files of a second run that had another hash.
 const REPETITION: &str = "repetition";
 /// Traces may come from others.
 const MAX_TRACE_BYTES: u64 = 1 << 30;
 
+/// The run with which repetitions of its plan are compared. By default it is the first run that ends with this reference, or with a clone.
+#[derive(Clone, Default)]
+pub struct Reference(Arc<OnceLock<Fingerprint>>);
+
 /// The hash of a run, and its trace if that was kept.
-pub struct Fingerprint {
-    /// In hexadecimal, as in `verdict.json`.
-    pub hash: String,
-    /// `None` if its file is gone.
-    pub trace: Option<Trace>,
+struct Fingerprint {
+    hash: String,
+    trace: Option<Trace>,
+}
+
+impl Reference {
+    /// The run that created the plan, if its hash is still beside the plan.
+    ///
+    /// # Errors
+    /// Its verdict or its trace can't be read.
+    pub fn beside(file: &PlanFile) -> Result<Option<Self>> {
+        let Some(replay) = file.verdict()?.and_then(|verdict| verdict.replay) else { return Ok(None) };
+        let path = file.beside(TRACE_FILE);
+        let trace = path.exists().then(|| read_trace(&path)).transpose()?;
+        Ok(Some(Self(Arc::new(Fingerprint { hash: replay.hash, trace }.into()))))
+    }
 }
 
 /// The hashes are not part of [`Plan`], because the plan is an input of the run.
@@ -41,8 +59,14 @@ struct PlanWithBinaries<'a> {
 }
 
 impl VirtualRun {
+    /// Notes in the verdict whether the reference has the same hash.
+    pub(crate) fn compare_with(&mut self, reference: &Reference) {
+        let own = || Fingerprint { hash: self.hash.to_string(), trace: Some(self.trace.clone()) };
+        self.checked.verdict.replay = Some(self.compare(reference.0.get_or_init(own)));
+    }
+
     /// Compares this run with another run of the same plan.
-    pub fn compare(&self, other: &Fingerprint) -> Replay {
+    fn compare(&self, other: &Fingerprint) -> Replay {
         let hash = self.hash.to_string();
         let trace = other.trace.as_ref().filter(|_| other.hash != hash);
         let first_difference = trace.and_then(|trace| self.trace.first_difference(trace));
@@ -51,7 +75,7 @@ impl VirtualRun {
 
     /// Runs the plan once more if this run is invalid, and notes in the verdict whether the hashes match. If they do, the result has
     /// the [details](RunOptions::keeps_details) of the second run. The violation counts even if the second run fails.
-    pub fn repeat_if_invalid(mut self, children: &ChildRuns, plan: &Plan, folder: &RunFolder) -> Self {
+    pub(crate) fn repeat_if_invalid(mut self, children: &ChildRuns, plan: &Plan, folder: &RunFolder) -> Self {
         if self.checked.verdict.verdict == Verdict::Invalid
             && let Err(error) = self.repeat(children, plan, folder)
             && !children.is_stopped()
@@ -79,30 +103,43 @@ impl VirtualRun {
     }
 
     /// Writes the files of the run, with all that a replay is compared with.
-    pub fn save(&mut self, folder: &RunFolder) -> Result<()> {
+    pub(crate) fn save(&mut self, folder: &RunFolder) -> Result<()> {
         let hash = self.hash.to_string();
         self.checked.verdict.replay.get_or_insert(Replay { hash, other_hash: None, first_difference: None });
         self.checked.save(folder)?;
-        write_json(&folder.plan(), &PlanWithBinaries { plan: &self.checked.run.plan, binaries: self.binaries() })?;
+        write_json(
+            &folder.plan(),
+            &PlanWithBinaries { plan: &self.checked.run.plan, binaries: binaries(&self.checked.programs) },
+        )?;
         let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
         packed.write_all(&self.trace.to_bytes())?;
         write_bytes(&folder.path().join(TRACE_FILE), &packed.finish()?)
     }
+}
 
-    /// The BLAKE3 hash of this program and of those that the run executed, by file name. Programs that are gone are left out.
-    pub fn binaries(&self) -> BTreeMap<String, String> {
-        let hash = |path: &Path| {
-            Some(blake3::Hasher::new().update_reader(File::open(path).ok()?).ok()?.finalize().to_string())
-        };
-        let named = |path: &PathBuf| Some((path.file_name()?.to_string_lossy().into_owned(), hash(path)?));
-        let this = Path::new("/proc/self/exe");
-        let others = self.programs.iter().filter(|path| path.canonicalize().ok() != this.canonicalize().ok());
-        others.filter_map(named).chain(hash(this).map(|hash| ("rashomon".into(), hash))).collect()
+impl PlanFile {
+    /// The names of the programs of a new run that differ from those of the run that created the plan.
+    #[must_use]
+    pub fn changed_programs(&self, run: &CheckedRun) -> Vec<String> {
+        let Some(details) = run.details.as_ref().filter(|_| !self.binaries.is_empty()) else { return Vec::new() };
+        let mut changed = binaries(&details.programs);
+        changed.retain(|name, hash| self.binaries.get(name).is_some_and(|saved| saved != hash));
+        changed.into_keys().collect()
     }
 }
 
+/// The BLAKE3 hash of this program and of those that a run executed, by file name. Programs that are gone are left out.
+fn binaries(programs: &[PathBuf]) -> BTreeMap<String, String> {
+    let hash =
+        |path: &Path| Some(blake3::Hasher::new().update_reader(File::open(path).ok()?).ok()?.finalize().to_string());
+    let named = |path: &PathBuf| Some((path.file_name()?.to_string_lossy().into_owned(), hash(path)?));
+    let this = Path::new("/proc/self/exe");
+    let others = programs.iter().filter(|path| path.canonicalize().ok() != this.canonicalize().ok());
+    others.filter_map(named).chain(hash(this).map(|hash| ("rashomon".into(), hash))).collect()
+}
+
 /// Reads a [`TRACE_FILE`].
-pub fn read_trace(path: &Path) -> Result<Trace> {
+fn read_trace(path: &Path) -> Result<Trace> {
     let read = || -> Result<Trace> {
         let mut bytes = Vec::new();
         GzDecoder::new(no_links::open_file(path)?).take(MAX_TRACE_BYTES).read_to_end(&mut bytes)?;

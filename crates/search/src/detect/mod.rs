@@ -8,6 +8,6 @@ mod measure;
 mod page;
 mod summary;
 
-pub use measure::{Budget, Detected, Measured, Trial, detect};
+pub use measure::{Budget, Detected, Measured, Trial, control_trials, detect};
 pub use page::{markdown, put_into};
 pub use summary::{Row, Spread};

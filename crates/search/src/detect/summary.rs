@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rashomon_plan::{Check, Finding, SystemRef};
+use rashomon_plan::SystemRef;
 use rashomon_server::BugDescription;
 
 use super::{Detected, Measured, Trial};
@@ -26,7 +26,7 @@ pub struct Row {
     pub real_seconds: Spread<f64>,
     /// The number of runs in all trials.
     pub all_runs: u64,
-    /// How often each check was the first to find the bug, in descending order.
+    /// How often the bug was found with each signature, in descending order.
     pub checks: Vec<(String, usize)>,
     /// The seed of a run that shows the bug.
     pub seed: Option<u64>,
@@ -78,8 +78,8 @@ impl Row {
     fn of(system: SystemRef, bug: Option<BugDescription>, trials: &[&Detected]) -> Self {
         let found: Vec<&Detected> = trials.iter().filter(|trial| trial.found.is_some()).copied().collect();
         let mut counts: BTreeMap<String, usize> = BTreeMap::new();
-        for (_, finding) in found.iter().filter_map(|trial| trial.found.as_ref()) {
-            *counts.entry(name(finding)).or_default() += 1;
+        for (_, signature) in found.iter().filter_map(|trial| trial.found.as_ref()) {
+            *counts.entry(signature.to_string()).or_default() += 1;
         }
         let mut checks: Vec<_> = counts.into_iter().collect();
         checks.sort_by_key(|(name, count)| (std::cmp::Reverse(*count), name.clone()));
@@ -99,15 +99,5 @@ impl Row {
             checks,
             seed: quickest.and_then(|trial| trial.found.as_ref()).map(|(seed, _)| *seed),
         }
-    }
-}
-
-/// For example `liveness: no-leader`. The checks of histories share one name, whatever the workload is.
-fn name(finding: &Finding) -> String {
-    match finding.check.as_str() {
-        check if [Check::Invariants, Check::Liveness, Check::Api].iter().any(|known| known.name() == check) => {
-            finding.to_string()
-        }
-        _ => format!("history: {}", finding.kind),
     }
 }

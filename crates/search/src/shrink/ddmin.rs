@@ -1,18 +1,17 @@
 //! Removes as much as possible by delta debugging (Zeller and Hildebrandt, *Simplifying and Isolating Failure-Inducing
 //! Input*, TSE 2002): only by complements, from large chunks to single items.
 
-/// Finds the first of `count` candidates that still fails. Candidates are only created when they are needed.
-pub trait FirstFailing<T> {
-    /// The items of the first failing candidate.
-    fn first(&mut self, count: usize, candidate: &(dyn Fn(usize) -> Vec<T> + Sync)) -> Option<usize>;
-}
+use super::search::Candidates;
+
+/// Returns the index of the first of this many candidates that still fails.
+type FirstFailing<'a, T> = &'a mut dyn FnMut(usize, Candidates<'_, Vec<T>>) -> Option<usize>;
 
 /// Removes the items that the failure does not need. If the search is deterministic, no single item can be removed from
 /// the result.
-pub fn ddmin<T: Clone + Sync>(mut items: Vec<T>, search: &mut impl FirstFailing<T>) -> Vec<T> {
+pub(super) fn ddmin<T: Clone + Sync>(mut items: Vec<T>, first_failing: FirstFailing<'_, T>) -> Vec<T> {
     let mut chunk = items.len();
     while !items.is_empty() {
-        let removed = pass(&mut items, chunk, search);
+        let removed = pass(&mut items, chunk, first_failing);
         if chunk == 1 && !removed {
             break;
         }
@@ -22,7 +21,7 @@ pub fn ddmin<T: Clone + Sync>(mut items: Vec<T>, search: &mut impl FirstFailing<
 }
 
 /// Tries once to remove each chunk of this size.
-fn pass<T: Clone + Sync>(items: &mut Vec<T>, chunk: usize, search: &mut impl FirstFailing<T>) -> bool {
+fn pass<T: Clone + Sync>(items: &mut Vec<T>, chunk: usize, first_failing: FirstFailing<'_, T>) -> bool {
     let mut from = 0;
     let mut removed = false;
     while from < items.len() {
@@ -33,7 +32,7 @@ fn pass<T: Clone + Sync>(items: &mut Vec<T>, chunk: usize, search: &mut impl Fir
             let end = items.len().min(begin + chunk);
             [&items[..begin], &items[end..]].concat()
         };
-        let Some(number) = search.first(count, &without) else { break };
+        let Some(number) = first_failing(count, &without) else { break };
         // The chunks before this one are needed; the next one now starts at its position.
         let begin = begins(number);
         *items = without(number);
@@ -49,25 +48,15 @@ mod tests {
 
     use super::*;
 
-    /// Calls a predicate, and counts the calls.
-    struct CountingSearch<F> {
-        fails: F,
-        attempts: usize,
-    }
-
-    impl<T, F: Fn(&[T]) -> bool> FirstFailing<T> for CountingSearch<F> {
-        fn first(&mut self, count: usize, candidate: &(dyn Fn(usize) -> Vec<T> + Sync)) -> Option<usize> {
-            (0..count).find(|number| {
-                self.attempts += 1;
-                (self.fails)(&candidate(*number))
-            })
-        }
-    }
-
+    /// The remaining items, and the number of attempts.
     fn shrink<T: Clone + Sync>(items: Vec<T>, fails: impl Fn(&[T]) -> bool) -> (Vec<T>, usize) {
-        let mut search = CountingSearch { fails, attempts: 0 };
-        let left = ddmin(items, &mut search);
-        (left, search.attempts)
+        let mut attempts = 0;
+        let left = ddmin(items, &mut |count, candidate| {
+            let first = (0..count).find(|number| fails(&candidate(*number)));
+            attempts += first.map_or(count, |number| number + 1);
+            first
+        });
+        (left, attempts)
     }
 
     #[test]

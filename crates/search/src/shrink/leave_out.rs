@@ -7,7 +7,7 @@ use rashomon_history::Key;
 use rashomon_nemesis::Schedule;
 
 use crate::shrink::calls::{self, restrict_to_keys, with_steps};
-use crate::shrink::ddmin::{FirstFailing, ddmin};
+use crate::shrink::ddmin::ddmin;
 use crate::shrink::search::Search;
 use crate::shrink::smaller_plan::{renumber_paused, scripted, until, without_node};
 use rashomon_plan::{FinalRead, Plan, Script, ScriptedClient, ScriptedOperation, Simulation};
@@ -21,32 +21,21 @@ const TIMEOUTS_MS: [Option<u64>; 4] = [None, Some(300), Some(100), Some(20)];
 /// If there are more operations, not all pairs of them are tried.
 const MAX_FOR_PAIRS: usize = 40;
 
-/// Shrinks a list that is part of a plan.
-struct Part<'a, 'b, F> {
-    search: &'a Search<'b>,
-    /// Creates the plan with only these items.
-    with: F,
-    /// The last failing plan.
-    plan: &'a mut Plan,
-}
-
-impl<T, F: Fn(&Plan, Vec<T>) -> Plan + Sync> FirstFailing<T> for Part<'_, '_, F> {
-    fn first(&mut self, count: usize, candidate: &(dyn Fn(usize) -> Vec<T> + Sync)) -> Option<usize> {
-        let Self { search, with, plan } = self;
-        let (number, found) = search.first(count, &|number| with(plan, candidate(number)))?;
-        **plan = found;
-        Some(number)
-    }
-}
+/// The factor on the number of seeds for a plan without faults, if the system is known to fail without them.
+const RACE_EFFORT: u64 = 12;
 
 /// Shrinks a list that is part of a plan; `with` replaces the list.
 fn part<T: Clone + Sync>(
     plan: &mut Plan,
-    search: &Search<'_>,
+    search: &mut Search<'_>,
     items: Vec<T>,
     with: impl Fn(&Plan, Vec<T>) -> Plan + Sync,
 ) {
-    ddmin(items, &mut Part { search, with, plan });
+    ddmin(items, &mut |count, candidate| {
+        let (index, found) = search.first(count, &|index| with(plan, candidate(index)))?;
+        *plan = found;
+        Some(index)
+    });
 }
 
 fn script(plan: &Plan) -> Script {
@@ -54,20 +43,19 @@ fn script(plan: &Plan) -> Script {
 }
 
 /// Shortens the run: by half of the time, a quarter, and so on.
-pub(super) fn trailing_time(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn trailing_time(plan: &mut Plan, search: &mut Search<'_>) {
     let mut cut_ms = plan.time_limit_ms / 2;
     while cut_ms >= 20 {
         let until_ms = plan.time_limit_ms.saturating_sub(cut_ms).max(1);
-        match search.any_seed(&until(plan, until_ms)) {
-            Some(shorter) => *plan = shorter,
-            None => cut_ms /= 2,
+        if !search.replace(plan, until(plan, until_ms)) {
+            cut_ms /= 2;
         }
         cut_ms = cut_ms.min(plan.time_limit_ms / 2);
     }
 }
 
 /// Removes everything that uses a key.
-pub(super) fn keys(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn keys(plan: &mut Plan, search: &mut Search<'_>) {
     let original = script(plan);
     let operations = original.operations.iter().map(|operation| &operation.call);
     let calls = operations.chain(original.final_reads.iter().map(|read| &read.call));
@@ -90,7 +78,7 @@ pub(super) fn keys(plan: &mut Plan, search: &Search<'_>) {
 }
 
 /// Removes steps of transactions.
-pub fn steps(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn steps(plan: &mut Plan, search: &mut Search<'_>) {
     let original = script(plan).operations;
     let steps_of = |(index, operation): (usize, &ScriptedOperation)| {
         (0..calls::steps(&operation.call)).map(move |step| (index, step))
@@ -107,13 +95,13 @@ pub fn steps(plan: &mut Plan, search: &Search<'_>) {
 }
 
 /// Removes final reads.
-pub fn final_reads(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn final_reads(plan: &mut Plan, search: &mut Search<'_>) {
     let reads = script(plan).final_reads;
     part(plan, search, reads, |plan, reads| scripted(plan, |script| script.final_reads = reads));
 }
 
 /// Lets a client make the final reads after its own operations, instead of separate readers.
-pub(super) fn readers(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn readers(plan: &mut Plan, search: &mut Search<'_>) {
     let Script { clients, final_reads, .. } = script(plan);
     if final_reads.is_empty() {
         return;
@@ -152,7 +140,7 @@ fn with_clients(plan: &Plan, clients: Vec<ScriptedClient>, number: impl Fn(u16) 
 }
 
 /// Removes clients with all of their operations.
-pub(super) fn clients(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn clients(plan: &mut Plan, search: &mut Search<'_>) {
     let original = plan.clone();
     let all = script(plan).clients;
     let numbers = (0..all.len()).filter_map(|number| u16::try_from(number).ok()).collect();
@@ -164,18 +152,18 @@ pub(super) fn clients(plan: &mut Plan, search: &Search<'_>) {
 }
 
 /// Removes the clients without operations, all in one attempt.
-pub fn idle_clients(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn idle_clients(plan: &mut Plan, search: &mut Search<'_>) {
     let Script { clients, operations, .. } = script(plan);
     let busy = Vec::from_iter(operations.iter().map(|operation| operation.client).collect::<BTreeSet<u16>>());
     if busy.len() < clients.len() {
         let kept = busy.iter().map(|number| clients[usize::from(*number)]).collect();
         let smaller = with_clients(plan, kept, |client| u16::try_from(busy.binary_search(&client).ok()?).ok());
-        *plan = search.any_seed(&smaller).unwrap_or_else(|| plan.clone());
+        search.replace(plan, smaller);
     }
 }
 
 /// Replaces two clients by one. With a shorter timeout it gets sooner to the operations of the other.
-pub(super) fn joined_clients(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn joined_clients(plan: &mut Plan, search: &mut Search<'_>) {
     loop {
         let clients = script(plan).clients;
         let count = u16::try_from(clients.len()).unwrap_or(u16::MAX);
@@ -202,8 +190,25 @@ pub(super) fn joined_clients(plan: &mut Plan, search: &Search<'_>) {
     }
 }
 
+/// Removes all faults of a plan that has no script yet. A race may need no faults, but their timing. Only a long run with random
+/// operations has other chances for it.
+pub(super) fn all_faults(plan: &mut Plan, search: &mut Search<'_>) {
+    if plan.script.is_some() || plan.schedule.entries.is_empty() {
+        return;
+    }
+    let without = Plan { schedule: Schedule::default(), ..plan.clone() };
+    let invalid_runs = search.runner.invalid_runs;
+    if !search.replace(plan, without.clone()) && search.runner.invalid_runs > invalid_runs {
+        // It has failed in another way. Which anomaly a race causes first depends on chance.
+        let effort = search.effort;
+        search.effort = effort.max(RACE_EFFORT);
+        search.replace(plan, without);
+        search.effort = effort;
+    }
+}
+
 /// Removes faults.
-pub fn faults(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn faults(plan: &mut Plan, search: &mut Search<'_>) {
     let faults = plan.schedule.entries.clone();
     part(plan, search, faults, |plan, entries| Plan { schedule: Schedule { entries }, ..plan.clone() });
     let simulation = plan.simulation.clone().unwrap_or_default();
@@ -214,14 +219,14 @@ pub fn faults(plan: &mut Plan, search: &Search<'_>) {
 }
 
 /// Removes operations.
-pub fn operations(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn operations(plan: &mut Plan, search: &mut Search<'_>) {
     let operations = script(plan).operations;
     part(plan, search, operations, |plan, operations| scripted(plan, |script| script.operations = operations));
 }
 
 /// Removes all operations except one or two. Delta debugging may not find such a plan step by step, since each step
 /// changes the rest of the run.
-pub(super) fn all_but_two_operations(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn all_but_two_operations(plan: &mut Plan, search: &mut Search<'_>) {
     let count = script(plan).operations.len();
     if !(3..=MAX_FOR_PAIRS).contains(&count) {
         return;
@@ -232,11 +237,8 @@ pub(super) fn all_but_two_operations(plan: &mut Plan, search: &Search<'_>) {
     let with = |number: usize| {
         let (first, second) = kept[number];
         scripted(plan, |script| {
-            let mut index = 0;
-            script.operations.retain(|_| {
-                index += 1;
-                index - 1 == first || index - 1 == second
-            });
+            let indexes = BTreeSet::from([first, second]);
+            script.operations = indexes.into_iter().map(|index| script.operations[index].clone()).collect();
         })
     };
     if let Some((_, smaller)) = search.first(kept.len(), &with) {
@@ -245,7 +247,7 @@ pub(super) fn all_but_two_operations(plan: &mut Plan, search: &Search<'_>) {
 }
 
 /// Removes nodes.
-pub(super) fn nodes(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn nodes(plan: &mut Plan, search: &mut Search<'_>) {
     loop {
         let min_nodes =
             plan.schedule.kinds().into_iter().map(|kind| kind.min_nodes(plan.environment)).max().unwrap_or(1);

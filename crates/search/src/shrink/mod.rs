@@ -1,174 +1,190 @@
-//! Finds the smallest plan that fails like a given simulated run.
+//! Finds the smallest plan that has the same failure as a given run.
 //!
-//! The recorded run becomes a script: every operation with its client and its time. Then everything that the failure
-//! does not need is removed: keys, clients, faults, operations, final reads, nodes, network disturbances and time. A
-//! smaller plan makes another run, since every message has a random latency. If it does not fail with its seed, other
-//! seeds are tried. A run takes about a millisecond, so there is time for thousands of them.
+//! Each step of the table in `steps.rs` proposes smaller plans, and `search.rs` runs them. The steps are repeated until a round
+//! removes nothing. The backend determines which steps are used, and which test a smaller plan must pass:
+//!
+//! - If runs repeat exactly, it must fail with some seed (`some_seed.rs`). The recorded run becomes a script, with the client and
+//!   the time of each operation, so that single operations can be removed.
+//! - Otherwise it must fail as often as the original (`as_often.rs`).
 
+mod as_often;
 mod calls;
 mod ddmin;
-pub mod leave_out;
+mod leave_out;
+mod method;
+mod numbers;
 mod record;
-mod runner;
 mod search;
 mod simplify;
+mod simulated;
+mod size;
 mod smaller_plan;
+mod some_seed;
+mod steps;
 mod times;
+mod witness;
 
-use std::fmt;
-use std::sync::atomic::AtomicBool;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use anyhow::{Result, bail};
-use rashomon_plan::{Finding, Plan};
-use rashomon_report::describe::counted;
+use anyhow::{Context, Result, bail, ensure};
+use rashomon_plan::{Plan, quote};
+use rashomon_report::{Signature, VerdictFile};
+use rashomon_run::results::write_json;
+use rashomon_run::{Backend, CheckedRun, Reference, RunOutcome};
 
-use crate::old_swarm::simulate;
-use runner::SimulationRunner;
+use crate::variation::has_failure;
+use crate::{Rate, Tries, TriesReport, Try, VariationError, VariationOptions};
+use method::Method;
+pub use record::script_of;
+use search::{Search, Test};
+pub use simulated::find_simulated;
+pub use size::Size;
 
-pub use ddmin::{FirstFailing, ddmin};
-pub use record::{script_of, script_with};
-pub use search::{Runner, Search};
-pub use smaller_plan::{moved, renumber_paused, until, without_node};
-pub use times::shorten_gaps;
-
+/// How often the smallest plan is repeated at the end, if runs don't repeat exactly.
+pub const FINAL_TRIES: u64 = 10;
 /// How often the number of seeds is increased while the run is not small.
 const MAX_EFFORT_INCREASES: u32 = 3;
-/// The factor of each increase.
-const EFFORT_FACTOR: u64 = 5;
-
-/// The options for shrinking.
-pub struct ShrinkOptions<'a> {
-    /// The time limit.
-    pub budget: Duration,
-    /// The number of threads.
-    pub threads: usize,
-    /// Set if the user wants to stop; the best result so far is kept.
-    pub stop: &'a AtomicBool,
-}
 
 /// The result of shrinking.
 pub struct Shrunk {
-    /// The plan that fails in the same way.
+    /// The smallest plan. It is also saved in the folder of the options.
     pub plan: Plan,
-    /// The violation in both runs.
-    pub finding: Finding,
+    /// The failure of both plans.
+    pub signature: Signature,
     /// The original size.
     pub from: Size,
     /// The new size.
     pub to: Size,
     /// The number of runs that were needed.
     pub runs: u64,
+    /// Whether the time ran out, or the user stopped the search.
+    pub is_cut_short: bool,
+    /// What new runs of the smallest plan have shown.
+    pub confirmation: Confirmation,
 }
 
-/// The size of a run.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Size {
-    /// Clients, including the final readers.
-    pub clients: usize,
-    /// Operations, including the final reads.
-    pub operations: usize,
-    /// Faults of the schedule, and those that wait for a moment.
-    pub faults: usize,
-    /// Servers.
-    pub nodes: u16,
-    /// The time limit of the workload.
-    pub time_ms: u64,
+/// What new runs of the smallest plan have shown.
+pub enum Confirmation {
+    /// It repeats exactly. This is its run, with its files.
+    Run(Box<CheckedRun>),
+    /// It may only fail sometimes.
+    Rates {
+        /// How often the original has failed.
+        original: Rate,
+        /// The runs of the smallest plan.
+        smallest: Box<TriesReport>,
+    },
+    /// The user has stopped the run.
+    Stopped,
 }
 
-impl Size {
-    /// Whether the run is small enough to read.
-    fn is_small(self) -> bool {
-        self.clients <= 3 && self.operations <= 8 && self.faults <= 3
-    }
-
-    /// The size of a scripted plan.
-    fn of(plan: &Plan) -> Self {
-        let (mut clients, mut operations) = (0, 0);
-        if let Some(script) = &plan.script {
-            let mut readers: Vec<u16> = script.final_reads.iter().map(|read| read.node).collect();
-            readers.dedup();
-            clients = script.clients.len() + readers.len();
-            operations = script.operations.len() + script.final_reads.len();
-        }
-        let triggers = plan.simulation.as_ref().map_or(0, |simulation| simulation.triggers.len());
-        let (faults, nodes, time_ms) = (plan.schedule.entries.len() + triggers, plan.nodes, plan.time_limit_ms);
-        Self { clients, operations, faults, nodes, time_ms }
-    }
+/// What happens during shrinking.
+pub enum ShrinkEvent<'a> {
+    /// A step has found a plan of this size.
+    Smaller(&'a Size),
+    /// One of several runs that measure how often a plan of this size fails has ended.
+    Repeated(&'a Size, &'a RunOutcome),
+    /// A plan of this size has failed this often.
+    Measured(&'a Size, Rate),
+    /// One of the [`FINAL_TRIES`] has ended.
+    Tried(&'a Try),
 }
 
-impl fmt::Display for Size {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { clients, operations, faults, nodes, time_ms } = self;
-        let (clients, operations) = (counted(*clients, "client"), counted(*operations, "operation"));
-        let (faults, nodes) = (counted(*faults, "fault"), counted((*nodes).into(), "node"));
-        write!(f, "{clients}, {operations}, {faults}, {nodes}, {time_ms} ms")
-    }
-}
+type OnEvent<'a> = &'a (dyn Fn(ShrinkEvent<'_>) + Sync);
 
-/// Shrinks the failure of a simulated plan. `progress` is called with each smaller plan.
+/// Shrinks a failure of a prepared plan. If runs don't repeat exactly, it is a failure of the `saved` verdict, or else of the first run
+/// that fails.
 ///
 /// # Errors
-/// The plan does not fail, or its history can't be checked.
-pub fn shrink(plan: &Plan, options: &ShrinkOptions<'_>, mut progress: impl FnMut(Size, u64)) -> Result<Shrunk> {
-    let deadline = Instant::now() + options.budget;
-    let run = simulate(plan)?;
-    let verdict = run.verdict()?;
-    if let Some(reason) = verdict.inconclusive_reason() {
-        bail!("the check of the run was inconclusive, so there is nothing to shrink: {reason}");
+/// The plan does not have the failure, or the result can't be saved.
+pub fn shrink(
+    backend: &dyn Backend,
+    plan: &Plan,
+    saved: Option<&VerdictFile>,
+    options: VariationOptions<'_>,
+    on_event: impl Fn(ShrinkEvent<'_>) + Sync,
+) -> Result<Shrunk, VariationError> {
+    let end = Instant::now() + options.budget(backend.capabilities());
+    let mut search = Search::start(backend, plan, saved, options, &on_event)?;
+    let mut plan = plan.clone();
+    let from = search.size(&plan);
+    if search.method == Method::Exhaustive {
+        record::start_with_script(&mut plan, &mut search)?;
     }
-    let Some(finding) = verdict.finding() else { bail!("the run is valid: there is nothing to shrink") };
-    let runner = SimulationRunner::new(plan, finding.clone(), options.stop, deadline);
-    let mut search = Search::new(&runner, options.threads);
-    let recorded = record::script_of(&run)?;
-    let from = Size::of(&recorded);
-    let Some(mut plan) = search.any_seed(&recorded) else {
-        bail!("the failure did not happen again with the recorded operations and {} seeds", runner.runs());
+    repeat_steps(&mut plan, &mut search);
+    let is_cut_short = search.is_over();
+
+    plan.command = Some(format!("rashomon replay {}", quote(&options.folder.path().to_string_lossy())));
+    write_json(&options.folder.plan(), &plan)?;
+    let confirmation = match &search.test {
+        Test::SomeSeed(_) => confirm_by_run(&plan, &search)?,
+        Test::AsOften(test) => {
+            let smallest = Box::new(confirm_by_tries(&plan, &search, end)?);
+            Confirmation::Rates { original: test.original, smallest }
+        }
     };
-    let mut rounds_left = MAX_EFFORT_INCREASES;
-    loop {
-        let before = Size::of(&plan);
-        for step in STEPS {
-            step(&mut plan, &search);
-            progress(Size::of(&plan), runner.runs());
-        }
-        if runner.is_over() {
-            break;
-        }
-        if Size::of(&plan) == before {
-            if before.is_small() || rounds_left == 0 {
-                break;
-            }
-            // A plan that only fails with one seed in a thousand is worth more attempts.
-            search.increase_effort(EFFORT_FACTOR);
-            rounds_left -= 1;
-        }
-    }
-    Ok(Shrunk { to: Size::of(&plan), plan, finding, from, runs: runner.runs() })
+    let to = search.size(&plan);
+    Ok(Shrunk { plan, signature: search.signature, from, to, runs: search.runner.runs, is_cut_short, confirmation })
 }
 
-/// Each step leaves a failing plan, which is rarely larger in any way.
-const STEPS: [fn(&mut Plan, &Search<'_>); 19] = [
-    leave_out::trailing_time,
-    simplify::simplify,
-    simplify::more_frequent,
-    simplify::small_messages,
-    simplify::more_often,
-    times::scale,
-    leave_out::keys,
-    leave_out::final_reads,
-    leave_out::clients,
-    leave_out::faults,
-    leave_out::operations,
-    leave_out::steps,
-    record::use_actual_start_times,
-    leave_out::all_but_two_operations,
-    leave_out::readers,
-    leave_out::joined_clients,
-    record::use_actual_start_times,
-    leave_out::nodes,
-    |plan, search| shorten_gaps(plan, search, times::SHORT_MS),
-];
+/// Repeats all steps until nothing more can be removed, or the time is over.
+fn repeat_steps(plan: &mut Plan, search: &mut Search<'_>) {
+    let mut effort_increases = 0;
+    while !search.is_over() {
+        let before_round = search.size(plan);
+        for step in steps::of(search.method) {
+            let before_step = search.size(plan);
+            step(plan, search);
+            let size = search.size(plan);
+            if size != before_step {
+                (search.runner.on_event)(ShrinkEvent::Smaller(&size));
+            }
+        }
+        if search.size(plan) != before_round {
+            continue;
+        }
+        if effort_increases == MAX_EFFORT_INCREASES {
+            return;
+        }
+        // A plan that only fails with one seed in a thousand is worth more attempts.
+        let Some(factor) = search.method.effort_increase(&before_round) else { return };
+        search.effort *= factor;
+        effort_increases += 1;
+    }
+}
+
+fn confirm_by_run(plan: &Plan, search: &Search<'_>) -> Result<Confirmation> {
+    let runner = &search.runner;
+    let run = match runner.backend.run(plan, &runner.options.result_request()) {
+        RunOutcome::Finished(run) => run,
+        RunOutcome::Interrupted => return Ok(Confirmation::Stopped),
+        RunOutcome::Error(error) => return Err(error).context("running the shrunk plan"),
+    };
+    ensure!(
+        has_failure(&run.verdict, &search.signature),
+        "the shrunk plan did not fail again: it does not repeat exactly"
+    );
+    if let Some(error) = &run.file_error {
+        bail!("saving the shrunk run: {error}");
+    }
+    Ok(Confirmation::Run(run))
+}
+
+/// The runs of the search would overstate the rate, since the plan was chosen because they failed.
+fn confirm_by_tries(plan: &Plan, search: &Search<'_>, deadline: Instant) -> Result<TriesReport> {
+    let runner = &search.runner;
+    let tries = Tries {
+        plan,
+        folder: runner.options.folder,
+        signature: Some(search.signature.clone()),
+        reference: Reference::default(),
+        count: FINAL_TRIES,
+        deadline: Some(deadline),
+        keep_all: false,
+    };
+    let (report, written) = tries.run(runner.backend, |ended, _| (runner.on_event)(ShrinkEvent::Tried(ended)));
+    written.map(|()| report)
+}
 
 #[cfg(test)]
 mod tests {
@@ -236,7 +252,8 @@ mod tests {
 
     #[test]
     fn the_size_counts_readers_and_final_reads() {
-        let size = Size::of(&plan(&[1, 2], &[(0, 5)], &[1, 1, 3]));
-        assert_eq!(size.to_string(), "4 clients, 4 operations, 0 faults, 3 nodes, 1000 ms");
+        let size = Size::of(&plan(&[1, 2], &[(0, 5)], &[1, 1, 3]), None);
+        assert_eq!(size.readers, 2);
+        assert_eq!(size.to_string(), "4 operations, 3 nodes, 2 clients, 0 faults, 1.00 s");
     }
 }

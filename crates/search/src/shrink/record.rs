@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use rashomon_core::NodeId;
 use rashomon_history::Operation;
 
-use crate::old_swarm::simulate;
+use crate::VariationError;
 use crate::shrink::search::Search;
 use crate::shrink::smaller_plan;
 use rashomon_plan::{FinalRead, FinishedRun, Plan, Script, ScriptedClient, ScriptedOperation};
@@ -22,7 +22,7 @@ pub fn script_of(run: &FinishedRun) -> Result<Plan> {
 ///
 /// # Errors
 /// As for [`script_of`].
-pub fn script_with(run: &FinishedRun, is_kept: impl Fn(&Operation) -> bool) -> Result<Plan> {
+pub(super) fn script_with(run: &FinishedRun, is_kept: impl Fn(&Operation) -> bool) -> Result<Plan> {
     let plan = &run.plan;
     let generated = || (0..plan.clients).map(|number| client(plan, number)).collect();
     let clients = plan.script.as_ref().map_or_else(generated, |script| script.clients.clone());
@@ -43,14 +43,19 @@ pub fn script_with(run: &FinishedRun, is_kept: impl Fn(&Operation) -> bool) -> R
 
 /// Sets the time of each operation to when it really started, if its client was busy before. Then it does not move when
 /// an earlier one is removed. Operations that never started are removed.
-pub(super) fn use_actual_start_times(plan: &mut Plan, search: &Search<'_>) {
-    let recorded = simulate(plan).and_then(|run| script_of(&run));
-    if let Ok(recorded) = recorded
+pub(super) fn use_actual_start_times(plan: &mut Plan, search: &mut Search<'_>) {
+    if let Some(Ok(recorded)) = search.recorded_run().map(script_of)
         && recorded != *plan
-        && let Some(found) = search.any_seed(&recorded)
     {
-        *plan = found;
+        search.replace(plan, recorded);
     }
+}
+
+/// Replaces the original plan by the script of its run.
+pub(super) fn start_with_script(plan: &mut Plan, search: &mut Search<'_>) -> Result<(), VariationError> {
+    let run = search.recorded_run().context("recording the operations of the run")?;
+    let recorded = script_of(run)?;
+    if search.replace(plan, recorded) { Ok(()) } else { Err(VariationError::NotReproduced(search.runner.runs)) }
 }
 
 /// The client of this number, as the generator would use it.

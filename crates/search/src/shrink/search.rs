@@ -1,77 +1,146 @@
-//! Searches for a plan that still fails in the same way.
+//! Finds the first of some smaller plans that passes the test. Steps don't know which test that is.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
-use rashomon_plan::Plan;
+use rashomon_plan::{FinishedRun, Plan};
+use rashomon_report::{Signature, VerdictFile};
+use rashomon_run::{Backend, CheckedRun};
 
-/// Runs plans that repeat exactly.
-pub trait Runner: Sync {
-    /// Whether the plan fails like the original.
-    fn fails(&self, plan: &Plan) -> bool;
+use super::as_often::AsOften;
+use super::method::Method;
+use super::some_seed::SomeSeed;
+use super::{OnEvent, Size};
+use crate::variation::is_over;
+use crate::{Limits, VariationError, VariationOptions};
 
-    /// The number of seeds to try for each of `count` candidates like this plan. `effort_factor` starts at 1.
-    fn seeds(&self, count: usize, plan: &Plan, effort_factor: u64) -> u64;
+/// Creates the candidate with an index. There may be thousands, of which only the first few are needed.
+pub(super) type Candidates<'a, T> = &'a (dyn Fn(usize) -> T + Sync);
 
-    /// Whether the time is up, or the user wants to stop.
-    fn is_over(&self) -> bool;
+/// The state of shrinking, besides the smallest plan so far.
+pub(super) struct Search<'a> {
+    pub(super) runner: Runner<'a>,
+    pub(super) method: Method,
+    /// The failure that must stay.
+    pub(super) signature: Signature,
+    pub(super) test: Test,
+    /// The factor on the default number of seeds.
+    pub(super) effort: u64,
 }
 
-/// Tries candidates on several threads.
-pub struct Search<'a> {
-    runner: &'a dyn Runner,
-    threads: usize,
-    /// The factor on the default effort.
-    effort_factor: u64,
+/// What a smaller plan must do to be accepted.
+pub(super) enum Test {
+    SomeSeed(SomeSeed),
+    AsOften(AsOften),
+}
+
+/// What both tests need to make runs.
+pub(super) struct Runner<'a> {
+    pub(super) backend: &'a dyn Backend,
+    pub(super) options: VariationOptions<'a>,
+    pub(super) on_event: OnEvent<'a>,
+    pub(super) limits: Limits,
+    /// How long before the deadline the last run must start.
+    pub(super) margin: Duration,
+    /// The number of runs so far.
+    pub(super) runs: u64,
+    /// How many of them were invalid for any reason.
+    pub(super) invalid_runs: u64,
+}
+
+impl Runner<'_> {
+    pub(super) fn is_over(&self) -> bool {
+        is_over(self.backend, &self.limits, self.margin)
+    }
+
+    pub(super) fn count(&mut self, run: Option<&CheckedRun>) {
+        self.runs += 1;
+        self.invalid_runs += u64::from(run.is_some_and(|run| !run.verdict.failures.is_empty()));
+    }
 }
 
 impl<'a> Search<'a> {
-    /// A search with the default effort.
-    #[must_use]
-    pub fn new(runner: &'a dyn Runner, threads: usize) -> Self {
-        Self { runner, threads, effort_factor: 1 }
+    /// Repeats the original, to learn how it fails.
+    pub(super) fn start(
+        backend: &'a dyn Backend,
+        plan: &Plan,
+        saved: Option<&VerdictFile>,
+        options: VariationOptions<'a>,
+        on_event: OnEvent<'a>,
+    ) -> Result<Self, VariationError> {
+        let method = Method::of(backend.capabilities());
+        let mut runner = Runner {
+            backend,
+            options,
+            on_event,
+            limits: Limits::default(),
+            margin: Duration::ZERO,
+            runs: 0,
+            invalid_runs: 0,
+        };
+        let (signature, test) = match method {
+            Method::Exhaustive | Method::Guided => SomeSeed::start(&mut runner, plan, method)?,
+            Method::Statistical => AsOften::start(&mut runner, plan, saved)?,
+        };
+        Ok(Self { runner, method, signature, test, effort: 1 })
     }
 
-    /// Increases the number of seeds by this factor.
-    pub fn increase_effort(&mut self, times: u64) {
-        self.effort_factor *= times;
-    }
-
-    /// The plan itself or, if it no longer fails, the same plan with another seed.
-    #[must_use]
-    pub fn any_seed(&self, plan: &Plan) -> Option<Plan> {
-        self.first(1, &|_| plan.clone()).map(|(_, plan)| plan)
-    }
-
-    /// The first candidate that fails: first each with its own seed, then each with a second seed, and so on. The
-    /// result does not depend on the number of threads, unless the time runs out.
-    pub fn first(&self, count: usize, candidate: &(dyn Fn(usize) -> Plan + Sync)) -> Option<(usize, Plan)> {
-        if count == 0 {
+    /// The first of `count` candidates that passes the test, with its index. It may have another seed. The caller must continue with it.
+    pub(super) fn first(&mut self, count: usize, candidates: Candidates<'_, Plan>) -> Option<(usize, Plan)> {
+        if count == 0 || self.is_over() {
             return None;
         }
-        let attempts =
-            count * usize::try_from(self.runner.seeds(count, &candidate(0), self.effort_factor)).unwrap_or(1);
-        let attempt = |number: usize| {
-            let mut plan = candidate(number % count);
-            let round = (number / count) as u64;
-            if round > 0 {
-                // Small numbers are easier to read. All candidates of a round share one.
-                plan.seed = if round == plan.seed { 0 } else { round };
+        let method = self.method;
+        let candidate = |index| {
+            let mut plan = candidates(index);
+            // The guards ask for a fault of each kind. Fast runs have a step for this, since it may change them.
+            if method != Method::Exhaustive {
+                plan.nemesis = plan.schedule.kinds().into_iter().collect();
             }
             plan
         };
-        let next = AtomicUsize::new(0);
-        let best = AtomicUsize::new(usize::MAX);
-        let work = || loop {
-            let number = next.fetch_add(1, Ordering::Relaxed);
-            if number >= attempts || number > best.load(Ordering::Relaxed) || self.runner.is_over() {
-                return;
+        let runner = &mut self.runner;
+        match &mut self.test {
+            Test::SomeSeed(test) => {
+                let threads = runner.limits.threads.unwrap_or_else(|| runner.backend.capabilities().parallel_runs);
+                let seeds = method.seeds(&candidate(0), count, self.effort, threads);
+                test.first(runner, &self.signature, count, &candidate, seeds)
             }
-            if self.runner.fails(&attempt(number)) {
-                best.fetch_min(number, Ordering::Relaxed);
-            }
-        };
-        std::thread::scope(|scope| (0..self.threads).for_each(|_| drop(scope.spawn(work))));
-        let best = best.into_inner();
-        (best < attempts).then(|| (best % count, attempt(best)))
+            Test::AsOften(test) => test.first(runner, &self.signature, count, &candidate),
+        }
+    }
+
+    /// Replaces the plan by the first of the smaller ones that passes the test. Returns whether there is one.
+    pub(super) fn replace_by_first(&mut self, plan: &mut Plan, smaller: &[Plan]) -> bool {
+        let Some((_, found)) = self.first(smaller.len(), &|index| smaller[index].clone()) else { return false };
+        *plan = found;
+        true
+    }
+
+    /// Replaces the plan if the smaller one passes the test. Returns whether it does.
+    pub(super) fn replace(&mut self, plan: &mut Plan, smaller: Plan) -> bool {
+        self.replace_by_first(plan, &[smaller])
+    }
+
+    /// The run of the smallest plan so far, if runs repeat exactly.
+    pub(super) fn checked_run(&self) -> Option<&CheckedRun> {
+        match &self.test {
+            Test::SomeSeed(test) => Some(&test.latest),
+            Test::AsOften(_) => None,
+        }
+    }
+
+    /// What was recorded in that run.
+    pub(super) fn recorded_run(&self) -> Option<&FinishedRun> {
+        Some(&self.checked_run()?.details.as_ref()?.run)
+    }
+
+    /// The size of the smallest plan so far.
+    pub(super) fn size(&self, plan: &Plan) -> Size {
+        Size::of(plan, self.recorded_run())
+    }
+
+    /// Whether the time is up, or the user wants to stop.
+    pub(super) fn is_over(&self) -> bool {
+        self.runner.is_over()
     }
 }

@@ -33,20 +33,27 @@ const SIMPLIFICATIONS: [fn(&mut Plan, &mut Simulation); 21] = [
     |plan, _| plan.nemesis = plan.schedule.kinds().into_iter().collect(),
 ];
 
-/// Tries each simplification once, and the default of each setting. The remaining run depends less on chance, so more
+/// Tries each simplification once. The remaining run depends less on chance, so more
 /// can be left out without changing the rest.
-pub(super) fn simplify(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn simulation(plan: &mut Plan, search: &mut Search<'_>) {
     SIMPLIFICATIONS.into_iter().for_each(|simpler| attempt(plan, search, simpler));
     for name in plan.simulation.clone().unwrap_or_default().tuning.keys() {
         attempt(plan, search, |_, simulation| simulation.tuning.retain(|other, _| other != name));
     }
+}
+
+/// Tries the default of each setting. The settings that remain are needed for the failure.
+pub(super) fn settings(plan: &mut Plan, search: &mut Search<'_>) {
     for setting in plan.system.settings() {
-        attempt(plan, search, |plan, _| plan.settings.set(&setting.name, &setting.default));
+        if plan.settings.get(&setting.name).is_some_and(|value| value != setting.default) {
+            let settings = plan.settings.clone().with(&setting.name, &setting.default);
+            search.replace(plan, Plan { settings, ..plan.clone() });
+        }
     }
 }
 
 /// Increases the frequency of events that settings control, so that few operations cause them.
-pub(super) fn more_frequent(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn more_frequent(plan: &mut Plan, search: &mut Search<'_>) {
     for setting in plan.system.settings() {
         if let Some(value) = &setting.most_frequent
             && plan.settings.get(&setting.name).is_some_and(|value| value != setting.default)
@@ -60,7 +67,7 @@ pub(super) fn more_frequent(plan: &mut Plan, search: &Search<'_>) {
 }
 
 /// Limits messages to few entries, so that few operations fill several.
-pub(super) fn small_messages(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn small_messages(plan: &mut Plan, search: &mut Search<'_>) {
     let defaults = ConsensusSettings::default();
     if plan.simulation.as_ref().is_some_and(|simulation| simulation.consensus.append_entries < defaults.append_entries)
     {
@@ -71,7 +78,7 @@ pub(super) fn small_messages(plan: &mut Plan, search: &Search<'_>) {
 }
 
 /// Increases the frequency of network disturbances that the failure needs, so that less else is needed.
-pub(super) fn more_often(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn more_often(plan: &mut Plan, search: &mut Search<'_>) {
     attempt(plan, search, |_, simulation| {
         let network = &mut simulation.network;
         for ppm in [&mut network.loss_ppm, &mut network.duplicate_ppm, &mut network.straggler_ppm] {
@@ -80,14 +87,12 @@ pub(super) fn more_often(plan: &mut Plan, search: &Search<'_>) {
     });
 }
 
-fn attempt(plan: &mut Plan, search: &Search<'_>, simpler: impl FnOnce(&mut Plan, &mut Simulation)) {
+fn attempt(plan: &mut Plan, search: &mut Search<'_>, simpler: impl FnOnce(&mut Plan, &mut Simulation)) {
     let mut candidate = plan.clone();
     let mut simulation = candidate.simulation.clone().unwrap_or_default();
     simpler(&mut candidate, &mut simulation);
     candidate.simulation = Some(simulation);
-    if candidate != *plan
-        && let Some(found) = search.any_seed(&candidate)
-    {
-        *plan = found;
+    if candidate != *plan {
+        search.replace(plan, candidate);
     }
 }

@@ -16,8 +16,7 @@ pub(super) fn scripted(plan: &Plan, change: impl FnOnce(&mut Script)) -> Plan {
 }
 
 /// The plan without everything that starts after `until_ms`.
-#[must_use]
-pub fn until(plan: &Plan, until_ms: u64) -> Plan {
+pub(super) fn until(plan: &Plan, until_ms: u64) -> Plan {
     let mut plan = scripted(plan, |script| script.operations.retain(|operation| operation.at_us < until_ms * 1000));
     plan.schedule.entries.retain(|fault| fault.at_ms < until_ms);
     plan.simulation.iter_mut().for_each(|simulation| simulation.triggers.retain(|trigger| trigger.at_ms < until_ms));
@@ -26,8 +25,7 @@ pub fn until(plan: &Plan, until_ms: u64) -> Plan {
 }
 
 /// The plan with every time changed. Operations keep the part below a millisecond.
-#[must_use]
-pub fn moved(plan: &Plan, new_ms: impl Fn(u64) -> u64) -> Plan {
+pub(super) fn moved(plan: &Plan, new_ms: impl Fn(u64) -> u64) -> Plan {
     let mut plan = plan.clone();
     for operation in plan.script.iter_mut().flat_map(|script| &mut script.operations) {
         operation.at_us = new_ms(operation.at_us / 1000) * 1000 + operation.at_us % 1000;
@@ -46,7 +44,7 @@ pub fn moved(plan: &Plan, new_ms: impl Fn(u64) -> u64) -> Plan {
 
 /// Gives paused clients the number that `number` returns. Clients without a number are removed, and so are faults that
 /// only affect them.
-pub fn renumber_paused(plan: &mut Plan, number: impl Fn(u16) -> Option<u16>) {
+pub(super) fn renumber_paused(plan: &mut Plan, number: impl Fn(u16) -> Option<u16>) {
     plan.schedule.entries.retain_mut(|entry| match &mut entry.fault {
         Fault::Client(Client(Clients(clients))) => {
             *clients = clients.iter().filter_map(|client| number(*client)).collect();
@@ -57,8 +55,7 @@ pub fn renumber_paused(plan: &mut Plan, number: impl Fn(u16) -> Option<u16>) {
 }
 
 /// The plan for a cluster without this node. Its clients move to other nodes.
-#[must_use]
-pub fn without_node(plan: &Plan, gone: NodeId) -> Plan {
+pub(super) fn without_node(plan: &Plan, gone: NodeId) -> Plan {
     let client_nodes = u16::try_from(plan.layout().client_nodes.len()).unwrap_or(plan.nodes);
     let rename = |assigned_node: u16| match assigned_node {
         assigned_node if assigned_node > gone.0 => assigned_node - 1,

@@ -2,19 +2,43 @@
 
 use std::collections::BTreeSet;
 
-use crate::shrink::search::Search;
-use crate::shrink::smaller_plan::moved;
+use crate::shrink::method::Method;
+use crate::shrink::numbers::MIN_GAIN;
+use crate::shrink::search::{Search, Test};
+use crate::shrink::smaller_plan::{moved, until};
 use rashomon_plan::Plan;
 
 /// Gaps below this length are not shortened.
-pub(super) const SHORT_MS: u64 = 10;
+const SHORT_MS: u64 = 10;
+/// Shorter gaps are not worth a slow run.
+const SLOW_RUN_GAP_MS: u64 = 1_000;
+/// In real time: the time between the start of the clients and the first fault, and between the violation and the end.
+const FIRST_FAULT_MS: u64 = 500;
+const AFTER_VIOLATION_MS: u64 = 1_000;
+
+/// Ends the run soon after the time by which all repetitions of the original had failed.
+pub(super) fn end_after_violation(plan: &mut Plan, search: &mut Search<'_>) {
+    let Test::AsOften(test) = &search.test else { return };
+    let end_ms = test.violated_after_ms.saturating_add(AFTER_VIOLATION_MS);
+    if end_ms < plan.time_limit_ms {
+        search.replace(plan, until(plan, end_ms));
+    }
+}
+
+/// Removes the time before the first fault.
+pub(super) fn earlier_faults(plan: &mut Plan, search: &mut Search<'_>) {
+    let first_ms = plan.schedule.entries.iter().map(|fault| fault.at_ms).min().unwrap_or(0);
+    let by_ms = first_ms.saturating_sub(FIRST_FAULT_MS);
+    if by_ms * MIN_GAIN >= plan.time_limit_ms {
+        search.replace(plan, moved(plan, |ms| ms.saturating_sub(by_ms)));
+    }
+}
 
 /// Compresses the run to half of its time, to a quarter, and so on.
-pub(super) fn scale(plan: &mut Plan, search: &Search<'_>) {
+pub(super) fn scale(plan: &mut Plan, search: &mut Search<'_>) {
     while plan.time_limit_ms > SHORT_MS {
-        match search.any_seed(&moved(plan, |ms| ms / 2)) {
-            Some(shorter) => *plan = shorter,
-            None => return,
+        if !search.replace(plan, moved(plan, |ms| ms / 2)) {
+            return;
         }
     }
 }
@@ -28,8 +52,9 @@ fn event_times_ms(plan: &Plan) -> Vec<u64> {
     times.into_iter().collect()
 }
 
-/// Shortens each gap without events that is longer than `min_ms`: first the whole gap, then half of it.
-pub fn shorten_gaps(plan: &mut Plan, search: &Search<'_>, min_ms: u64) {
+/// Shortens each long gap without events: first the whole gap, then half of it.
+pub(super) fn shorten_gaps(plan: &mut Plan, search: &mut Search<'_>) {
+    let min_ms = if search.method == Method::Exhaustive { SHORT_MS } else { SLOW_RUN_GAP_MS };
     loop {
         let times = event_times_ms(plan);
         let gaps: Vec<(u64, u64)> = times.windows(2).map(|pair| (pair[0], pair[1])).collect();

@@ -11,9 +11,11 @@ const REJECT: f64 = 0.25;
 
 /// How many runs failed in the same way.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Rate {
-    pub(crate) failed: u64,
-    pub(crate) runs: u64,
+pub struct Rate {
+    /// The runs with the failure.
+    pub failed: u64,
+    /// All runs, also those without a verdict.
+    pub runs: u64,
 }
 
 impl Rate {
@@ -34,7 +36,8 @@ impl Rate {
         if self.runs == 0 {
             return [0.0, 1.0];
         }
-        let (share, runs) = (self.share(), self.runs as f64);
+        let share = self.share();
+        let runs = self.runs as f64;
         let scale = 1.0 + Z * Z / runs;
         let center = (share + Z * Z / (2.0 * runs)) / scale;
         let margin = Z / scale * (share * (1.0 - share) / runs + Z * Z / (4.0 * runs * runs)).sqrt();
@@ -55,7 +58,7 @@ impl fmt::Display for Rate {
 /// Each failure doubles the odds, and each run without it lowers them, the more the higher the rate of the original is. A plan that
 /// fails as often is rejected in at most a quarter of the cases, and one that fails half as often is accepted in at most an eighth. A plan
 /// that never fails is rejected after 2 runs if the original always failed, and after about `1.9 / rate` runs if it rarely did.
-pub(super) struct Comparison {
+pub(crate) struct Comparison {
     /// The rate of the original.
     rate: f64,
     odds: f64,
@@ -64,13 +67,13 @@ pub(super) struct Comparison {
 impl Comparison {
     /// A comparison with a plan that failed at least once.
     #[expect(clippy::cast_precision_loss, reason = "there are few runs")]
-    pub(super) fn with(original: Rate) -> Self {
+    pub(crate) fn with(original: Rate) -> Self {
         // Three failures of three runs don't show that the plan always fails.
         Self { rate: original.failed as f64 / (original.runs + 1) as f64, odds: 1.0 }
     }
 
     /// Adds a run. Returns whether the plan is accepted, as soon as that is decided.
-    pub(super) fn add(&mut self, has_failed: bool) -> Option<bool> {
+    pub(crate) fn add(&mut self, has_failed: bool) -> Option<bool> {
         self.odds *= if has_failed { 2.0 } else { (1.0 - self.rate) / (1.0 - self.rate / 2.0) };
         (self.odds >= ACCEPT).then_some(true).or((self.odds <= REJECT).then_some(false))
     }

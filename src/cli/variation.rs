@@ -1,0 +1,70 @@
+//! The arguments that `rashomon shrink` and `rashomon bisect` share.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::Args;
+use rashomon_plan::parse_duration;
+use rashomon_run::plan_file::PlanFile;
+use rashomon_run::results::RunFolder;
+use rashomon_search::{VariationError, VariationOptions};
+
+use crate::cli::Failure;
+use crate::cli::foreign_commands::confirm_plan;
+
+pub(super) const CUT_SHORT: &str = "The search ended early. A longer --time-budget may find a better result.";
+
+#[derive(Args)]
+pub(super) struct VariationArgs {
+    /// Folder of a run that failed, or its plan.json
+    run: PathBuf,
+    /// Use the failure of the run whose signature contains this text [default: its main failure]
+    #[arg(long, value_name = "TEXT")]
+    signature: Option<String>,
+    /// Time limit [default: 10m; for servers without I/O in the simulation 60s]
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    time_budget: Option<Duration>,
+    /// Run the commands of plans and descriptions that are not built in without asking
+    #[arg(long)]
+    allow_commands: bool,
+    /// Number of threads (only for runs with --simulate) [default: all cores]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    threads: Option<u16>,
+}
+
+impl VariationArgs {
+    /// Reads the plan, and lets the user agree to its commands.
+    pub(super) fn read_plan(&self) -> Result<PlanFile, Failure> {
+        let file = PlanFile::read(&self.run, &crate::BuiltInSystems).map_err(Failure::Input)?;
+        confirm_plan(&file.plan, self.allow_commands)?;
+        Ok(file)
+    }
+
+    /// Does the work in a new folder `RUN-<suffix>`. The folder is removed if the work fails.
+    pub(super) fn in_new_folder(
+        &self,
+        suffix: &str,
+        work: impl FnOnce(VariationOptions<'_>) -> Result<(), VariationError>,
+    ) -> Result<ExitCode, Failure> {
+        let folder = RunFolder::create_next_to(&self.run, suffix).map_err(Failure::Internal)?;
+        let options = VariationOptions {
+            folder: &folder,
+            signature: self.signature.as_deref(),
+            budget: self.time_budget,
+            threads: self.threads.map(usize::from),
+        };
+        let Err(error) = work(options) else { return Ok(ExitCode::SUCCESS) };
+        // The first error is the one that matters.
+        let _ = folder.remove();
+        Err(match error {
+            // Its files are gone.
+            VariationError::Run(error) => Failure::Internal(anyhow::Error::msg(error.reason)),
+            VariationError::Other(error) => Failure::Internal(error),
+            VariationError::NotInvalid(_)
+            | VariationError::Signature { .. }
+            | VariationError::NotReproduced(_)
+            | VariationError::CannotBranch => Failure::Input(error.into()),
+        })
+    }
+}
