@@ -56,9 +56,11 @@
 //! - Why a history is not linearizable: [`Witness`]. It also reports the longest linearizable prefix.
 
 mod assertion;
+mod budget;
 pub mod catalog;
 mod checker;
 mod linearizability;
+mod minimize;
 mod model;
 pub mod models;
 mod operation;

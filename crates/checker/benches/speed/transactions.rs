@@ -2,9 +2,7 @@
 
 use std::time::Instant;
 
-use rashomon_checker::transactions::{
-    TransactionHistory, TransactionOptions, TransactionReport, TransactionVerdict, check,
-};
+use rashomon_checker::transactions::{TransactionHistory, TransactionOptions, TransactionReport, check};
 
 use crate::generate_transactions::{Generated, Keys, Recipe, generate};
 
@@ -65,11 +63,7 @@ fn pack(generated: &Generated) -> TransactionHistory {
 }
 
 fn print(name: &str, pack_seconds: f64, history: &TransactionHistory, report: &TransactionReport) {
-    let verdict = match &report.verdict {
-        TransactionVerdict::Valid => "valid",
-        TransactionVerdict::Invalid => "invalid",
-        TransactionVerdict::Unknown { .. } => "unknown",
-    };
+    let verdict = report.verdict.name();
     let statistics = &report.statistics;
     println!(
         "{name:<26} {verdict:>8} {:>10.1} {:>10.1} {:>10.1} {:>10.1} {:>10.1} {:>10.1}  {} of {}",

@@ -20,11 +20,11 @@ use crate::models::{
     ReentrantFencedMutex, ReentrantMutex, Register, Scope, Semaphore, Set, VersionedRegister, check_history,
 };
 use crate::options::Options;
-use crate::properties::{BankRules, Property, PropertyReport, PropertyUnknownReason, PropertyVerdict, check_etcd};
+use crate::properties::{BankRules, Property, PropertyReport, check_etcd};
 use crate::recorded::HistoryModel;
-use crate::report::{Kind, Report, Verdict};
+use crate::report::{Kind, Report, UnknownReason, Verdict};
 use crate::sequential::check_sequential;
-use crate::transactions::{Consistency, TransactionOptions, TransactionReport, TransactionVerdict, check_transactions};
+use crate::transactions::{Consistency, TransactionOptions, TransactionReport, check_transactions};
 use crate::verify::{Verification, verify_history, verify_property, verify_sequential, verify_transactions};
 
 /// The result of a check.
@@ -64,10 +64,7 @@ impl Checked {
         match &self.result {
             ModelReport::Linearizability(_) | ModelReport::Sequential(_) | ModelReport::Transactions(_) => false,
             ModelReport::Property(report) => {
-                matches!(
-                    &report.verdict,
-                    PropertyVerdict::Unknown { reason: PropertyUnknownReason::NothingToDecide { .. } }
-                )
+                matches!(&report.verdict, Verdict::Unknown { reason: UnknownReason::NothingToDecide { .. }, .. })
             }
         }
     }
@@ -80,10 +77,7 @@ impl Checked {
                 (report.verdict.is_valid(), report.verdict.is_invalid())
             }
             ModelReport::Property(report) => (report.verdict.is_valid(), report.verdict.is_invalid()),
-            ModelReport::Transactions(report) => (
-                matches!(report.verdict, TransactionVerdict::Valid),
-                matches!(report.verdict, TransactionVerdict::Invalid),
-            ),
+            ModelReport::Transactions(report) => (report.verdict.is_valid(), report.verdict.is_invalid()),
         };
         (is_valid || is_invalid).then_some(is_invalid)
     }

@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 
 use rashomon_history::{Call, Operation, Returned};
 
+use crate::budget::Budget;
 use crate::linearizability::explain::show::describe_entry;
 use crate::linearizability::explain::shrink::without_pairs;
-use crate::linearizability::fragments::needed;
 use crate::linearizability::prefix::{Cutoff, describe_prefix};
+use crate::minimize::needed;
 use crate::model::any_state::AnyState;
 use crate::operation::{Entry, Partition, Rest};
-use crate::options::Budget;
 use crate::recorded::describe::Recorded;
 use crate::recorded::{AnyModel, entry};
 use crate::report::{Witness, WitnessOperation};

@@ -7,9 +7,10 @@ use super::explain::first::Suspicion;
 use super::local::{Region, near_contradiction};
 use super::partition::{Part, Workers};
 use super::prefix::Cutoff;
+use crate::budget::{Budget, Stopped};
 use crate::model::{FastPath, Model};
 use crate::operation::Entry;
-use crate::options::{Algorithm, Budget, Options, Stopped};
+use crate::options::{Algorithm, Options};
 use crate::search::{self, Found};
 
 /// The result for one object, and its cost.

@@ -6,9 +6,9 @@ use std::rc::Rc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use crate::budget::Budget;
 use crate::model::{Contradiction, FastPath, Model, Observed, SubHistory};
 use crate::operation::{Entry, Partition, Rest};
-use crate::options::Budget;
 use crate::search::{Outcome, search};
 
 /// The operations on one object, and which of them can depend on which others.
@@ -306,47 +306,5 @@ impl<'a, 'h, M: Model> Fragments<'a, 'h, M> {
             FastPath::Valid(_) => false,
             FastPath::NotApplicable(_) => search(self.model, part, &self.budget).is_invalid(),
         }
-    }
-}
-
-/// Returns a small part of `all` for which `is_enough` still holds. No single item of it can be left out, unless
-/// `is_enough` ran out of time and returned `false` from then on. `is_enough` must hold for `all`.
-///
-/// Large pieces are left out first, so few calls are needed if few items are needed.
-pub(crate) fn needed(all: Vec<u32>, mut is_enough: impl FnMut(&[u32]) -> bool) -> Vec<u32> {
-    let mut kept = all;
-    let mut piece = kept.len().div_ceil(2);
-    while piece > 0 && kept.len() > 1 {
-        let before = kept.len();
-        let mut start = 0;
-        while start < kept.len() {
-            let end = kept.len().min(start + piece);
-            let rest = [&kept[..start], &kept[end..]].concat();
-            if is_enough(&rest) {
-                kept = rest;
-            } else {
-                start = end;
-            }
-        }
-        if piece > 1 || kept.len() == before {
-            piece /= 2;
-        }
-    }
-    kept
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn shrinking_keeps_the_needed_operations_after_few_tries() {
-        let mut tries = 0;
-        let kept = needed((0..10_000).collect(), |rest| {
-            tries += 1;
-            [17, 18, 9_000].iter().all(|needed| rest.binary_search(needed).is_ok())
-        });
-        assert_eq!(kept, [17, 18, 9_000]);
-        assert!(tries < 150, "{tries}");
     }
 }

@@ -7,9 +7,9 @@
 //! operations observe, the groups are not small.
 
 use super::fragments::Fragments;
+use crate::budget::Budget;
 use crate::model::Model;
 use crate::operation::Partition;
-use crate::options::Budget;
 
 /// Numbers of operations in a group. They completed one after the other.
 const GROUPS: [usize; 3] = [4, 16, 48];

@@ -12,9 +12,10 @@ pub(crate) mod prefix;
 
 use std::time::Instant;
 
+use crate::budget::{Budget, Stopped};
 use crate::model::{Model, Observed};
 use crate::operation::{CheckError, Entry, OperationFormatter, Partition};
-use crate::options::{Algorithm, Budget, Options, Stopped};
+use crate::options::{Algorithm, Options};
 use crate::report::{Linearization, Proven, ProvenPrefix, Report, Statistics, UnknownReason, Used, Verdict};
 use decide::{Check, Decision, ObjectVerdict, Open};
 use explain::first::WitnessBudget;
@@ -39,16 +40,14 @@ where
     if positions > (u32::MAX / 4) as usize {
         return Err(CheckError::TooLong { operations: positions });
     }
-    let deadline = options.time_budget.map(|budget| started + budget);
-    let memory_bytes = options.memory_budget_bytes.unwrap_or(usize::MAX);
     let workers = Workers::new(options.threads);
-    let budget = Budget { deadline, memory_bytes, steps: u64::MAX };
+    let budget = Budget::new(options, started);
     let parts = match partition(model, positions, entry, formatter, &workers, &budget) {
         Ok(parts) => parts,
         Err(PartitionError::Unsound(error)) => return Err(error),
         Err(PartitionError::Stopped(reason)) => return Ok(nothing_proven(reason, positions, started)),
     };
-    let check = Check { model, options, deadline, parts: &parts, workers: &workers };
+    let check = Check { model, options, deadline: budget.deadline, parts: &parts, workers: &workers };
     let decisions = check.decide_all();
     let check_time = started.elapsed();
     let mut statistics = Statistics {
@@ -83,7 +82,7 @@ fn nothing_proven(reason: Stopped, operations: usize, started: Instant) -> Repor
     let check_seconds = started.elapsed().as_secs_f64();
     Report {
         verdict: Verdict::Unknown {
-            reason: unknown_reason(reason),
+            reason: reason.into(),
             proven: Proven::default(),
             help: advice_if_too_large(reason),
         },
@@ -129,19 +128,11 @@ fn verdict<M: Model>(check: &Check<'_, '_, M>, decisions: Vec<Decision>) -> Verd
         Open::Stopped { reason, suspects: [stuck_at, _], completed } => {
             let until = part.position(stuck_at);
             proven.prefix = Some(ProvenPrefix { object: part.object.to_string(), operations: completed, until });
-            unknown_reason(reason)
+            reason.into()
         }
     };
     let help = advice_for_object(check, &reason, no_rule, &part.partition);
     Verdict::Unknown { reason, proven, help }
-}
-
-fn unknown_reason(reason: Stopped) -> UnknownReason {
-    match reason {
-        Stopped::Late | Stopped::StepsSpent => UnknownReason::TimeBudget,
-        Stopped::OutOfMemory => UnknownReason::MemoryBudget,
-        Stopped::TooConcurrent { open } => UnknownReason::TooConcurrent { open },
-    }
 }
 
 /// Advice if a budget ran out before the operations were grouped by object.
@@ -177,6 +168,8 @@ pub(crate) fn advice_for_object<M: Model>(
             return help;
         }
         UnknownReason::TooConcurrent { .. } => help.push("fewer operations open at once, or fewer clients".into()),
+        // The other reasons are about properties and transactions.
+        _ => {}
     }
     if *reason == UnknownReason::TimeBudget && check.workers.count() == 1 && check.parts.len() > 1 {
         help.push("more threads".into());

@@ -7,9 +7,9 @@ use rayon::iter::{IntoParallelIterator, ParallelIterator};
 use rayon::{ThreadPool, ThreadPoolBuilder};
 use rustc_hash::FxHashMap;
 
+use crate::budget::{Budget, Pace, Stopped};
 use crate::model::{Model, ObjectKey};
 use crate::operation::{CheckError, Entry, OperationFormatter, Partition, Rest};
-use crate::options::{Budget, Pace, Stopped};
 
 /// An object and the operations on it.
 pub(crate) struct Part<'a, C, R> {

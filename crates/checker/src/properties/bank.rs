@@ -7,11 +7,10 @@ use std::cmp::Reverse;
 
 use rashomon_history::{Call, Key, MicroOp, Operation, Outcome, ReadValue, Returned, Value};
 
-use super::report::PropertyUnknownReason;
 use super::run::{Halt, Inconclusive, Numbers, Run};
 use crate::recorded::access::plain;
 use crate::recorded::describe::Describer;
-use crate::report::{AnomalyKind, Claim};
+use crate::report::{AnomalyKind, Claim, UnknownReason};
 
 /// What is known about a bank.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -79,7 +78,7 @@ pub(super) fn check<'a>(run: &mut Run<'a>, rules: &'a BankRules) -> Result<Incon
     } else {
         None
     };
-    Ok(inconclusive.map(PropertyUnknownReason::nothing))
+    Ok(inconclusive.map(UnknownReason::nothing))
 }
 
 /// The balances that the operation read, if it did.

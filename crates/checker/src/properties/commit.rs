@@ -14,11 +14,10 @@ use std::collections::BTreeMap;
 
 use rashomon_history::{Call, Key, MicroOp, Operation, Outcome, ReadValue, Returned, Value};
 
-use super::report::PropertyUnknownReason;
 use super::run::{Halt, Inconclusive, Numbers, Run};
 use super::set_element::NONE;
 use crate::recorded::access::{completed, plain};
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 
 pub(super) fn check(run: &mut Run<'_>) -> Result<Inconclusive, Halt> {
     const KINDS: [AnomalyKind; 5] = [
@@ -34,7 +33,7 @@ pub(super) fn check(run: &mut Run<'_>) -> Result<Inconclusive, Halt> {
     decisions(run)?;
     effects(run)?;
     let inconclusive = (run.counted("compared-decision") == 0 && run.counted("transaction") == 0).then(|| {
-        PropertyUnknownReason::nothing(
+        UnknownReason::nothing(
             "no decision was reported by two nodes, and no list with appended elements was read at the end",
         )
     });

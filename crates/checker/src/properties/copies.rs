@@ -13,9 +13,8 @@ use std::collections::BTreeMap;
 
 use rashomon_history::{Call, Key, Operation, Outcome, Returned, Value};
 
-use super::report::PropertyUnknownReason;
 use super::run::{Halt, Inconclusive, Run};
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 
 /// The data of one node.
 struct Copy<'a> {
@@ -57,7 +56,7 @@ pub(super) fn check(run: &mut Run<'_>) -> Result<Inconclusive, Halt> {
             compare(run, one, other)?;
         }
     }
-    Ok((run.counted("compared") == 0).then(|| PropertyUnknownReason::nothing("no key was reported by two nodes")))
+    Ok((run.counted("compared") == 0).then(|| UnknownReason::nothing("no key was reported by two nodes")))
 }
 
 /// The version that the node has reached, and its data.

@@ -10,10 +10,9 @@
 
 use rashomon_history::{Call, Key, MicroOp, Operation, Outcome, ReadValue, Returned, Value};
 
-use super::report::PropertyUnknownReason;
 use super::run::{Halt, Inconclusive, Numbers, Run};
 use crate::recorded::access::{completed, plain};
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 
 /// What reads must return.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -99,7 +98,7 @@ pub(super) fn check(run: &mut Run<'_>, promise: Promise) -> Result<Inconclusive,
     }
     run.objects(counters.all.len());
     let inconclusive = (run.counted("read-after-acknowledged") == 0).then(|| {
-        PropertyUnknownReason::nothing(match promise {
+        UnknownReason::nothing(match promise {
             Promise::AtOnce => "no read began after an addition was acknowledged",
             Promise::AtTheEnd => "no read that is marked as final began after an addition was acknowledged",
         })

@@ -7,10 +7,9 @@
 use rashomon_history::{Key, Outcome};
 
 use super::counter_bounds::{self, Promise, added, sums};
-use super::report::PropertyUnknownReason;
 use super::run::{Halt, Inconclusive, Numbers, Run};
 use crate::recorded::access::completed;
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 
 /// An operation, or a point between operations.
 type Node = u32;
@@ -33,9 +32,7 @@ pub(super) fn check(run: &mut Run<'_>, real_time: bool) -> Result<Inconclusive, 
         added(operation).is_some_and(|by| by < 0) && !matches!(operation.outcome, Outcome::Fail(_))
     };
     if run.order.iter().any(shrinks) {
-        return Ok(Some(PropertyUnknownReason::undecided(
-            "a counter was decremented, so its values do not show the order",
-        )));
+        return Ok(Some(UnknownReason::undecided("a counter was decremented, so its values do not show the order")));
     }
     let observations = observations(run)?;
     let mut edges = Edges { all: Vec::new(), nodes: run.operations.len() as Node };
@@ -46,7 +43,7 @@ pub(super) fn check(run: &mut Run<'_>, real_time: bool) -> Result<Inconclusive, 
     if let Some(cycle) = edges.cycle(run)? {
         report_anomaly(run, &cycle);
     }
-    Ok((observations.len() < 2).then(|| PropertyUnknownReason::nothing("no two operations saw a counter")))
+    Ok((observations.len() < 2).then(|| UnknownReason::nothing("no two operations saw a counter")))
 }
 
 fn observed<'a>(run: &Run<'a>, position: u32) -> Vec<(&'a Key, i128)> {

@@ -10,10 +10,9 @@ use std::time::Duration;
 
 use rashomon_history::{Call, ErrorCode, Key, Operation, Outcome, Returned, Time, Value};
 
-use super::report::PropertyUnknownReason;
 use super::run::{Halt, Inconclusive, Run};
 use crate::operation::NEVER;
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 
 /// A time span in nanoseconds, without its end.
 #[derive(Clone, Copy)]
@@ -88,7 +87,7 @@ pub(super) fn check(run: &mut Run<'_>, ttl: Duration, delta: Duration) -> Result
     }
     let states = [State::Live, State::Dead, State::Deregistered];
     Ok(states.into_iter().map(State::count_name).find(|name| run.counted(name) == 0).map(|name| {
-        PropertyUnknownReason::nothing(format!(
+        UnknownReason::nothing(format!(
             "{name} is 0: no instance was in that state for long enough while its node worked; check the TTL, or \
              use a longer run with longer gaps between faults"
         ))

@@ -7,10 +7,9 @@
 
 use rashomon_history::{Call, Key, Outcome, Returned};
 
-use super::report::PropertyUnknownReason;
 use super::run::{Halt, Inconclusive, Numbers, Run};
 use crate::recorded::access::plain;
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 
 /// A write that the resource accepted.
 #[derive(Clone, Copy)]
@@ -35,7 +34,7 @@ pub(super) fn check(run: &mut Run<'_>) -> Result<Inconclusive, Halt> {
         check_numbers(run, of_object)?;
     }
     let inconclusive = (run.counted("fenced-write") < 2)
-        .then(|| PropertyUnknownReason::nothing("the resource reported the token of fewer than two writes"));
+        .then(|| UnknownReason::nothing("the resource reported the token of fewer than two writes"));
     Ok(inconclusive)
 }
 

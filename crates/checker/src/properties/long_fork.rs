@@ -9,10 +9,9 @@
 use rashomon_history::{Call, Key, MicroOp, Operation, Outcome, ReadValue, Returned, Value};
 use rustc_hash::FxHashMap;
 
-use super::report::PropertyUnknownReason;
 use super::run::{Halt, Inconclusive, Numbers, Run};
 use crate::recorded::access::{completed, plain};
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 
 const NONE: u32 = u32::MAX;
 
@@ -65,7 +64,7 @@ pub(super) fn check(run: &mut Run<'_>) -> Result<Inconclusive, Halt> {
         all.read_writes(run, run.order[index])?;
     }
     if let Some(key) = all.written_twice {
-        return Ok(Some(PropertyUnknownReason::undecided(format!("{key} is written more than once"))));
+        return Ok(Some(UnknownReason::undecided(format!("{key} is written more than once"))));
     }
     for index in 0..run.order.len() {
         run.step()?;
@@ -77,9 +76,8 @@ pub(super) fn check(run: &mut Run<'_>) -> Result<Inconclusive, Halt> {
     } else {
         all.compare_chains(run)?
     }
-    let inconclusive = (run.counted("partial-read") < 2).then(|| {
-        PropertyUnknownReason::nothing("fewer than two reads saw some of their keys written and others not yet")
-    });
+    let inconclusive = (run.counted("partial-read") < 2)
+        .then(|| UnknownReason::nothing("fewer than two reads saw some of their keys written and others not yet"));
     Ok(inconclusive)
 }
 

@@ -46,9 +46,7 @@ mod total_queue;
 pub use crate::report::AnomalyKind;
 pub use bank::BankRules;
 pub(crate) use etcd::check_etcd;
-pub use report::{
-    MAX_LISTED, PropertyAnomaly, PropertyReport, PropertyStatistics, PropertyUnknownReason, PropertyVerdict, Quantiles,
-};
+pub use report::{MAX_LISTED, PropertyAnomaly, PropertyReport, PropertyStatistics, Quantiles};
 
 use std::time::Duration;
 
@@ -235,8 +233,7 @@ impl Property {
                 run.count_damage();
                 Ok(run.finish(self.name(), inconclusive))
             }
-            Err(Halt::TimeSpent) => Ok(run.finish(self.name(), Some(PropertyUnknownReason::TimeBudget))),
-            Err(Halt::MemorySpent) => Ok(run.finish(self.name(), Some(PropertyUnknownReason::MemoryBudget))),
+            Err(Halt::Budget(stopped)) => Ok(run.finish(self.name(), Some(stopped.into()))),
             Err(Halt::UnsupportedOperation(position)) => {
                 let operation = &operations[position as usize];
                 let call = describe_call(&operation.call, access::returned(operation));

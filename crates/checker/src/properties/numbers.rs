@@ -3,10 +3,9 @@
 
 use rashomon_history::{Call, Key, Outcome, Returned, Value};
 
-use super::report::PropertyUnknownReason;
 use super::run::{Halt, Inconclusive, Numbers, Run};
 use crate::recorded::access::plain;
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 
 /// The kind of a number.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -66,9 +65,8 @@ pub(super) fn check_monotonic(run: &mut Run<'_>, values: bool) -> Result<Inconcl
         }
     }
     run.objects(all.objects.len());
-    let inconclusive = (run.counted("compared") == 0).then(|| {
-        PropertyUnknownReason::nothing("no process was told two versions, tokens, offsets or values of one object")
-    });
+    let inconclusive = (run.counted("compared") == 0)
+        .then(|| UnknownReason::nothing("no process was told two versions, tokens, offsets or values of one object"));
     Ok(inconclusive)
 }
 
@@ -129,7 +127,7 @@ pub(super) fn check_unique_ids(run: &mut Run<'_>) -> Result<Inconclusive, Halt> 
         });
     }
     run.objects(keys.len());
-    let inconclusive = (run.counted("acknowledged") < 2)
-        .then(|| PropertyUnknownReason::nothing("fewer than two identifiers were given"));
+    let inconclusive =
+        (run.counted("acknowledged") < 2).then(|| UnknownReason::nothing("fewer than two identifiers were given"));
     Ok(inconclusive)
 }

@@ -1,11 +1,10 @@
 //! The report of checking a property.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use serde::Serialize;
 
-use crate::report::{AnomalyKind, Claim, Damage, WitnessOperation};
+use crate::report::{AnomalyKind, Claim, Damage, Verdict, WitnessOperation};
 
 /// The maximum number of anomalies of one kind in a report. All anomalies are counted.
 pub const MAX_LISTED: usize = 16;
@@ -15,9 +14,9 @@ pub const MAX_LISTED: usize = 16;
 pub struct PropertyReport {
     /// The name of the property.
     pub property: &'static str,
-    /// The verdict.
-    #[serde(flatten)]
-    pub verdict: PropertyVerdict,
+    /// It is only valid if some operations could have violated the property.
+    #[serde(flatten, serialize_with = "Verdict::serialize_briefly")]
+    pub verdict: Verdict<(), (), ()>,
     /// The amount of damage, if the history violates the property and the amount is known exactly.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub damage: Option<Damage>,
@@ -30,88 +29,6 @@ pub struct PropertyReport {
     pub counts: BTreeMap<&'static str, u64>,
     /// Statistics and measurements of the check.
     pub statistics: PropertyStatistics,
-}
-
-/// Whether the history satisfies the property.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-#[serde(tag = "verdict", content = "detail", rename_all = "kebab-case")]
-pub enum PropertyVerdict {
-    /// It does, and some operations could have violated the property.
-    Valid,
-    /// It does not.
-    Invalid,
-    /// The result is unknown.
-    Unknown {
-        /// The reason.
-        #[serde(rename = "why")]
-        reason: PropertyUnknownReason,
-    },
-}
-
-impl PropertyVerdict {
-    /// `valid`, `invalid` or `unknown`.
-    #[must_use]
-    pub fn name(&self) -> &'static str {
-        match self {
-            Self::Valid => "valid",
-            Self::Invalid => "invalid",
-            Self::Unknown { .. } => "unknown",
-        }
-    }
-
-    /// Whether the history satisfies the property.
-    #[must_use]
-    pub fn is_valid(&self) -> bool {
-        matches!(self, Self::Valid)
-    }
-
-    /// Whether the history violates the property.
-    #[must_use]
-    pub fn is_invalid(&self) -> bool {
-        matches!(self, Self::Invalid)
-    }
-}
-
-/// Why the verdict is unknown.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum PropertyUnknownReason {
-    /// The time budget was exhausted.
-    TimeBudget,
-    /// The memory budget was exhausted.
-    MemoryBudget,
-    /// No operation could have violated the property.
-    NothingToDecide {
-        /// What was missing.
-        reason: String,
-    },
-    /// It is unknown whether some operation violates the property.
-    Undecided {
-        /// The reason.
-        reason: String,
-    },
-}
-
-impl PropertyUnknownReason {
-    pub(super) fn nothing(reason: impl Into<String>) -> Self {
-        Self::NothingToDecide { reason: reason.into() }
-    }
-
-    pub(super) fn undecided(reason: impl Into<String>) -> Self {
-        Self::Undecided { reason: reason.into() }
-    }
-}
-
-impl fmt::Display for PropertyUnknownReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TimeBudget => f.write_str("the time budget ran out; increase it"),
-            Self::MemoryBudget => f.write_str("the memory budget ran out; increase it"),
-            Self::NothingToDecide { reason } => write!(f, "nothing to decide on: {reason}"),
-            Self::Undecided { reason } => f.write_str(reason),
-        }
-    }
 }
 
 /// An anomaly, with a few operations that show it.

@@ -8,25 +8,23 @@ use hashbrown::HashMap;
 use rashomon_history::{Key, Operation, Outcome, Value};
 use rustc_hash::FxBuildHasher;
 
-use super::report::{
-    MAX_LISTED, PropertyAnomaly, PropertyReport, PropertyStatistics, PropertyUnknownReason, PropertyVerdict, Quantiles,
-};
+use super::report::{MAX_LISTED, PropertyAnomaly, PropertyReport, PropertyStatistics, Quantiles};
+use crate::budget::{Budget, Stopped, Watch};
 use crate::operation::{CheckError, NEVER};
-use crate::options::{Options, Pace};
+use crate::options::Options;
 use crate::recorded::access::completed;
 use crate::recorded::describe::Describer;
-use crate::report::{AnomalyKind, Claim, ClaimScope, Damage, WitnessOperation};
+use crate::report::{AnomalyKind, Claim, ClaimScope, Damage, UnknownReason, Verdict, WitnessOperation};
 
 /// Why a check stops early.
 pub(super) enum Halt {
-    TimeSpent,
-    MemorySpent,
+    Budget(Stopped),
     /// The property does not support the operation at this position.
     UnsupportedOperation(u32),
 }
 
 /// The result of a check that found no violation: `None`, or why the verdict is unknown.
-pub(super) type Inconclusive = Option<PropertyUnknownReason>;
+pub(super) type Inconclusive = Option<UnknownReason>;
 
 pub(super) struct Run<'a> {
     pub(super) operations: &'a [Operation],
@@ -34,9 +32,7 @@ pub(super) struct Run<'a> {
     pub(super) order: Vec<u32>,
     pub(super) describer: Describer<'a>,
     started: Instant,
-    deadline: Option<Instant>,
-    pace: Pace,
-    memory_budget_bytes: usize,
+    watch: Watch,
     held_bytes: usize,
     peak_bytes: usize,
     objects: usize,
@@ -67,9 +63,7 @@ impl<'a> Run<'a> {
             order,
             describer: Describer { operations },
             started,
-            deadline: options.time_budget.map(|budget| started + budget),
-            pace: Pace::new(),
-            memory_budget_bytes: options.memory_budget_bytes.unwrap_or(usize::MAX),
+            watch: Watch::new(Budget::new(options, started)),
             held_bytes,
             peak_bytes: held_bytes,
             objects: 0,
@@ -110,15 +104,14 @@ impl<'a> Run<'a> {
 
     /// Counts one step. Returns an error if the time is up.
     pub(super) fn step(&mut self) -> Result<(), Halt> {
-        let is_late = self.pace.tick() && self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
-        if is_late { Err(Halt::TimeSpent) } else { Ok(()) }
+        self.watch.tick().map_err(Halt::Budget)
     }
 
     /// Requests memory from the budget before it is allocated.
     pub(super) fn hold(&mut self, bytes: usize) -> Result<(), Halt> {
         self.held_bytes += bytes;
         self.peak_bytes = self.peak_bytes.max(self.held_bytes);
-        if self.held_bytes > self.memory_budget_bytes { Err(Halt::MemorySpent) } else { Ok(()) }
+        if self.held_bytes > self.watch.budget.memory_bytes { Err(Halt::Budget(Stopped::OutOfMemory)) } else { Ok(()) }
     }
 
     pub(super) fn release(&mut self, bytes: usize) {
@@ -302,9 +295,9 @@ impl<'a> Run<'a> {
     pub(super) fn finish(self, property: &'static str, inconclusive: Inconclusive) -> PropertyReport {
         let anomalies = self.anomalies.by_time();
         let verdict = match inconclusive {
-            _ if !anomalies.is_empty() => PropertyVerdict::Invalid,
-            Some(reason) => PropertyVerdict::Unknown { reason },
-            None => PropertyVerdict::Valid,
+            _ if !anomalies.is_empty() => Verdict::INVALID,
+            Some(reason) => Verdict::unknown(reason, ()),
+            None => Verdict::VALID,
         };
         PropertyReport {
             property,

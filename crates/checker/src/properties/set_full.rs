@@ -13,12 +13,11 @@
 
 use rashomon_history::{Call, Outcome, Returned, Value, duration};
 
-use super::report::PropertyUnknownReason;
 use super::run::{Halt, Inconclusive, Run};
 use super::set_element::{Element, NONE, SetElements};
 use crate::recorded::access::{completed, plain};
 use crate::recorded::describe::Describer;
-use crate::report::{AnomalyKind, Damage};
+use crate::report::{AnomalyKind, Damage, UnknownReason};
 
 pub(super) fn check(run: &mut Run<'_>, linearizable: bool) -> Result<Inconclusive, Halt> {
     const KINDS: [AnomalyKind; 6] = [
@@ -80,7 +79,7 @@ pub(super) fn check(run: &mut Run<'_>, linearizable: bool) -> Result<Inconclusiv
     run.latencies("lost", lost_after);
     let may_lack_copy = |element: &&Element<'_>| (1..element.acknowledged_appends).contains(&element.last_copies);
     let lacks_copy = sets.elements.iter().find(may_lack_copy).map(|Element { value, .. }| {
-        PropertyUnknownReason::undecided(format!(
+        UnknownReason::undecided(format!(
             "{value} was appended more often than the last read returned it, and set-full can't distinguish the \
              copies; use --model list-append"
         ))
@@ -214,11 +213,11 @@ fn describe_miss(describer: Describer<'_>, element: &Element<'_>) -> String {
 fn inconclusive_reason(run: &Run<'_>) -> Inconclusive {
     let dubious = run.counted(AnomalyKind::Dubious.name());
     if run.counted("read") == 0 {
-        Some(PropertyUnknownReason::nothing("no read succeeded"))
+        Some(UnknownReason::nothing("no read succeeded"))
     } else if run.counted("stable") == 0 && dubious == 0 {
-        Some(PropertyUnknownReason::nothing("no element was both acknowledged and looked for afterwards"))
+        Some(UnknownReason::nothing("no element was both acknowledged and looked for afterwards"))
     } else if dubious > 0 {
-        Some(PropertyUnknownReason::undecided(format!(
+        Some(UnknownReason::undecided(format!(
             "{dubious} elements may be lost: the last reads that missed them overlap those that saw them; a read at the \
              end, when nothing else goes on, would help"
         )))

@@ -13,11 +13,10 @@ use std::time::Duration;
 
 use rashomon_history::{Call, Key, Operation, Outcome, Returned, Value, duration};
 
-use super::report::PropertyUnknownReason;
 use super::run::{Halt, Inconclusive, Numbers, Run};
 use super::set_element::{Element, NONE, SetElements};
 use crate::recorded::access::{completed, plain};
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 
 /// One value of one register.
 #[derive(Clone, Copy)]
@@ -95,7 +94,7 @@ pub(super) fn check(run: &mut Run<'_>, delta: Duration) -> Result<Inconclusive, 
     run.count("decided", all.decided);
     let within = duration(all.delta_ns);
     Ok((all.decided == 0)
-        .then(|| PropertyUnknownReason::nothing(format!("no read began more than {within} after a write was over"))))
+        .then(|| UnknownReason::nothing(format!("no read began more than {within} after a write was over"))))
 }
 
 impl<'a> Bound<'a> {

@@ -7,12 +7,11 @@
 
 use rashomon_history::{Call, Key, Outcome, Returned, Value};
 
-use super::report::PropertyUnknownReason;
 use super::run::{Halt, Inconclusive, Numbers, Run};
 use crate::operation::NEVER;
 use crate::recorded::access::{completed, plain};
 use crate::recorded::describe::Describer;
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 
 const NONE: u32 = u32::MAX;
 
@@ -99,19 +98,19 @@ pub(super) fn check(run: &mut Run<'_>, exactly_once: bool) -> Result<Inconclusiv
 fn inconclusive_reason(run: &Run<'_>, hidden_by_drains: u64) -> Inconclusive {
     let left = run.counted(LEFT);
     if run.counted("acknowledged") == 0 {
-        Some(PropertyUnknownReason::nothing("no enqueue was acknowledged"))
+        Some(UnknownReason::nothing("no enqueue was acknowledged"))
     } else if left > 0 {
-        Some(PropertyUnknownReason::undecided(format!(
+        Some(UnknownReason::undecided(format!(
             "{left} acknowledged values did not come out, but their queue was not found empty after them; draining it at \
              the end would help"
         )))
     } else if hidden_by_drains > 0 {
-        Some(PropertyUnknownReason::undecided(format!(
+        Some(UnknownReason::undecided(format!(
             "{hidden_by_drains} acknowledged values did not come out, unless to a drain that does not say what it took; \
              record its values"
         )))
     } else if run.counted("ok") == 0 {
-        Some(PropertyUnknownReason::nothing("nothing came out"))
+        Some(UnknownReason::nothing("nothing came out"))
     } else {
         None
     }

@@ -3,11 +3,15 @@
 pub(crate) mod claim;
 pub(crate) mod damage;
 mod kind;
+mod unknown_reason;
+mod verdict;
 mod witness;
 
 pub use claim::{Claim, ClaimScope};
 pub use damage::Damage;
 pub use kind::{AnomalyKind, Kind};
+pub use unknown_reason::UnknownReason;
+pub use verdict::Verdict;
 pub use witness::{ChangeStatus, LegalPrefix, Missing, Witness, WitnessOperation};
 
 use std::fmt;
@@ -26,63 +30,6 @@ pub struct Report {
     pub statistics: Statistics,
 }
 
-/// Whether the history is linearizable.
-#[derive(Clone, PartialEq, Debug, Serialize)]
-#[serde(tag = "verdict", content = "detail", rename_all = "kebab-case")]
-pub enum Verdict {
-    /// The history is linearizable.
-    Valid {
-        /// A legal order of the operations on each object.
-        #[serde(skip)]
-        order: Vec<Linearization>,
-    },
-    /// The history is not linearizable.
-    Invalid(Witness),
-    /// There is no verdict, for example because a budget ran out.
-    Unknown {
-        /// Why there is no verdict.
-        #[serde(rename = "why")]
-        reason: UnknownReason,
-        /// What was proven so far.
-        proven: Proven,
-        /// What would help, most likely first: an option to raise, or a change of the model or the history.
-        help: Vec<String>,
-    },
-}
-
-impl Verdict {
-    /// `valid`, `invalid` or `unknown`.
-    #[must_use]
-    pub fn name(&self) -> &'static str {
-        match self {
-            Self::Valid { .. } => "valid",
-            Self::Invalid(_) => "invalid",
-            Self::Unknown { .. } => "unknown",
-        }
-    }
-
-    /// Whether the history was found to be linearizable.
-    #[must_use]
-    pub fn is_valid(&self) -> bool {
-        matches!(self, Self::Valid { .. })
-    }
-
-    /// Whether the history was found not to be linearizable.
-    #[must_use]
-    pub fn is_invalid(&self) -> bool {
-        matches!(self, Self::Invalid(_))
-    }
-
-    /// The witness, if the history is not linearizable.
-    #[must_use]
-    pub fn witness(&self) -> Option<&Witness> {
-        match self {
-            Self::Invalid(witness) => Some(witness),
-            Self::Valid { .. } | Self::Unknown { .. } => None,
-        }
-    }
-}
-
 /// A legal order of the operations on one object.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Linearization {
@@ -91,40 +38,6 @@ pub struct Linearization {
     /// Positions in the checked history. Operations with unknown outcome are included only if they must have taken
     /// effect.
     pub order: Vec<usize>,
-}
-
-/// Why there is no verdict.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum UnknownReason {
-    /// The time budget ran out.
-    TimeBudget,
-    /// The memory budget ran out.
-    MemoryBudget,
-    /// Only fast paths were allowed, and none applies to this history.
-    NoFastPath {
-        /// Why no fast path applies.
-        reason: &'static str,
-    },
-    /// Too many operations are open at once for the search.
-    TooConcurrent {
-        /// The number of open operations.
-        open: usize,
-    },
-}
-
-impl fmt::Display for UnknownReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TimeBudget => f.write_str("the time budget ran out"),
-            Self::MemoryBudget => f.write_str("the memory budget ran out"),
-            Self::NoFastPath { reason } => write!(f, "no fast path: {reason}"),
-            Self::TooConcurrent { open } => {
-                write!(f, "{open} operations are open at once, which is too many to search")
-            }
-        }
-    }
 }
 
 /// What was proven although there is no verdict.

@@ -3,9 +3,9 @@
 
 use rustc_hash::FxHashMap;
 
+use crate::budget::{Budget, Pace, Stopped};
 use crate::model::{Model, Observed};
 use crate::operation::{Entry, Partition};
-use crate::options::{Budget, Pace, Stopped};
 
 /// The number of a completed operation. They are ordered by completion.
 pub(super) type OpId = u32;

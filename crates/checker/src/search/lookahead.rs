@@ -5,8 +5,8 @@ use std::hash::Hash;
 use rustc_hash::FxHashMap;
 
 use super::compile::{ClassId, Compiled, Event, OpId};
+use crate::budget::{Budget, Pace, Stopped};
 use crate::model::{Model, Observed};
-use crate::options::{Budget, Pace, Stopped};
 
 /// The operations that can make others legal. Classes that can depend on too many operations are not tracked.
 pub(super) struct Lookahead {

@@ -27,9 +27,9 @@ pub(crate) use compile::{Class, ClassId};
 pub(crate) use states::{INITIAL, States};
 pub(crate) use walk::{Found, Outcome};
 
+use crate::budget::{Budget, Stopped};
 use crate::model::Model;
 use crate::operation::Partition;
-use crate::options::{Budget, Stopped};
 use compile::Compiled;
 use lookahead::Lookahead;
 use walk::Walk;

@@ -9,8 +9,8 @@ use super::mask::Mask;
 use super::memo::{Configuration, Memo};
 use super::states::{INITIAL, States};
 use super::unknowns::TakenSets;
+use crate::budget::{Budget, Pace, Stopped};
 use crate::model::{Model, StateId};
-use crate::options::{Budget, Pace, Stopped};
 
 /// A configuration on the path from the start of the history to the current one.
 pub(super) struct Frame<const W: usize> {

@@ -7,7 +7,7 @@ use super::program::{Called, OpId, Program};
 use super::repair::repair;
 use super::saturate::{self, Readers};
 use super::walk::{Walk, Walked};
-use crate::options::{Budget, Stopped};
+use crate::budget::{Budget, Stopped};
 use crate::recorded::{Change, HistoryModel};
 
 /// The result for some operations. Numbers are positions in the history.

@@ -5,8 +5,9 @@ use std::time::{Duration, Instant};
 use super::decide::{Decision, decide, is_confirmed};
 use super::parts::{Core, UntimedModel};
 use super::program::Entry;
+use crate::budget::Budget;
 use crate::linearizability::explain::show::describe_entry;
-use crate::options::Budget;
+use crate::minimize::needed_until;
 use crate::recorded::HistoryModel;
 use crate::report::{Kind, Witness, WitnessOperation};
 
@@ -50,7 +51,10 @@ pub(super) fn witness<M: HistoryModel>(
     };
     // If this is false, the time must have run out.
     let is_contradiction = contradicts(&positions);
-    let is_minimal = is_contradiction && leave_out(&mut positions, contradicts, || a_try.is_late());
+    if is_contradiction {
+        positions = needed_until(positions, |rest| !rest.is_empty() && contradicts(rest), || a_try.is_late());
+    }
+    let is_minimal = is_contradiction && !a_try.is_late();
     let confirmed = if is_contradiction {
         core.part(&positions, |called| is_confirmed(model, called, &a_try)).flatten()
     } else {
@@ -101,30 +105,4 @@ fn by_process<M: HistoryModel>(model: &M, operations: &[(u64, Entry<'_>, &Untime
         format!("{} {}", part.partition.formatter.process_name(first.position), did.collect::<Vec<_>>().join(", then "))
     });
     processes.collect::<Vec<_>>().join("; ")
-}
-
-/// Leaves out operations that are not needed, in smaller and smaller pieces. Returns whether no more can be left out.
-fn leave_out(positions: &mut Vec<usize>, contradicts: impl Fn(&[usize]) -> bool, is_late: impl Fn() -> bool) -> bool {
-    let mut piece = positions.len().div_ceil(2);
-    loop {
-        let before = positions.len();
-        let mut start = 0;
-        while start < positions.len() {
-            if is_late() {
-                return false;
-            }
-            let end = positions.len().min(start + piece);
-            let rest = [&positions[..start], &positions[end..]].concat();
-            if !rest.is_empty() && contradicts(&rest) {
-                *positions = rest;
-            } else {
-                start = end;
-            }
-        }
-        if piece > 1 {
-            piece = piece.div_ceil(2);
-        } else if positions.len() == before {
-            return true;
-        }
-    }
 }

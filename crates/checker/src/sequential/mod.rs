@@ -33,11 +33,12 @@ use std::time::{Duration, Instant};
 use rashomon_history::Operation;
 use rustc_hash::FxHashMap;
 
+use crate::budget::{Budget, Stopped};
 use crate::model::FastPath;
 use crate::model::any_state::WithAnyState;
 use crate::models::{check_recorded, hints};
 use crate::operation::CheckError;
-use crate::options::{Algorithm, Budget, Options, Stopped};
+use crate::options::{Algorithm, Options};
 use crate::recorded::describe::Recorded;
 use crate::recorded::{AnyModel, Change, HistoryModel, entry};
 use crate::report::{
@@ -84,10 +85,8 @@ fn check_recorded_sequential(
     report.verdict = match report.verdict {
         Verdict::Valid { order } => Verdict::Valid { order: vec![together(operations, &order)] },
         Verdict::Invalid(_) | Verdict::Unknown { .. } => {
-            let deadline = options.time_budget.map(|budget| started + budget);
-            let memory_bytes = options.memory_budget_bytes.unwrap_or(usize::MAX);
             report.algorithm = Used::Search;
-            let mut verdict = check(model, operations, options, &Budget { deadline, memory_bytes, steps: u64::MAX })?;
+            let mut verdict = check(model, operations, options, &Budget::new(options, started))?;
             if let Verdict::Invalid(witness) = &mut verdict {
                 hints::complete(witness, operations);
             }

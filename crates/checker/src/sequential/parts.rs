@@ -4,10 +4,10 @@ use rashomon_history::{Call, Returned};
 use rustc_hash::FxHashMap;
 
 use super::program::{Called, Entry};
+use crate::budget::Budget;
 use crate::linearizability::fragments::Fragments;
 use crate::model::{ObjectKey, SubHistory};
 use crate::operation::{NEVER, Operation, OperationFormatter, Partition, Rest};
-use crate::options::Budget;
 use crate::recorded::HistoryModel;
 
 /// An operation, and what has to replace it so that it does not depend on others.

@@ -13,7 +13,7 @@ use std::cmp::Reverse;
 use super::placement::{OMITTED, Placement};
 use super::program::{OpId, Program, Status};
 use super::walk::mark;
-use crate::options::{Budget, Pace};
+use crate::budget::{Budget, Pace};
 use crate::recorded::HistoryModel;
 
 /// A move that raises the cost by this much is accepted with probability 1/e.

@@ -14,7 +14,7 @@ use rustc_hash::FxHashMap;
 
 use super::graph::{EdgeReason, Graph};
 use super::program::{OpId, Program, Status};
-use crate::options::{Budget, Pace};
+use crate::budget::{Budget, Pace};
 use crate::recorded::Change;
 
 /// The operation that another one needs before it, with no change of the object in between. `None` stands for the

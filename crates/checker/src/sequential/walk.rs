@@ -10,8 +10,8 @@ use rustc_hash::FxHashSet;
 use super::graph::Graph;
 use super::next_read::NextReads;
 use super::program::{OpId, Program, Status};
+use crate::budget::{Budget, Pace, Stopped};
 use crate::model::StateId;
-use crate::options::{Budget, Pace, Stopped};
 use crate::recorded::{Change, HistoryModel, Shape};
 use crate::search::{ClassId, INITIAL, States};
 

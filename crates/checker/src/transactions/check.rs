@@ -20,15 +20,13 @@ use super::graph::{Components, Edges, Graph, components};
 use super::history::{ElementId, KeyKind, NONE, TransactionHistory, TransactionOutcome, TxnId};
 use super::kind::{AnomalyKind, Order};
 use super::repeated::{open_value, settle};
-use super::report::{
-    AnomalyCount, TransactionProven, TransactionReport, TransactionStatistics, TransactionUnknownReason,
-    TransactionVerdict, Unsearched,
-};
+use super::report::{AnomalyCount, TransactionProven, TransactionReport, TransactionStatistics, Unsearched};
 use super::search::search;
 use super::versions::Versions;
-use super::watch::{Late, Watch};
 use super::within::find_within;
+use crate::budget::{Stopped, Watch};
 use crate::operation::OperationFormatter;
+use crate::report::{UnknownReason, Verdict};
 
 /// Options for checking transactions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -68,7 +66,7 @@ pub(super) fn check_with_formatter(
 ) -> TransactionReport {
     let report = check_once(history, options, formatter);
     match report.verdict {
-        TransactionVerdict::Unknown { reason: TransactionUnknownReason::ValueNotUnique { .. }, .. } => {
+        Verdict::Unknown { reason: UnknownReason::ValueNotUnique { .. }, .. } => {
             settle(history, report, options, formatter)
         }
         _ => report,
@@ -87,7 +85,7 @@ pub(super) fn check_once(
     let check = Check {
         history,
         options,
-        watch: Watch::new(deadline),
+        watch: Watch::until(deadline),
         findings: Findings::default(),
         statistics: TransactionStatistics {
             transactions: history.len(),
@@ -107,7 +105,7 @@ struct Check<'a> {
     findings: Findings,
     statistics: TransactionStatistics,
     /// The first budget that ran out, and what was proven by then.
-    stopped: Option<(TransactionUnknownReason, TransactionProven)>,
+    stopped: Option<(UnknownReason, TransactionProven)>,
     unsearched: Unsearched,
 }
 
@@ -156,7 +154,7 @@ impl Check<'_> {
         let (ruled_out, also_ruled_out) = Consistency::ruled_out(&self.findings.kinds(), broken);
         let unnamed = core.iter().map(|_| AnomalyCount { kind: AnomalyKind::NoOrder, count: 1 });
         TransactionReport {
-            certificate: certificate.filter(|_| !matches!(verdict, TransactionVerdict::Unknown { .. })),
+            certificate: certificate.filter(|_| !matches!(verdict, Verdict::Unknown { .. })),
             verdict,
             consistency,
             anomalies,
@@ -169,7 +167,7 @@ impl Check<'_> {
     }
 
     /// Records the first budget that ran out.
-    fn stop(&mut self, reason: TransactionUnknownReason, proven: TransactionProven) {
+    fn stop(&mut self, reason: UnknownReason, proven: TransactionProven) {
         self.stopped.get_or_insert((reason, proven));
     }
 
@@ -180,7 +178,7 @@ impl Check<'_> {
         let is_enough = self.options.memory_budget_bytes.is_none_or(|budget| needed <= budget);
         self.statistics.peak_memory_bytes = if is_enough { needed } else { known };
         if !is_enough {
-            let reason = TransactionUnknownReason::MemoryBudget { needed_bytes: needed };
+            let reason = UnknownReason::NeedsMemory { needed_bytes: needed };
             self.stop(reason, TransactionProven::EveryReadAlone);
         }
         is_enough
@@ -221,8 +219,8 @@ impl Check<'_> {
         }
         match decide(known, &ids, consistency, &mut self.watch) {
             Ok(certificate) => Some(certificate),
-            Err(Late) => {
-                self.stop(TransactionUnknownReason::TimeBudget, TransactionProven::EveryReadAlone);
+            Err(_) => {
+                self.stop(UnknownReason::TimeBudget, TransactionProven::EveryReadAlone);
                 None
             }
         }
@@ -244,7 +242,7 @@ impl Check<'_> {
             Ok(TransactionCertificate::Order(order)) => {
                 Some(serial(order.iter().map(|event| event.position), self.options.consistency))
             }
-            Ok(_) | Err(Late) => None,
+            Ok(_) | Err(_) => None,
         }
     }
 
@@ -261,30 +259,31 @@ impl Check<'_> {
         let consistency = self.options.consistency;
         match certificate {
             Some(TransactionCertificate::Contradiction(steps)) if self.findings.forbidden(consistency).is_none() => {
-                let mut watch = Watch::new(Instant::now().checked_add(EXPLAINING));
+                let mut watch = Watch::until(Instant::now().checked_add(EXPLAINING));
                 Some(core(known, consistency, steps, &mut watch))
             }
             _ => None,
         }
     }
 
-    fn verdict(&self, certificate: Option<&TransactionCertificate>, open: Option<ElementId>) -> TransactionVerdict {
+    fn verdict(
+        &self,
+        certificate: Option<&TransactionCertificate>,
+        open: Option<ElementId>,
+    ) -> Verdict<TransactionProven, (), ()> {
         match (certificate, &self.stopped) {
             (Some(TransactionCertificate::Order(_)), _) => match open {
-                None => TransactionVerdict::Valid,
+                None => Verdict::VALID,
                 Some(element) => {
                     let key = self.history.name(self.history.elements[element.index()].key).to_string();
                     let value = self.history.value(element).to_string();
-                    let reason = TransactionUnknownReason::ValueNotUnique { key, value };
-                    TransactionVerdict::Unknown { reason, proven: TransactionProven::CertainDependencies }
+                    let reason = UnknownReason::ValueNotUnique { key, value };
+                    Verdict::unknown(reason, TransactionProven::CertainDependencies)
                 }
             },
-            (Some(_), _) => TransactionVerdict::Invalid,
-            (None, Some((reason, proven))) => TransactionVerdict::Unknown { reason: reason.clone(), proven: *proven },
-            (None, None) => TransactionVerdict::Unknown {
-                reason: TransactionUnknownReason::TimeBudget,
-                proven: TransactionProven::CertainDependencies,
-            },
+            (Some(_), _) => Verdict::INVALID,
+            (None, Some((reason, proven))) => Verdict::unknown(reason.clone(), *proven),
+            (None, None) => Verdict::unknown(UnknownReason::TimeBudget, TransactionProven::CertainDependencies),
         }
     }
 
@@ -293,7 +292,7 @@ impl Check<'_> {
         &mut self,
         known: Known<'_>,
         registers: &mut Option<Registers>,
-    ) -> Result<(Graph, Components), Late> {
+    ) -> Result<(Graph, Components), Stopped> {
         let Known { history, facts, versions } = known;
         let order = self.options.consistency.order();
         self.watch.check_limits()?;

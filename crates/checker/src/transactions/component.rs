@@ -6,7 +6,7 @@ use super::graph::orders::{Span, process_pairs, realtime_chain};
 use super::graph::{Components, Graph, Kinds, Node, Successors, components};
 use super::history::{NONE, TransactionHistory, TxnId};
 use super::kind::Order;
-use super::watch::{Late, Watch};
+use crate::budget::{Stopped, Watch};
 
 /// A component by itself. Its nodes are numbered in this order: the transactions, by invocation; the points that bundle
 /// many `rw` edges; the points in time.
@@ -75,14 +75,19 @@ impl Component {
     }
 
     /// The components of the graph if it had only edges of these kinds.
-    pub(super) fn components_of(&self, allowed: Kinds, watch: &mut Watch) -> Result<Components, Late> {
+    pub(super) fn components_of(&self, allowed: Kinds, watch: &mut Watch) -> Result<Components, Stopped> {
         components(&Allowed { component: self, allowed }, watch)
     }
 
     /// The components of the graph if no two edges of the kinds `lone` could follow each other. Every node exists
     /// twice: as reached by another edge and, with its number increased by the number of nodes, as reached by a lone
     /// edge.
-    pub(super) fn components_apart(&self, allowed: Kinds, lone: Kinds, watch: &mut Watch) -> Result<Components, Late> {
+    pub(super) fn components_apart(
+        &self,
+        allowed: Kinds,
+        lone: Kinds,
+        watch: &mut Watch,
+    ) -> Result<Components, Stopped> {
         components(&RestrictedComponent { component: self, allowed, lone }, watch)
     }
 }

@@ -25,7 +25,6 @@ mod report;
 mod search;
 mod versions;
 mod walk;
-mod watch;
 mod within;
 
 pub use certificate::{
@@ -38,5 +37,5 @@ pub use kind::{AnomalyKind, CycleClass, Order};
 pub use operations::check_transactions;
 pub use report::{
     AnomalyCount, Cycle, CycleEdge, EdgeKind, TransactionAnomaly, TransactionProven, TransactionReport,
-    TransactionStatistics, TransactionUnknownReason, TransactionVerdict, Unsearched,
+    TransactionStatistics, Unsearched,
 };

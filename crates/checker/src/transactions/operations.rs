@@ -11,7 +11,7 @@ use crate::recorded::describe::Recorded;
 /// with the same timestamp are ordered by their positions. Registers initially hold `initial`, and lists are empty.
 ///
 /// ```
-/// use rashomon_checker::transactions::{TransactionOptions, TransactionVerdict, check_transactions};
+/// use rashomon_checker::transactions::{TransactionOptions, check_transactions};
 /// use rashomon_history::{Value, parse_history};
 ///
 /// let text = r#"
@@ -22,7 +22,7 @@ use crate::recorded::describe::Recorded;
 /// "#;
 /// let history = parse_history("history.jsonl".as_ref(), text.trim_start().as_bytes())?;
 /// let report = check_transactions(history.operations(), &Value::Nil, &TransactionOptions::default())?;
-/// assert_eq!(report.verdict, TransactionVerdict::Invalid);
+/// assert!(report.verdict.is_invalid());
 /// assert_eq!(report.anomalies[0].kind.name(), "G-single-item-realtime");
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```

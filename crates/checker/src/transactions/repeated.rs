@@ -16,10 +16,9 @@ use super::describe::Describer;
 use super::facts::{Facts, Status};
 use super::history::{ElementId, Identity, KeyKind, Step, StepRef, TransactionHistory, TransactionOutcome, TxnId};
 use super::kind::AnomalyKind;
-use super::report::{
-    AnomalyCount, TransactionAnomaly, TransactionReport, TransactionUnknownReason, TransactionVerdict,
-};
+use super::report::{AnomalyCount, TransactionAnomaly, TransactionReport};
 use crate::operation::OperationFormatter;
+use crate::report::{UnknownReason, Verdict};
 
 /// The maximum number of histories to check.
 const CHECKS_MAX: usize = 1_000;
@@ -83,7 +82,7 @@ pub(super) fn settle(
     let mut statistics = report.statistics;
     let settled = match cases.decide(history, report.clone()) {
         // The anomalies of one possible case are not certain, and rule out no level.
-        Some(TransactionReport { verdict: verdict @ TransactionVerdict::Valid, certificate, .. }) => {
+        Some(TransactionReport { verdict: verdict @ Verdict::Valid { .. }, certificate, .. }) => {
             TransactionReport { verdict, certificate, ..report }
         }
         settled => settled.unwrap_or(report),
@@ -106,9 +105,9 @@ impl Cases<'_> {
     /// Returns a report with the verdict `valid` or `invalid`, if one is found within the limits.
     fn decide(&mut self, history: &TransactionHistory, report: TransactionReport) -> Option<TransactionReport> {
         match &report.verdict {
-            TransactionVerdict::Valid | TransactionVerdict::Invalid => return Some(report),
-            TransactionVerdict::Unknown { reason: TransactionUnknownReason::ValueNotUnique { .. }, .. } => {}
-            TransactionVerdict::Unknown { .. } => return None,
+            Verdict::Valid { .. } | Verdict::Invalid(()) => return Some(report),
+            Verdict::Unknown { reason: UnknownReason::ValueNotUnique { .. }, .. } => {}
+            Verdict::Unknown { .. } => return None,
         }
         let open = open_reads(history, &Facts::new(history));
         let read = *open.first()?;
@@ -123,7 +122,7 @@ impl Cases<'_> {
             let source = case.settle(read, writer);
             let checked = self.check(&case)?;
             let decided = self.decide(&case, checked)?;
-            if decided.verdict == TransactionVerdict::Valid {
+            if decided.verdict.is_valid() {
                 return Some(assuming(vec![source], decided));
             }
             refuted.push((source, decided));
@@ -137,7 +136,7 @@ impl Cases<'_> {
         let settle = |read: &StepRef| Some(guess.settle(*read, *self.sources(history, *read).first()?));
         let sources = open.iter().map(settle).collect::<Option<Vec<ReadSource>>>()?;
         let report = self.check(&guess)?;
-        (report.verdict == TransactionVerdict::Valid).then(|| assuming(sources, report))
+        report.verdict.is_valid().then(|| assuming(sources, report))
     }
 
     fn check(&mut self, history: &TransactionHistory) -> Option<TransactionReport> {
@@ -213,7 +212,7 @@ impl Cases<'_> {
         let (ruled_out, also_ruled_out) = Consistency::ruled_out(&[], &[self.options.consistency]);
         let certificates = cases.into_iter().filter_map(|(source, case)| Some((source.writer, case.certificate?)));
         TransactionReport {
-            verdict: TransactionVerdict::Invalid,
+            verdict: Verdict::INVALID,
             anomalies: std::iter::once(anomaly).chain(report.anomalies).collect(),
             counts: std::iter::once(AnomalyCount { kind, count: 1 }).chain(report.counts).collect(),
             ruled_out,

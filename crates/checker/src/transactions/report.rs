@@ -7,14 +7,14 @@ use serde::Serialize;
 use super::certificate::TransactionCertificate;
 use super::consistency::Consistency;
 use super::kind::AnomalyKind;
-use crate::report::{Claim, WitnessOperation};
+use crate::report::{Claim, Verdict, WitnessOperation};
 
 /// The result of a check, with its statistics.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct TransactionReport {
     /// The verdict.
-    #[serde(flatten)]
-    pub verdict: TransactionVerdict,
+    #[serde(flatten, serialize_with = "Verdict::serialize_briefly")]
+    pub verdict: Verdict<TransactionProven, (), ()>,
     /// The level that was checked.
     pub consistency: Consistency,
     /// The anomalies, the worst first, with the first few of each kind. The checked level may allow some of them.
@@ -34,66 +34,6 @@ pub struct TransactionReport {
     pub certificate: Option<TransactionCertificate>,
     /// Statistics of the check.
     pub statistics: TransactionStatistics,
-}
-
-/// Whether the history satisfies the checked level.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-#[serde(tag = "verdict", content = "detail", rename_all = "kebab-case")]
-pub enum TransactionVerdict {
-    /// The history satisfies the level.
-    Valid,
-    /// The history violates the level.
-    Invalid,
-    /// Neither was proven.
-    Unknown {
-        /// The reason.
-        #[serde(rename = "why")]
-        reason: TransactionUnknownReason,
-        /// What was proven nevertheless.
-        proven: TransactionProven,
-    },
-}
-
-/// Why the verdict is unknown.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum TransactionUnknownReason {
-    /// The time budget was exhausted.
-    TimeBudget,
-    /// Too many transactions depend on each other to search for every kind of cycle.
-    TooDense,
-    /// The memory budget is too small.
-    MemoryBudget {
-        /// An estimate of the memory that the check needs, in bytes.
-        needed_bytes: usize,
-    },
-    /// Several transactions wrote the same value to a key, so it is unknown which of these writes was read.
-    ValueNotUnique {
-        /// The key.
-        key: String,
-        /// The value.
-        value: String,
-    },
-}
-
-impl fmt::Display for TransactionUnknownReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TimeBudget => f.write_str("the time budget ran out; increase it"),
-            Self::TooDense => f.write_str(
-                "too many transactions depend on each other to look for every kind of cycle; serializable or snapshot \
-                 isolation, which need no such search, or more keys, would help",
-            ),
-            Self::MemoryBudget { needed_bytes } => {
-                write!(f, "the memory budget is too small; {} MB would do", needed_bytes.div_ceil(1_000_000))
-            }
-            Self::ValueNotUnique { key, value } => write!(
-                f,
-                "several transactions wrote {value} to {key}, so it is unclear which write was read; use unique values"
-            ),
-        }
-    }
 }
 
 /// What is proven although the verdict is unknown.

@@ -8,7 +8,7 @@ use super::history::TxnId;
 use super::kind::{AnomalyKind, CycleClass, Order};
 use super::report::EdgeKind;
 use super::walk::{Limits, Walk, Walker, strongest};
-use super::watch::{Late, Watch};
+use crate::budget::{Stopped, Watch};
 
 /// A cycle: each transaction with the kind of the edge to the next one, and the last one with the edge to the first.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -93,7 +93,7 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    fn order(&mut self, order: Order, watch: &mut Watch) -> Result<(), Late> {
+    fn order(&mut self, order: Order, watch: &mut Watch) -> Result<(), Stopped> {
         let rules = rules(order);
         let [_, flow, _, apart, all] = rules;
         let whole = self.component.components_of(all.allowed, watch)?;
@@ -141,7 +141,7 @@ impl Search<'_> {
     }
 
     /// Searches for the shortest cycle of a class with a bounded effort.
-    fn class(&mut self, rule: Rule, kind: AnomalyKind, first: &[First], watch: &mut Watch) -> Result<(), Late> {
+    fn class(&mut self, rule: Rule, kind: AnomalyKind, first: &[First], watch: &mut Watch) -> Result<(), Stopped> {
         let mut best: Option<FoundCycle> = None;
         let mut limits = Limits::new(self.component);
         for First { from, to, kind: first } in first {
@@ -253,7 +253,7 @@ impl Search<'_> {
                 continue;
             };
             let walk = Walk { allowed: all.allowed, lone: None, from: to, to: from, length_max: usize::MAX };
-            let Ok(Some(way)) = self.walker.walk(&walk, &mut limits, &mut Watch::new(None)) else { continue };
+            let Ok(Some(way)) = self.walker.walk(&walk, &mut limits, &mut Watch::until(None)) else { continue };
             let cycles = self.simple_cycles((from, strongest(kinds.and(data))), way);
             self.searched.cycles.extend(cycles);
             return;

@@ -3,7 +3,7 @@
 use super::component::Component;
 use super::graph::{Kinds, Node};
 use super::history::NONE;
-use super::watch::{Late, Watch};
+use crate::budget::{Stopped, Watch};
 
 /// A path to search for. It leads from the node or point `from` back to the transaction `to`, which has an edge to
 /// `from`.
@@ -104,7 +104,7 @@ impl<'a> Walker<'a> {
         walk: &Walk,
         limits: &mut Limits,
         watch: &mut Watch,
-    ) -> Result<Option<Vec<(Node, Kinds)>>, Late> {
+    ) -> Result<Option<Vec<(Node, Kinds)>>, Stopped> {
         self.walk += 1;
         self.queue.clear();
         self.later_than = self.component.members.len();

@@ -6,7 +6,6 @@ use rashomon_checker::catalog::Model;
 use rashomon_checker::models::{HistoryModel, KeyValue, Register, check_history};
 use rashomon_checker::transactions::{
     Consistency, Event, LinkReason, Precedes, ProofLink, ProofReason, ProofStep, TransactionCertificate,
-    TransactionVerdict,
 };
 use rashomon_checker::verify::{Verification, verify_history, verify_sequential, verify_transactions};
 use rashomon_checker::{Options, Verdict};
@@ -19,7 +18,7 @@ use crate::verify::witness;
 /// Whether the verifier accepts a certificate as the proof of a violation.
 fn proves(certificate: TransactionCertificate, level: Consistency, completions: &str) -> bool {
     let mut report = transactions(Model::RwRegister, &in_turn("ok write x 1"));
-    (report.verdict, report.consistency, report.certificate) = (TransactionVerdict::Invalid, level, Some(certificate));
+    (report.verdict, report.consistency, report.certificate) = (Verdict::INVALID, level, Some(certificate));
     verify_transactions(&in_turn(completions), &Value::Nil, &report, Duration::MAX) == Some(Verification::Verified)
 }
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use rashomon_checker::Damage;
-use rashomon_checker::properties::{AnomalyKind, PropertyAnomaly, PropertyReport, PropertyVerdict};
+use rashomon_checker::properties::{AnomalyKind, PropertyAnomaly, PropertyReport};
+use rashomon_checker::{Damage, Verdict as Checked};
 use rashomon_history::Operation;
 use rashomon_verdict::{Anomaly, CheckerReport, Missing, MissingStatus, Verdict};
 
@@ -16,8 +16,8 @@ pub(super) fn property(report: &PropertyReport, operations: &[Operation]) -> Che
     let counts = counts.join(", ");
     let first = report.anomalies.first();
     let (verdict, summary, reason) = match &report.verdict {
-        PropertyVerdict::Valid => (Verdict::Valid, NO_VIOLATION.into(), counts),
-        PropertyVerdict::Invalid => {
+        Checked::Valid { .. } => (Verdict::Valid, NO_VIOLATION.into(), counts),
+        Checked::Invalid(()) => {
             let meaning = || first.map_or(String::new(), |anomaly| anomaly.kind.meaning().into());
             // A single violation is described by what happened.
             let damage = report.damage.as_ref().filter(|damage| !matches!(damage, Damage::Violations { count: 1, .. }));
@@ -25,10 +25,12 @@ pub(super) fn property(report: &PropertyReport, operations: &[Operation]) -> Che
             let proof = first.map_or(String::new(), |anomaly| anomaly.explanation.clone());
             (Verdict::Invalid, summary, proof + &further_kinds(report))
         }
-        PropertyVerdict::Unknown { reason } if counts.is_empty() => {
-            (Verdict::Unknown, NO_VERDICT.into(), reason.to_string())
+        Checked::Unknown { reason, .. } if counts.is_empty() => {
+            (Verdict::Unknown, NO_VERDICT.into(), reason.with_advice())
         }
-        PropertyVerdict::Unknown { reason } => (Verdict::Unknown, NO_VERDICT.into(), format!("{reason}; {counts}")),
+        Checked::Unknown { reason, .. } => {
+            (Verdict::Unknown, NO_VERDICT.into(), format!("{}; {counts}", reason.with_advice()))
+        }
     };
     let anomaly = |anomaly: &PropertyAnomaly| Anomaly {
         kind: anomaly.kind.to_string(),

@@ -1,8 +1,7 @@
 //! Results of checks of transactions.
 
-use rashomon_checker::transactions::{
-    AnomalyKind, Cycle, CycleClass, Order, TransactionAnomaly, TransactionReport, TransactionVerdict,
-};
+use rashomon_checker::Verdict as Checked;
+use rashomon_checker::transactions::{AnomalyKind, Cycle, CycleClass, Order, TransactionAnomaly, TransactionReport};
 use rashomon_history::Operation;
 use rashomon_verdict::{self as report, Anomaly, CheckerReport, CycleEdge, Verdict};
 
@@ -10,18 +9,18 @@ use super::{CheckResult, NO_VERDICT, NO_VIOLATION, STALE_READ, records};
 
 pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &[Operation]) -> CheckResult {
     let (verdict, reason) = match &report.verdict {
-        TransactionVerdict::Valid => (Verdict::Valid, String::new()),
-        TransactionVerdict::Invalid => (Verdict::Invalid, broken_levels(report)),
-        TransactionVerdict::Unknown { reason, proven } => (Verdict::Unknown, format!("{reason}; {proven}")),
+        Checked::Valid { .. } => (Verdict::Valid, String::new()),
+        Checked::Invalid(()) => (Verdict::Invalid, broken_levels(report)),
+        Checked::Unknown { reason, proven, .. } => (Verdict::Unknown, format!("{}; {proven}", reason.with_advice())),
     };
     // Anomalies that the consistency level allows are not errors of the system.
     let forbidden = || report.anomalies.iter().filter(|anomaly| anomaly.is_forbidden);
     let summary = match &report.verdict {
-        TransactionVerdict::Valid => NO_VIOLATION.into(),
-        TransactionVerdict::Invalid => {
+        Checked::Valid { .. } => NO_VIOLATION.into(),
+        Checked::Invalid(()) => {
             forbidden().next().map_or_else(|| format!("the history is not {}", report.consistency), headline)
         }
-        TransactionVerdict::Unknown { .. } => NO_VERDICT.into(),
+        Checked::Unknown { .. } => NO_VERDICT.into(),
     };
     CheckResult {
         summary,

@@ -5,7 +5,8 @@ mod leases;
 mod lists;
 mod logs;
 
-use rashomon_checker::properties::{AnomalyKind, PropertyUnknownReason, PropertyVerdict};
+use rashomon_checker::UnknownReason;
+use rashomon_checker::properties::AnomalyKind;
 use rashomon_history::Operation;
 use rashomon_report::Verdict;
 use rashomon_workloads::ModelReport;
@@ -100,9 +101,9 @@ impl<C: Checkpoints + 'static> Window<C> {
             };
             match report.verdict {
                 // Only later operations, such as final reads, can decide.
-                PropertyVerdict::Unknown { reason: PropertyUnknownReason::Undecided { .. } } => return Ok(true),
+                rashomon_checker::Verdict::Unknown { reason: UnknownReason::Undecided { .. }, .. } => return Ok(true),
                 // It is not reported yet, but its evidence must not be forgotten.
-                PropertyVerdict::Invalid if is_excusable() => return Ok(false),
+                rashomon_checker::Verdict::Invalid(()) if is_excusable() => return Ok(false),
                 _ => {}
             }
         }

@@ -1,7 +1,8 @@
 //! The operations of the clients, and the checks of their results.
 
+use rashomon_checker::Verdict;
 use rashomon_checker::properties::{BankRules, Property};
-use rashomon_checker::transactions::{Consistency, TransactionOptions, TransactionVerdict, check_transactions};
+use rashomon_checker::transactions::{Consistency, TransactionOptions, check_transactions};
 use rashomon_core::Rng;
 use rashomon_history::{Call, Key, MicroOp, Operation, Value};
 
@@ -76,9 +77,9 @@ pub(super) fn anomalies(operations: &[Operation], consistency: Consistency) -> V
     let options = TransactionOptions { consistency, ..TransactionOptions::default() };
     let report = check_transactions(operations, &Value::Nil, &options).unwrap();
     match report.verdict {
-        TransactionVerdict::Valid => Vec::new(),
-        TransactionVerdict::Invalid => report.counts.iter().map(|count| count.kind.name().to_owned()).collect(),
-        TransactionVerdict::Unknown { reason, .. } => vec![format!("{reason:?}")],
+        Verdict::Valid { .. } => Vec::new(),
+        Verdict::Invalid(()) => report.counts.iter().map(|count| count.kind.name().to_owned()).collect(),
+        Verdict::Unknown { reason, .. } => vec![format!("{reason:?}")],
     }
 }
 
@@ -88,6 +89,6 @@ pub(super) fn bank_errors(operations: &[Operation]) -> Vec<String> {
     let total = i64::from(bank.accounts) * bank.balance;
     let rules = BankRules { total: Some(total), accounts: Some(bank.keys().collect()), ..BankRules::default() };
     let report = Property::Bank(rules).check(operations, &rashomon_checker::Options::default()).unwrap();
-    let is_wrong = matches!(report.verdict, rashomon_checker::properties::PropertyVerdict::Invalid);
+    let is_wrong = report.verdict.is_invalid();
     if is_wrong { report.anomalies.iter().map(|anomaly| format!("{anomaly:?}")).collect() } else { Vec::new() }
 }

@@ -6,12 +6,13 @@
 
 use std::time::{Duration, Instant};
 
+use crate::budget::Budget;
 use crate::linearizability::local::{Region, near_contradiction};
 use crate::linearizability::partition::Part;
 use crate::linearizability::prefix::Cutoff;
 use crate::model::{Contradiction, FastPath, Model};
 use crate::operation::Partition;
-use crate::options::{Algorithm, Budget, Options};
+use crate::options::{Algorithm, Options};
 use crate::search::{Found, search};
 
 /// How a check found that operations are not linearizable. Numbers are indices in the partition.

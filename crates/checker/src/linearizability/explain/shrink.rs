@@ -5,7 +5,8 @@
 //! it leaves out what is not needed. [`Model::sub_history`](crate::Model::sub_history) makes sure that each part is
 //! sound.
 
-use crate::linearizability::fragments::{Fragments, needed};
+use crate::linearizability::fragments::Fragments;
+use crate::minimize::needed;
 use crate::model::Model;
 
 /// Maximum number of operations for which leaving out any two of them is tried.

@@ -12,9 +12,10 @@ pub use rule::check_counter;
 use ::rashomon_history as history;
 use rashomon_history::{Call, Returned, Value};
 
+use crate::budget::Budget;
 use crate::model::{FastPath, Model, ObjectKey, Observed, SubHistory, effect_of};
 use crate::operation::{Entry, Operation, Partition};
-use crate::options::{Budget, Options};
+use crate::options::Options;
 use crate::recorded::describe::describe_call;
 use crate::recorded::{HistoryModel, Separable, access};
 use crate::report::Damage;

@@ -8,7 +8,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use crate::linearizability::fragments::needed;
+use crate::minimize::needed;
 use crate::model::FastPath;
 use crate::models::left_out::LeftOut;
 use crate::operation::Times;

@@ -11,12 +11,12 @@ mod watches;
 use rashomon_history::Operation;
 use rashomon_history::etcd::{Exchange, Revision};
 
-use super::report::{PropertyReport, PropertyUnknownReason};
+use super::report::PropertyReport;
 use super::run::{Halt, Inconclusive, Run};
 use crate::operation::CheckError;
 use crate::options::Options;
 use crate::recorded::access::completed;
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 use store::{Completed, Mismatch};
 use watches::Stream;
 
@@ -29,8 +29,8 @@ pub(crate) fn check_etcd<'a>(
     let mut run = Run::new(operations, options)?;
     let inconclusive = match check(&mut run, exchanges) {
         Ok(inconclusive) => inconclusive,
-        Err(Halt::MemorySpent) => Some(PropertyUnknownReason::MemoryBudget),
-        Err(_) => Some(PropertyUnknownReason::TimeBudget),
+        Err(Halt::Budget(stopped)) => Some(stopped.into()),
+        Err(_) => Some(UnknownReason::TimeBudget),
     };
     Ok(run.finish("etcd", inconclusive))
 }
@@ -58,7 +58,7 @@ fn check<'a>(run: &mut Run<'a>, exchanges: &'a [Exchange]) -> Result<Inconclusiv
         return Ok(None);
     }
     let inconclusive = replay::check(run, exchanges, &requests, &watches)?;
-    Ok(inconclusive.or_else(|| requests.is_empty().then(|| PropertyUnknownReason::nothing("no request succeeded"))))
+    Ok(inconclusive.or_else(|| requests.is_empty().then(|| UnknownReason::nothing("no request succeeded"))))
 }
 
 /// A request has at least the revision of each response before it, and a write has a larger one.

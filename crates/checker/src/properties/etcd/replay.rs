@@ -8,10 +8,9 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::store::{Change, Completed, Mismatch, Store, Stored};
 use super::watches::Stream;
-use crate::properties::report::PropertyUnknownReason;
 use crate::properties::run::{Halt, Inconclusive, Run};
 use crate::recorded::access::completed;
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 
 /// What the report says about the revisions.
 #[derive(Default)]
@@ -80,7 +79,7 @@ pub(super) fn check<'a>(
     replay.complete_watches = watches.iter().filter(|watch| keys.iter().all(|key| watch.is_watched(key))).collect();
     let Some((revision, mismatch)) = replay.search(run)? else { return Ok(None) };
     if revision == 1 && mismatch.kind == AnomalyKind::UnexplainedRevision && !replay.reads.contains_key(&1) {
-        return Ok(Some(PropertyUnknownReason::undecided(
+        return Ok(Some(UnknownReason::undecided(
             "no request created revision 2: the store must be empty when the test starts",
         )));
     }

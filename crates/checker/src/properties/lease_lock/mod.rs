@@ -15,10 +15,9 @@ mod tokens;
 
 use rashomon_history::{Call, Key, Outcome};
 
-use super::report::PropertyUnknownReason;
 use super::run::{Halt, Inconclusive, Numbers, Run};
 use crate::recorded::access::token;
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 use sessions::{Rules, Sessions, Step};
 
 const KINDS: [AnomalyKind; 10] = [
@@ -61,9 +60,7 @@ pub(super) fn check(run: &mut Run<'_>, ttl_ns: u64, permits: u32) -> Result<Inco
     }
     run.latencies("hold", lengths_ns);
     let inconclusive = (run.counted("hold") < 2).then(|| {
-        PropertyUnknownReason::nothing(
-            "fewer than two locks were certainly held for a while; longer leases (--ttl) would help",
-        )
+        UnknownReason::nothing("fewer than two locks were certainly held for a while; longer leases (--ttl) would help")
     });
     Ok(inconclusive)
 }

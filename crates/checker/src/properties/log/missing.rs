@@ -5,11 +5,10 @@
 
 use super::consumers::Progress;
 use super::records::{Records, Report, has_failed, is_ok, received_by};
-use crate::properties::report::PropertyUnknownReason;
 use crate::properties::run::{Halt, Inconclusive, Run};
 use crate::recorded::access::completed;
 use crate::recorded::describe::Describer;
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 
 /// A committed send whose record no poll returned, except polls that failed.
 #[derive(Clone, Copy)]
@@ -67,7 +66,7 @@ pub(super) fn check<'a>(run: &mut Run<'a>, records: &Records<'a>, progress: &[Pr
         }
     }
     Ok(first_overdue.map(|first| {
-        PropertyUnknownReason::undecided(format!(
+        UnknownReason::undecided(format!(
             "{overdue} of {} committed records were never polled, although consumers polled later. The first: {}. \
              They are lost, or the consumers lag. To decide, assign the logs from the beginning, poll until nothing \
              is left, and mark these polls as final",

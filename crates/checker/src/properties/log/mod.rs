@@ -13,10 +13,9 @@ mod records;
 
 use rashomon_history::{Call, Outcome, Returned};
 
-use super::report::PropertyUnknownReason;
 use super::run::{Halt, Inconclusive, Run};
 use crate::recorded::access::{completed, plain};
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 use offsets::check_send_order;
 use records::{Records, has_failed};
 
@@ -100,5 +99,5 @@ fn nothing_to_decide(run: &Run<'_>, is_polled_later: bool) -> Inconclusive {
     } else {
         return None;
     };
-    Some(PropertyUnknownReason::nothing(reason))
+    Some(UnknownReason::nothing(reason))
 }

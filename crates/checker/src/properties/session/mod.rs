@@ -12,9 +12,8 @@ mod versions;
 
 use rashomon_history::{Key, Outcome};
 
-use super::report::PropertyUnknownReason;
 use super::run::{Halt, Inconclusive, Numbers, Run};
-use crate::report::AnomalyKind;
+use crate::report::{AnomalyKind, UnknownReason};
 use versions::{Version, Versions, accesses};
 
 /// The newest version of an object that a session read or wrote, with the operation.
@@ -129,11 +128,11 @@ fn inconclusive_reason(run: &Run<'_>, versions: &Versions<'_>) -> Inconclusive {
     let without_order = run.counted("objects-without-order");
     if without_order > 0 {
         let name = versions.first_without_order().map_or(String::new(), ToString::to_string);
-        return Some(PropertyUnknownReason::undecided(format!(
+        return Some(UnknownReason::undecided(format!(
             "the order of versions is not known for {without_order} of {} objects, {name} among them",
             versions.objects()
         )));
     }
     let compared: u64 = GUARANTEES.iter().map(|guarantee| run.counted(checked(*guarantee))).sum();
-    (compared == 0).then(|| PropertyUnknownReason::nothing("no process accessed an object twice with known versions"))
+    (compared == 0).then(|| UnknownReason::nothing("no process accessed an object twice with known versions"))
 }

@@ -2,10 +2,10 @@
 
 use super::decide;
 use super::problem::Known;
+use crate::budget::Watch;
 use crate::transactions::certificate::{LinkReason, ProofReason, ProofStep, TransactionCertificate};
 use crate::transactions::consistency::Consistency;
 use crate::transactions::history::TxnId;
-use crate::transactions::watch::Watch;
 
 /// Transactions that contradict each other, whatever the other transactions did.
 pub(crate) struct Core {

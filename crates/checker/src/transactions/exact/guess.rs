@@ -9,8 +9,8 @@ use std::collections::{BinaryHeap, VecDeque};
 use super::level::{Level, Nodes, Phase, Visible};
 use super::problem::{Problem, VersionId};
 use super::topology::{Edge, Node, Topology};
+use crate::budget::{Stopped, Watch};
 use crate::transactions::history::{KeyId, NONE, Transaction, TransactionOutcome, TxnId};
-use crate::transactions::watch::{Late, Watch};
 
 /// A node that can come next, with its rank in time.
 type Candidate = Reverse<(u32, Node)>;
@@ -50,7 +50,7 @@ pub(super) fn guess(
     nodes: Nodes,
     topology: &Topology,
     watch: &mut Watch,
-) -> Result<Result<Vec<Node>, Vec<Edge>>, Late> {
+) -> Result<Result<Vec<Node>, Vec<Edge>>, Stopped> {
     let mut readers = vec![0; problem.all_versions()];
     let mut first_reader = vec![NONE; problem.all_versions()];
     let mut next_reader = vec![NONE; problem.reads.len()];

@@ -25,7 +25,7 @@ use super::certificate::{Event, TransactionCertificate};
 use super::consistency::Consistency;
 use super::history::{Step, TransactionHistory, TxnId};
 use super::kind::Order;
-use super::watch::{Late, Watch};
+use crate::budget::{Stopped, Watch};
 use level::{Level, Nodes};
 use problem::{Known, Problem};
 use proof::Certify;
@@ -41,7 +41,7 @@ pub(super) fn decide(
     ids: &[TxnId],
     consistency: Consistency,
     watch: &mut Watch,
-) -> Result<TransactionCertificate, Late> {
+) -> Result<TransactionCertificate, Stopped> {
     let level = Level::of(consistency);
     let problem = Problem::new(known, ids, watch)?;
     let nodes = Nodes::new(ids.len(), level.has_snapshots());

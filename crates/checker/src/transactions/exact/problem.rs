@@ -1,11 +1,11 @@
 //! The reads and writes of a history, and the part of the order that is fixed before the search.
 
+use crate::budget::{Stopped, Watch};
 use crate::transactions::facts::{Facts, Status};
 use crate::transactions::history::{
     KeyId, KeyKind, NONE, Step, Transaction, TransactionHistory, TransactionOutcome, TxnId,
 };
 use crate::transactions::versions::Versions;
-use crate::transactions::watch::{Late, Watch};
 
 /// A history, and what is known about it without a search.
 #[derive(Clone, Copy)]
@@ -60,7 +60,7 @@ pub(super) struct Problem {
 impl Problem {
     /// Builds the problem for some transactions of the history. They must be sorted and must have taken effect. Reads
     /// from other transactions are ignored, so a contradiction between these transactions is one of the whole history.
-    pub(super) fn new(known: Known<'_>, ids: &[TxnId], watch: &mut Watch) -> Result<Self, Late> {
+    pub(super) fn new(known: Known<'_>, ids: &[TxnId], watch: &mut Watch) -> Result<Self, Stopped> {
         let history = known.history;
         let mut problem = Self {
             transactions: ids.iter().map(|id| *history.transaction(*id)).collect(),
@@ -82,7 +82,7 @@ impl Problem {
         Ok(problem)
     }
 
-    fn add_writes(&mut self, source: &Source<'_>, watch: &mut Watch) -> Result<(), Late> {
+    fn add_writes(&mut self, source: &Source<'_>, watch: &mut Watch) -> Result<(), Stopped> {
         let history = source.known.history;
         for (writer, id) in (0..).map(TxnId).zip(source.ids) {
             let begin = self.writes.len();
@@ -109,7 +109,7 @@ impl Problem {
         Ok(())
     }
 
-    fn add_reads(&mut self, source: &Source<'_>, watch: &mut Watch) -> Result<(), Late> {
+    fn add_reads(&mut self, source: &Source<'_>, watch: &mut Watch) -> Result<(), Stopped> {
         let Known { history, facts, versions } = source.known;
         for (reader, &id) in (0..).map(TxnId).zip(source.ids) {
             let begin = self.reads.len();
@@ -160,7 +160,7 @@ impl Problem {
         Ok(())
     }
 
-    fn add_lists(&mut self, source: &Source<'_>, watch: &mut Watch) -> Result<(), Late> {
+    fn add_lists(&mut self, source: &Source<'_>, watch: &mut Watch) -> Result<(), Stopped> {
         let Known { history, facts, versions } = source.known;
         let mut is_written = vec![false; history.keys.len()];
         self.writes.iter().for_each(|write| is_written[write.key.index()] = true);

@@ -3,8 +3,8 @@
 use super::level::{Level, Nodes, Phase, Visible};
 use super::problem::{NO_VERSION, Problem, Read, VersionId};
 use super::topology::Topology;
+use crate::budget::{Stopped, Watch};
 use crate::transactions::history::{KeyId, TxnId};
-use crate::transactions::watch::{Late, Watch};
 
 /// A violation of the level by an order.
 #[derive(Clone, Copy, Debug)]
@@ -36,8 +36,8 @@ impl<'a> Scan<'a> {
         &mut self,
         topology: &Topology,
         watch: &mut Watch,
-        mut found: impl FnMut(&Self, Violation) -> Result<(), Late>,
-    ) -> Result<(), Late> {
+        mut found: impl FnMut(&Self, Violation) -> Result<(), Stopped>,
+    ) -> Result<(), Stopped> {
         let problem = self.problem;
         self.newest.clear();
         self.newest.extend((0..problem.keys as u32).map(|number| problem.initial(KeyId(number))));

@@ -11,8 +11,8 @@ use super::scan::{Scan, Violation};
 use super::solver::{Solver, Status};
 use super::topology::{Edge, Link, Node, Topology};
 use super::visible::Paths;
+use crate::budget::{Stopped, Watch};
 use crate::transactions::history::{KeyId, TxnId};
-use crate::transactions::watch::{Late, Watch};
 
 pub(super) enum Found {
     /// All nodes, in an order that the level allows.
@@ -22,7 +22,7 @@ pub(super) enum Found {
 }
 
 /// Searches until there is a result or the time is up.
-pub(super) fn search(problem: &Problem, level: Level, nodes: Nodes, watch: &mut Watch) -> Result<Found, Late> {
+pub(super) fn search(problem: &Problem, level: Level, nodes: Nodes, watch: &mut Watch) -> Result<Found, Stopped> {
     let (edges, count) = fixed_edges(problem, level, nodes);
     let mut topology = Topology::new(count, &edges);
     let time = times(problem, nodes, count);
@@ -61,7 +61,7 @@ struct Wrong {
 
 impl Search<'_> {
     /// Returns the empty clause if there is no valid order.
-    fn run(&mut self, watch: &mut Watch) -> Result<Option<ClauseId>, Late> {
+    fn run(&mut self, watch: &mut Watch) -> Result<Option<ClauseId>, Stopped> {
         /// The number of contradictions after which the search restarts. It keeps what it learned.
         const RESTART_AFTER: u32 = 200;
         let (mut contradictions, mut restart_after) = (0, RESTART_AFTER);
@@ -114,7 +114,7 @@ impl Search<'_> {
         }
     }
 
-    fn violations(&self, scan: &mut Scan<'_>, paths: &mut Paths<'_>, watch: &mut Watch) -> Result<Vec<Wrong>, Late> {
+    fn violations(&self, scan: &mut Scan<'_>, paths: &mut Paths<'_>, watch: &mut Watch) -> Result<Vec<Wrong>, Stopped> {
         let mut wrong = Vec::new();
         let topology = &self.solver.topology;
         let mut inner = *watch;
@@ -169,7 +169,7 @@ impl Search<'_> {
     }
 
     /// Derives all consequences after a clause was examined, and resolves contradictions.
-    fn settle(&mut self, status: Status, watch: &mut Watch) -> Result<Settled, Late> {
+    fn settle(&mut self, status: Status, watch: &mut Watch) -> Result<Settled, Stopped> {
         let contradiction = match status {
             Status::Contradiction(id) => Some(id),
             Status::Satisfied | Status::Forced | Status::Open => self.solver.conclude(watch)?,
@@ -188,7 +188,7 @@ impl Search<'_> {
 
     /// Assumes one statement of a clause if the current order contradicts all of them. Chooses the statement that
     /// agrees best with the completion times of the transactions.
-    fn choose(&mut self, id: ClauseId, watch: &mut Watch) -> Result<Settled, Late> {
+    fn choose(&mut self, id: ClauseId, watch: &mut Watch) -> Result<Settled, Stopped> {
         let solver = &self.solver;
         let holds = |statement: &Before| {
             let (earlier, later) = solver.nodes(*statement);

@@ -8,8 +8,8 @@ use rustc_hash::FxHashMap;
 
 use super::clause::{Before, Clause, ClauseId, Evidence};
 use super::topology::{Edge, Link, Node, Topology};
+use crate::budget::{Stopped, Watch};
 use crate::transactions::history::NONE;
-use crate::transactions::watch::{Late, Watch};
 
 /// When and why a statement was decided.
 #[derive(Clone, Copy)]
@@ -120,7 +120,7 @@ impl Solver {
     }
 
     /// Determines the status of a clause. Statements that would close a cycle are false.
-    pub(super) fn examine(&mut self, id: ClauseId, watch: &mut Watch) -> Result<Status, Late> {
+    pub(super) fn examine(&mut self, id: ClauseId, watch: &mut Watch) -> Result<Status, Stopped> {
         for index in 0..self.clauses[id.index()].statements.len() {
             let statement = self.clauses[id.index()].statements[index];
             if self.value(statement).is_none() {
@@ -205,7 +205,7 @@ impl Solver {
     }
 
     /// Derives all consequences. Returns a clause that can no longer be satisfied, if there is one.
-    pub(super) fn conclude(&mut self, watch: &mut Watch) -> Result<Option<ClauseId>, Late> {
+    pub(super) fn conclude(&mut self, watch: &mut Watch) -> Result<Option<ClauseId>, Stopped> {
         while let Some(&statement) = self.trail.get(self.done) {
             let (from, to) = self.nodes(statement);
             let edge = Edge { from, to, link: Link::Assumed };
@@ -223,7 +223,7 @@ impl Solver {
     }
 
     /// Visits the clauses that watch a statement that became false.
-    fn visit_watching(&mut self, wrong: Before, watch: &mut Watch) -> Result<Option<ClauseId>, Late> {
+    fn visit_watching(&mut self, wrong: Before, watch: &mut Watch) -> Result<Option<ClauseId>, Stopped> {
         let mut watching = std::mem::take(&mut self.watching[wrong.0 as usize]);
         let mut kept = 0;
         let mut contradiction = None;

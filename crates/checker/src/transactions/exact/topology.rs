@@ -5,8 +5,8 @@
 //! implementation moves as few nodes as possible, and all others keep their order: it has reasons that no edge
 //! represents.
 
+use crate::budget::{Stopped, Watch};
 use crate::transactions::history::{KeyId, NONE, TxnId};
-use crate::transactions::watch::{Late, Watch};
 
 /// A transaction, one of its events, or a point in time.
 pub(super) type Node = u32;
@@ -137,7 +137,7 @@ impl Topology {
 
     /// Adds an edge and moves nodes so that the order respects it. If there is a path back, adds nothing and returns
     /// the path.
-    pub(super) fn add(&mut self, edge: Edge, watch: &mut Watch) -> Result<Result<(), Vec<Edge>>, Late> {
+    pub(super) fn add(&mut self, edge: Edge, watch: &mut Watch) -> Result<Result<(), Vec<Edge>>, Stopped> {
         let (lowest, highest) = (self.position(edge.to), self.position(edge.from));
         if lowest < highest {
             if let Some(path) = self.path(edge.to, edge.from, watch)? {
@@ -158,7 +158,7 @@ impl Topology {
     }
 
     /// Returns the shortest path between two nodes.
-    pub(super) fn path(&mut self, from: Node, to: Node, watch: &mut Watch) -> Result<Option<Vec<Edge>>, Late> {
+    pub(super) fn path(&mut self, from: Node, to: Node, watch: &mut Watch) -> Result<Option<Vec<Edge>>, Stopped> {
         let highest = self.position(to);
         self.search += 1;
         self.forward.clear();
@@ -200,7 +200,7 @@ impl Topology {
     }
 
     /// Finds all nodes, from the lowest position on, that have a path to this one.
-    fn reach_back(&mut self, from: Node, lowest: u32, watch: &mut Watch) -> Result<(), Late> {
+    fn reach_back(&mut self, from: Node, lowest: u32, watch: &mut Watch) -> Result<(), Stopped> {
         self.search += 1;
         self.backward.clear();
         self.reached[from as usize] = self.search;

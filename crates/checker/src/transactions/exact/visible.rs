@@ -6,8 +6,8 @@ use super::level::{Level, Nodes, Visible};
 use super::problem::{Problem, Read, VersionId};
 use super::scan::Scan;
 use super::topology::{Edge, Link, Node, Topology};
+use crate::budget::{Stopped, Watch};
 use crate::transactions::history::TxnId;
-use crate::transactions::watch::{Late, Watch};
 
 /// Finds the paths that make transactions visible to reads.
 pub(super) struct Paths<'a> {
@@ -44,7 +44,7 @@ impl<'a> Paths<'a> {
         topology: &Topology,
         read: &Read,
         watch: &mut Watch,
-    ) -> Result<Vec<(TxnId, Vec<Edge>)>, Late> {
+    ) -> Result<Vec<(TxnId, Vec<Edge>)>, Stopped> {
         /// The maximum number of transactions to return. The next scan finds what is left.
         const MAX_RETURNED: usize = 8;
         let problem = self.problem;
@@ -105,7 +105,13 @@ impl<'a> Paths<'a> {
     }
 
     /// Finds all transactions that have a path to the reader and come after the source of the read.
-    fn walk_back(&mut self, scan: &Scan<'_>, topology: &Topology, read: &Read, watch: &mut Watch) -> Result<(), Late> {
+    fn walk_back(
+        &mut self,
+        scan: &Scan<'_>,
+        topology: &Topology,
+        read: &Read,
+        watch: &mut Watch,
+    ) -> Result<(), Stopped> {
         let lowest = self.problem.writer(read.version).map_or(0, |writer| topology.position(writer.0) + 1);
         self.search += 1;
         self.queue.clear();

@@ -1,10 +1,10 @@
 //! Dependencies through lists.
 
 use super::{Edges, Kinds};
+use crate::budget::{Stopped, Watch};
 use crate::transactions::facts::Facts;
 use crate::transactions::history::{ElementId, KeyId, KeyKind, Step, TransactionHistory, TransactionOutcome, TxnId};
 use crate::transactions::versions::Versions;
-use crate::transactions::watch::{Late, Watch};
 
 /// Adds the `ww`, `wr` and `rw` edges of all lists.
 ///
@@ -16,7 +16,7 @@ pub(crate) fn add_lists(
     versions: &Versions,
     edges: &mut Edges,
     watch: &mut Watch,
-) -> Result<(), Late> {
+) -> Result<(), Stopped> {
     let mut lists = Lists { history, facts, versions, edges, newest: Vec::new() };
     lists.add_reads(watch)?;
     lists.add_appends(watch)
@@ -32,7 +32,7 @@ struct Lists<'a> {
 }
 
 impl Lists<'_> {
-    fn add_reads(&mut self, watch: &mut Watch) -> Result<(), Late> {
+    fn add_reads(&mut self, watch: &mut Watch) -> Result<(), Stopped> {
         for id in self.history.ids() {
             if self.history.transaction(id).outcome != TransactionOutcome::Committed {
                 continue;
@@ -97,7 +97,7 @@ impl Lists<'_> {
         }
     }
 
-    fn add_appends(&mut self, watch: &mut Watch) -> Result<(), Late> {
+    fn add_appends(&mut self, watch: &mut Watch) -> Result<(), Stopped> {
         self.newest.sort_unstable();
         self.newest.dedup();
         let newest = std::mem::take(&mut self.newest);

@@ -6,7 +6,7 @@ pub(crate) mod registers;
 pub(crate) mod timed;
 
 use super::history::{NONE, TxnId};
-use super::watch::{Late, Watch};
+use crate::budget::{Stopped, Watch};
 
 /// A set of kinds of edges. One edge may have several kinds.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
@@ -217,7 +217,7 @@ impl Components {
 }
 
 /// Finds the strongly connected components.
-pub(crate) fn components<G: Successors>(graph: &G, watch: &mut Watch) -> Result<Components, Late> {
+pub(crate) fn components<G: Successors>(graph: &G, watch: &mut Watch) -> Result<Components, Stopped> {
     let nodes = graph.nodes();
     let mut search = Tarjan {
         number: vec![NONE; nodes],

@@ -1,11 +1,11 @@
 //! Dependencies through registers.
 
 use super::{Edges, Kinds};
+use crate::budget::{Stopped, Watch};
 use crate::transactions::facts::{Facts, Status};
 use crate::transactions::history::{
     ElementId, Identity, KeyId, KeyKind, NONE, Step, TransactionHistory, TransactionOutcome, TxnId,
 };
-use crate::transactions::watch::{Late, Watch};
 
 /// The reads and writes of registers that matter for other transactions, sorted.
 #[derive(Default)]
@@ -38,7 +38,7 @@ impl Registers {
         writes_follow_reads: bool,
         edges: &mut Edges,
         watch: &mut Watch,
-    ) -> Result<(), Late> {
+    ) -> Result<(), Stopped> {
         for (value, reader) in &self.reads {
             if let Some(writer) = facts.effective_writer(*value)
                 && writer != *reader
@@ -72,7 +72,7 @@ impl Registers {
     ///
     /// This is certain only if no update is lost. But a lost update is also a cycle with one `rw` edge, so no cycle is
     /// reported with a worse class than it has.
-    fn add_beginnings(&self, edges: &mut Edges, watch: &mut Watch) -> Result<(), Late> {
+    fn add_beginnings(&self, edges: &mut Edges, watch: &mut Watch) -> Result<(), Stopped> {
         for started_at in self.started_at.chunk_by(|(one, ..), (other, ..)| one == other) {
             let &[(key, mut writer, mut value)] = started_at else { continue };
             let mut readers: Vec<TxnId> = Vec::new();
@@ -173,7 +173,7 @@ impl Registers {
         history: &TransactionHistory,
         facts: &Facts,
         watch: &mut Watch,
-    ) -> Result<Self, Late> {
+    ) -> Result<Self, Stopped> {
         let has_repeated = history.elements.iter().any(|element| element.identity != Identity::Value);
         let mut found = Self { has_repeated, ..Self::default() };
         let mut touched = vec![u32::MAX; history.keys.len()];

@@ -8,9 +8,9 @@
 
 use super::registers::Registers;
 use super::{Edges, Kinds, Node};
+use crate::budget::{Stopped, Watch};
 use crate::transactions::facts::Facts;
 use crate::transactions::history::{ElementId, KeyId, TransactionHistory, TransactionOutcome, TxnId};
-use crate::transactions::watch::{Late, Watch};
 
 /// Consecutive values of one register, with all transactions that wrote or read one of them.
 struct Block {
@@ -39,7 +39,7 @@ pub(crate) struct Timed<'a> {
 
 impl Timed<'_> {
     /// Adds edges, direct or through points, from every member of a block to the first writer of every later block.
-    pub(in crate::transactions) fn add(&self, edges: &mut Edges, watch: &mut Watch) -> Result<(), Late> {
+    pub(in crate::transactions) fn add(&self, edges: &mut Edges, watch: &mut Watch) -> Result<(), Stopped> {
         for key in self.registers.keys() {
             let mut blocks = self.blocks(key);
             watch.check_limits()?;
@@ -99,7 +99,7 @@ impl Timed<'_> {
 
 /// The blocks must be sorted by the first completion of a member. Then the blocks that come before a given block are a
 /// prefix of the list, except for the block itself. A chain of points represents the prefixes.
-fn add_blocks(blocks: &[Block], edges: &mut Edges, watch: &mut Watch) -> Result<(), Late> {
+fn add_blocks(blocks: &[Block], edges: &mut Edges, watch: &mut Watch) -> Result<(), Stopped> {
     let mut points: Vec<Node> = Vec::with_capacity(blocks.len());
     for block in blocks.iter().take_while(|block| block.completion.is_some()) {
         let point = edges.point();

@@ -21,7 +21,8 @@ use rashomon_history::{Operation, Outcome};
 
 use super::claims::with_claims;
 use super::verification::{Clock, Verification, refuted};
-use crate::properties::{Property, PropertyReport, PropertyVerdict};
+use crate::properties::{Property, PropertyReport};
+use crate::report::Verdict;
 use accesses::History;
 use counters::bank_is_wrong;
 
@@ -35,9 +36,9 @@ pub fn verify_property(
     limit: Duration,
 ) -> Option<Verification> {
     let expected = match report.verdict {
-        PropertyVerdict::Valid => false,
-        PropertyVerdict::Invalid => true,
-        PropertyVerdict::Unknown { .. } => return None,
+        Verdict::Valid { .. } => false,
+        Verdict::Invalid(()) => true,
+        Verdict::Unknown { .. } => return None,
     };
     let clock = Clock::new(limit);
     let mut all: Vec<&Operation> = operations.iter().collect();

@@ -16,7 +16,7 @@ use rashomon_history::{Operation, Value};
 
 use super::claims::with_claims;
 use super::verification::{Clock, Verification, Verified, refuted};
-use crate::transactions::{Consistency, ReadSource, TransactionCertificate, TransactionReport, TransactionVerdict};
+use crate::transactions::{Consistency, ReadSource, TransactionCertificate, TransactionReport};
 use history::{Status, Step, Transaction, Transactions};
 
 /// Verifies the verdict of [`check_transactions`](crate::transactions::check_transactions) about a recorded history,
@@ -33,7 +33,7 @@ pub fn verify_transactions(
     let clock = Clock::new(limit);
     let verify = || -> Verified {
         let mut history = Transactions::new(operations, initial, &clock)?;
-        if certificate.is_valid() != (report.verdict == TransactionVerdict::Valid) {
+        if certificate.is_valid() != report.verdict.is_valid() {
             return Err(refuted("the evidence is for another verdict"));
         }
         history.verify(certificate, report.consistency, &clock)

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use rashomon_checker::properties::{Property, PropertyReport, PropertyVerdict};
+use rashomon_checker::Verdict;
+use rashomon_checker::properties::{Property, PropertyReport};
 use rashomon_checker::verify::{Verification, verify_property};
 use rashomon_history::{Call, Operation, Outcome, Returned, Value};
 
@@ -52,8 +53,8 @@ fn violations_are_those_of_the_definition() {
         let history = random_history(&mut source);
         let report = check(&PROPERTY, &history);
         kinds.push(report.anomalies.first().map_or("none", |anomaly| anomaly.kind.name()));
-        if matches!(report.verdict, PropertyVerdict::Unknown { .. }) {
-            let valid = PropertyReport { verdict: PropertyVerdict::Valid, ..report };
+        if matches!(report.verdict, Verdict::Unknown { .. }) {
+            let valid = PropertyReport { verdict: Verdict::VALID, ..report };
             let verification = verify_property(&PROPERTY, &history, &valid, Duration::MAX);
             assert_eq!(verification, Some(Verification::Verified), "{history:#?}");
         }

@@ -1,7 +1,7 @@
 //! Tests of the reports on properties, as people read them.
 
-use rashomon_checker::properties::{AnomalyKind, BankRules, MAX_LISTED, Property, PropertyVerdict};
-use rashomon_checker::{CheckError, Options};
+use rashomon_checker::properties::{AnomalyKind, BankRules, MAX_LISTED, Property};
+use rashomon_checker::{CheckError, Options, Verdict};
 use rashomon_history::{Call, Key, Operation, Outcome, Returned, Value};
 
 use super::histories::{check, count, operation, positions};
@@ -83,7 +83,7 @@ fn a_value_of_a_queue_found_empty_is_lost() {
          ever took it."
     );
     let report = check(&Property::TotalQueue { exactly_once: false }, &history[..3]);
-    let PropertyVerdict::Unknown { reason } = &report.verdict else { panic!("{report:#?}") };
+    let Verdict::Unknown { reason, .. } = &report.verdict else { panic!("{report:#?}") };
     assert!(reason.to_string().starts_with("1 acknowledged values did not come out"), "{reason}");
 }
 
@@ -156,6 +156,6 @@ fn a_property_rejects_calls_that_it_does_not_support() {
 fn nothing_is_decided_on_an_empty_history() {
     for property in Property::all() {
         let report = check(&property, &[]);
-        assert!(matches!(report.verdict, PropertyVerdict::Unknown { .. }), "{report:#?}");
+        assert!(matches!(report.verdict, Verdict::Unknown { .. }), "{report:#?}");
     }
 }

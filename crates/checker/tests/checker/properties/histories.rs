@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use rashomon_checker::Options;
-use rashomon_checker::properties::{Property, PropertyReport, PropertyVerdict};
+use rashomon_checker::properties::{Property, PropertyReport};
 use rashomon_checker::verify::{Verification, verify_property};
+use rashomon_checker::{Options, Verdict};
 use rashomon_history::{Call, Operation, Outcome, ProcessId, Returned, Time};
 
 use crate::source::Source;
@@ -77,11 +77,11 @@ pub(super) fn completion_index(operation: &Operation) -> u64 {
 pub(super) fn check(property: &Property, history: &[Operation]) -> PropertyReport {
     let report = property.check(history, &Options::default()).unwrap_or_else(|error| panic!("{error}: {history:#?}"));
     let verification = verify_property(property, history, &report, Duration::MAX);
-    if matches!(report.verdict, PropertyVerdict::Unknown { .. }) {
+    if matches!(report.verdict, Verdict::Unknown { .. }) {
         assert_eq!(verification, None);
     } else {
         assert_eq!(verification, Some(Verification::Verified), "{report:#?} of {history:#?}");
-        let opposite = if report.verdict.is_valid() { PropertyVerdict::Invalid } else { PropertyVerdict::Valid };
+        let opposite = if report.verdict.is_valid() { Verdict::INVALID } else { Verdict::VALID };
         let wrong = PropertyReport { verdict: opposite, ..report.clone() };
         let verification = verify_property(property, history, &wrong, Duration::MAX);
         assert!(matches!(verification, Some(Verification::Refuted { .. })), "{wrong:#?} of {history:#?}");
@@ -108,9 +108,9 @@ pub(super) struct Tally {
 impl Tally {
     pub(super) fn add(&mut self, report: &PropertyReport) {
         match report.verdict {
-            PropertyVerdict::Valid => self.valid += 1,
-            PropertyVerdict::Invalid => self.invalid += 1,
-            PropertyVerdict::Unknown { .. } => self.unknown += 1,
+            Verdict::Valid { .. } => self.valid += 1,
+            Verdict::Invalid(()) => self.invalid += 1,
+            Verdict::Unknown { .. } => self.unknown += 1,
         }
     }
 

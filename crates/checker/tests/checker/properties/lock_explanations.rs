@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use rashomon_checker::properties::{AnomalyKind, Property, PropertyVerdict};
+use rashomon_checker::Verdict;
+use rashomon_checker::properties::{AnomalyKind, Property};
 use rashomon_history::{Call, Key, Operation, Outcome, Returned, Value};
 
 use super::histories::{check, operation, positions};
@@ -72,7 +73,7 @@ fn an_expired_lease_holds_no_lock() {
     assert!(check(&leases(50), &history).verdict.is_valid());
     // Without leases, nothing is certain about a lock that was not released.
     let report = check(&leases(0), &history);
-    assert!(matches!(report.verdict, PropertyVerdict::Unknown { .. }), "{report:#?}");
+    assert!(matches!(report.verdict, Verdict::Unknown { .. }), "{report:#?}");
 }
 
 #[test]

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use rashomon_checker::Options;
-use rashomon_checker::properties::{AnomalyKind, Property, PropertyReport, PropertyUnknownReason, PropertyVerdict};
+use rashomon_checker::properties::{AnomalyKind, Property, PropertyReport};
+use rashomon_checker::{Options, UnknownReason, Verdict};
 use rashomon_history::{Call, MicroOp, Operation, Outcome, ReadValue, Record, Returned, Value};
 
 use super::histories::{check, count, operation};
@@ -90,8 +90,7 @@ fn each_session_guarantee_is_reported_by_its_name() {
 #[test]
 fn a_write_without_a_later_version_is_undecided() {
     let report = check(&Property::Session, &in_turn(&[write(1, 1), read(1, 1)]));
-    let PropertyVerdict::Unknown { reason: PropertyUnknownReason::Undecided { reason: detail } } = &report.verdict
-    else {
+    let Verdict::Unknown { reason: UnknownReason::Undecided { reason: detail }, .. } = &report.verdict else {
         panic!("{report:#?}")
     };
     assert_eq!(detail, "the order of versions is not known for 1 of 1 objects, x among them");
@@ -130,7 +129,7 @@ fn a_read_is_stale_after_the_staleness_bound() {
          to 0.003 s. What it saw was older: process 1 wrote 1 to x, from 0.000 s to 0.001 s."
     );
     assert!(check_with_bound(4).verdict.is_valid());
-    assert!(matches!(check_with_bound(6).verdict, PropertyVerdict::Unknown { .. }));
+    assert!(matches!(check_with_bound(6).verdict, Verdict::Unknown { .. }));
 }
 
 #[test]
@@ -207,8 +206,8 @@ fn budgets_are_respected_and_named_in_the_result() {
     let property = Property::StaleReadBound { delta: Duration::ZERO };
     let late = Options { time_budget: Some(Duration::ZERO), ..Options::default() };
     let report = property.check(&history, &late).unwrap();
-    assert_eq!(report.verdict, PropertyVerdict::Unknown { reason: PropertyUnknownReason::TimeBudget });
+    assert_eq!(report.verdict, Verdict::unknown(UnknownReason::TimeBudget, ()));
     let small = Options { memory_budget_bytes: Some(300_000), ..Options::default() };
     let report = property.check(&history, &small).unwrap();
-    assert_eq!(report.verdict, PropertyVerdict::Unknown { reason: PropertyUnknownReason::MemoryBudget });
+    assert_eq!(report.verdict, Verdict::unknown(UnknownReason::MemoryBudget, ()));
 }

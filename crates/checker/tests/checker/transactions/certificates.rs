@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::time::Duration;
 
+use rashomon_checker::Verdict;
 use rashomon_checker::transactions::{
     Consistency, Event, Transaction, TransactionCertificate, TransactionOptions, TransactionOutcome, TransactionReport,
-    TransactionVerdict, check_transactions,
+    check_transactions,
 };
 use rashomon_checker::verify::{Verification, verify_transactions};
 use rashomon_history::{
@@ -36,7 +37,7 @@ fn histories_with_exact_verdicts_get_them_at_every_level() {
         let history = read_history(&folder.join("corpus").join(name)).unwrap();
         for (level, right) in levels {
             let report = checked(history.operations(), &Value::Nil, level.parse().unwrap());
-            assert_eq!(report.verdict == TransactionVerdict::Valid, right == "valid", "{name} {level}");
+            assert_eq!(report.verdict.is_valid(), right == "valid", "{name} {level}");
         }
     }
 }
@@ -51,9 +52,9 @@ fn registers_begin_with_the_initial_value() {
 "#;
     let history = parse_history("history.jsonl".as_ref(), text.trim_start().as_bytes()).unwrap();
     let verdict = |initial| checked(history.operations(), &initial, Consistency::StrictSerializable).verdict;
-    assert_eq!(verdict(Value::Int(0)), TransactionVerdict::Valid);
-    assert_eq!(verdict(Value::Nil), TransactionVerdict::Invalid);
-    assert_eq!(verdict(Value::Int(3)), TransactionVerdict::Invalid);
+    assert_eq!(verdict(Value::Int(0)), Verdict::VALID);
+    assert_eq!(verdict(Value::Nil), Verdict::INVALID);
+    assert_eq!(verdict(Value::Int(3)), Verdict::INVALID);
 }
 
 #[test]
@@ -90,7 +91,7 @@ fn repeated_values_are_decided_with_evidence_at_every_level() {
         let operations = recorded(&transactions);
         for consistency in Consistency::ALL {
             let report = checked(&operations, &Value::Nil, consistency);
-            *verdicts.entry(report.verdict == TransactionVerdict::Valid).or_insert(0) += 1;
+            *verdicts.entry(report.verdict.is_valid()).or_insert(0) += 1;
         }
     }
     assert!(verdicts.values().all(|count| *count > 300), "{verdicts:?}");
@@ -109,7 +110,7 @@ fn no_order_satisfies_a_level_that_is_broken() {
         let operations = recorded(&transactions);
         for consistency in Consistency::ALL {
             let report = checked(&operations, &Value::Nil, consistency);
-            if report.verdict == TransactionVerdict::Valid {
+            if report.verdict.is_valid() {
                 continue;
             }
             refuted += 1;
@@ -119,7 +120,7 @@ fn no_order_satisfies_a_level_that_is_broken() {
             add_orders(&operations, has_snapshots, &mut Vec::new(), &mut orders);
             for order in orders {
                 let certificate = Some(TransactionCertificate::Order(order.clone()));
-                let claim = TransactionReport { certificate, verdict: TransactionVerdict::Valid, ..report.clone() };
+                let claim = TransactionReport { certificate, verdict: Verdict::VALID, ..report.clone() };
                 let verification = verify_transactions(&operations, &Value::Nil, &claim, Duration::from_secs(60));
                 assert!(
                     matches!(verification, Some(Verification::Refuted { .. })),
@@ -202,7 +203,7 @@ fn repeated_elements_and_initial_values_have_evidence_at_every_level() {
             let verification = verify_transactions(operations, &Value::Int(0), &report, Duration::from_secs(60));
             assert!(matches!(verification, None | Some(Verification::Verified)), "{consistency}: {report:#?}");
             let is_serial = !operations.iter().any(|one| format!("{one:?}").contains("List([])"));
-            assert!(!is_serial || report.verdict != TransactionVerdict::Invalid, "{consistency}: {report:#?}");
+            assert!(!is_serial || report.verdict != Verdict::INVALID, "{consistency}: {report:#?}");
         }
     }
 }

@@ -5,7 +5,7 @@ use std::{fs, io};
 
 use flate2::read::GzDecoder;
 use rashomon_checker::transactions::{
-    AnomalyKind, Consistency, CycleClass, Order, TransactionOptions, TransactionReport, TransactionVerdict, check,
+    AnomalyKind, Consistency, CycleClass, Order, TransactionOptions, TransactionReport, check,
 };
 use rashomon_testing::{external_data, histories};
 use serde_json::Value as Json;
@@ -35,14 +35,14 @@ fn generated_transactions_have_elles_verdicts() {
         for (level, wanted) in file["models"].as_object().expect("an object") {
             let consistency: Consistency = level.parse().expect("a level");
             let report = check(&history, &TransactionOptions { consistency, ..TransactionOptions::default() });
-            assert_eq!(wanted["valid"], report.verdict == TransactionVerdict::Valid, "{name} {level}: {report:#?}");
+            assert_eq!(wanted["valid"], report.verdict.is_valid(), "{name} {level}: {report:#?}");
             let found = kinds(&report, |kind| consistency.forbids(kind));
             let mut also = names(&wanted["anomaly_types"]);
             for (_, _, kind, _) in GENERATED.iter().filter(|(case_name, at, ..)| case_name == name && at == level) {
                 assert!(also.remove(kind), "{name} {level}: Elle does not find {kind}");
             }
             assert_eq!(found, also, "{name} {level}: {report:#?}");
-            if report.verdict == TransactionVerdict::Invalid {
+            if report.verdict.is_invalid() {
                 let ruled_out: BTreeSet<&str> = report.ruled_out.iter().map(|level| level.name()).collect();
                 assert_eq!(ruled_out, names(&wanted["not"]), "{name} {level}");
             }

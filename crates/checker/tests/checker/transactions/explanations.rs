@@ -1,9 +1,9 @@
 //! Tests of the reports: the explanations for people, and the fields for programs.
 
 use rashomon_checker::transactions::{
-    AnomalyKind, Consistency, TransactionOptions, TransactionReport, TransactionUnknownReason, TransactionVerdict,
-    check, check_transactions,
+    AnomalyKind, Consistency, TransactionOptions, TransactionReport, check, check_transactions,
 };
+use rashomon_checker::{UnknownReason, Verdict};
 use rashomon_history::{Value, parse_history};
 use serde_json::{Value as Json, json};
 
@@ -54,7 +54,7 @@ fn a_cycle_is_reported_step_by_step() {
 fn an_anomaly_that_the_level_allows_is_reported_and_does_not_count() {
     let skew = [json!([["r", "x", []], ["append", "y", 1]]), json!([["r", "y", []], ["append", "x", 2]])];
     let report = report(&skew, Consistency::SnapshotIsolation);
-    assert_eq!(report.verdict, TransactionVerdict::Valid);
+    assert_eq!(report.verdict, Verdict::VALID);
     assert!(!report.anomalies[0].is_forbidden);
 }
 
@@ -108,15 +108,15 @@ fn an_element_appended_twice_proves_nothing() {
         ];
         let report = report(&twice, Consistency::StrictSerializable);
         if put == "w" {
-            assert_eq!(report.verdict, TransactionVerdict::Valid, "{report:#?}");
+            assert_eq!(report.verdict, Verdict::VALID, "{report:#?}");
             continue;
         }
-        let TransactionVerdict::Unknown { reason, .. } = &report.verdict else { panic!("{report:#?}") };
-        assert_eq!(*reason, TransactionUnknownReason::ValueNotUnique { key: "x".into(), value: "1".into() });
+        let Verdict::Unknown { reason, .. } = &report.verdict else { panic!("{report:#?}") };
+        assert_eq!(*reason, UnknownReason::ValueNotUnique { key: "x".into(), value: "1".into() });
     }
     // Failed transactions do not count as writers: the append was tried again.
     let again = [json!(["fail", [["append", "x", 1]]]), json!([["append", "x", 1]]), json!([["r", "x", [1]]])];
-    assert_eq!(report(&again, Consistency::StrictSerializable).verdict, TransactionVerdict::Valid);
+    assert_eq!(report(&again, Consistency::StrictSerializable).verdict, Verdict::VALID);
 }
 
 #[test]
@@ -128,11 +128,11 @@ fn two_updates_of_a_value_written_twice_need_not_be_lost() {
         json!([["r", "x", 1], ["w", "x", 3]]),
     ];
     let verdict = report(&twice, Consistency::StrictSerializable).verdict;
-    assert_eq!(verdict, TransactionVerdict::Valid);
+    assert_eq!(verdict, Verdict::VALID);
     let nil =
         [json!([["r", "x", null], ["w", "x", 2]]), json!([["w", "x", null]]), json!([["r", "x", null], ["w", "x", 3]])];
     let verdict = report(&nil, Consistency::StrictSerializable).verdict;
-    assert_eq!(verdict, TransactionVerdict::Valid);
+    assert_eq!(verdict, Verdict::VALID);
 }
 
 #[test]

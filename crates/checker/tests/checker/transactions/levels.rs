@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rashomon_checker::transactions::{
-    AnomalyKind, Consistency, Order, TransactionOptions, TransactionReport, TransactionVerdict, check,
-};
+use rashomon_checker::Verdict;
+use rashomon_checker::transactions::{AnomalyKind, Consistency, Order, TransactionOptions, TransactionReport, check};
 use rashomon_history::MicroOp;
 
 use super::brute::{cycles, is_serializable};
@@ -35,7 +34,7 @@ fn compare(seed: u64, rounds: usize, workload: Workload, change: fn(&mut [Small]
         let (consistency, order) = LEVELS[round % LEVELS.len()];
         let report = report(&transactions, consistency);
         let is_legal = is_serializable(&transactions, order);
-        let wanted = if is_legal { TransactionVerdict::Valid } else { TransactionVerdict::Invalid };
+        let wanted = if is_legal { Verdict::VALID } else { Verdict::INVALID };
         assert_eq!(report.verdict, wanted, "{consistency}: {report:?}\n{}", lines(&transactions));
         if is_legal { legal += 1 } else { illegal += 1 }
     }
@@ -79,7 +78,7 @@ fn real_time_verdicts_for_single_registers_agree_with_brute_force() {
         }
         let report = report(&transactions, Consistency::StrictSerializable);
         let is_legal = is_serializable(&transactions, Order::Realtime);
-        let wanted = if is_legal { TransactionVerdict::Valid } else { TransactionVerdict::Invalid };
+        let wanted = if is_legal { Verdict::VALID } else { Verdict::INVALID };
         assert_eq!(report.verdict, wanted, "{report:?}\n{}", lines(&transactions));
         if is_legal { legal += 1 } else { illegal += 1 }
     }

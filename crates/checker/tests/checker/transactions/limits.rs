@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use rashomon_checker::transactions::{
     AnomalyKind, Consistency, CycleClass, Order, Transaction, TransactionHistory, TransactionOptions,
-    TransactionOutcome, TransactionProven, TransactionReport, TransactionStatistics, TransactionUnknownReason,
-    TransactionVerdict, check,
+    TransactionOutcome, TransactionProven, TransactionReport, TransactionStatistics, check,
 };
+use rashomon_checker::{UnknownReason, Verdict};
 use rashomon_history::{Key, Value};
 
 use crate::source::Source;
@@ -48,7 +48,7 @@ fn a_chain_of_a_million_transactions_needs_no_deep_stack() {
         let history = chain(length, is_closed);
         let options = TransactionOptions { consistency, ..TransactionOptions::default() };
         let report = on_a_small_stack(|| check(&history, &options));
-        assert_eq!(report.verdict == TransactionVerdict::Invalid, is_closed);
+        assert_eq!(report.verdict.is_invalid(), is_closed);
         if is_closed {
             let anomaly = &report.anomalies[0];
             assert_eq!(anomaly.kind, AnomalyKind::Cycle(CycleClass::G1c, Order::Data));
@@ -95,20 +95,16 @@ fn a_dense_component_is_checked_within_the_time_budget() {
         for consistency in [Consistency::StrictSerializable, Consistency::Serializable, Consistency::SnapshotIsolation]
         {
             let report = within(budget, &history, consistency);
-            assert_ne!(report.verdict, TransactionVerdict::Valid, "{consistency}");
+            assert_ne!(report.verdict, Verdict::VALID, "{consistency}");
             assert!(
-                report.verdict
-                    == TransactionVerdict::Unknown {
-                        reason: TransactionUnknownReason::TimeBudget,
-                        proven: TransactionProven::EveryReadAlone
-                    }
+                report.verdict == Verdict::unknown(UnknownReason::TimeBudget, TransactionProven::EveryReadAlone)
                     || !report.anomalies.is_empty()
             );
         }
     }
     // Without a time limit, the search is still bounded, and it reports what it skipped.
     let report = check(&history, &TransactionOptions::default());
-    assert_eq!(report.verdict, TransactionVerdict::Invalid);
+    assert_eq!(report.verdict, Verdict::INVALID);
     assert!(report.statistics.check_seconds < 20.0);
 }
 
@@ -116,12 +112,12 @@ fn a_dense_component_is_checked_within_the_time_budget() {
 fn impossible_reads_are_found_with_a_time_budget_of_zero() {
     let mut history = chain(1_000, false);
     let report = within(Duration::ZERO, &history, Consistency::StrictSerializable);
-    let reason = TransactionUnknownReason::TimeBudget;
-    assert_eq!(report.verdict, TransactionVerdict::Unknown { reason, proven: TransactionProven::EveryReadAlone });
+    let reason = UnknownReason::TimeBudget;
+    assert_eq!(report.verdict, Verdict::unknown(reason, TransactionProven::EveryReadAlone));
     history.begin(committed(1_000)).expect("a sound transaction");
     history.read_list(&Key::from("k5"), &[1.into(), 2.into()]).expect("a list");
     let report = within(Duration::ZERO, &history, Consistency::StrictSerializable);
-    assert_eq!(report.verdict, TransactionVerdict::Invalid);
+    assert_eq!(report.verdict, Verdict::INVALID);
     assert_eq!(report.anomalies[0].explanation, "process 0 read [1, 2] from k5, but 2 was never written there.");
 }
 
@@ -130,13 +126,11 @@ fn a_memory_budget_that_is_too_small_reports_the_needed_size() {
     let history = chain(10_000, true);
     let options = |bytes| TransactionOptions { memory_budget_bytes: Some(bytes), ..TransactionOptions::default() };
     let report = check(&history, &options(100_000));
-    let TransactionVerdict::Unknown { reason: TransactionUnknownReason::MemoryBudget { needed_bytes }, .. } =
-        report.verdict
-    else {
+    let Verdict::Unknown { reason: UnknownReason::NeedsMemory { needed_bytes }, .. } = report.verdict else {
         panic!("{:?}", report.verdict)
     };
     assert!(needed_bytes > 100_000 && needed_bytes < 20_000_000, "{needed_bytes}");
-    assert_eq!(check(&history, &options(needed_bytes)).verdict, TransactionVerdict::Invalid);
+    assert_eq!(check(&history, &options(needed_bytes)).verdict, Verdict::INVALID);
 }
 
 #[test]
