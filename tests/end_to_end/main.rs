@@ -60,6 +60,7 @@ mod series;
 mod serve;
 mod shards;
 mod shrink;
+mod signatures;
 mod simulation;
 mod stop;
 mod unprivileged;

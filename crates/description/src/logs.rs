@@ -11,7 +11,9 @@ use rashomon_history::shortened;
 /// The longest part of a line that is searched, in bytes. Servers are under test and may write without an end.
 const LINE_BYTES_MAX: u64 = 64 << 10;
 /// Matches that are returned for one log.
-const MATCHES_MAX: usize = 20;
+const MATCHES_MAX: usize = 40;
+/// After this many matches, only lines with new words count. Otherwise a frequent error would hide all later ones.
+const REPEATED_MATCHES_MAX: usize = 20;
 
 /// What runtimes, sanitizers and PostgreSQL write when a program crashes. Log levels such as FATAL are no crashes: servers also
 /// use them for rejected connections.
@@ -34,6 +36,8 @@ const PATTERNS: [&str; 11] = [
 pub struct LogMatch {
     /// The number of the line, from 1.
     pub line: u64,
+    /// The number of bytes before the line.
+    pub offset: u64,
     /// The beginning of the line.
     pub text: String,
 }
@@ -65,13 +69,22 @@ pub fn scan(log: &Path, size: u64, skipped: &[Range<u64>], patterns: &[String]) 
                 pattern.strip_prefix('^').map_or_else(|| text.contains(pattern), |start| text.starts_with(start))
             })
         {
-            matches.push(LogMatch { line, text: shortened(masked(text.trim_end()), 500) });
+            let text = shortened(masked(text.trim_end()), 500);
+            let is_repeated = |earlier: &LogMatch| words(&earlier.text).eq(words(&text));
+            if matches.len() < REPEATED_MATCHES_MAX || !matches.iter().any(is_repeated) {
+                matches.push(LogMatch { line, offset: at, text });
+            }
         }
         if !bytes.ends_with(b"\n") {
             log.skip_until(b'\n')?;
         }
     }
     Ok(matches)
+}
+
+/// The words of a line that are no numbers or ids.
+fn words(line: &str) -> impl Iterator<Item = &str> {
+    line.split_whitespace().filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()))
 }
 
 #[cfg(test)]
@@ -86,11 +99,19 @@ mod tests {
         std::fs::write(&log, format!("started\n{long}panic: too late\npanic: boom\n\nWARNING: DATA RACE\nno panic"))
             .unwrap();
         let found = scan(&log, u64::MAX, &[], &default_patterns()).unwrap();
-        let expected = [(3, "panic: boom"), (5, "WARNING: DATA RACE")];
-        assert_eq!(found, expected.map(|(line, text)| LogMatch { line, text: text.into() }));
+        let expected = [(3, 300_024, "panic: boom"), (5, 300_037, "WARNING: DATA RACE")];
+        assert_eq!(found, expected.map(|(line, offset, text)| LogMatch { line, offset, text: text.into() }));
         assert_eq!(scan(&log, u64::MAX, &[0..5, 100..300_030], &default_patterns()).unwrap(), found[1..]);
         assert_eq!(scan(&log, u64::MAX, &[], &[]).unwrap(), []);
         assert!(scan(&folder.path().join("none"), u64::MAX, &[], &[]).is_err());
+    }
+
+    #[test]
+    fn a_frequent_error_does_not_hide_a_later_one() {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&log, "panic: frequent\n".repeat(100) + "panic: rare\n").unwrap();
+        let found = scan(log.path(), u64::MAX, &[], &default_patterns()).unwrap();
+        assert_eq!(found.last().unwrap().text, "panic: rare");
     }
 
     #[test]

@@ -143,6 +143,11 @@ pub struct Violation {
     pub at: Time,
 }
 
+impl Violation {
+    /// The kind if simulated code has panicked.
+    pub const PANIC: &str = "panic";
+}
+
 /// The checks of a run, besides that of the history.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Check {

@@ -51,7 +51,7 @@ impl CheckResult {
         if let Some(first) = result.anomalies.first_mut() {
             first.lost_writes = damage(&check.result).and_then(lost_writes);
         }
-        result.failures = signatures::history_failures(&result);
+        result.failures = signatures::history_failures(check, &result, operations);
         result.verified(check.verification.as_ref())
     }
 
@@ -89,10 +89,7 @@ impl CheckResult {
             Check::StoredData => ". It was found in the data folders of the nodes, which are kept".into(),
         };
         let reason = format!("This breaks the rule {kind}{when}.");
-        let signature = match violation.check {
-            Check::Invariants => Signature::new(format!("invariant {kind}")),
-            check => Signature::new(format!("{}: {kind}", check.name())),
-        };
+        let signature = signatures::of_violation(violation);
         Self {
             failures: vec![Failure { signature, description: summary.clone() }],
             summary: summary.clone(),

@@ -1,17 +1,110 @@
-//! The signatures of violations in a history.
+//! The signatures of violations. Which proof a check finds for a bug depends on chance, so a signature names the harm if it is known.
 
-use rashomon_verdict::{Anomaly, CheckerReport, Failure, Signature};
+use std::collections::BTreeSet;
+
+use rashomon_checker::{Damage, Kind, Missing, Witness};
+use rashomon_crash::normalize;
+use rashomon_history::{Call, Operation, Outcome, Returned, Value};
+use rashomon_verdict::{Anomaly, CheckerReport, Failure, KnownKind, Signature};
+use rashomon_workloads::{Checked, Model, ModelReport};
 
 use super::CheckResult;
+use crate::{Check, Violation};
+
+const LOST_ELEMENTS: &str = "lost elements";
+const LOST_INCREMENTS: &str = "lost increments";
+
+/// The signature of a violation that clients can't see.
+pub(super) fn of_violation(violation: &Violation) -> Signature {
+    let Violation { check, kind, text, .. } = violation;
+    Signature::new(match check {
+        Check::Invariants if kind == Violation::PANIC => format!("{}: {}", KnownKind::CRASH, normalize(text)),
+        Check::Invariants => format!("invariant {kind}"),
+        _ => format!("{}: {kind}", check.name()),
+    })
+}
 
 /// One failure for each kind of anomaly that the check of a history has found.
-pub(super) fn history_failures(result: &CheckResult) -> Vec<Failure> {
+pub(super) fn history_failures(check: &Checked, result: &CheckResult, operations: &[Operation]) -> Vec<Failure> {
     let property = property_name(&result.checker);
-    let failure = |anomaly: &Anomaly| Failure {
-        signature: Signature::new(format!("{property}: {}", anomaly.kind)),
-        description: anomaly.summary.clone(),
+    if let ModelReport::Linearizability(report) | ModelReport::Sequential(report) = &check.result
+        && let Some(witness) = report.verdict.witness()
+    {
+        return witness_failures(check.model, &property, witness, operations);
+    }
+    let of_anomaly = |anomaly: &Anomaly| failure(&property, &anomaly.kind, &anomaly.summary);
+    Failure::distinct(result.anomalies.iter().map(of_anomaly))
+}
+
+/// The witness is about one key, and the damage about all keys. So they may show different bugs.
+fn witness_failures(model: Model, property: &str, witness: &Witness, operations: &[Operation]) -> Vec<Failure> {
+    let kind = match witness.kind {
+        // A compare-and-set has observed the old value, instead of a read.
+        Kind::OrderViolation if model == Model::Register => Kind::StaleRead,
+        kind => kind,
     };
-    Failure::distinct(result.anomalies.iter().map(failure))
+    let is_lost_element = matches!(model, Model::Set | Model::ListAppend)
+        && (kind == Kind::LostWrite || witness.missing.is_some_and(|missing| is_never_read_again(missing, operations)));
+    let proof = match kind {
+        _ if is_lost_element => failure(model.name(), LOST_ELEMENTS, &witness.summary),
+        Kind::LostWrite if model == Model::Counter => failure(model.name(), LOST_INCREMENTS, &witness.summary),
+        _ => failure(property, &kind.to_string(), &witness.summary),
+    };
+    let Some(damage) = &witness.damage else { return vec![proof] };
+    let description = damage.to_string();
+    let harm = match damage {
+        Damage::LostElements { .. } => failure(model.name(), LOST_ELEMENTS, &description),
+        Damage::LostIncrements { .. } => failure(model.name(), LOST_INCREMENTS, &description),
+        // After a loss, reads are old or incomplete, too.
+        _ if is_lost_element || kind == Kind::LostWrite => return vec![proof],
+        Damage::OldValues { .. } | Damage::IncompleteReads { .. } => {
+            failure(property, &Kind::StaleRead.to_string(), &description)
+        }
+        _ => return vec![proof],
+    };
+    let is_explained_by_harm = match kind {
+        Kind::LostWrite
+        | Kind::LostUpdate
+        | Kind::WrongSum
+        | Kind::OrderViolation
+        | Kind::IncompatibleReads
+        | Kind::NotLinearizable
+        | Kind::NotSequential => true,
+        // Increments have no identity: a sum that lacks lost ones looks like an old sum.
+        Kind::StaleRead => model == Model::Counter,
+        _ => false,
+    };
+    if is_explained_by_harm { vec![harm] } else { Failure::distinct([harm, proof]) }
+}
+
+/// Whether no later read returns the elements that a read lacks. The checker does not call them lost if a node missed the final
+/// reads, but the signature of a loss must not depend on whether a node has also crashed.
+fn is_never_read_again(missing: Missing, operations: &[Operation]) -> bool {
+    let observed = &operations[missing.observed];
+    let missed = &operations[missing.missed];
+    let mut lacking: BTreeSet<&Value> = match &observed.call {
+        Call::Add { value, .. } | Call::Append { value, .. } => BTreeSet::from([value]),
+        _ => elements(observed).iter().collect(),
+    };
+    let is_later = |read: &&Operation| read.invoke_index >= missed.invoke_index && read.call.key() == missed.call.key();
+    for element in operations.iter().filter(is_later).flat_map(elements) {
+        lacking.remove(element);
+    }
+    !lacking.is_empty()
+}
+
+/// What a read of a set or a list has returned.
+fn elements(operation: &Operation) -> &[Value] {
+    let returned = match &operation.outcome {
+        Outcome::Ok(Returned::Versioned { returned, .. }) => &**returned,
+        Outcome::Ok(returned) => returned,
+        Outcome::Fail(_) | Outcome::Info(_) => return &[],
+    };
+    if let Returned::List(elements) = returned { elements } else { &[] }
+}
+
+fn failure(property: &str, kind: &str, description: &str) -> Failure {
+    Failure { signature: Signature::new(format!("{property}: {kind}")), description: description.into() }
 }
 
 /// The consistency level as a noun, or else the name of the check.
@@ -20,5 +113,68 @@ fn property_name(checker: &CheckerReport) -> String {
         None => checker.name.clone(),
         Some("sequential") => "sequential consistency".into(),
         Some(level) => level.replace("izable", "izability").replace('-', " "),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rashomon_checker::Options;
+    use rashomon_core::Time;
+    use rashomon_history::ProcessId;
+    use rashomon_workloads::Parameters;
+
+    use super::*;
+
+    fn add(key: &str) -> (Call, Outcome) {
+        (Call::Add { key: key.into(), value: Value::Int(1) }, Outcome::Ok(Returned::Done))
+    }
+
+    fn read(key: &str, elements: &[i64]) -> (Call, Outcome) {
+        let elements = elements.iter().copied().map(Value::Int).collect();
+        (Call::Read { key: key.into() }, Outcome::Ok(Returned::List(elements)))
+    }
+
+    /// Checks consecutive operations on sets. The last ones are final, each at another node.
+    fn signatures(calls: &[(Call, Outcome)], final_reads: usize) -> Vec<String> {
+        let operation = |(index, (call, outcome))| {
+            let at = 2 * index as u64;
+            Operation {
+                process: ProcessId(0),
+                node: Some(format!("n{index}").into()),
+                responding_node: None,
+                is_final: index + final_reads >= calls.len(),
+                call,
+                outcome,
+                invoked: Time(at),
+                completed: Some(Time(at + 1)),
+                invoke_index: at,
+                complete_index: Some(at + 1),
+                log: None,
+            }
+        };
+        let operations: Vec<Operation> = calls.iter().cloned().enumerate().map(operation).collect();
+        let check = Model::Set.check(&Parameters::default(), &operations, &Options::default()).unwrap();
+        CheckResult::of(&check, &operations).failures.iter().map(|failure| failure.signature.to_string()).collect()
+    }
+
+    #[test]
+    fn a_loss_has_the_same_signature_if_a_node_is_down_at_the_end() {
+        let refused = (Call::Read { key: "x".into() }, Outcome::Fail("refused".into()));
+        assert_eq!(signatures(&[add("x"), read("x", &[]), read("x", &[])], 2), ["set: lost elements"]);
+        assert_eq!(signatures(&[add("x"), read("x", &[]), refused], 2), ["set: lost elements"]);
+        assert_eq!(signatures(&[add("x"), read("x", &[]), read("x", &[1])], 2), ["linearizability: stale read"]);
+    }
+
+    #[test]
+    fn a_stale_read_does_not_hide_a_loss_on_another_key() {
+        let calls = [add("x"), read("x", &[]), read("x", &[1]), add("y"), read("y", &[])];
+        assert_eq!(signatures(&calls, 1), ["set: lost elements", "linearizability: stale read"]);
+    }
+
+    #[test]
+    fn panics_in_the_simulation_differ_by_their_message() {
+        let text = "n3 has no entry 17".into();
+        let panic = Violation { check: Check::Invariants, kind: Violation::PANIC.into(), text, at: Time::ZERO };
+        assert_eq!(of_violation(&panic).as_str(), "crash: _ has no entry _");
     }
 }

@@ -50,6 +50,9 @@ pub fn terminal_summary(file: &VerdictFile, options: &TerminalOptions<'_>) -> St
         summary.labelled("hash", &clip(&printable(&replay.to_string()), 1000));
     }
     summary.line("");
+    for failure in &file.failures {
+        summary.copyable("signature", failure.signature.as_str());
+    }
     summary.copyable("run again", &printable(&file.command));
     for (label, path) in options.paths {
         summary.copyable(label, path);

@@ -17,6 +17,7 @@ fn an_invalid_run_lists_the_operations_that_prove_it() {
     assert!(text.contains("  operations  3: 3 ok, 0 failed, 0 unknown"), "{text}");
     assert!(text.contains("  rate        76.9 ok/s for 39.0 ms, from 0.001 s to 0.040 s"), "{text}");
     assert!(text.contains("  server logs at that time\n  0.036 s   n2    lost the leader\n"), "{text}");
+    assert!(text.contains("  signature   linearizability: stale read\n"), "{text}");
     assert!(text.contains("  report      results/latest/report.html"), "{text}");
 }
 

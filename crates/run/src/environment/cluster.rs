@@ -14,9 +14,9 @@ use rashomon_disk::Disk;
 use rashomon_nemesis::{FaultInjector, FaultKind};
 use rashomon_plan::{ClientSource, Cluster, Host, Plan, SharedState};
 use rashomon_sandbox::{Inside, NetNamespace, Node, Sandbox, UnexpectedExit, last_lines};
-use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::administrator::Administrator;
+use super::exits::Exits;
 use super::hosts::{HostDrivers, HostsInjector, access, connect};
 use super::injector::SandboxInjector;
 use super::setup::{CHECK_EVERY, prepare_faults, read_version, run_setup, start_nodes};
@@ -38,11 +38,6 @@ pub(crate) struct WrongPort {
     pub(crate) problem: String,
     /// Whether waiting can't help: it has opened the right port, but other hosts can't reach it.
     pub(crate) is_final: bool,
-}
-
-struct Exits {
-    reported: Vec<UnexpectedExit>,
-    new: UnboundedReceiver<UnexpectedExit>,
 }
 
 impl RunningCluster {
@@ -86,7 +81,7 @@ impl RunningCluster {
             namespaces: client_namespaces(plan, &sandbox, inside)?,
             shared: SharedState::default(),
         };
-        let exits = Mutex::new(Exits { reported: Vec::new(), new });
+        let exits = Mutex::new(Exits::new(new));
         Ok(Self {
             nodes,
             servers: Servers::Started { sandbox: Arc::new(sandbox), hosts, exits, injector: OnceLock::new() },
@@ -220,16 +215,10 @@ impl RunningCluster {
         matches!(&self.servers, Servers::Started { sandbox, .. } if !sandbox.is_traced())
     }
 
-    /// For each node, the first process that ended although no fault killed it. Later ones are mostly consequences.
+    /// The processes that ended although no fault killed them, without repetitions and consequences.
     pub(crate) fn unexpected_exits(&self) -> Vec<UnexpectedExit> {
         let Servers::Started { exits, .. } = &self.servers else { return Vec::new() };
-        let mut exits = exits.lock().unwrap_or_else(PoisonError::into_inner);
-        while let Ok(exit) = exits.new.try_recv() {
-            if !exits.reported.iter().any(|earlier| earlier.node == exit.node) {
-                exits.reported.push(exit);
-            }
-        }
-        exits.reported.clone()
+        exits.lock().unwrap_or_else(PoisonError::into_inner).distinct()
     }
 
     /// Where servers listen, if that is not where clients connect.

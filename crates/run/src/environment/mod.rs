@@ -3,6 +3,7 @@
 mod administrator;
 mod cluster;
 mod damage;
+mod exits;
 mod hosts;
 mod injector;
 mod setup;

@@ -79,6 +79,15 @@ impl<'a> Invariants<'a> {
         }
     }
 
+    /// Checks those with `every` once more. The others only have to hold in a cluster that has recovered.
+    pub(super) async fn check_after_crash(&mut self) {
+        for progress in &mut self.all {
+            if progress.invariant.every.is_some() && progress.violated.is_none() {
+                progress.check(false, self.recorder, self.history).await;
+            }
+        }
+    }
+
     pub(super) fn results(self) -> Vec<CheckResult> {
         let result = |Progress { invariant, tried, held, held_at_end, last_error, violated }| {
             let held = match invariant.every {

@@ -16,6 +16,7 @@ mod progress;
 mod recovery;
 mod server_checks;
 mod set_up;
+mod signatures;
 mod watch_nodes;
 
 use std::sync::Arc;
@@ -123,6 +124,8 @@ pub(crate) async fn observe(
         final_reads = run.final_reads(recovered_after_ms.is_some()).await?;
         if recovered_after_ms.is_some() {
             invariants.check_at_end().await;
+        } else if !run.cluster.unexpected_exits().is_empty() {
+            invariants.check_after_crash().await;
         }
         Ok(())
     };
@@ -159,10 +162,17 @@ pub(crate) async fn observe(
     // The checks of the servers quote the logs.
     folder.mask_secrets(1);
     let is_disk_full = server_checks::is_disk_full(folder, &exits, harness_error.as_ref());
+    let log_check = server_checks::check_logs(plan, folder, &logs, &cluster);
     let server_checks = [
-        server_checks::check_crashes_and_recovery(plan, &exits, not_recovered.as_ref(), is_interrupted)
-            .filter(|_| !is_disk_full),
-        server_checks::check_logs(plan, folder, &logs, &cluster),
+        server_checks::check_crashes_and_recovery(
+            plan,
+            &exits,
+            not_recovered.as_ref(),
+            log_check.as_ref(),
+            is_interrupted,
+        )
+        .filter(|_| !is_disk_full),
+        log_check,
         violation.as_ref().map(CheckResult::of_violation),
         server_checks::check_stored_data(plan, folder, &statuses, &damaged),
     ];

@@ -6,16 +6,16 @@ use std::sync::Arc;
 
 use nix::sys::statvfs::statvfs;
 use rashomon_core::{NodeId, Time};
-use rashomon_description::logs::{LogMatch, scan};
+use rashomon_description::logs::scan;
 use rashomon_history::{HistoryError, shortened};
 use rashomon_plan::{CheckResult, NodeStatus, Plan, StoppedNode, Violation};
 use rashomon_report::KnownKind;
 use rashomon_sandbox::UnexpectedExit;
 use tokio::task::{JoinError, JoinHandle};
 
-use super::Run;
 use super::log_times::Logs;
 use super::recovery::NotRecovered;
+use super::{Run, signatures};
 use crate::environment::RunningCluster;
 use crate::results::RunFolder;
 
@@ -52,6 +52,7 @@ pub(super) fn check_crashes_and_recovery(
     plan: &Plan,
     exits: &[UnexpectedExit],
     not_recovered: Option<&NotRecovered>,
+    log_check: Option<&CheckResult>,
     is_interrupted: bool,
 ) -> Option<CheckResult> {
     // What has stopped this run may also have asked the servers to exit.
@@ -60,12 +61,11 @@ pub(super) fn check_crashes_and_recovery(
     };
     let crashes: Vec<(String, String)> = exits.iter().filter(is_crash).map(describe).collect();
     if !crashes.is_empty() {
-        return CheckResult::of_findings(
-            "crash",
-            "exit status of the processes of each node",
-            KnownKind::CRASH,
-            crashes,
-        );
+        let result =
+            CheckResult::of_findings("crash", "exit status of the processes of each node", KnownKind::CRASH, crashes)?;
+        let causes = exits.iter().filter(is_crash).map(|exit| exit.crash.cause.as_str());
+        // That the cluster has not recovered is only a consequence.
+        return Some(result.with_signatures(causes.map(signatures::of_crash)));
     }
     let not_recovered = not_recovered.filter(|problem| problem.is_violation)?;
     let seconds = plan.system.info().ready_deadline.as_secs();
@@ -76,12 +76,16 @@ pub(super) fn check_crashes_and_recovery(
         if plan.system.info().has_custom_clients { " If the system needs more time, increase ready_s." } else { "" };
     let explanation =
         format!("This is a violation of liveness: {}.{setting}", not_recovered.to_string().trim_end_matches('.'));
-    CheckResult::of_findings(
+    let result = CheckResult::of_findings(
         "liveness",
         "a read and a write after all faults",
         KnownKind::NO_RECOVERY,
         vec![(summary, explanation)],
-    )
+    )?;
+    Some(match log_check.and_then(signatures::logged_panic) {
+        Some(panic) => result.with_signatures([panic]),
+        None => result,
+    })
 }
 
 /// What to do if the node may be a job that has finished, and not a server.
@@ -125,16 +129,23 @@ pub(super) fn check_logs(
     if patterns.is_empty() || !plan.environment.starts_processes() {
         return None;
     }
-    let lines = NodeId::all(plan.layout().servers).flat_map(|node| {
-        let log = folder.nodes().join(node.to_string()).join("node.log");
-        let line = move |found: LogMatch| {
-            format!("{node} wrote on line {} of nodes/{node}/node.log: {}", found.line, found.text)
-        };
-        scan(&log, logs.size(node), &cluster.tolerated_log(node), patterns).unwrap_or_default().into_iter().map(line)
-    });
     let summary = "a server wrote an error to its log that it must never write";
-    let findings = lines.map(|line| (summary.to_owned(), line)).collect();
-    CheckResult::of_findings("log", "search for the texts of fail_on_log", KnownKind::ERROR_IN_LOG, findings)
+    let exits = cluster.unexpected_exits();
+    let mut findings = Vec::new();
+    let mut all_signatures = Vec::new();
+    for node in NodeId::all(plan.layout().servers) {
+        let log = folder.nodes().join(node.to_string()).join("node.log");
+        let matches = scan(&log, logs.size(node), &cluster.tolerated_log(node), patterns).unwrap_or_default();
+        let crashes: Vec<_> = exits.iter().filter(|exit| exit.node == node).map(|exit| &exit.crash).collect();
+        all_signatures.extend(signatures::of_log_matches(&log, &matches, &crashes));
+        for found in matches {
+            let explanation = format!("{node} wrote on line {} of nodes/{node}/node.log: {}", found.line, found.text);
+            findings.push((summary.to_owned(), explanation));
+        }
+    }
+    let result =
+        CheckResult::of_findings("log", "search for the texts of fail_on_log", KnownKind::ERROR_IN_LOG, findings)?;
+    Some(result.with_signatures(all_signatures))
 }
 
 /// The result of the check `stored data`, if the system has one. Nodes that had a damaged file are left out.

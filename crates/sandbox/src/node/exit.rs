@@ -22,24 +22,31 @@ use std::time::Duration;
 use nix::libc::{SIGABRT, SIGBUS, SIGFPE, SIGHUP, SIGILL, SIGINT, SIGKILL, SIGSEGV, SIGSYS, SIGTERM, SIGTRAP};
 use nix::unistd::Pid;
 use rashomon_core::NodeId;
+use rashomon_crash::Crash;
 
 use super::tracer::{Event, Exit, Tracer};
-use super::{Node, NodeCommand, NodeDisk, Shared, last_lines};
+use super::{Node, NodeCommand, NodeDisk, Shared, last_lines, read_end, start_mark};
 use crate::listening::listeners;
 
 const POLL_EVERY: Duration = Duration::from_millis(50);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(500);
 const MAX_FAILED_HELPERS: usize = 3;
+/// How much of a log is searched for the cause of a crash. Go prints the stacks of all goroutines after it.
+const MAX_CRASH_BYTES: u64 = 1 << 20;
 
 /// A process of a node that ended although no fault killed it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct UnexpectedExit {
     /// The node on which the process ran.
     pub node: NodeId,
+    /// How often the node had been started.
+    pub incarnation: u32,
     /// The name of the process, if it is not the one that the command of the node started.
     pub process: Option<String>,
     /// How it ended.
     pub status: ExitStatus,
+    /// Why it ended, according to what this incarnation has logged.
+    pub crash: Crash,
     /// The path of the node's log.
     pub log: PathBuf,
     /// The last lines of the log.
@@ -175,10 +182,15 @@ impl Shared {
             incarnation.has_failed = true;
             return;
         }
+        let number = incarnation.number;
         drop(incarnation);
         let log = self.log_path();
         let last_lines = last_lines(&log);
+        let end = read_end(&log, MAX_CRASH_BYTES);
+        let start = end.rfind(&format!("--- {} ---", start_mark(self.node, number)));
+        let crash = Crash::find(&end[start.unwrap_or(0)..], status.into());
+        let exit = UnexpectedExit { node: self.node, incarnation: number, process, status, crash, log, last_lines };
         // If there is no receiver any more, the run is over.
-        let _ = self.exits.send(UnexpectedExit { node: self.node, process, status, log, last_lines });
+        let _ = self.exits.send(exit);
     }
 }

@@ -198,7 +198,7 @@ impl Node {
             return Err(SandboxError::Running { node });
         }
         let command = incarnation.command.clone().ok_or(SandboxError::NotLaunched { node })?;
-        let log = self.shared.open_log(&format!("start {} of {node}", incarnation.number + 1))?;
+        let log = self.shared.open_log(&start_mark(node, incarnation.number + 1))?;
         drop(incarnation);
         if !command.layers.is_empty() && !has_several_users() {
             self.mark_log(&format!("the container can't switch users or change owners: {SUBORDINATE_IDS_ADVICE}"))?;
@@ -377,20 +377,30 @@ pub fn last_lines(log: &Path) -> Vec<String> {
 
 fn read_last_lines(path: &Path, count: usize) -> Vec<String> {
     const ENOUGH_BYTES: u64 = 16 * 1024;
+    let text = read_end(path, ENOUGH_BYTES);
+    let lines: Vec<&str> = text.lines().collect();
+    lines[lines.len().saturating_sub(count)..].iter().map(ToString::to_string).collect()
+}
+
+/// The line in the log with which an incarnation begins, without its dashes.
+fn start_mark(node: NodeId, incarnation: u32) -> String {
+    format!("start {incarnation} of {node}")
+}
+
+/// The end of a log, without secrets. Empty if it can't be read.
+fn read_end(path: &Path, max_bytes: u64) -> String {
     let read = || -> std::io::Result<Vec<u8>> {
         let mut file = File::open(path)?;
         let length = file.metadata()?.len();
-        file.seek(SeekFrom::Start(length.saturating_sub(ENOUGH_BYTES)))?;
+        file.seek(SeekFrom::Start(length.saturating_sub(max_bytes)))?;
         let mut bytes = Vec::new();
-        file.take(ENOUGH_BYTES).read_to_end(&mut bytes)?;
+        file.take(max_bytes).read_to_end(&mut bytes)?;
         Ok(bytes)
     };
     let bytes = read().unwrap_or_default();
     // Once a line is shortened or wrapped, a secret in it can no longer be found.
     let text = String::from_utf8_lossy(&bytes);
-    let text = rashomon_command::masked(&text);
-    let lines: Vec<&str> = text.lines().collect();
-    lines[lines.len().saturating_sub(count)..].iter().map(ToString::to_string).collect()
+    rashomon_command::masked(&text).to_string()
 }
 
 #[cfg(test)]

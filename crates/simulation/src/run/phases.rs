@@ -139,7 +139,7 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
             let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
             self.violate(
                 Check::Invariants,
-                "panic",
+                Violation::PANIC,
                 format!("the simulated code panicked: {}", text.unwrap_or("no message")),
             );
         }

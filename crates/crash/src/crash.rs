@@ -1,0 +1,56 @@
+//! Decides which part of a log explains the end of its process.
+
+use crate::error_line::{is_exit_notice, last_error, message_of};
+use crate::exit::Exit;
+use crate::normalize::{clean_line, clean_lines};
+use crate::trace::{Trace, find_traces};
+
+const MAX_REPORT_LINES: usize = 100;
+
+/// Why a process has ended.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Crash {
+    /// The message and the top frames, or else the exit status and the last error: `AssertionError: full at add < serve`.
+    pub cause: String,
+    /// Whether the cause is from a stack trace or a failed assertion.
+    pub has_trace: bool,
+    /// The lines of the log from the beginning of this crash on.
+    report: Vec<String>,
+}
+
+impl Crash {
+    /// `log` is the end of what was logged between the start of the process and its exit.
+    #[must_use]
+    pub fn find(log: &str, exit: Exit) -> Self {
+        let lines = clean_lines(log);
+        let traces = find_traces(&lines);
+        let report_from = |start: usize| lines[start..].iter().take(MAX_REPORT_LINES).cloned().collect();
+        if let Some(trace) = fatal_trace(&traces, &lines, exit) {
+            return Self { cause: trace.to_string(), has_trace: true, report: report_from(trace.lines.start) };
+        }
+        // The process has survived all traces, so only later lines can explain its end.
+        let start = traces.last().map_or(0, |trace| trace.lines.end);
+        let error_line = last_error(&lines, start, exit);
+        let cause = match error_line {
+            Some(index) => format!("{exit}: {}", message_of(&lines[index])),
+            None => exit.to_string(),
+        };
+        Self { cause, has_trace: false, report: error_line.map(report_from).unwrap_or_default() }
+    }
+
+    /// Whether the process logged this line as a part of its crash.
+    #[must_use]
+    pub fn includes(&self, line: &str) -> bool {
+        self.report.contains(&clean_line(line))
+    }
+}
+
+fn fatal_trace<'a>(traces: &'a [Trace], lines: &[String], exit: Exit) -> Option<&'a Trace> {
+    // A program may catch an error, print its trace, and exit by itself.
+    let is_last_output =
+        |trace: &Trace| exit.is_deliberate() && lines[trace.lines.end..].iter().all(|line| is_exit_notice(line));
+    let uncaught = traces.iter().rposition(|trace| trace.explains(exit));
+    let index = uncaught.or_else(|| traces.iter().rposition(is_last_output))?;
+    let origin = traces[..=index].iter().rfind(|trace| !trace.is_consequence);
+    origin.or(traces.get(index))
+}

@@ -1,0 +1,60 @@
+//! The line that explains an exit without a stack trace.
+
+use std::sync::LazyLock;
+
+use regex_lite::Regex;
+
+use crate::exit::Exit;
+use crate::normalize::{normalize, regex};
+
+/// An error that is further from the end of the log is not the reason for the exit.
+const MAX_DISTANCE: usize = 8;
+
+static FATAL: LazyLock<Regex> = LazyLock::new(|| regex(r"(?i)\b(fatal|panic|assert|critical|bug\b)"));
+static ERROR: LazyLock<Regex> = LazyLock::new(|| regex(r"(?i)error|exception|fail|corrupt|cannot|can't"));
+static ROUTINE: LazyLock<Regex> = LazyLock::new(|| {
+    regex(r"(?i)\b(info|debug|trace|notice|warn|warning|listening|serving|starting|started|ready)\b|HTTP/1|^---")
+});
+static EXIT_NOTICE: LazyLock<Regex> = LazyLock::new(|| {
+    regex(concat!(
+        r"(?i)^[\d\W]*((info|error|fatal)\W+)?(exiting|shutting down|aborting|aborted|exit status \d+)\W*$",
+        r"|\(core dumped\)|^Node\.js v|^\(Use `node ",
+    ))
+});
+/// The message and the error of a line in JSON or logfmt.
+static MESSAGE_FIELD: LazyLock<Regex> =
+    LazyLock::new(|| regex(r#"\b(?:msg|message|err|error)(?:": ?|=)"((?:[^"\\]|\\.)*)""#));
+
+/// Whether a line says at most that the process ends, and not why.
+pub(crate) fn is_exit_notice(line: &str) -> bool {
+    line.is_empty() || EXIT_NOTICE.is_match(line)
+}
+
+/// The index of the line from `start` on that most likely explains the exit.
+pub(crate) fn last_error(lines: &[String], start: usize, exit: Exit) -> Option<usize> {
+    let from_end = (start..lines.len()).rev().filter(|index| !is_exit_notice(&lines[*index]));
+    let candidates: Vec<usize> = from_end.take(MAX_DISTANCE).collect();
+    let fatal = candidates.iter().copied().find(|index| FATAL.is_match(&lines[*index]));
+    if fatal.is_some() || !exit.is_deliberate() {
+        return fatal;
+    }
+    let last = *candidates.first()?;
+    candidates.into_iter().find(|&index| {
+        let line = &lines[index];
+        // Functions such as `log.Fatal` and `sys.exit` print their message without any mark.
+        let may_be_error = index == last || ERROR.is_match(line);
+        let was_survived = || lines.iter().filter(|other| letters(other).eq(letters(line))).count() > 1;
+        may_be_error && !ROUTINE.is_match(line) && letters(line).next().is_some() && !was_survived()
+    })
+}
+
+fn letters(line: &str) -> impl Iterator<Item = char> {
+    line.chars().filter(|letter| letter.is_alphabetic())
+}
+
+/// The normalized line, without the time and the ids that loggers put before the message.
+pub(crate) fn message_of(line: &str) -> String {
+    let fields: Vec<String> = MESSAGE_FIELD.captures_iter(line).map(|field| field[1].replace("\\\"", "\"")).collect();
+    let message = if fields.is_empty() { normalize(line) } else { normalize(&fields.join(": ")) };
+    message.trim_start_matches(|letter: char| !letter.is_alphabetic()).into()
+}

@@ -1,0 +1,21 @@
+//! Finds the cause of a crash in a log, in a form that is the same for each occurrence. Logs are not trusted: a cause is one short
+//! line without control characters.
+//!
+//! ```
+//! use rashomon_crash::{Crash, Exit};
+//!
+//! let log = "panic: slot 17 is taken\n\ngoroutine 8 [running]:\nmain.add(0x11)\n\t/src/kv.go:31 +0x1d\n";
+//! assert_eq!(Crash::find(log, Exit::Code(2)).cause, "panic: slot _ is taken at main.add");
+//! ```
+
+mod crash;
+mod error_line;
+mod exit;
+mod logged_error;
+mod normalize;
+mod trace;
+
+pub use crash::Crash;
+pub use exit::Exit;
+pub use logged_error::LoggedError;
+pub use normalize::normalize;

@@ -1,0 +1,160 @@
+//! Stack traces in a log, with one parser for each format.
+
+mod assertion;
+mod exception;
+mod go;
+mod python;
+mod rust;
+mod sanitizer;
+
+use std::fmt;
+use std::ops::Range;
+
+use crate::exit::Exit;
+use crate::normalize::{normalize, truncated};
+
+/// One frame would merge all callers of a helper such as `must`. More than two would split a bug by the paths that lead to it.
+const MAX_FRAMES: usize = 2;
+const MAX_NAME_CHARS: usize = 60;
+/// The maximum number of lines between a message and its first frame.
+const MAX_HEADER_LINES: usize = 30;
+
+/// Returns the trace that it recognizes by the line with this index. The trace includes that line.
+type Parser = fn(&[String], usize) -> Option<Trace>;
+
+const PARSERS: [Parser; 9] = [
+    go::parse_panic,
+    go::parse_recovered,
+    go::parse_race,
+    rust::parse,
+    python::parse_traceback,
+    python::parse_fatal_error,
+    exception::parse,
+    sanitizer::parse,
+    assertion::parse,
+];
+
+pub(crate) struct Trace {
+    /// The indexes of its lines in the log.
+    pub(crate) lines: Range<usize>,
+    /// Whether it only reports an earlier error of another thread.
+    pub(crate) is_consequence: bool,
+    /// `panic`, or the type of an exception.
+    kind: String,
+    /// Not normalized yet.
+    message: String,
+    /// The innermost first.
+    frames: Vec<Frame>,
+    fatality: Fatality,
+}
+
+/// Whether the runtime ends the process after it has printed a trace.
+enum Fatality {
+    Always,
+    /// If it does, then in one of these ways.
+    With(&'static [Exit]),
+    /// The program has caught the error.
+    Never,
+}
+
+struct Frame {
+    function: String,
+    /// Whether it is part of the runtime, the standard library or a logger.
+    is_library: bool,
+}
+
+impl Frame {
+    fn new(function: &str, library_prefixes: &[&str]) -> Self {
+        Self { function: function.into(), is_library: starts_with_any(function, library_prefixes) }
+    }
+}
+
+/// All traces, in the order of the log.
+pub(crate) fn find_traces(lines: &[String]) -> Vec<Trace> {
+    let mut traces = Vec::new();
+    let mut index = 0;
+    while index < lines.len() {
+        let trace = PARSERS.iter().find_map(|parse| parse(lines, index));
+        index = trace.as_ref().map_or(index + 1, |trace| trace.lines.end);
+        traces.extend(trace);
+    }
+    traces
+}
+
+impl Trace {
+    /// `headline` is the kind, optionally followed by a colon and a message.
+    fn new(lines: Range<usize>, headline: &str, frames: Vec<Frame>, fatality: Fatality) -> Self {
+        let (kind, message) = headline.split_once(": ").unwrap_or((headline, ""));
+        Self { lines, is_consequence: false, kind: kind.trim().into(), message: message.into(), frames, fatality }
+    }
+
+    /// Whether the runtime ends a process in this way after such a trace.
+    pub(crate) fn explains(&self, exit: Exit) -> bool {
+        match self.fatality {
+            Fatality::Always => true,
+            Fatality::With(exits) => exits.contains(&exit),
+            Fatality::Never => false,
+        }
+    }
+
+    /// The innermost functions of the program itself, or else of its libraries.
+    fn top_functions(&self) -> Vec<&str> {
+        let has_own_frames = self.frames.iter().any(|frame| !frame.is_library);
+        let frames = self.frames.iter().filter(|frame| !(has_own_frames && frame.is_library));
+        let mut functions: Vec<&str> = frames.map(|frame| truncated(&frame.function, MAX_NAME_CHARS)).collect();
+        // The depth of a recursion depends on the data.
+        functions.dedup();
+        functions.truncate(MAX_FRAMES);
+        functions
+    }
+}
+
+impl fmt::Display for Trace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // The digits in a type such as `sqlite3.Error` are no values.
+        if is_exception_type(&self.kind) {
+            f.write_str(truncated(&self.kind, MAX_NAME_CHARS))?;
+        } else {
+            f.write_str(&normalize(&self.kind))?;
+        }
+        if !self.message.is_empty() {
+            write!(f, ": {}", normalize(&self.message))?;
+        }
+        if !self.frames.is_empty() {
+            write!(f, " at {}", self.top_functions().join(" < "))?;
+        }
+        Ok(())
+    }
+}
+
+fn is_exception_type(word: &str) -> bool {
+    !word.contains(' ') && (word.ends_with("Error") || word.ends_with("Exception"))
+}
+
+fn starts_with_any(text: &str, prefixes: &[&str]) -> bool {
+    prefixes.iter().any(|prefix| text.starts_with(prefix))
+}
+
+/// The text before the first separator, or all of it.
+fn before<'a>(text: &'a str, separator: &str) -> &'a str {
+    text.split_once(separator).map_or(text, |(start, _)| start)
+}
+
+/// The text after the last separator, or all of it.
+fn after_last<'a>(text: &'a str, separator: &str) -> &'a str {
+    text.rsplit_once(separator).map_or(text, |(_, end)| end)
+}
+
+/// The index of the first line from `start` on that does not belong to a block.
+fn end_of_block(lines: &[String], start: usize, belongs: impl Fn(&str) -> bool) -> usize {
+    (start..lines.len()).find(|index| !belongs(&lines[*index])).unwrap_or(lines.len())
+}
+
+/// The index of the first matching line that closely follows the line `start`.
+fn find_nearby(lines: &[String], start: usize, is_match: impl Fn(&str) -> bool) -> Option<usize> {
+    (start + 1..lines.len()).take(MAX_HEADER_LINES).find(|index| is_match(&lines[*index]))
+}
+
+fn is_indented(line: &str) -> bool {
+    line.starts_with(' ')
+}

@@ -1,0 +1,55 @@
+//! Panics of Rust, with or without a backtrace.
+
+use super::{Fatality, Frame, Trace, after_last, before, end_of_block, find_nearby, is_indented, starts_with_any};
+use crate::exit::Exit;
+
+const EXITS: &[Exit] = &[Exit::Code(101), Exit::ABORT];
+const LIBRARIES: [&str; 6] = ["std::", "core::", "alloc::", "tokio::", "rust_begin_unwind", "__"];
+/// Parts of the messages of panics that an earlier panic has caused.
+const CONSEQUENCES: [&str; 6] = [
+    "PoisonError",
+    "Any { .. }",
+    "JoinError::Panic",
+    "a scoped thread panicked",
+    "panic in a function that cannot unwind",
+    "panic in a destructor",
+];
+
+pub(super) fn parse(lines: &[String], start: usize) -> Option<Trace> {
+    let location = panic_location(&lines[start])?;
+    let message = lines.get(start + 1)?;
+    let next = find_nearby(lines, start, |line| line == "stack backtrace:" || panic_location(line).is_some());
+    let backtrace = next.filter(|index| panic_location(&lines[*index]).is_none());
+    let body = backtrace.unwrap_or(start + 1) + 1;
+    let end = end_of_block(lines, body, |line| is_indented(line) || line.starts_with("note: "));
+    let mut frames: Vec<Frame> = lines[body..end].iter().filter_map(|line| frame(line)).collect();
+    if frames.iter().all(|frame| frame.is_library) {
+        let file = before(after_last(location, "/"), ":");
+        frames = vec![Frame::new(file, &[])];
+    }
+    let mut trace =
+        Trace::new(start..end, &format!("panic: {}", message.replace('`', "")), frames, Fatality::With(EXITS));
+    trace.is_consequence = CONSEQUENCES.iter().any(|text| message.contains(text));
+    Some(trace)
+}
+
+/// Parses `thread 'main' panicked at src/main.rs:4:5:`.
+fn panic_location(line: &str) -> Option<&str> {
+    let (thread, location) = line.split_once(" panicked at ")?;
+    thread.contains("thread '").then_some(location)
+}
+
+/// Parses `3: kv::add`, and `3: 0x55d0c1 - kv::add::h0123456789abcdef` of a full backtrace.
+fn frame(line: &str) -> Option<Frame> {
+    let (number, symbol) = line.trim().split_once(": ")?;
+    number.parse::<u32>().ok()?;
+    let symbol = after_last(symbol, " - ");
+    let function = match symbol.rsplit_once("::h") {
+        Some((function, hash)) if u64::from_str_radix(hash, 16).is_ok() => function,
+        _ => symbol,
+    };
+    // `<usize as core::slice::SliceIndex>::index` has a type without a crate.
+    let owner = before(function.trim_start_matches('<'), " as ");
+    let is_library = starts_with_any(owner, &LIBRARIES) || !owner.contains("::");
+    Some(Frame { function: function.replace("::{{closure}}", ""), is_library })
+}

@@ -1,0 +1,127 @@
+//! The files in `logs/` are the output of small programs that really crashed.
+
+use std::path::Path;
+
+use rashomon_crash::Exit::{Code, Signal};
+use rashomon_crash::{Crash, Exit, LoggedError, normalize};
+
+const ABORT: Exit = Signal(6);
+const SEGFAULT: Exit = Signal(11);
+const GO_INDEX: &str = "panic: runtime error: index out of range [_] with length _ at main.Store.add < main.handle";
+const RUST_INDEX: &str = "panic: index out of bounds: the len is _ but the index is _ at kv.rs";
+
+const CRASHES: &[(&str, Exit, &str)] = &[
+    ("python-assert", Code(1), "AssertionError: the index is full at answer < serve"),
+    ("python-thread", Code(3), "AssertionError: the index is full at answer < serve"),
+    ("python-key", Code(1), "KeyError: if how == _: return table[_] at answer < serve"),
+    (
+        "python-json",
+        Code(1),
+        "json.decoder.JSONDecodeError: Expecting property name enclosed in double quotes: line _ column _ (char _) at answer < serve",
+    ),
+    ("python-segv", SEGFAULT, "Fatal Python error: Segmentation fault at answer < serve"),
+    ("python-logged", Code(1), "exit status 1: the journal _ is closed"),
+    ("go-index", Code(2), GO_INDEX),
+    ("go-recovered", Code(2), GO_INDEX),
+    ("go-repanic", Code(2), GO_INDEX),
+    (
+        "go-nil",
+        Code(2),
+        "panic: runtime error: invalid memory address or nil pointer dereference at main.Store.add < main.handle",
+    ),
+    ("go-fatal", Code(2), "fatal error: sync: unlock of unlocked mutex at main.Store.add < main.handle"),
+    ("go-log-fatal", Code(1), "exit status 1: the journal of _ is closed"),
+    ("go-log-panic", Code(2), "panic: key _ has the values [_] at main.Store.add < main.handle"),
+    ("rust-panic", Code(101), RUST_INDEX),
+    ("rust-join", Code(101), RUST_INDEX),
+    ("rust-backtrace", Code(101), "panic: index out of bounds: the len is _ but the index is _ at kv::add < kv::serve"),
+    ("java-cause", Code(1), "IndexOutOfBoundsException: Index _ out of bounds for length _ at Kv.add"),
+    ("node-type", Code(1), "TypeError: Cannot read properties of undefined (reading slots) at add < Timeout.serve"),
+    ("node-assert", Code(1), "AssertionError: Expected values to be strictly equal: at add < Timeout.serve"),
+    ("c-assert", ABORT, "assertion failed: n < _ && the index is full at add"),
+    ("c-address", Code(1), "AddressSanitizer: heap-buffer-overflow at add < main"),
+    (
+        "c-undefined",
+        Code(1),
+        "undefined behavior: signed integer overflow: _ + _ cannot be represented in type _ at kv.c",
+    ),
+];
+
+fn log(name: &str) -> String {
+    std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/logs/{name}.txt"))).unwrap()
+}
+
+#[test]
+fn a_cause_is_the_message_and_the_top_frames() {
+    let causes = CRASHES.iter().map(|(name, exit, expected)| (Crash::find(&log(name), *exit).cause, expected));
+    let wrong: Vec<_> = causes.filter(|(cause, expected)| cause != *expected).collect();
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn a_trace_that_the_process_has_survived_is_not_the_cause() {
+    for earlier in ["python-thread", "go-recovered", "rust-panic"] {
+        let survived = log(earlier) + "INFO the next request\n";
+        for (name, exit, expected) in CRASHES {
+            assert_eq!(Crash::find(&(survived.clone() + &log(name)), *exit).cause, *expected, "after {earlier}");
+        }
+        assert_eq!(Crash::find(&survived, Code(3)).cause, "exit status 3");
+        assert_eq!(Crash::find(&log(earlier), SEGFAULT).cause, "SIGSEGV");
+    }
+}
+
+#[test]
+fn a_logged_panic_has_the_cause_of_its_crash() {
+    let log = log("go-index");
+    let panic = &log[log.find("panic: ").unwrap()..];
+    assert_eq!(LoggedError::at_start_of(panic), LoggedError::Trace { cause: GO_INDEX.into(), is_consequence: false });
+    let crash = Crash::find(&log, Code(2));
+    assert!(crash.includes(panic.lines().next().unwrap()));
+    assert!(!crash.includes("listening"));
+}
+
+#[test]
+fn without_a_trace_the_last_new_error_counts() {
+    let cause = |log| Crash::find(log, Code(1)).cause;
+    assert_eq!(cause("error: n1 is down\nadd 4\nerror: n2 is down\nadd 5\n"), "exit status 1");
+    assert_eq!(cause("10:00:01 [7] FATAL: page 3 is torn\nclosed all files\n"), "exit status 1: FATAL: page _ is torn");
+    assert_eq!(cause(r#"{"level":"fatal","ts":1.5,"msg":"no segment 7"}"#), "exit status 1: no segment _");
+}
+
+#[test]
+fn values_are_left_out() {
+    let values = [
+        "-7",
+        "n3",
+        "10.0.0.1:80",
+        "0xc000",
+        "1.5µs",
+        "'it\\'s'",
+        "b'x'",
+        "\"a b\"",
+        "/tmp/a/b",
+        "http://a/b",
+        "1, 2, 3",
+        "abcdefab-12ab-cdef-abcd-0123456789ab",
+        "deadbeef",
+        "2026-01-02T03:04:05.678+01:00",
+        "Mon Jan  2 03:04:05 2026",
+    ];
+    for value in values {
+        assert_eq!(normalize(&format!("can't use {value} here")), "can't use _ here", "{value}");
+    }
+    assert_eq!(normalize("'NoneType' object has no attribute 'term'"), "NoneType object has no attribute term");
+}
+
+#[test]
+fn damaged_and_hostile_logs_give_one_short_line() {
+    let noise = format!("\x1b[31m\x07\r{}", "é".repeat(2000));
+    for (name, exit, _) in CRASHES {
+        let log = log(name);
+        let cut_off = log.match_indices('\n').map(|(end, _)| log[..end].to_owned());
+        for damaged in cut_off.chain([log.replace("add", &noise), log.replace("index", &noise)]) {
+            let cause = Crash::find(&damaged, *exit).cause;
+            assert!(cause.chars().count() < 400 && !cause.contains(char::is_control), "{cause}");
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! The signatures of the failures of a real server.
+
+use std::fs;
+
+use crate::rashomon::{Run, has};
+
+/// It forgets all elements, logs an error that it survives, and crashes: in its first incarnation with a traceback, later silently.
+const SERVER: &str = r#"
+import os, sys, traceback
+from http.server import BaseHTTPRequestHandler, HTTPServer
+
+mark = sys.argv[1] + "/crashed"
+has_crashed = os.path.exists(mark)
+added, wrong_reads = set(), []
+
+class Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if self.command == "POST":
+            added.add(self.path)
+        elif self.path in added:
+            wrong_reads.append(self.path)
+        self.send_response(200)
+        self.send_header("Content-Length", "2")
+        self.end_headers()
+        self.wfile.write(b"[]")
+
+    do_POST = do_GET
+
+def crash():
+    if has_crashed:
+        os._exit(1)
+    open(mark, "w").close()
+    assert False, f"slot {os.getpid()} is taken"
+
+try:
+    int("harmless")
+except ValueError:
+    traceback.print_exc()
+server = HTTPServer(("0.0.0.0", 8000), Handler)
+while len(wrong_reads) < 5:
+    server.handle_request()
+crash()
+"#;
+
+const DESCRIPTION: &str = r#"
+name = "three-bugs"
+protocol = "http"
+workloads = ["set"]
+nodes = 1
+port = 8000
+command = ["python3", "./server.py", "{{ data }}"]
+http = { read = "GET /{{ key }}", add = "POST /{{ key }}" }
+"#;
+
+#[test]
+fn a_crash_hides_neither_lost_data_nor_a_later_crash() {
+    if !cfg!(target_arch = "x86_64") || !has(&["python3"]) {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let description = folder.path().join("server.toml");
+    fs::write(folder.path().join("server.py"), SERVER).unwrap();
+    fs::write(&description, DESCRIPTION).unwrap();
+    let faults =
+        ["--simulate", "--nemesis", "kill", "--fault-duration", "1s", "--fault-gap", "3s", "--time-limit", "20s"];
+    let run = Run::new(&[&[description.to_str().unwrap()], &faults[..]].concat());
+    run.expect_verdict("invalid", 1);
+    let verdict = run.verdict();
+    let signatures: Vec<_> =
+        verdict["failures"].as_array().unwrap().iter().map(|failure| &failure["signature"]).collect();
+    assert_eq!(
+        signatures,
+        ["set: lost elements", "crash: AssertionError: slot _ is taken at crash", "crash: exit status 1"]
+    );
+}
