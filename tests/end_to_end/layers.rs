@@ -106,6 +106,11 @@ fn descriptions_do_not_depend_on_what_runs_our_own_servers() {
 }
 
 #[test]
+fn checking_a_stream_needs_no_plan() {
+    assert_builds_without("crates/stream", &["crates/plan", "crates/report"]);
+}
+
+#[test]
 fn installing_needs_no_plan_and_no_description() {
     assert_builds_without("crates/install", &["crates/plan", "crates/description"]);
 }

@@ -9,7 +9,7 @@ use rashomon_nemesis::Summary;
 use rashomon_verdict::Leadership;
 use rashomon_verdict::lamport::Lamport;
 
-use crate::{CheckResult, Plan, Streamed};
+use crate::{CheckResult, Plan, Streamed, Violation};
 
 /// Everything that was observed in a run, before its history is checked. What an environment does not observe keeps its
 /// value from [`FinishedRun::new`].
@@ -127,64 +127,5 @@ impl FinishedRun {
     /// The operations that show what kinds of operations there were: all, or the sample of a long run.
     pub(crate) fn sample(&self) -> &[Operation] {
         self.streamed.as_ref().map_or(self.operations(), |streamed| &streamed.sample)
-    }
-}
-
-/// A violation that clients can't see.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Violation {
-    /// The check that found it.
-    pub check: Check,
-    /// The violated property: `election-safety`, `no-leader`, ...
-    pub kind: String,
-    /// What happened.
-    pub text: String,
-    /// The time of the violation.
-    pub at: Time,
-}
-
-impl Violation {
-    /// The kind if simulated code has panicked.
-    pub const PANIC: &str = "panic";
-}
-
-/// The checks of a run, besides that of the history.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum Check {
-    /// Properties that must hold inside the servers at every moment.
-    Invariants,
-    /// What must happen after the faults.
-    Liveness,
-    /// The responses to a client that uses the whole API.
-    Api,
-    /// What real servers have on their disks after the run.
-    StoredData,
-    /// What real servers report about themselves.
-    Status,
-}
-
-impl Check {
-    /// The name in verdicts and tables.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Invariants => "invariants",
-            Self::Liveness => "liveness",
-            Self::Api => "api",
-            Self::StoredData => "stored data",
-            Self::Status => "status",
-        }
-    }
-
-    /// The method of the check, in a few words.
-    #[must_use]
-    pub fn method(self) -> &'static str {
-        match self {
-            Self::Invariants => "checked after every step of every server",
-            Self::Liveness => "checked after all faults have ended",
-            Self::Api => "responses compared with a model of the API",
-            Self::StoredData => "logs and snapshots of all nodes compared after the run",
-            Self::Status => "status of all nodes polled during the run",
-        }
     }
 }

@@ -16,7 +16,6 @@
 
 mod abilities;
 mod access;
-mod check_result;
 mod client;
 mod cluster;
 mod fault_settings;
@@ -41,19 +40,19 @@ pub use abilities::{
     Health, Inspector, Installation, PlantedBugs, Setup, StoppedNode, StoredData, UnfinishedWork,
 };
 pub use access::{Access, AccessError, Login, http_client};
-pub use check_result::CheckResult;
 pub use client::{
     Client, ClientConfig, Future, HealthProbe, Membership, NeverPaused, NodeRole, NodeStatus, PauseGate, SharedState,
 };
 pub use cluster::{Cluster, Host, Layout, SetupCommand, Sizes, StartAction, StartTask};
 pub use fault_settings::{FaultSettings, FaultTarget, FaultTrigger};
-pub use finished_run::{Check, DamagedNode, FinishedRun, Violation};
+pub use finished_run::{DamagedNode, FinishedRun};
 pub use host_driver::{Driver, DriverKind, InvalidName, SshServer, TargetName};
 pub use hosts::{HostCommands, Hosts};
 pub use locks::LockSettings;
-pub use long_run::{LongRun, Streamed};
+pub use long_run::LongRun;
 pub use options::{PlanError, TestOptions};
 pub use plan::{PLAN_VERSION, Plan, SavedPlan};
+pub use rashomon_check_result::{Check, CheckResult, Streamed, Violation};
 pub use rashomon_command::quote;
 pub use rashomon_core::Environment;
 pub use rules::{Invariant, InvariantProbe, Rules};

@@ -1,11 +1,9 @@
 //! Runs that are checked while they go on. `docs/guides/long-runs.md` describes them.
 
-use rashomon_history::Operation;
-use rashomon_verdict::Statistics;
 use serde::{Deserialize, Serialize};
 
 use crate::options::Arguments;
-use crate::{CheckResult, Environment, Plan};
+use crate::{Environment, Plan};
 
 /// Shorter runs are only checked at their end.
 const LONGEST_SHORT_RUN_MS: u64 = 60_000;
@@ -35,19 +33,6 @@ impl LongRun {
         arguments.add_flag("keep-going", self.keep_going);
         arguments
     }
-}
-
-/// What remains of a history that was checked as a stream.
-#[derive(Clone)]
-pub struct Streamed {
-    /// One result for each check of the workload.
-    pub checks: Vec<CheckResult>,
-    /// The statistics of the whole history.
-    pub statistics: Statistics,
-    /// The first operations of each type, node and outcome.
-    pub sample: Vec<Operation>,
-    /// The number of successful operations during faults that took effect, and of all operations during them.
-    pub during_faults: (usize, usize),
 }
 
 impl Plan {

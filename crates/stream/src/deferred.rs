@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use rashomon_history::{Call, Key, MicroOp, Operation};
-use rashomon_report::Verdict;
+use rashomon_verdict::Verdict;
 use rashomon_workloads::{Model, RequestedConsistency};
 
 use crate::operations::with_steps;

@@ -1,10 +1,10 @@
 //! Combines the results for the parts of a history.
 
+use rashomon_check_result::CheckResult;
 use rashomon_checker::verify::Verification;
 use rashomon_checker::{Kind, Report};
 use rashomon_history::Operation;
-use rashomon_plan::CheckResult;
-use rashomon_report::Verdict;
+use rashomon_verdict::Verdict;
 use rashomon_workloads::{Checked, Model, ModelReport};
 
 use crate::checkpoint::{is_recent, original_position};

@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use rashomon_check_result::CheckResult;
 use rashomon_history::{Batch, Operation, Time};
-use rashomon_plan::CheckResult;
 use rashomon_workloads::Check;
 
 use crate::checkpoint::{RANGE_LEN, make_recent};

@@ -4,10 +4,10 @@ mod faults;
 mod sample;
 mod timeline;
 
+use rashomon_check_result::{CheckResult, Streamed};
 use rashomon_history::{Batch, History, NemesisEvent, Operation};
-use rashomon_plan::{CheckResult, Streamed};
-use rashomon_report::Leadership;
-use rashomon_report::statistics::RunningStatistics;
+use rashomon_verdict::Leadership;
+use rashomon_verdict::statistics::RunningStatistics;
 
 use faults::OperationsDuringFaults;
 use sample::Sample;

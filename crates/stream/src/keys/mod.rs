@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use rashomon_checker::verify::Verification;
 use rashomon_history::{Call, Key, Operation};
-use rashomon_report::Verdict;
+use rashomon_verdict::Verdict;
 use rashomon_workloads::{Checked, Model};
 use rustc_hash::FxHashMap;
 

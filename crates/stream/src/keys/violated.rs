@@ -1,7 +1,7 @@
 //! The first keys with a violation. They are checked again at the end, when the final reads show the damage.
 
 use rashomon_history::{Key, Operation, count};
-use rashomon_report::Verdict;
+use rashomon_verdict::Verdict;
 use rustc_hash::FxHashSet;
 
 use super::key_history::KeyHistory;

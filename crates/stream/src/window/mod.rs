@@ -8,7 +8,7 @@ mod logs;
 use rashomon_checker::UnknownReason;
 use rashomon_checker::properties::AnomalyKind;
 use rashomon_history::Operation;
-use rashomon_report::Verdict;
+use rashomon_verdict::Verdict;
 use rashomon_workloads::ModelReport;
 
 use crate::Limits;

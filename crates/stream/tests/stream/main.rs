@@ -9,11 +9,11 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rashomon_check_result::CheckResult;
 use rashomon_core::Rng;
 use rashomon_history::{Batch, Operation, Outcome, ReadOptions, Time, read_history};
-use rashomon_plan::CheckResult;
-use rashomon_report::Verdict;
 use rashomon_stream::{Limits, StreamCheck};
+use rashomon_verdict::Verdict;
 use rashomon_workloads::{Check, Model, Parameters};
 
 /// The model, and for transactions the consistency level.

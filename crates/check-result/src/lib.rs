@@ -4,10 +4,13 @@ mod linearizability;
 mod mixed_keys;
 mod property;
 mod signatures;
+mod streamed;
 mod transactions;
+mod violation;
 
 use rashomon_checker::verify::Verification;
 use rashomon_checker::{Damage, WitnessOperation};
+use rashomon_command::quote;
 use rashomon_core::Time;
 use rashomon_history::Operation;
 use rashomon_verdict::describe::sentence;
@@ -17,10 +20,11 @@ use rashomon_verdict::{
 };
 use rashomon_workloads::{Checked as ModelCheck, Model, ModelReport, RequestedConsistency};
 
-use crate::{Check, Violation, quote};
 use linearizability::{linearizability, sequential};
 use property::property;
+pub use streamed::Streamed;
 use transactions::transactions;
+pub use violation::{Check, Violation};
 
 /// The result of one check.
 #[derive(Clone, serde::Serialize, serde::Deserialize)]
@@ -177,7 +181,7 @@ impl CheckResult {
     }
 
     /// Whether it is the check of a model of the user, which has no result if no write succeeded.
-    pub(crate) fn depends_on_guards(&self) -> bool {
+    pub fn depends_on_guards(&self) -> bool {
         self.checker.name == Model::Custom.name()
     }
 
