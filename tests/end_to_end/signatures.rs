@@ -62,9 +62,9 @@ fn a_crash_hides_neither_lost_data_nor_a_later_crash() {
     let description = folder.path().join("server.toml");
     fs::write(folder.path().join("server.py"), SERVER).unwrap();
     fs::write(&description, DESCRIPTION).unwrap();
-    let faults =
-        ["--simulate", "--nemesis", "kill", "--fault-duration", "1s", "--fault-gap", "3s", "--time-limit", "20s"];
-    let run = Run::new(&[&[description.to_str().unwrap()], &faults[..]].concat());
+    let options =
+        "--simulate --clients 2 --rate 50 --time-limit 5s --nemesis kill --fault-gap 2s --fault-duration 500ms";
+    let run = Run::of(&format!("{} {options}", description.display()));
     run.expect_verdict("invalid", 1);
     let verdict = run.verdict();
     let signatures: Vec<_> =

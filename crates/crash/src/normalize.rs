@@ -33,7 +33,9 @@ static RULES: LazyLock<Vec<(Regex, &str)>> = LazyLock::new(|| {
         // Values without digits.
         (r"(\w)=[^\s=,;)]+", "${1}=_"),
         (r"\bkey [a-z]\b", "key _"),
-        (r"(: |got |expected )(None|null|<nil>)($|[,;])", "${1}_${3}"),
+        // In "the leader is None", it is a part of the message, and the next rule must not match.
+        (r"\b(is|not|a) None\b", "${1} none"),
+        (r"\bNone\b|<nil>", "_"),
         // Sequences of any length.
         (r"\b_([\s,:]+_\b)+", "_"),
         (r"\s+", " "),

@@ -93,6 +93,7 @@ fn values_are_left_out() {
     let values = [
         "-7",
         "n3",
+        "None",
         "10.0.0.1:80",
         "0xc000",
         "1.5µs",
