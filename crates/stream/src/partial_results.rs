@@ -4,7 +4,7 @@ use rashomon_check_result::CheckResult;
 use rashomon_checker::verify::Verification;
 use rashomon_checker::{Kind, Report};
 use rashomon_history::Operation;
-use rashomon_verdict::Verdict;
+use rashomon_verdict::{Failure, Verdict};
 use rashomon_workloads::{Checked, Model, ModelReport};
 
 use crate::checkpoint::{is_recent, original_position};
@@ -15,6 +15,8 @@ const CHECKPOINT_NOTE: &str = " Older operations were valid and have been replac
 #[derive(Default)]
 pub(crate) struct PartialResults {
     pub(crate) violation: Option<CheckResult>,
+    /// The failures of all invalid parts, if there are several.
+    failures: Vec<Failure>,
     /// The first reason why the history is not known to be valid.
     pub(crate) unknown_reason: Option<String>,
     /// The result of the first valid part, or else of one that had nothing to decide.
@@ -46,8 +48,13 @@ impl PartialResults {
         self.has_observations = self.has_observations || checked.has_observations(operations);
         match verdict(checked) {
             Verdict::Invalid => {
-                if self.violation.is_none() {
-                    self.violation = Some(describe(checked.clone(), operations, has_forgotten));
+                let result = describe(checked.clone(), operations, has_forgotten);
+                if let Some(first) = &self.violation {
+                    // The first result may be replaced at the end by one that explains another key.
+                    let failures = first.failures.iter().chain(&self.failures).chain(&result.failures);
+                    self.failures = Failure::distinct(failures.cloned());
+                } else {
+                    self.violation = Some(result);
                 }
             }
             Verdict::Unknown => self.mark_unknown(CheckResult::of(checked, operations).checker.reason),
@@ -69,6 +76,7 @@ impl PartialResults {
             result
         });
         let mut result = self.violation.or(unknown).or(self.pass)?;
+        result.failures = Failure::distinct(result.failures.into_iter().chain(self.failures));
         if result.checker.verdict == Verdict::Valid {
             // It has the counts of one part.
             result.checker.reason.clear();

@@ -217,6 +217,20 @@ fn what_a_much_later_operation_contradicts_is_kept() {
 }
 
 #[test]
+fn a_violation_on_one_key_does_not_hide_another_kind_on_a_later_key() {
+    let call = |name, fields, outcome| [(0, "invoke", name, fields), (0, outcome, name, fields)];
+    let history = [
+        call("read", r#""key":"x","value":1"#, "ok"),
+        call("write", r#""key":"y","value":2"#, "fail"),
+        call("read", r#""key":"y","value":2"#, "ok"),
+    ];
+    let operations = events(&history.concat());
+    let found =
+        streamed(Model::Register, &Parameters::default(), &operations, Limits::default(), &mut Rng::from_seed(1));
+    assert_eq!(found.failures.len(), 2, "{:?}", found.failures);
+}
+
+#[test]
 fn a_late_drain_with_dequeues_ends_the_stream() {
     let drain = |dequeue| {
         format!(
