@@ -53,6 +53,14 @@ command = ["python3", "./server.py", "{{ data }}"]
 http = { read = "GET /{{ key }}", add = "POST /{{ key }}" }
 "#;
 
+/// The end of the kill starts the crashed node again. A random kill could wait for an event that a dead node never has.
+const SCHEDULE: &str = r#"
+[[fault]]
+name = "kill"
+at = "2s"
+duration = "500ms"
+"#;
+
 #[test]
 fn a_crash_hides_neither_lost_data_nor_a_later_crash() {
     if !cfg!(target_arch = "x86_64") || !has(&["python3"]) {
@@ -62,9 +70,10 @@ fn a_crash_hides_neither_lost_data_nor_a_later_crash() {
     let description = folder.path().join("server.toml");
     fs::write(folder.path().join("server.py"), SERVER).unwrap();
     fs::write(&description, DESCRIPTION).unwrap();
-    let options =
-        "--simulate --clients 2 --rate 50 --time-limit 5s --nemesis kill --fault-gap 2s --fault-duration 500ms";
-    let run = Run::of(&format!("{} {options}", description.display()));
+    let schedule = folder.path().join("schedule.toml");
+    fs::write(&schedule, SCHEDULE).unwrap();
+    let options = "--simulate --clients 2 --rate 50 --time-limit 5s";
+    let run = Run::of(&format!("{} --schedule {} {options}", description.display(), schedule.display()));
     run.expect_verdict("invalid", 1);
     let verdict = run.verdict();
     let signatures: Vec<_> =
