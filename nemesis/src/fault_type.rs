@@ -287,21 +287,6 @@ pub enum SelectionError {
     /// A name is unknown.
     #[error(transparent)]
     Unknown(#[from] UnknownFaultKind),
-    /// The cluster doesn't support the fault.
-    #[error(
-        "{} servers don't support the fault {kind}; use {}",
-        if *environment == Environment::Simulation { "simulated" } else { "real" },
-        FaultKind::all_in(*environment).into_iter().map(FaultKind::name).collect::<Vec<_>>().join(", ")
-    )]
-    Unsupported {
-        /// The requested fault.
-        kind: FaultKind,
-        /// Where the run happens.
-        environment: Environment,
-    },
-    /// The fault only exists in virtual time.
-    #[error("the fault {0} only works for real servers with --simulate")]
-    NeedsVirtualTime(FaultKind),
     /// A variant or its value is wrong.
     #[error("{variant}: {problem}")]
     Variant {

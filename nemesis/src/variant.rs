@@ -5,7 +5,7 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 
-use rashomon_core::{Deck, Environment, Rng};
+use rashomon_core::{Deck, Rng};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -89,8 +89,8 @@ impl Selection {
     /// Parses kinds and variants, separated by commas, or `none`. The names in `custom` are faults of the user.
     ///
     /// # Errors
-    /// A name or a value is wrong, or the environment doesn't support the fault.
-    pub fn parse(text: &str, environment: Environment, custom: &[String]) -> Result<Self, SelectionError> {
+    /// A name or a value is wrong.
+    pub fn parse(text: &str, custom: &[String]) -> Result<Self, SelectionError> {
         let (mut whole, mut variants) = (BTreeSet::new(), BTreeSet::<Variant>::new());
         for name in text.split(',').map(str::trim).filter(|_| text.trim() != "none") {
             if custom.iter().any(|known| known == name) {
@@ -102,12 +102,6 @@ impl Selection {
             }
         }
         let kinds = &whole | &variants.iter().map(|variant| variant.kind).collect();
-        if let Some(kind) = kinds.iter().find(|kind| !kind.works_in(environment)) {
-            return Err(match kind.info().needs_virtual_time {
-                true => SelectionError::NeedsVirtualTime(*kind),
-                false => SelectionError::Unsupported { kind: *kind, environment },
-            });
-        }
         if let Some(variant) = variants.iter().find(|variant| whole.contains(&variant.kind)) {
             return Err(variant.error(format!("{} already includes it; name only one of them", variant.kind)));
         }
@@ -235,7 +229,7 @@ mod tests {
     use super::*;
 
     fn parse(text: &str) -> Result<String, String> {
-        let selection = Selection::parse(text, Environment::Sandbox, &["backup".into()]);
+        let selection = Selection::parse(text, &["backup".into()]);
         selection.map(|selection| selection.to_string()).map_err(|error| error.to_string())
     }
 
@@ -267,7 +261,5 @@ mod tests {
         ] {
             assert!(parse(text).unwrap_err().starts_with(expected), "{:?}", parse(text));
         }
-        let error = Selection::parse("kill,wipe", Environment::Simulation, &[]).unwrap_err().to_string();
-        assert!(error.starts_with("simulated servers don't support the fault wipe; use partition, kill"), "{error}");
     }
 }

@@ -18,10 +18,7 @@ fn unknown_names_list_the_known_ones() {
     rejected("reft", &["reft", "raft"]);
     rejected("--workload regster", &["regster", "register, append, set"]);
     rejected("--nemesis partition,meteor", &["meteor", "partition", "kill", "pause"]);
-    rejected(
-        "--simulate --nemesis kill,wipe",
-        &["simulated servers don't support the fault wipe", "partition, kill, pause"],
-    );
+    rejected("--simulate --nemesis kill,wipe", &["the fault wipe has no effect on raft", "partition, kill, pause"]);
     rejected("--bug RR-99", &["RR-99", "RR-01"]);
     rejected("raft --bug LK-01", &["LK-01 is a bug of lock", "rashomon test lock --bug LK-01"]);
     rejected("raft --simulate --bug LK-01", &["rashomon test lock --simulate --bug LK-01"]);

@@ -3,9 +3,82 @@
 use std::fs;
 use std::path::Path;
 
-use rashomon::BuiltInSystems;
+use rashomon::{BuiltInSystems, TestOptions};
 use rashomon_campaign::{CampaignFile, Combination, check};
 use rashomon_run::args::RunArgs;
+use rashomon_search::random_plan;
+
+/// Reads options such as `simulate nemesis=kill`.
+fn read(system: &str, line: &str) -> anyhow::Result<TestOptions> {
+    let options = line.split_whitespace().map(|word| match word.split_once('=') {
+        Some((name, value)) => (name, Some(value.to_owned())),
+        None => (word, None),
+    });
+    RunArgs::read(&Vec::from_iter(options))?.test_options(system, 1, &BuiltInSystems)
+}
+
+/// Why these options have no plan.
+fn error(system: &str, line: &str) -> Option<String> {
+    let plan = read(system, line).and_then(|options| Ok(random_plan(&options, 1)?));
+    plan.err().map(|error| format!("{error:#}"))
+}
+
+#[test]
+fn a_command_has_all_options_that_were_given() {
+    for line in [
+        "simulate workload=set nemesis=kill nodes=3 clients=2 rate=5 time-limit=9s operation-deadline=20ms bug=RR-01",
+        "set=a=b binary=a=/bin/sh consistency=sequential disk-budget=2MiB keep-going",
+        "fault-target=one fault-duration=1s fault-gap=0s partition-clients fault-when=sync fault-overlap=2 fault-storms=2s/1s",
+        "hosts=a:1,b:1 resource=c:1 user=me tls-ca=ca ssh=a,b service=kv kill-command=a start-command=b",
+    ] {
+        let options = String::from_iter(line.split(' ').map(|word| format!(" --{}", word.replacen('=', " ", 1))));
+        assert_eq!(read("raft", line).unwrap().command(7), format!("rashomon test raft{options} --seed 7"));
+    }
+}
+
+#[test]
+fn errors_only_suggest_an_environment_that_accepts_the_options() {
+    let mut suggestions = 0;
+    for (system, hosts) in [("raft", ""), ("etcd", ""), ("etcd", "hosts=a:1,b:1,c:1 podman=a,b,c")] {
+        for options in [
+            "nemesis=kill fault-when=after-sync",
+            "nemesis=kill fault-when=sync",
+            "nemesis=starve",
+            "nemesis=starve disk-budget=1GiB",
+            "nemesis=wipe fault-overlap=2",
+            "nemesis=disk:full",
+            "nemesis=kill fault-target=majority",
+            "nemesis=partition partition-clients",
+        ] {
+            let real = error(system, &format!("{hosts} {options}"));
+            let simulated = error(system, &format!("{hosts} {options} simulate"));
+            for (error, advice, other) in
+                [(&real, "--simulate", &simulated), (&simulated, "leave out --simulate", &real)]
+            {
+                if error.as_ref().is_some_and(|error| error.contains(advice)) {
+                    assert_eq!(*other, None, "{system} {hosts} {options}: {error:?}");
+                    suggestions += 1;
+                }
+            }
+        }
+    }
+    assert!(suggestions >= 6, "{suggestions}");
+    let options = "nemesis=kill fault-when=after-sync";
+    assert_eq!(error("raft", options).unwrap(), error("raft", &format!("{options} simulate")).unwrap());
+}
+
+#[test]
+fn errors_only_suggest_faults_that_are_accepted() {
+    for (system, options, rejected) in
+        [("raft", "simulate", "wipe"), ("txn", "simulate", "wipe"), ("redis", "", "client")]
+    {
+        let text = error(system, &format!("{options} nemesis={rejected}")).unwrap();
+        for fault in text.split_once("; use ").unwrap().1.split(", ") {
+            assert_eq!(error(system, &format!("{options} nemesis={fault}")), None, "{text}");
+        }
+    }
+    assert!(error("raft", "fault-when=wipe=sync").unwrap().contains("wipe has no effect on raft"));
+}
 
 #[test]
 fn campaign_files_have_the_options_of_the_command_line() {
@@ -22,7 +95,7 @@ fn a_mistake_in_a_campaign_file_is_reported_at_its_value() {
         ("rate = true", "true", "--rate: a value is required"),
         ("simulate = 'no'", "'no'", "write true or false"),
         ("set = 'a'", "'a'", "NAME=VALUE"),
-        ("simulate = true\ndisk-budget = '1GiB'", "'1GiB'", "--disk-budget cannot be used with --simulate"),
+        ("simulate = true\ndisk-budget = '1GiB'", "'1GiB'", "--disk-budget only works in real time"),
         ("nemesis = 'kill'\nschedule = 'a'", "'a'", "--schedule cannot be used with --nemesis"),
         ("user = 'a'", "'a'", "--user needs --hosts"),
         ("hosts = 'a:1'\npodman = 'a'\nssh = 'b'", "'b'", "--podman cannot be used with --ssh"),

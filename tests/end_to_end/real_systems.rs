@@ -39,8 +39,11 @@ fn invalid_options_for_a_real_system_are_rejected() {
     rejected(&["--workload", "bank"], &["redis does not support the workload bank", "register"]);
     rejected(&["--nemesis", "partition"], &["partition needs at least two nodes"]);
     rejected(&["--bug", "RR-01"], &["RR-01 is a bug of raft"]);
-    rejected(&["--nemesis", "starve"], &["starve only works for real servers with --simulate"]);
-    rejected(&["--fault-when", "after-sync"], &["after-sync only works with --simulate"]);
+    rejected(&["--nemesis", "starve"], &["starve only works for real servers in virtual time: add --simulate"]);
+    rejected(
+        &["--fault-when", "after-sync"],
+        &["after-sync only works for real servers in virtual time: add --simulate"],
+    );
     rejected(&["--hosts", "here"], &["\"here\" must look like HOST:PORT"]);
     rejected(&["--hosts", "a:1", "--nemesis", "kill"], &["kill needs --kill-command and --start-command"]);
     run_rashomon(&["test", "raft", "--set", "x=y"]).expect_error(254, &["raft has no setting \"x\"", "lease_reads"]);

@@ -82,12 +82,8 @@ impl FaultTarget {
 }
 
 impl FaultSettings {
-    /// Whether the simulation lacks one of the settings.
-    pub(crate) fn needs_real_servers(&self) -> bool {
-        !self.variants.is_empty() || self.timing_arguments().first_name().is_some()
-    }
-
-    fn timing_arguments(&self) -> Arguments {
+    /// The options for the times of faults that the simulation lacks.
+    pub(crate) fn timing_arguments(&self) -> Arguments {
         let storms =
             |storms: Storms| format!("{}/{}", duration_argument(storms.storm_ms), duration_argument(storms.quiet_ms));
         let mut arguments = Arguments::default();

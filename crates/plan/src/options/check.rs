@@ -43,46 +43,18 @@ impl TestOptions {
             return impossible(format!("--nodes is {nodes}: use 1 to {max}"));
         }
         self.check_times(workload)?;
-        self.check_environment()?;
         self.check_programs()?;
+        self.check_environment()?;
         let possible = self.possible_faults(workload);
-        let chosen = self.nemesis.iter().flatten();
-        if let Some(kind) = chosen.into_iter().find(|kind| !possible.contains(kind)) {
+        let waiting = self.faults.when.as_ref().and_then(|when| when.kind);
+        let mut chosen = self.nemesis.iter().flatten().chain(&waiting);
+        if let Some(kind) = chosen.find(|kind| !possible.contains(kind)) {
             return impossible(self.unsupported_fault_reason(*kind, workload, &possible));
         }
         if let Some(bug) = self.bug.as_ref().filter(|bug| self.system.bugs().iter().all(|known| known.id != **bug)) {
             return impossible(format!("{name} has no planted bug {bug}; `rashomon list bugs` shows all"));
         }
         self.check_options(workload)
-    }
-
-    fn check_environment(&self) -> Result<(), PlanError> {
-        let name = self.system.name();
-        match (self.environment, &self.hosts) {
-            (Environment::Simulation, _) if self.system.simulator().is_none() => {
-                impossible(format!("{name} can't be simulated: it runs as real processes"))
-            }
-            (Environment::Simulation, _) if !matches!(self.faults.target, FaultTarget::Any | FaultTarget::Leader) => {
-                impossible(format!(
-                    "--fault-target {}: simulated nodes have no roles or groups; use any or leader",
-                    self.faults.target
-                ))
-            }
-            (Environment::Simulation, _) if self.faults.needs_real_servers() => impossible(
-                "variants of faults, --fault-when, --fault-overlap, --fault-storms, --schedule and --upgrade-to only work for real servers",
-            ),
-            (Environment::VirtualTime, _) if !cfg!(target_arch = "x86_64") => {
-                impossible(format!("{name} can only be simulated on x86-64: leave out --simulate"))
-            }
-            (Environment::Hosts, None) => impossible("the environment hosts needs --hosts"),
-            (Environment::Sandbox | Environment::Simulation | Environment::VirtualTime, Some(_)) => {
-                impossible(format!("--hosts does not fit the environment {}", self.environment))
-            }
-            (Environment::Hosts | Environment::Simulation, _) if self.faults.cuts_clients => {
-                impossible("--partition-clients only works for servers that Rashomon starts")
-            }
-            _ => Ok(()),
-        }
     }
 
     fn check_programs(&self) -> Result<(), PlanError> {
@@ -131,7 +103,9 @@ impl TestOptions {
             }
             _ => {}
         }
-        let known: Vec<_> = possible.iter().map(|kind| kind.name()).collect();
+        // Some possible faults need more nodes or further options.
+        let usable = self.all_faults().unwrap_or_else(|_| possible.to_vec());
+        let known: Vec<_> = usable.iter().map(|kind| kind.name()).collect();
         let (name, environment) = (self.system.name(), self.environment);
         format!(
             "the fault {kind} has no effect on {name} with the workload {workload} (environment {environment}); use {}",
@@ -176,8 +150,10 @@ impl TestOptions {
         if self.faults.cuts_clients && self.system.info().client_source == ClientSource::Any {
             return impossible(format!("--partition-clients does not work with the clients of {name}: leave it out"));
         }
-        if !self.environment.starts_processes() && !self.programs.is_empty() {
-            return impossible("--binary only works for real servers that Rashomon starts");
+        if self.faults.cuts_clients && !self.all_faults()?.contains(&FaultKind::Partition) {
+            return impossible(format!(
+                "--partition-clients needs partitions, which this cluster of {name} can't have: leave it out"
+            ));
         }
         self.check_consistency(workload)?;
         self.check_hosts()
@@ -221,7 +197,7 @@ impl TestOptions {
 pub(super) fn check_plan(plan: Plan) -> Result<Plan, PlanError> {
     let name = plan.system.name();
     if plan.faults.cuts_clients && !plan.nemesis.contains(&FaultKind::Partition) {
-        return impossible("--partition-clients needs partitions: use --nemesis partition, and at least two nodes");
+        return impossible("--partition-clients needs partitions: use --nemesis partition");
     }
     let events = || plan.schedule.entries.iter().filter_map(|entry| Some(&entry.when.as_ref()?.event));
     let names_leader =
@@ -236,14 +212,6 @@ pub(super) fn check_plan(plan: Plan) -> Result<Plan, PlanError> {
         && plan.layout().servers > 1
     {
         return impossible(format!("{option}: {name} does not say which node leads; add `leader` to its description"));
-    }
-    if let Some(event) =
-        events().find(|event| event.needs_virtual_time() && plan.environment != Environment::VirtualTime)
-    {
-        return impossible(format!("the event {event} only works with --simulate"));
-    }
-    if plan.hosts.is_some() && events().any(|event| *event != Event::LeaderChange) {
-        return impossible("the events log and sync only work for servers that Rashomon starts");
     }
     if plan.nemesis.contains(&FaultKind::Upgrade) != plan.faults.upgrade_to.is_some() {
         return impossible("the fault upgrade and --upgrade-to need each other");

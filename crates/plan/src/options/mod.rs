@@ -2,6 +2,7 @@
 
 mod check;
 mod command;
+mod environment;
 mod schedule;
 
 use std::collections::BTreeMap;

@@ -117,7 +117,7 @@ fn select_faults(names: &str, options: &TestOptions) -> Result<Selection> {
 
 fn parse_faults(names: &str, options: &TestOptions) -> Result<Selection> {
     let custom = options.system.custom_faults();
-    Selection::parse(names, options.environment, &custom).map_err(|error| {
+    Selection::parse(names, &custom).map_err(|error| {
         let known =
             Vec::from_iter(FaultKind::ALL.map(FaultKind::name).into_iter().chain(custom.iter().map(String::as_str)));
         let mut kinds = names.split(',').filter_map(|name| name.trim().split(':').next());

@@ -106,7 +106,6 @@ impl RunArgs {
     /// # Errors
     /// A name is unknown, or options conflict with each other. [`TestOptions::check`] checks whether they fit the system.
     pub fn test_options(&self, system: &str, seed: u64, systems: &dyn Systems) -> Result<TestOptions> {
-        ensure!(!self.simulate || self.disk_budget.is_none(), "--disk-budget cannot be used with --simulate");
         let hosts = self.hosts.hosts(seed)?;
         let system = systems.find(system)?;
         let options = TestOptions {
