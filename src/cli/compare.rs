@@ -1,33 +1,37 @@
 //! `rashomon compare`: compares systems or runs.
 
 use std::path::{Component, Path, PathBuf};
-use std::process::{ExitCode, Stdio};
+use std::process::ExitCode;
 
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use jiff::Timestamp;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use rashomon_campaign::random_seed;
+use rashomon_command::masked;
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{FaultTarget, Plan};
 use rashomon_report::{comparison_page, comparison_table};
 use rashomon_run::args::{Length, Millis, RunArgs};
-use rashomon_search::random_plan;
-
-use crate::cli::{Failure, Output, exit, install};
-use rashomon_campaign::random_seed;
-use rashomon_run::process::{ChildRuns, run_command};
+use rashomon_run::process::ChildRuns;
 use rashomon_run::results::saved_runs::SavedRuns;
 use rashomon_run::results::{check_page, write_page};
+use rashomon_run::{CheckedRun, ChildProcess};
+use rashomon_search::{Comparison, Limits, RunRecord, RunStatus, compared_plan, comparison_verdict, run_series};
+
+use crate::cli::{Failure, exit, install};
 
 const EXAMPLES: &str = "\
 Examples:
   rashomon compare results/raft-register/20260101T000000Z-7 results/etcd-register/20260101T000100Z-7
   rashomon compare raft etcd zookeeper+reads=plain --workload register --nemesis partition,kill
   rashomon compare etcd@3.6 etcd@3.7
+  rashomon compare raft paxos --simulate
   rashomon compare --cap raft etcd+reads=serializable redis-sentinel
 
 Systems are run one after the other with the same workload, faults, sizes and seed: the same requests, and faults of the same kinds at
 the same times. Add settings to the name of a system with a plus sign. Folders of runs are compared without running anything.
+With --simulate, the seed chooses the times of the faults for each system, and the settings of our own systems that are not given.
 
 Prints a table and writes a page with diagrams (comparison.html, or --page).";
 
@@ -66,82 +70,77 @@ pub(crate) fn run(args: &CompareArgs) -> Result<ExitCode, Failure> {
         check_page(page, "compare", args.force).map_err(Failure::Input)?;
     }
     let is_run = |what: &String| Path::new(what).join("plan.json").is_file();
-    let ComparedRuns { folders, parent, missing } = if args.what.iter().all(is_run) {
-        let folders =
-            args.what.iter().map(|run| Path::new(run).canonicalize().with_context(|| format!("finding {run}")));
-        let folders = folders.collect::<Result<_>>().map_err(Failure::Input)?;
-        ComparedRuns { folders, parent: args.out.clone(), missing: Vec::new() }
-    } else if let Some(mixed) = args.what.iter().find(|what| is_run(what)) {
-        return Err(Failure::Input(anyhow!(
-            "{mixed} is a run, but other arguments are not: use either runs or systems"
-        )));
-    } else {
-        args.run_all()?
-    };
-    let runs = SavedRuns::read(&folders, &crate::BuiltInSystems).map_err(Failure::Input)?;
-    let page = args.page.clone().unwrap_or_else(|| parent.join("comparison.html"));
-    let compared = runs.compared(|folder| relative(&page, &folder.join("report.html")));
-    write_page(&page, &comparison_page(&runs.title(), &compared), "compare", args.force).map_err(Failure::Input)?;
-    out!("{}", comparison_table(&compared));
-    outln!("\npage  {}", page.display());
-    let worst = compared.iter().map(|run| run.verdict.verdict).reduce(rashomon_report::Verdict::worse);
-    if !missing.is_empty() {
-        errln!("rashomon: there is no result for {}", missing.join(", "));
-        if worst != Some(rashomon_report::Verdict::Invalid) {
-            return Ok(ExitCode::from(255));
-        }
+    if args.what.iter().all(is_run) {
+        return args.compare_runs().map_err(Failure::Input);
     }
-    Ok(worst.map_or(ExitCode::SUCCESS, |worst| exit::of_verdict(worst, args.fail_on_unknown)))
-}
-
-/// The runs of the compared systems.
-struct ComparedRuns {
-    /// The folder of each run.
-    folders: Vec<PathBuf>,
-    /// The folder that contains all of them.
-    parent: PathBuf,
-    /// Systems whose run failed or was not started, with the reason.
-    missing: Vec<String>,
+    if let Some(run) = args.what.iter().find(|what| is_run(what)) {
+        return Err(Failure::Input(anyhow!("{run} is a run, but other arguments are not: use either runs or systems")));
+    }
+    args.compare_systems()
 }
 
 impl CompareArgs {
-    /// Runs each system in a separate process, and so in a separate sandbox.
-    fn run_all(&self) -> Result<ComparedRuns, Failure> {
-        let time = Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
-        let parent = self.out.join(format!("comparison-{time}"));
+    fn compare_runs(&self) -> Result<ExitCode> {
+        let folders = Vec::from_iter(self.what.iter().map(Path::new));
+        let runs = self.show(&folders, &self.out)?;
+        let records = runs.compared(|_| None).into_iter().map(|run| {
+            let checked = CheckedRun::of_verdict(run.verdict.clone());
+            // The verdict does not depend on the seed.
+            Some(RunRecord::of_checked(0, &checked))
+        });
+        Ok(exit::of_verdict(comparison_verdict(&Vec::from_iter(records)), self.fail_on_unknown))
+    }
+
+    fn compare_systems(&self) -> Result<ExitCode, Failure> {
+        let parent = self.out.join(format!("comparison-{}", Timestamp::now().strftime("%Y%m%dT%H%M%SZ")));
+        let records = self.run_all(&parent)?;
+        let mut folders = Vec::new();
+        for (system, record) in self.what.iter().zip(&records) {
+            match record {
+                None => errln!("rashomon: there is no result for {system}: the comparison was stopped"),
+                Some(RunRecord { outcome, folder: Some(folder), .. }) if *outcome != RunStatus::Error => {
+                    folders.push(folder.as_path());
+                }
+                Some(record) => errln!("rashomon: there is no report for {system}: {}", masked(&record.reason)),
+            }
+        }
+        let verdict = comparison_verdict(&records);
+        if !folders.is_empty() {
+            self.show(&folders, &parent).map_err(Failure::Input)?;
+        }
+        // Missing runs never give 0.
+        Ok(exit::of_verdict(verdict, self.fail_on_unknown || folders.len() < records.len()))
+    }
+
+    /// Prints the table and writes the page, by default to `parent`.
+    fn show(&self, folders: &[&Path], parent: &Path) -> Result<SavedRuns> {
+        let folders =
+            folders.iter().map(|run| run.canonicalize().with_context(|| format!("finding {}", run.display())));
+        let runs = SavedRuns::read(&folders.collect::<Result<Vec<_>>>()?, &crate::BuiltInSystems)?;
+        let page = self.page.clone().unwrap_or_else(|| parent.join("comparison.html"));
+        let compared = runs.compared(|folder| relative(&page, &folder.join("report.html")));
+        write_page(&page, &comparison_page(&runs.title(), &compared), "compare", self.force)?;
+        out!("{}", comparison_table(&compared));
+        outln!("\npage  {}", page.display());
+        Ok(runs)
+    }
+
+    fn run_all(&self, parent: &Path) -> Result<Vec<Option<RunRecord>>, Failure> {
         let seed = self.seed.unwrap_or_else(random_seed);
         let plan = |system: &String| {
-            self.plan(system, seed)
-                .with_context(|| format!("{system} can't be run with these options"))
-                .map_err(Failure::Input)
+            self.plan(system, seed).with_context(|| format!("{system} can't be run with these options"))
         };
-        let plans = self.what.iter().map(plan).collect::<Result<Vec<_>, _>>()?;
-        plans.iter().try_for_each(|plan| install::offer(&plan.system, &plan.programs))?;
-        let runs = ChildRuns::new().map_err(Failure::Internal)?;
-        let (mut folders, mut missing) = (Vec::new(), Vec::new());
-        for (number, (system, plan)) in self.what.iter().zip(&plans).enumerate() {
-            if runs.is_stopped() {
-                missing.push(format!("{system} (stopped)"));
-                continue;
-            }
-            errln!("run {} of {}: {system}", number + 1, self.what.len());
-            let out = parent.join(format!("{}", number + 1));
-            // The comparison prints the results at the end.
-            let status =
-                run_command(plan, &Output::below(&out)).and_then(|mut command| runs.run(command.stdout(Stdio::null())));
-            let status = status.context("starting a run").map_err(Failure::Internal)?;
-            if !matches!(status.code(), Some(0..=2)) {
-                missing.push(format!("{system} ({status})"));
-                continue;
-            }
-            let latest = out.join("latest");
-            let folder = latest.canonicalize().with_context(|| format!("finding {}", latest.display()));
-            folders.push(folder.map_err(Failure::Internal)?);
+        let plans = self.what.iter().map(plan).collect::<Result<Vec<_>>>().map_err(Failure::Input)?;
+        for plan in plans.iter().filter(|plan| plan.environment.starts_processes()) {
+            install::offer(&plan.system, &plan.programs)?;
         }
-        if folders.is_empty() {
-            return Err(Failure::Internal(anyhow!("there is nothing to compare: {}", missing.join(", "))));
-        }
-        Ok(ComparedRuns { folders, parent, missing })
+        // With --simulate, some systems may run in the simulation and others in virtual time. A child process can do both.
+        let children = ChildRuns::new().map_err(Failure::Internal)?;
+        let backend = ChildProcess { environment: plans[0].environment, children, timeout: None };
+        let announce = |index: usize| errln!("run {} of {}: {}", index + 1, self.what.len(), self.what[index]);
+        let mut comparison = Comparison::new(plans, parent.into(), announce);
+        run_series(&backend, &mut comparison, &Limits::default());
+        Ok(comparison.into_records())
     }
 
     /// The plan for a system with its settings: `etcd+reads=serializable`.
@@ -155,7 +154,7 @@ impl CompareArgs {
         if self.cap {
             add_long_partitions(&mut run);
         }
-        Ok(random_plan(&run.test_options(system, seed, &crate::BuiltInSystems)?, seed)?)
+        Ok(compared_plan(run.test_options(system, seed, &crate::BuiltInSystems)?, seed)?)
     }
 }
 

@@ -1,9 +1,9 @@
-//! The page of `rashomon compare` in a browser.
+//! `rashomon compare`, and its page in a browser.
 
 use std::path::PathBuf;
 
 use crate::browser::Browser;
-use crate::rashomon::{Run, run_rashomon};
+use crate::rashomon::{Finish, Run, rashomon, run_rashomon, split};
 use crate::report::TOOLTIP;
 
 /// Compares two simulated runs. The folder with the page must outlive the test.
@@ -16,6 +16,18 @@ fn page() -> (tempfile::TempDir, PathBuf) {
     let output = run_rashomon(&["compare", &one, &other, "--page", page.to_str().unwrap()]);
     assert!(page.is_file(), "{output}");
     (folder, page)
+}
+
+#[test]
+fn simulated_systems_are_compared_and_the_worst_verdict_counts() {
+    let results = tempfile::tempdir().unwrap();
+    let compare = |line| rashomon(&split(line)).arg("--out").arg(results.path()).finish();
+    let output = compare("compare raft paxos --simulate --seed 1");
+    output.expect_code(0);
+    for system in ["raft", "paxos"] {
+        assert!(output.stdout.lines().any(|row| row.starts_with(system) && row.contains(" valid ")), "{output}");
+    }
+    compare("compare raft raft+reads=local --simulate --seed 1").expect_printed(1, &[" valid ", " invalid "]);
 }
 
 #[test]

@@ -17,6 +17,7 @@
 //! ```
 
 mod bisect;
+mod comparison;
 mod coverage;
 pub mod detect;
 mod finding;
@@ -36,6 +37,7 @@ mod tries;
 mod variation;
 
 pub use bisect::{Bisected, bisect};
+pub use comparison::{Comparison, compared_plan, comparison_verdict};
 pub use finding::Finding;
 pub use known::{KnownFinding, KnownFindings};
 pub use occurrences::Occurrences;
