@@ -12,6 +12,8 @@
 //! # anyhow::Ok(())
 //! ```
 //!
+//! For many runs, give a [`backend`] and a strategy such as [`search::Swarm`] to [`search::run_series`].
+//!
 //! To test your own servers, implement [`System`] (five methods) and its [`Client`]. Everything else is optional: see
 //! [`SystemInfo`] and [`Abilities`]. To test other operations, implement [`Workload`]. `examples/rust` shows both.
 
@@ -21,18 +23,21 @@
 extern crate rashomon_run;
 
 pub mod cli;
-mod embedded;
+mod library;
 mod serve;
 mod systems;
 
 // Run a test.
-pub use embedded::run;
+pub use library::run;
+pub use rashomon_nemesis::FaultKind;
 pub use rashomon_plan::{Environment, FaultSettings, FaultTarget, HostCommands, Hosts, Plan, PlanError, TestOptions};
 pub use rashomon_report::{Verdict, VerdictFile};
 pub use systems::{BuiltInSystems, find as find_system};
 
 // Make many runs.
+pub use library::backend;
 pub use rashomon_campaign as campaign;
+pub use rashomon_run::{Backend, Capabilities, CheckedRun, Keep, Location, RunError, RunOutcome, RunRequest};
 pub use rashomon_search as search;
 
 // Describe a system and its clients.

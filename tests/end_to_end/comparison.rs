@@ -27,7 +27,7 @@ fn simulated_systems_are_compared_and_the_worst_verdict_counts() {
     for system in ["raft", "paxos"] {
         assert!(output.stdout.lines().any(|row| row.starts_with(system) && row.contains(" valid ")), "{output}");
     }
-    compare("compare raft raft+reads=local --simulate --seed 1").expect_printed(1, &[" valid ", " invalid "]);
+    compare("compare txn+isolation=serializable txn+isolation=read-committed --workload append-txn --consistency serializable --nemesis none --simulate --seed 1").expect_printed(1, &[" valid ", " invalid "]);
 }
 
 #[test]

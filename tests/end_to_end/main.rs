@@ -32,6 +32,7 @@ mod kafka;
 mod known_servers;
 mod layers;
 mod leftovers;
+mod library;
 mod load_balancing;
 mod long_runs;
 mod maelstrom;

@@ -1,5 +1,6 @@
 //! The interface of a system under test.
 
+use std::any::Any;
 use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -23,7 +24,7 @@ pub type SystemError = Box<dyn std::error::Error + Send + Sync>;
 /// A system under test: how to start its nodes, and how to talk to them.
 ///
 /// Five methods are required. Everything else is a constant fact in [`SystemInfo`], or a separate trait in [`Abilities`].
-pub trait System: fmt::Debug + Send + Sync {
+pub trait System: Any + fmt::Debug + Send + Sync {
     /// The name on the command line and in result folders: lower-case letters, digits and dashes.
     fn name(&self) -> &str;
 
@@ -118,8 +119,21 @@ pub struct SystemRef(Arc<dyn System>);
 impl SystemRef {
     /// Shares a system.
     #[must_use]
-    pub fn new(system: impl System + 'static) -> Self {
+    pub fn new(system: impl System) -> Self {
         Self(Arc::new(system))
+    }
+
+    /// Whether both refer to the same value.
+    #[must_use]
+    pub fn is_clone_of(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
+    /// Whether the same Rust type implements both.
+    #[must_use]
+    pub fn has_type_of(&self, other: &Self) -> bool {
+        let type_of = |system: &dyn Any| system.type_id();
+        type_of(&*self.0) == type_of(&*other.0)
     }
 
     /// The settings that `--set` can choose.
@@ -190,7 +204,7 @@ impl Deref for SystemRef {
 
 impl PartialEq for SystemRef {
     fn eq(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.0, &other.0) || self.saved() == other.saved()
+        self.is_clone_of(other) || self.saved() == other.saved()
     }
 }
 

@@ -31,7 +31,7 @@ pub mod virtual_time;
 
 pub use backend::{
     Backend, Capabilities, CheckedRun, ChildProcess, Foreground, Keep, Location, RunDetails, RunError, RunOutcome,
-    RunRequest, backend, prepared_backend, run_for_parent, run_in_foreground,
+    RunRequest, backend, embedded_backend, prepared_backend, run_for_parent, run_in_foreground,
 };
 pub use clients::{new_key_suffix, system_error, with_new_keys};
 pub use environment::SandboxInjector;

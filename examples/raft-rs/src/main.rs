@@ -1,10 +1,9 @@
 //! Runs many simulated runs: `cargo run --release -p example-raft-rs -- COUNT [FIRST_SEED] [reads=trusting]`.
 
 use std::process::ExitCode;
-use std::sync::atomic::AtomicBool;
 
 use example_raft_rs::TikvRaft;
-use rashomon::search::old_swarm::{SwarmOptions, run_all};
+use rashomon::search::{Limits, Swarm, run_series};
 use rashomon::{Settings, SystemRef, TestOptions};
 
 fn main() -> ExitCode {
@@ -13,19 +12,26 @@ fn main() -> ExitCode {
     let settings = args.iter().filter_map(|arg| arg.split_once('=')).map(|(name, value)| (name.into(), value.into()));
     let settings: Settings = settings.collect();
     let options = TestOptions { settings, ..TestOptions::new(SystemRef::new(TikvRaft)).simulated() };
-    let swarm = SwarmOptions { count: number(0, 1000), keep_going: true, threads: None };
-    match run_all(&options, number(1, 1), &swarm, &AtomicBool::new(false), |_| ()) {
-        Ok(report) => {
-            println!("{} runs in {:.1} s, {} invalid", report.runs, report.seconds, report.violations.len());
-            println!("operations (ok, fail, info): {:?}; faults: {}", report.coverage.operations(), report.faults);
-            for (seed, finding) in report.violations.iter().take(5) {
-                println!("seed {seed}: {}: {}: {}", finding.check, finding.kind, finding.text);
-            }
-            ExitCode::from(u8::from(!report.violations.is_empty()))
-        }
+    let backend = match rashomon::backend(&options) {
+        Ok(backend) => backend,
         Err(error) => {
             eprintln!("{error:#}");
-            ExitCode::from(255)
+            return ExitCode::from(255);
         }
+    };
+    let count = number(0, 1000);
+    let first_seed: u64 = number(1, 1);
+    let mut swarm = Swarm::new(options, first_seed..first_seed.saturating_add(count));
+    swarm.keep_going = true;
+    run_series(&*backend, &mut swarm, &Limits::default());
+
+    let summary = swarm.summary();
+    println!("{}, with {} successful operations", summary.runs, summary.operations.ok);
+    for finding in &summary.findings {
+        println!("{} runs, such as seed {}: {}", finding.runs, finding.smallest.seed, finding.signature);
     }
+    if let Some(reason) = summary.unknown_reason() {
+        println!("{reason}");
+    }
+    ExitCode::from(summary.verdict().exit_code())
 }

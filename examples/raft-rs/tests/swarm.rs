@@ -1,27 +1,29 @@
 //! A few hundred random runs of TiKV's Raft.
 
-use std::sync::atomic::AtomicBool;
-
 use example_raft_rs::TikvRaft;
-use rashomon::search::old_swarm::{SwarmOptions, SwarmReport, run_all};
+use rashomon::search::{Limits, SeriesSummary, Swarm, run_series};
 use rashomon::{Settings, SystemRef, TestOptions};
 
-fn run(reads: &str, keep_going: bool) -> SwarmReport {
+fn run(reads: &str, keep_going: bool) -> SeriesSummary {
     let settings = Settings::default().with("reads", reads);
     let options = TestOptions { settings, ..TestOptions::new(SystemRef::new(TikvRaft)).simulated() };
-    let swarm = SwarmOptions { count: 300, keep_going, threads: None };
-    run_all(&options, 1, &swarm, &AtomicBool::new(false), |_| ()).unwrap()
+    let backend = rashomon::backend(&options).unwrap();
+    let mut swarm = Swarm::new(options, 1..=300);
+    swarm.keep_going = keep_going;
+    run_series(&*backend, &mut swarm, &Limits::default());
+    swarm.summary().clone()
 }
 
 #[test]
 fn it_is_linearizable_under_all_faults() {
-    let report = run("confirmed", true);
-    assert_eq!((report.runs, report.violations), (300, vec![]));
-    assert!(report.coverage.operations()[0] > 10_000, "{:?}", report.coverage.operations());
+    let summary = run("confirmed", true);
+    assert_eq!(summary.findings, []);
+    assert_eq!((summary.runs.finished(), summary.runs.error), (300, 0));
+    assert!(summary.operations.ok > 10_000, "{:?}", summary.operations);
 }
 
 #[test]
 fn stale_reads_of_an_unconfirmed_leader_are_found() {
-    let report = run("trusting", false);
-    assert!(!report.violations.is_empty());
+    let summary = run("trusting", false);
+    assert!(!summary.findings.is_empty());
 }

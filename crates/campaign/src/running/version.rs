@@ -74,7 +74,9 @@ pub fn print_version(systems: &dyn Systems) -> Result<()> {
 
 /// The version of a system that is part of this program, and of the programs of the user that it runs.
 fn own_version(plan: &Plan) -> String {
-    let own = format!("rashomon {} ({:08x})", env!("CARGO_PKG_VERSION"), file_checksum(Path::new("/proc/self/exe")));
+    // The simulation needs no other program than this one, which may be a test of the user.
+    let program = rashomon_run::process::program().unwrap_or(Path::new("/proc/self/exe"));
+    let own = format!("rashomon {} ({:08x})", env!("CARGO_PKG_VERSION"), file_checksum(program));
     if plan.programs.is_empty() {
         return own;
     }

@@ -11,7 +11,7 @@ use rashomon_report::Verdict;
 use rashomon_report::describe::{clip, duration};
 
 use super::{Backend, Capabilities, CheckedRun, Foreground, Location, RunOutcome, RunRequest, run_in_foreground};
-use crate::process::{CapturedOutput, ChildRuns, command, receive_plan};
+use crate::process::{CapturedOutput, ChildRuns, command, program, receive_plan, with_input};
 use crate::results::{RunFolder, read_verdict};
 use crate::{Progress, Systems, system_error, with_new_keys};
 
@@ -19,7 +19,7 @@ use crate::{Progress, Systems, system_error, with_new_keys};
 const MAX_MESSAGE_CHARS: usize = 1000;
 
 /// The last line that the child prints, as JSON. It arrives even if the disk is full.
-type ChildResult = Result<CheckedRun, String>;
+pub(super) type ChildResult = Result<CheckedRun, String>;
 
 /// The backend for real time. It also runs plans of the other environments.
 pub struct ChildProcess {
@@ -43,6 +43,9 @@ impl Backend for ChildProcess {
     }
 
     fn prepare(&self, plan: &Plan) -> Result<()> {
+        if self.children.restart.is_none() {
+            program()?;
+        }
         if !plan.environment.starts_processes() {
             return Ok(());
         }
@@ -83,7 +86,14 @@ impl ChildProcess {
         let messages = CapturedOutput::new().context("starting a run")?;
         // Hosts of the user still have the keys of earlier runs.
         let plan = with_new_keys(plan.clone());
-        let mut child = command(&["run-for-parent"], &plan, &folder.path().as_os_str()).context("starting a run")?;
+        let path = folder.path().as_os_str();
+        let child = match &self.children.restart {
+            Some(restart) => {
+                with_input(restart.command_in_sandbox(), &serde_json::to_vec(&(&plan, path, &restart.state))?)
+            }
+            None => command(&["run-for-parent"], &plan, &path),
+        };
+        let mut child = child.context("starting a run")?;
         child.stdout(output.writer()?).stderr(messages.writer()?);
         // Ctrl-C only reaches this process, which then decides what happens to its runs.
         child.process_group(0);
@@ -117,12 +127,20 @@ impl ChildProcess {
 pub fn run_for_parent(systems: &dyn Systems) -> Result<ExitCode> {
     // Not a `PathBuf`: that can only be serialized if it is UTF-8.
     let (plan, folder): (Plan, OsString) = receive_plan(systems)?;
-    let result: ChildResult = match run_in_foreground(&plan, Location::At(folder.into()), Progress::quiet) {
+    match run_in_foreground(&plan, Location::At(folder.into()), Progress::quiet) {
         Ok(Foreground::Exit(code)) => return Ok(ExitCode::from(code)),
-        Ok(Foreground::Ran(outcome)) => outcome.into_result().map_err(|error| error.reason),
+        Ok(Foreground::Ran(outcome)) => print_result(Ok(outcome))?,
+        Err(error) => print_result(Err(error))?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+pub(super) fn print_result(outcome: Result<RunOutcome>) -> Result<()> {
+    let result: ChildResult = match outcome {
+        Ok(outcome) => outcome.into_result().map_err(|error| error.reason),
         Err(error) => Err(format!("{error:#}")),
     };
     // A build may have left an incomplete line.
     outln!("\n{}", serde_json::to_string(&result)?);
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }

@@ -5,8 +5,10 @@ use rashomon_plan::{Environment, Plan};
 use rashomon_sandbox::{Entered, Inside, enter, enter_with_subordinate_ids};
 
 use super::{CheckedRun, Location, RunOutcome, RunRequest, backend, prepared_backend};
-use crate::phases::run_in;
+use crate::clients::Stop;
+use crate::phases::run_until;
 use crate::process::ChildRuns;
+use crate::process::interrupt::stop_on_interrupt;
 use crate::{Progress, system_error};
 
 /// The result of [`run_in_foreground`].
@@ -23,14 +25,14 @@ pub enum Foreground {
 /// A program is missing, or this machine can't run the plan.
 pub fn run_in_foreground(plan: &Plan, location: Location, progress: fn() -> Progress) -> Result<Foreground> {
     let outcome = match plan.environment {
-        Environment::Hosts => control(plan, &location, None, progress())?,
+        Environment::Hosts => control(plan, &location, None, progress(), stop_on_interrupt)?,
         Environment::Sandbox => {
             plan.prepare().map_err(|error| system_error(&error))?;
             let entered = if plan.images().is_empty() { enter() } else { enter_with_subordinate_ids() };
             match entered.context("creating a sandbox")? {
                 Entered::Finished(code) => return Ok(Foreground::Exit(code)),
                 // The progress line has a thread, so it starts after the sandbox.
-                Entered::Inside(inside) => control(plan, &location, Some(&inside), progress())?,
+                Entered::Inside(inside) => control(plan, &location, Some(&inside), progress(), stop_on_interrupt)?,
             }
         }
         // There is nothing to shut down, so a signal may end the process.
@@ -45,11 +47,17 @@ pub fn run_in_foreground(plan: &Plan, location: Location, progress: fn() -> Prog
     Ok(Foreground::Ran(outcome))
 }
 
-/// Runs the clients and the nemesis in real time.
-fn control(plan: &Plan, location: &Location, inside: Option<&Inside>, progress: Progress) -> Result<RunOutcome> {
+/// Runs the clients and the nemesis in real time. `listen` is called inside of the runtime, and says when to end early.
+pub(super) fn control(
+    plan: &Plan,
+    location: &Location,
+    inside: Option<&Inside>,
+    progress: Progress,
+    listen: fn() -> Result<Stop>,
+) -> Result<RunOutcome> {
     let folder = location.create(plan)?;
     let runtime = tokio::runtime::Runtime::new().context("starting the controller's threads")?;
-    let result = runtime.block_on(run_in(plan, &folder, inside, progress));
+    let result = runtime.block_on(async { run_until(plan, &folder, inside, progress, listen()?).await });
     let result = result.map(|(run, written)| CheckedRun::from(run).with_files(Some(folder.clone()), written));
     Ok(RunOutcome::of(result, Some(folder)))
 }

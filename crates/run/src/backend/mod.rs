@@ -1,6 +1,7 @@
 //! The one way to run a plan, and its implementation for each environment.
 
 mod child_process;
+mod embedded;
 mod foreground;
 mod outcome;
 mod request;
@@ -12,6 +13,7 @@ use rashomon_plan::{Environment, Plan};
 
 use crate::process::ChildRuns;
 pub use child_process::{ChildProcess, run_for_parent};
+pub use embedded::embedded_backend;
 pub use foreground::{Foreground, run_in_foreground};
 pub use outcome::{CheckedRun, RunDetails, RunError, RunOutcome};
 pub use request::{Keep, Location, RunRequest};

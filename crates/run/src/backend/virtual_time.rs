@@ -7,7 +7,7 @@ use rashomon_nemesis::{FaultKind, Selection};
 use rashomon_plan::{Environment, Plan};
 
 use super::{Backend, Capabilities, CheckedRun, Keep, RunOutcome, RunRequest};
-use crate::process::ChildRuns;
+use crate::process::{ChildRuns, program};
 use crate::results::RunFolder;
 use crate::system_error;
 use crate::virtual_time::{RunOptions, simulate};
@@ -23,6 +23,7 @@ impl Backend for VirtualTime {
 
     fn prepare(&self, plan: &Plan) -> Result<()> {
         check_disks(plan)?;
+        program()?;
         plan.prepare().map_err(|error| system_error(&error))
     }
 

@@ -8,6 +8,7 @@ use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use crate::clients::system_error;
+use crate::process::{THIS_PROGRAM, program};
 use anyhow::{Context, Result, bail};
 use futures_util::future::try_join_all;
 use rashomon_core::NodeId;
@@ -106,10 +107,12 @@ pub(super) async fn prepare_node(cluster: &Cluster<'_>, host: &Host, sandbox: &S
 pub(super) fn node_command(cluster: &Cluster<'_>, host: &Host) -> Result<NodeCommand> {
     let (plan, node) = (cluster.plan, host.node);
     let command = plan.system.start(cluster, host).map_err(|error| system_error(&error));
-    Ok(NodeCommand {
-        client_port: Some(plan.system.port(plan, node)),
-        ..command.with_context(|| format!("preparing {node}"))?
-    })
+    let mut command = command.with_context(|| format!("preparing {node}"))?;
+    // Built-in systems start subcommands of `rashomon`, also when a system of the user wraps them.
+    if command.program.as_os_str() == THIS_PROGRAM {
+        command.program = program()?.into();
+    }
+    Ok(NodeCommand { client_port: Some(plan.system.port(plan, node)), ..command })
 }
 
 /// If the URL never responds, the error is reported later, when all nodes should be ready.

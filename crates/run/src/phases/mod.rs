@@ -69,7 +69,17 @@ pub async fn run_in(
     inside: Option<&Inside>,
     progress: Progress,
 ) -> Result<(ObservedRun, Result<()>)> {
-    let stop = stop_on_interrupt()?;
+    run_until(plan, folder, inside, progress, stop_on_interrupt()?).await
+}
+
+/// Like [`run_in`], but `stop` ends the run early, and no signal does.
+pub(crate) async fn run_until(
+    plan: &Plan,
+    folder: &RunFolder,
+    inside: Option<&Inside>,
+    progress: Progress,
+    stop: Stop,
+) -> Result<(ObservedRun, Result<()>)> {
     let _running = folder.mark_running();
     let started_at = Timestamp::now();
     let result = async {

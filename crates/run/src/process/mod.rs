@@ -4,6 +4,8 @@
 
 mod captured_output;
 pub mod interrupt;
+mod program;
+mod restart;
 
 use std::fs::File;
 use std::io::{self, Seek, Write};
@@ -28,6 +30,9 @@ use serde::de::DeserializeOwned;
 use crate::Systems;
 pub use captured_output::CapturedOutput;
 use interrupt::on_interrupts_do;
+pub(crate) use program::THIS_PROGRAM;
+pub use program::{MissingProgram, program, use_this_program};
+pub(crate) use restart::Restart;
 
 /// How long a run may take to shut down in order.
 const SHUTDOWN: Duration = Duration::from_secs(30);
@@ -37,18 +42,28 @@ pub fn run_command(plan: &Plan, output: &impl Serialize) -> io::Result<Command> 
     command(&["run-plan"], plan, output)
 }
 
-/// This program, with the plan and these options on standard input.
+/// The [`program()`], with the plan and these options on standard input.
 pub fn command(subcommand: &[&str], plan: &Plan, options: &impl Serialize) -> io::Result<Command> {
     command_with_input(subcommand, &serde_json::to_vec(&(plan, options))?)
 }
 
-/// This program, with these bytes on standard input.
+/// The [`program()`], with these bytes on standard input.
 pub fn command_with_input(subcommand: &[&str], bytes: &[u8]) -> io::Result<Command> {
+    if Restart::has_happened() {
+        return Err(io::Error::other(
+            "this test is started again for a system in Rust: run other real servers in a test of their own",
+        ));
+    }
+    let mut command = Command::new(program().map_err(io::Error::other)?);
+    command.args(subcommand);
+    with_input(command, bytes)
+}
+
+pub(crate) fn with_input(mut command: Command, bytes: &[u8]) -> io::Result<Command> {
     let mut input = File::from(memfd_create("plan", MFdFlags::MFD_CLOEXEC)?);
     input.write_all(bytes)?;
     input.rewind()?;
-    let mut command = Command::new("/proc/self/exe");
-    command.args(subcommand).stdin(input);
+    command.stdin(input);
     Ok(command)
 }
 
@@ -75,6 +90,8 @@ pub fn receive<T: DeserializeOwned>() -> Result<T> {
 pub struct ChildRuns {
     is_stopped: Arc<AtomicBool>,
     current: Current,
+    /// The controller of the runs, if it is not the program `rashomon`.
+    pub(crate) restart: Option<Restart>,
 }
 
 /// The runs that have not ended yet.
@@ -114,7 +131,11 @@ impl ChildRuns {
         let current = Current::default();
         let (stopped, aborted) = (current.clone(), current.clone());
         let is_stopped = on_interrupts_do(move || stopped.stop(), move || aborted.abort())?;
-        Ok(Self { is_stopped, current })
+        Ok(Self { is_stopped, current, restart: None })
+    }
+
+    pub(crate) fn restarting(restart: Restart) -> Self {
+        Self { restart: Some(restart), ..Self::default() }
     }
 
     /// Whether this process received SIGINT or SIGTERM, or the runs were stopped.

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use crate::clients::{Stop, system_error};
 use anyhow::{Context, Result};
+use rashomon_plan::Plan;
 
 use super::{OBSERVATIONS_FILE, RUN_FOLDER};
 use crate::Systems;
@@ -14,14 +15,19 @@ use crate::results::RunFolder;
 
 /// Runs the plan on standard input.
 pub fn control(systems: &dyn Systems) -> Result<ExitCode> {
-    let inside = rashomon_sandbox::inside_virtual_time()?;
     let (plan, ()) = receive_plan(systems)?;
+    control_plan(&plan).map(|()| ExitCode::SUCCESS)
+}
+
+/// Runs the plan, and leaves the observations for the process that checks them.
+pub(crate) fn control_plan(plan: &Plan) -> Result<()> {
+    let inside = rashomon_sandbox::inside_virtual_time()?;
     plan.prepare().map_err(|error| system_error(&error))?;
     let folder = RunFolder::create_at(Path::new(RUN_FOLDER))?;
     // Each switch to another thread costs system calls.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("starting the runtime")?;
-    let observations = runtime.block_on(observe(&plan, &folder, Some(&inside), &Stop::default(), &Progress::quiet()));
+    let observations = runtime.block_on(observe(plan, &folder, Some(&inside), &Stop::default(), &Progress::quiet()));
     runtime.shutdown_background();
     std::fs::write(folder.path().join(OBSERVATIONS_FILE), serde_json::to_vec(&observations?)?)?;
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }

@@ -12,6 +12,7 @@ mod messages;
 mod replay;
 mod supervisor;
 
+use std::ffi::OsStr;
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
@@ -27,6 +28,7 @@ use crate::phases::{Observations, ObservedRun};
 use crate::process::{ChildRuns, command_with_input};
 use crate::results::RunFolder;
 pub use controller::control;
+pub(crate) use controller::control_plan;
 pub use replay::Reference;
 use supervisor::Job;
 pub use supervisor::supervise;
@@ -72,7 +74,8 @@ pub(crate) fn simulate(
     folder: &RunFolder,
 ) -> Result<VirtualRun> {
     let started_at = Timestamp::now();
-    let status = children.run(&mut supervisor_command(plan, options, folder)?).context("starting the supervisor")?;
+    let status =
+        children.run(&mut supervisor_command(children, plan, options, folder)?).context("starting the supervisor")?;
     folder.mask_secrets(usize::MAX);
     let take = |name| {
         let path = folder.path().join(name);
@@ -120,11 +123,15 @@ pub(crate) fn simulate(
     Ok(VirtualRun { checked, hash, trace, ended_at })
 }
 
-fn supervisor_command(plan: &Plan, options: &RunOptions, folder: &RunFolder) -> Result<Command> {
+fn supervisor_command(children: &ChildRuns, plan: &Plan, options: &RunOptions, folder: &RunFolder) -> Result<Command> {
     // This writes the package to the cache, which is read-only for the run.
     rashomon_description::provide_python_package(&mut Command::new("python3"));
     let job = Job {
-        plan: serde_json::to_string(&(plan, ()))?,
+        plan: match &children.restart {
+            Some(restart) => serde_json::to_string(&(plan, OsStr::new(RUN_FOLDER), &restart.state))?,
+            None => serde_json::to_string(&(plan, ()))?,
+        },
+        restart: children.restart.clone(),
         options: Options {
             branch: options.branch,
             until: options.until,

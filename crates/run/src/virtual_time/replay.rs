@@ -17,7 +17,7 @@ use serde::Serialize;
 use super::{RunOptions, Trace, VirtualRun, simulate};
 use crate::CheckedRun;
 use crate::plan_file::PlanFile;
-use crate::process::ChildRuns;
+use crate::process::{ChildRuns, THIS_PROGRAM, program};
 use crate::results::{RunFolder, no_links, write_bytes, write_json};
 
 /// The file with the steps of a run.
@@ -133,7 +133,7 @@ fn binaries(programs: &[PathBuf]) -> BTreeMap<String, String> {
     let hash =
         |path: &Path| Some(blake3::Hasher::new().update_reader(File::open(path).ok()?).ok()?.finalize().to_string());
     let named = |path: &PathBuf| Some((path.file_name()?.to_string_lossy().into_owned(), hash(path)?));
-    let this = Path::new("/proc/self/exe");
+    let this = program().unwrap_or(Path::new(THIS_PROGRAM));
     let others = programs.iter().filter(|path| path.canonicalize().ok() != this.canonicalize().ok());
     others.filter_map(named).chain(hash(this).map(|hash| ("rashomon".into(), hash))).collect()
 }

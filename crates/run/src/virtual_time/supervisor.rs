@@ -14,7 +14,7 @@ use rashomon_supervisor::{Core, Ending, Options, PrivateFiles};
 use serde::{Deserialize, Serialize};
 
 use super::{CONTROLLER_LOG, REPORT_FILE, RUN_FOLDER};
-use crate::process::{command_with_input, receive};
+use crate::process::{Restart, command_with_input, receive, with_input};
 
 /// Where the run sees the home folder and the cache of the user.
 const HOME: &str = "/tmp/.rashomon/home";
@@ -25,6 +25,8 @@ const CACHE: &str = "/tmp/.rashomon/cache";
 pub(super) struct Job {
     /// The input of the controller.
     pub(super) plan: String,
+    /// The controller, if it is not this program.
+    pub(super) restart: Option<Restart>,
     pub(super) options: Options,
     pub(super) has_images: bool,
     pub(super) keeps_data: bool,
@@ -42,10 +44,13 @@ pub fn supervise() -> Result<ExitCode> {
         return Ok(ExitCode::from(code));
     }
     let current = env::current_dir().unwrap_or_default();
-    private_files(&job.plan, &current).mount()?;
+    private_files(&job, &current).mount()?;
     nix::unistd::sethostname("controller").context("setting the host name")?;
     let log = fs::create_dir_all(RUN_FOLDER).and_then(|()| File::create(Path::new(RUN_FOLDER).join(CONTROLLER_LOG)))?;
-    let mut command = command_with_input(&["run-supervised"], job.plan.as_bytes())?;
+    let mut command = match &job.restart {
+        Some(restart) => with_input(restart.command(), job.plan.as_bytes())?,
+        None => command_with_input(&["run-supervised"], job.plan.as_bytes())?,
+    };
     command.stdout(log.try_clone()?).stderr(log).current_dir(if current.is_dir() { &current } else { Path::new("/") });
     command.envs([
         ("HOME", HOME),
@@ -74,12 +79,13 @@ pub fn supervise() -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn private_files(plan: &str, current: &Path) -> PrivateFiles {
+fn private_files(job: &Job, current: &Path) -> PrivateFiles {
     let mut files = PrivateFiles::default();
     let variables =
         env::vars_os().filter(|(name, _)| name != "TMPDIR" && name != "OLDPWD").map(|(_, value)| PathBuf::from(value));
     let paths = variables.chain([current.into(), env::current_exe().unwrap_or_default()]);
-    files.keep_named_in(&paths.fold(plan.to_owned(), |text, path| format!("{text}\n{}", path.display())));
+    let paths = paths.chain(job.restart.iter().map(|restart| restart.program().into()));
+    files.keep_named_in(&paths.fold(job.plan.clone(), |text, path| format!("{text}\n{}", path.display())));
     files.visible.extend(moved_folders());
     files
 }
