@@ -111,6 +111,10 @@ mutants:
 lint:
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
+	$(CARGO) clippy --no-default-features -- -D warnings
+	$(CARGO) clippy --no-default-features --features cli -- -D warnings
+	cp Cargo.lock examples/strategy/
+	$(CARGO) clippy --manifest-path examples/strategy/Cargo.toml --target-dir target --tests -- -D warnings
 	RUSTDOCFLAGS='-D warnings' $(CARGO) doc --workspace --no-deps
 
 # Licenses, sources and duplicates of the dependencies.

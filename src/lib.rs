@@ -16,14 +16,21 @@
 //!
 //! To test your own servers, implement [`System`] (five methods) and its [`Client`]. Everything else is optional: see
 //! [`SystemInfo`] and [`Abilities`]. To test other operations, implement [`Workload`]. `examples/rust` shows both.
+//!
+//! The Cargo features `cli`, `own-systems` and `s3` are on by default. Tests of your own servers need none of them.
 
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
+#[cfg(feature = "cli")]
 #[macro_use]
 extern crate rashomon_run;
 
+// Only `main` uses it.
+#[cfg(feature = "cli")]
+#[doc(hidden)]
 pub mod cli;
 mod library;
+#[cfg(feature = "cli")]
 mod serve;
 mod systems;
 

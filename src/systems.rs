@@ -4,11 +4,10 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use anyhow::{Result, anyhow};
-use clap::Subcommand;
 use rashomon_description::lock::GuardedStore;
 use rashomon_description::{BuiltInFolder, Catalog, DescriptionError};
 use rashomon_driver::health_probe;
-use rashomon_driver::node::{CLIENT_PORT, NodeError, resource_command};
+use rashomon_driver::node::{CLIENT_PORT, resource_command};
 use rashomon_plan::{SystemRef, similar, split_version};
 use rashomon_run::Systems;
 use rashomon_server::BugDescription;
@@ -73,7 +72,12 @@ pub fn find(argument: &str) -> Result<SystemRef> {
             let meant =
                 if Path::new(&file).exists() { Some(file.as_str()) } else { similar(&name, names.iter().copied()) };
             let hint = meant.map_or(String::new(), |meant| format!("; did you mean {meant:?}?"));
-            anyhow!("{}{hint}", DescriptionError::Unknown { name, known: names.join(", ") })
+            let left_out = if own().is_empty() {
+                "\nraft and our other own systems need the Cargo feature `own-systems`"
+            } else {
+                ""
+            };
+            anyhow!("{}{hint}{left_out}", DescriptionError::Unknown { name, known: names.join(", ") })
         }),
     }
 }
@@ -107,34 +111,56 @@ pub(crate) fn find_bug(id: &str) -> Result<(SystemRef, BugDescription)> {
 }
 
 /// Our own systems. Their crates create them, so that their generic code is compiled there, with optimization.
-pub(crate) fn own() -> Vec<SystemRef> {
+#[cfg(feature = "own-systems")]
+fn own() -> Vec<SystemRef> {
     let others = [rashomon_lock::system(), rashomon_txn::system(), rashomon_shards::system()];
     rashomon_kv::systems().into_iter().chain(others).collect()
 }
 
+#[cfg(not(feature = "own-systems"))]
+fn own() -> Vec<SystemRef> {
+    Vec::new()
+}
+
 // The servers of our own systems. A doc comment would replace the help text of `rashomon node`.
-#[derive(Subcommand)]
+#[cfg(feature = "cli")]
+#[derive(clap::Subcommand)]
 pub(crate) enum OwnServer {
+    #[cfg(feature = "own-systems")]
     Raft(rashomon_kv::cli::RaftArgs),
+    #[cfg(feature = "own-systems")]
     Paxos(rashomon_kv::cli::PaxosArgs),
+    #[cfg(feature = "own-systems")]
     FastPaxos(rashomon_kv::cli::FastPaxosArgs),
+    #[cfg(feature = "own-systems")]
     Lock(rashomon_lock::cli::LockArgs),
+    #[cfg(feature = "own-systems")]
     Txn(rashomon_txn::cli::TxnArgs),
+    #[cfg(feature = "own-systems")]
     Shards(rashomon_shards::cli::ShardsArgs),
+    #[cfg(feature = "own-systems")]
     Router(rashomon_kv::cli::RouterArgs),
     Resource(rashomon_lock::cli::ResourceArgs),
 }
 
+#[cfg(feature = "cli")]
 impl OwnServer {
     /// Blocks until the server is stopped or fails.
-    pub(crate) fn run(self) -> Result<(), NodeError> {
+    pub(crate) fn run(self) -> Result<(), rashomon_driver::node::NodeError> {
         match self {
+            #[cfg(feature = "own-systems")]
             Self::Raft(args) => rashomon_kv::cli::run_raft(args),
+            #[cfg(feature = "own-systems")]
             Self::Paxos(args) => rashomon_kv::cli::run_paxos(args),
+            #[cfg(feature = "own-systems")]
             Self::FastPaxos(args) => rashomon_kv::cli::run_fast_paxos(args),
+            #[cfg(feature = "own-systems")]
             Self::Lock(args) => rashomon_lock::cli::run_member(args),
+            #[cfg(feature = "own-systems")]
             Self::Txn(args) => rashomon_txn::cli::run(args),
+            #[cfg(feature = "own-systems")]
             Self::Shards(args) => rashomon_shards::cli::run(args),
+            #[cfg(feature = "own-systems")]
             Self::Router(args) => rashomon_kv::cli::run_router(args),
             Self::Resource(args) => rashomon_lock::cli::run_resource(args),
         }

@@ -129,3 +129,11 @@ fn only_tests_enable_test_support() {
     let wrong: Vec<_> = all.difference(&allowed).collect();
     assert!(wrong.is_empty(), "enable the feature `testing` in [dev-dependencies]: {wrong:?}");
 }
+
+#[test]
+fn only_main_uses_the_command_line() {
+    let search =
+        ["--recursive", "--files-with-matches", "--exclude-dir=cli", "-E", r"(crate::|rashomon::|[ {])cli::", "src"];
+    let output = Command::new("grep").args(search).output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "src/main.rs\n");
+}

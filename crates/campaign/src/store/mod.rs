@@ -3,6 +3,7 @@
 //! It has the same layout as the folder of a campaign, but one file per finished run, because objects can't grow. Links in a
 //! directory are never followed: a server under test or another machine may have created them.
 
+#[cfg(feature = "s3")]
 mod s3;
 
 use std::collections::HashMap;
@@ -44,6 +45,11 @@ impl Store {
     /// Opens a directory or `s3://BUCKET/FOLDER`.
     pub(crate) fn open(location: &str) -> Result<Self> {
         let objects: Arc<dyn ObjectStore> = match location.split_once("://") {
+            #[cfg(not(feature = "s3"))]
+            Some(("s3", _)) => {
+                bail!("opening {location}: this build has no S3; enable the Cargo feature `s3`, or use a directory")
+            }
+            #[cfg(feature = "s3")]
             Some(("s3", path)) => s3::open(path).with_context(|| format!("opening {location}"))?,
             Some(_) => bail!("{location} is not supported: use a directory or s3://BUCKET/FOLDER"),
             None => {
