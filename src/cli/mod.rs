@@ -16,7 +16,6 @@ mod list;
 mod maelstrom;
 mod node;
 mod output;
-mod real_run;
 mod replay;
 mod serve;
 mod shrink;
@@ -85,9 +84,6 @@ enum Command {
     Node(node::NodeArgs),
     /// Run the plan on standard input. Commands with several runs start this in child processes
     #[command(hide = true)]
-    RunPlan,
-    /// Run the plan on standard input. Commands with several runs start this in child processes
-    #[command(hide = true)]
     RunForParent,
     /// Supervise the run on standard input in virtual time
     #[command(hide = true)]
@@ -132,9 +128,6 @@ pub fn main() -> ExitCode {
         Command::Doctor => doctor::command(),
         Command::Install(args) => install::run(&args),
         Command::Node(args) => node::run(args),
-        Command::RunPlan => rashomon_run::process::receive_plan(&crate::BuiltInSystems)
-            .map_err(Failure::Internal)
-            .and_then(|(plan, output)| real_run::run(&plan, &output)),
         Command::RunForParent => rashomon_run::run_for_parent(&crate::BuiltInSystems).map_err(Failure::Internal),
         Command::Supervise => rashomon_run::virtual_time::supervise().map_err(Failure::Internal),
         Command::RunSupervised => {

@@ -1,14 +1,12 @@
 //! Where the result of a run goes: a folder, the terminal, or another program.
 
-use std::ffi::OsString;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
-use rashomon_plan::Plan;
 use rashomon_report::{TerminalOptions, Verdict, VerdictFile, terminal_summary};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::cli::{Failure, exit};
 use rashomon_run::results::RunFolder;
@@ -34,10 +32,9 @@ pub(crate) struct OutputArgs {
 }
 
 /// Where the result of a run goes.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone)]
 pub(crate) struct Output {
-    /// Not a `PathBuf`: that can only be serialized if it is UTF-8.
-    folder: OsString,
+    folder: PathBuf,
     pub(super) fail_on_unknown: bool,
     pub(super) json: bool,
     /// Whether to print nothing but the verdict.
@@ -55,21 +52,12 @@ pub(crate) fn print_json(result: &impl Serialize) {
 impl Output {
     pub(crate) fn new(args: &OutputArgs) -> Self {
         let OutputArgs { out, fail_on_unknown, json, quiet } = args;
-        Self { fail_on_unknown: *fail_on_unknown, json: *json, quiet: *quiet || *json, ..Self::below(out) }
-    }
-
-    /// The default output, with a new folder below `out`.
-    pub(crate) fn below(out: &Path) -> Self {
-        Self { folder: out.into(), fail_on_unknown: true, json: false, quiet: false }
+        Self { folder: out.clone(), fail_on_unknown: *fail_on_unknown, json: *json, quiet: *quiet || *json }
     }
 
     /// The folder for results.
     pub(crate) fn folder(&self) -> &Path {
-        Path::new(&self.folder)
-    }
-
-    pub(crate) fn create_folder(&self, plan: &Plan) -> anyhow::Result<RunFolder> {
-        RunFolder::create(self.folder(), plan)
+        &self.folder
     }
 
     /// Prints the verdict of a run, and the paths of its files.

@@ -24,7 +24,6 @@ mod finding;
 mod kept_files;
 mod known;
 mod occurrences;
-pub mod old_swarm;
 mod random_plan;
 mod rate;
 mod record;

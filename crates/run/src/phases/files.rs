@@ -4,7 +4,6 @@ use std::time::{Duration, Instant};
 
 use crate::clients::CLIENT_LOG;
 use anyhow::Result;
-use jiff::Timestamp;
 use rashomon_plan::{Environment, FinishedRun, Plan};
 use rashomon_report::{ReportInput, Verdict, VerdictFile, render};
 use rashomon_sandbox::Inside;
@@ -50,17 +49,6 @@ fn plan_to_repeat(run: &FinishedRun) -> Plan {
             (plan.time_limit_ms.min(end_ms + AFTER_VIOLATION_MS), Some(run.plan.command()));
     }
     plan
-}
-
-/// Checks a simulated run, and writes all its files to the folder that `create_folder` returns. The verdict is known even if they can't
-/// be written.
-pub fn check_and_save_simulated(
-    run: &FinishedRun,
-    create_folder: impl FnOnce() -> Result<RunFolder>,
-) -> Result<(VerdictFile, Result<RunFolder>)> {
-    let verdict = run.verdict()?.explain(run, Timestamp::now());
-    let folder = create_folder().and_then(|folder| save_simulated(run, &verdict, &folder).map(|()| folder));
-    Ok((verdict, folder))
 }
 
 /// Writes all files of a simulated run.

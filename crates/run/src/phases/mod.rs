@@ -29,10 +29,8 @@ use rashomon_plan::{CheckResult, DamagedNode, Plan};
 use rashomon_sandbox::Inside;
 
 use crate::environment::RunningCluster;
-use crate::process::interrupt::stop_on_interrupt;
 use crate::results::{RunFolder, write_json};
 pub use faults::NEVER_MS;
-pub use files::check_and_save_simulated;
 pub(crate) use files::{save_simulated, write_verdict_and_report};
 use invariants::Invariants;
 use log_times::LogWatch;
@@ -63,16 +61,7 @@ struct Run<'a> {
 }
 
 /// Runs the plan, and writes the files to the folder. Returns the verdict even if they can't be written.
-pub async fn run_in(
-    plan: &Plan,
-    folder: &RunFolder,
-    inside: Option<&Inside>,
-    progress: Progress,
-) -> Result<(ObservedRun, Result<()>)> {
-    run_until(plan, folder, inside, progress, stop_on_interrupt()?).await
-}
-
-/// Like [`run_in`], but `stop` ends the run early, and no signal does.
+/// `stop` ends the run early.
 pub(crate) async fn run_until(
     plan: &Plan,
     folder: &RunFolder,

@@ -37,11 +37,6 @@ pub(crate) use restart::Restart;
 /// How long a run may take to shut down in order.
 const SHUTDOWN: Duration = Duration::from_secs(30);
 
-/// A child process that runs the plan, in a sandbox of its own. Its exit code is that of the verdict.
-pub fn run_command(plan: &Plan, output: &impl Serialize) -> io::Result<Command> {
-    command(&["run-plan"], plan, output)
-}
-
 /// The [`program()`], with the plan and these options on standard input.
 pub fn command(subcommand: &[&str], plan: &Plan, options: &impl Serialize) -> io::Result<Command> {
     command_with_input(subcommand, &serde_json::to_vec(&(plan, options))?)
