@@ -84,7 +84,7 @@ enum Command {
     Node(node::NodeArgs),
     /// Run the plan on standard input. Commands with several runs start this in child processes
     #[command(hide = true)]
-    RunForParent,
+    RunPlan,
     /// Supervise the run on standard input in virtual time
     #[command(hide = true)]
     Supervise,
@@ -128,7 +128,7 @@ pub fn main() -> ExitCode {
         Command::Doctor => doctor::command(),
         Command::Install(args) => install::run(&args),
         Command::Node(args) => node::run(args),
-        Command::RunForParent => rashomon_run::run_for_parent(&crate::BuiltInSystems).map_err(Failure::Internal),
+        Command::RunPlan => rashomon_run::run_for_parent(&crate::BuiltInSystems).map_err(Failure::Internal),
         Command::Supervise => rashomon_run::virtual_time::supervise().map_err(Failure::Internal),
         Command::RunSupervised => {
             rashomon_run::virtual_time::control(&crate::BuiltInSystems).map_err(Failure::Internal)

@@ -91,7 +91,9 @@ fn own_version(plan: &Plan) -> String {
 /// The version of a system that is built: what its program reports, and a checksum of the files that the user provides.
 #[must_use]
 pub fn version(plan: &Plan) -> String {
-    let Value::Object(mut description) = plan.system.saved()["description"].take() else { return own_version(plan) };
+    let Some(Value::Object(mut description)) = plan.system.saved().get("description").cloned() else {
+        return own_version(plan);
+    };
     let programs = plan.system.abilities().installation.and_then(|installation| installation.programs(plan));
     let reported = programs.as_ref().and_then(|programs| programs.split_once(", ")).map(|(version, _)| version);
 

@@ -13,21 +13,31 @@ impl RunVerdict {
     /// Adds what people need to understand the verdict of this run: statistics, the faults at the time of each violation, remarks
     /// of the system, and what was not tested.
     #[must_use]
-    pub fn explain(mut self, run: &FinishedRun, started_at: Timestamp) -> VerdictFile {
+    pub fn explain(self, run: &FinishedRun, started_at: Timestamp) -> VerdictFile {
+        let mut file = self.explain_briefly(run, started_at);
+        run.complete(&mut file);
+        file
+    }
+
+    /// Leaves out what only a report needs, so that swarms stay fast. [`FinishedRun::complete`] adds it.
+    #[must_use]
+    pub fn explain_briefly(mut self, run: &FinishedRun, started_at: Timestamp) -> VerdictFile {
         let plan = &run.plan;
         let statistics = match &run.streamed {
             Some(streamed) => streamed.statistics.clone(),
-            None => Statistics::of(&run.history, &run.leaders),
+            None => Statistics::counts_of(&run.history, &run.leaders),
         };
-        let context = FaultContext::new(&run.history, &run.clients);
-        self.checks = self.checks.into_iter().map(|check| check.with_faults(&context)).collect();
+        if self.verdict != Verdict::Valid {
+            let context = FaultContext::new(&run.history, &run.clients);
+            self.checks = self.checks.into_iter().map(|check| check.with_faults(&context)).collect();
+        }
         let summary = self.summary();
         let failures = self.failures();
         let Self { verdict, checks, idle_checks, guards } = self;
         let (checkers, anomalies): (Vec<_>, Vec<_>) =
             checks.into_iter().map(|check| (check.checker, check.anomalies)).unzip();
         let anomalies = anomalies.concat();
-        let file = VerdictFile {
+        VerdictFile {
             schema_version: SCHEMA_VERSION,
             rashomon_version: env!("CARGO_PKG_VERSION").into(),
             // Hosts of the user may run another version than this machine.
@@ -50,13 +60,12 @@ impl RunVerdict {
             guards,
             not_tested: Gap::sentences(run.gaps()),
             statistics,
-        };
-        VerdictFile { remarks: plan.system.abilities().guarantees.remarks(run, &file), ..file }
+        }
     }
 
     /// The result of the run in one sentence: the summary of the first check with the worst result.
     #[must_use]
-    pub fn summary(&self) -> String {
+    fn summary(&self) -> String {
         let failed = self.guards.iter().find(|guard| !guard.held);
         // A check may have no result because too little has happened. Then the guard names the cause.
         let unknown = self.first_check(Verdict::Unknown).filter(|check| failed.is_none() || !check.depends_on_guards());
@@ -69,6 +78,16 @@ impl RunVerdict {
                 format!("no violation was found, but a condition was not met: {name} ({})", shortened(detail, 120))
             }
         }
+    }
+}
+
+impl FinishedRun {
+    /// Adds latencies, availability and the remarks of the system to the result of [`RunVerdict::explain_briefly`].
+    pub fn complete(&self, file: &mut VerdictFile) {
+        if self.streamed.is_none() {
+            file.statistics = Statistics::of(&self.history, &self.leaders);
+        }
+        file.remarks = self.plan.system.abilities().guarantees.remarks(self, file);
     }
 }
 

@@ -5,12 +5,11 @@ mod explain;
 mod guards;
 mod not_tested;
 
-use std::fmt;
 use std::time::Duration;
 
-use rashomon_checker::{Kind, Options};
-use rashomon_history::{Operation, Outcome};
-use rashomon_verdict::{CheckerReport, Failure, Guard, KnownKind, Signature, Verdict, VerdictFile};
+use rashomon_checker::Options;
+use rashomon_history::Operation;
+use rashomon_verdict::{CheckerReport, Failure, Guard, Signature, Verdict};
 use rashomon_workloads::ModelError;
 
 use crate::{CheckResult, Environment, FinishedRun, Plan};
@@ -71,14 +70,6 @@ impl FinishedRun {
         let verdict = checks.iter().fold(guarded, |verdict, check| verdict.worse(check.checker.verdict));
         Ok(RunVerdict { verdict, checks, idle_checks, guards })
     }
-
-    /// Checks the run, and returns [`RunVerdict::failures`].
-    ///
-    /// # Errors
-    /// As for [`FinishedRun::verdict`].
-    pub fn failures(&self) -> Result<Vec<Failure>, ModelError> {
-        Ok(self.verdict()?.failures())
-    }
 }
 
 /// Checks a history, also that of a run in progress. Returns the results, the most informative one first, and the checks for which a
@@ -133,39 +124,6 @@ impl RunVerdict {
         Failure::distinct(failures)
     }
 
-    /// All guards, as in [`VerdictFile::guards`]. Their names are the same in all runs; the numbers are in the details.
-    #[must_use]
-    pub fn guards(&self) -> &[Guard] {
-        &self.guards
-    }
-
-    /// The same as [`VerdictFile::shows_too_little`], without computing statistics.
-    #[must_use]
-    pub fn shows_too_little(&self, run: &FinishedRun) -> bool {
-        let has_success = || run.sample().iter().any(|operation| matches!(operation.outcome, Outcome::Ok(_)));
-        let is_checked =
-            self.passed_all_checks() && self.idle_checks.iter().all(|check| check.verdict == Verdict::Valid);
-        self.verdict == Verdict::Unknown
-            && (is_checked || !has_success())
-            && self.guards.iter().all(|guard| guard.held || guard.is_coverage)
-    }
-
-    /// The first violation, if the run is invalid.
-    #[must_use]
-    pub fn finding(&self) -> Option<Finding> {
-        let result = self.first_check(Verdict::Invalid)?;
-        let kind = result.anomalies.first().map_or_else(String::new, |anomaly| anomaly.kind.clone());
-        Some(Finding { check: result.checker.name.clone(), kind, text: result.summary.clone() })
-    }
-
-    /// Why a check has no result, if the run is unknown for that reason. A small run that only fails a guard has none: a swarm
-    /// applies the guards to all its runs together.
-    #[must_use]
-    pub fn inconclusive_reason(&self) -> Option<&str> {
-        let result = self.first_check(Verdict::Unknown).filter(|_| self.verdict == Verdict::Unknown)?;
-        Some(&result.checker.reason)
-    }
-
     /// Whether every check has a result, and none found a violation.
     #[must_use]
     pub fn passed_all_checks(&self) -> bool {
@@ -174,65 +132,5 @@ impl RunVerdict {
 
     fn first_check(&self, verdict: Verdict) -> Option<&CheckResult> {
         self.checks.iter().find(|check| check.checker.verdict == verdict)
-    }
-}
-
-/// A violation in a run.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Finding {
-    /// The check that found it: `invariants`, `liveness`, or the model of the workload.
-    pub check: String,
-    /// The kind of violation: `election-safety`, `no-leader`, `stale-read`, ...
-    pub kind: String,
-    /// What happened, in one sentence.
-    pub text: String,
-}
-
-impl Finding {
-    /// Whether both are the same kind of violation, in different runs.
-    #[must_use]
-    pub fn is_like(&self, other: &Self) -> bool {
-        (&self.check, &self.kind) == (&other.check, &other.kind)
-    }
-
-    /// The first violation of a run with this verdict.
-    #[must_use]
-    pub fn first_of(verdict: &VerdictFile) -> Option<Self> {
-        let checker = verdict.checkers.iter().find(|checker| checker.verdict == Verdict::Invalid)?;
-        let kind = verdict.anomalies.first().map_or_else(String::new, |anomaly| anomaly.kind.clone());
-        // Which proof a check finds for lost writes depends on chance.
-        let kind = if has_lost_writes(verdict) && KnownKind::named(&kind).is_none() {
-            KnownKind::LOST_WRITE.into()
-        } else {
-            kind
-        };
-        Some(Self { check: checker.name.clone(), kind, text: verdict.summary.clone() })
-    }
-
-    /// Whether a run with this verdict has the same kind of violation, found by the same check. A run of real servers
-    /// may have further ones, and which one is first depends on chance.
-    #[must_use]
-    pub fn is_in(&self, verdict: &VerdictFile) -> bool {
-        let mut found = verdict.checkers.iter().filter(|checker| checker.verdict == Verdict::Invalid);
-        // A server that ends with another signal or status has another bug.
-        let status = self.text.split_once("ended unexpectedly").filter(|_| self.kind == KnownKind::CRASH);
-        let status = status.and_then(|(_, rest)| rest.split_inclusive(')').next());
-        found.any(|checker| checker.name == self.check)
-            && status.is_none_or(|status| verdict.anomalies.iter().any(|anomaly| anomaly.summary.contains(status)))
-            && (self.kind.is_empty()
-                // With fewer operations, it has a more specific name.
-                || self.kind == Kind::OrderViolation.to_string()
-                || verdict.anomalies.iter().any(|anomaly| anomaly.kind == self.kind)
-                || self.kind == KnownKind::LOST_WRITE && has_lost_writes(verdict))
-    }
-}
-
-fn has_lost_writes(verdict: &VerdictFile) -> bool {
-    verdict.anomalies.iter().any(|anomaly| anomaly.lost_writes.is_some_and(|writes| writes.lost > 0))
-}
-
-impl fmt::Display for Finding {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.check, self.kind)
     }
 }

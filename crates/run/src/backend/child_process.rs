@@ -91,7 +91,7 @@ impl ChildProcess {
             Some(restart) => {
                 with_input(restart.command_in_sandbox(), &serde_json::to_vec(&(&plan, path, &restart.state))?)
             }
-            None => command(&["run-for-parent"], &plan, &path),
+            None => command(&["run-plan"], &plan, &path),
         };
         let mut child = child.context("starting a run")?;
         child.stdout(output.writer()?).stderr(messages.writer()?);

@@ -27,7 +27,7 @@ pub enum RunOutcome {
 /// A run with its verdict.
 #[derive(Serialize, Deserialize)]
 pub struct CheckedRun {
-    /// The contents of `verdict.json`.
+    /// The contents of `verdict.json`. In the simulation, it only has latencies and remarks if the files are kept.
     pub verdict: VerdictFile,
     /// What it did not test, as far as that matters in a series.
     pub gaps: Vec<Gap>,

@@ -34,10 +34,11 @@ impl Backend for Simulation {
 fn simulate(plan: &Plan, request: &RunRequest) -> Result<CheckedRun> {
     let simulator = plan.system.simulator().with_context(|| format!("{} can't be simulated", plan.system.name()))?;
     let run = simulator.simulate(plan, request.records_messages);
-    let verdict = run.verdict()?.explain(&run, Timestamp::now());
+    let mut verdict = run.verdict()?.explain_briefly(&run, Timestamp::now());
     let mut folder = None;
     let mut written = Ok(());
     if request.keep.accepts(&verdict) {
+        run.complete(&mut verdict);
         written = match request.location.create(plan) {
             Ok(created) => save_simulated(&run, &verdict, folder.insert(created)),
             Err(error) => Err(error),

@@ -59,14 +59,7 @@ pub(crate) fn stop_on_interrupt() -> Result<Stop> {
 }
 
 /// Returns a flag that the first SIGINT or SIGTERM sets. The second signal ends the process within [`WRITE_RESULTS`].
-///
-/// # Errors
-/// As [`on_interrupt_do`].
-pub fn on_interrupt() -> Result<Arc<AtomicBool>> {
-    on_interrupt_do(|| {})
-}
-
-/// Like [`on_interrupt`]. The first signal also calls `act`.
+/// The first signal also calls `act`.
 ///
 /// # Errors
 /// As [`on_interrupts_do`].
@@ -74,7 +67,7 @@ pub fn on_interrupt_do(act: impl Fn() + Send + 'static) -> Result<Arc<AtomicBool
     on_interrupts_do(act, || {})
 }
 
-/// Like [`on_interrupt`]. The first signal also calls `stop`, and the second one `abort`.
+/// Like [`on_interrupt_do`], but the first signal calls `stop`, and the second one `abort`.
 ///
 /// # Errors
 /// The system can't start a thread or install a signal handler.

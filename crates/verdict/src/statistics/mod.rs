@@ -144,12 +144,19 @@ impl Statistics {
     #[must_use]
     pub fn of(history: &History, leaders: &[Leadership]) -> Self {
         let operations = history.operations();
-        let mut statistics = Self::default().with_faults_and_leaders(history, leaders);
-        operations.iter().for_each(|operation| statistics.count(operation));
+        let mut statistics = Self::counts_of(history, leaders);
         statistics.errors = most_frequent_errors(operations);
         if history.has_times() {
             statistics.measure(history, operations);
         }
+        statistics
+    }
+
+    /// Only counts operations and faults. Errors, latencies and availability take much longer.
+    #[must_use]
+    pub fn counts_of(history: &History, leaders: &[Leadership]) -> Self {
+        let mut statistics = Self::default().with_faults_and_leaders(history, leaders);
+        history.operations().iter().for_each(|operation| statistics.count(operation));
         statistics
     }
 
