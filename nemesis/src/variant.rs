@@ -91,7 +91,8 @@ impl Selection {
     /// # Errors
     /// A name or a value is wrong.
     pub fn parse(text: &str, custom: &[String]) -> Result<Self, SelectionError> {
-        let (mut whole, mut variants) = (BTreeSet::new(), BTreeSet::<Variant>::new());
+        let mut whole = BTreeSet::new();
+        let mut variants = BTreeSet::<Variant>::new();
         for name in text.split(',').map(str::trim).filter(|_| text.trim() != "none") {
             if custom.iter().any(|known| known == name) {
                 variants.insert(Variant::named(FaultKind::Custom, name));
@@ -216,10 +217,12 @@ pub(crate) fn generator(kind: FaultKind, options: &ScheduleOptions) -> Option<Bo
     if variants.is_empty() || !options.is_real {
         return None;
     }
-    let (mut deck, mut groups) = (Deck::new(Vec::from_iter(0..variants.len())), NodeGroup::deck(options.nodes));
+    let mut deck = Deck::new(Vec::from_iter(0..variants.len()));
+    let mut groups = NodeGroup::deck(options.nodes);
     let count = options.nodes;
     Some(Box::new(move |targets_leader: bool, rng: &mut Rng| {
-        let (index, group) = (deck.deal(rng), if targets_leader { NodeGroup::Leader } else { groups.deal(rng) });
+        let index = deck.deal(rng);
+        let group = if targets_leader { NodeGroup::Leader } else { groups.deal(rng) };
         builds[index](NodeSelector::random(group, count, rng), &variants[index], rng)
     }))
 }

@@ -175,7 +175,8 @@ fn real_systems() -> Vec<Finding> {
         Ok(installer) => installer,
         Err(error) => return vec![Finding::note("servers", error.to_string())],
     };
-    let (mut installed, mut missing) = (Vec::new(), Vec::new());
+    let mut installed = Vec::new();
+    let mut missing = Vec::new();
     for Description { name, install, .. } in crate::systems::CATALOG.descriptions() {
         let versions = installer.cached_versions(install);
         installed.extend(versions.iter().map(|version| format!("{name}@{version}")));

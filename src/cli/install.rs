@@ -149,7 +149,8 @@ fn install(args: &InstallArgs) -> Result<ExitCode, Failure> {
     }
     let mut failed = Vec::new();
     for system in &systems {
-        let (name, bar) = (system.argument(), progress_bar(system.argument()));
+        let name = system.argument();
+        let bar = progress_bar(system.argument());
         let installed = installer.install(&system.description().install, &mut |progress| show(&bar, name, progress));
         let images = system.install_images(&installer, &mut |progress| show(&bar, name, progress));
         bar.finish_and_clear();

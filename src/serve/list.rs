@@ -110,7 +110,8 @@ fn choice(column: &Column, listing: &Listing, query: &Query) -> Markup {
 /// which begins with the newest.
 fn heading(query: &Query, name: &str, title: &str) -> Markup {
     let reversed = format!("-{name}");
-    let (is_sorted, is_reversed) = (query.get("sort") == name, query.get("sort") == reversed);
+    let is_sorted = query.get("sort") == name;
+    let is_reversed = query.get("sort") == reversed;
     let is_descending = is_reversed != name.is_empty();
     let order = (is_sorted || is_reversed).then_some(if is_descending { "descending" } else { "ascending" });
     let next = if is_sorted { &reversed } else { name };

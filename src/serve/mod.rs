@@ -113,7 +113,8 @@ impl Site {
         if ![Method::GET, Method::HEAD].contains(request.method()) {
             return Err(Problem::new(StatusCode::METHOD_NOT_ALLOWED, "Results can only be read"));
         }
-        let (index, query) = (&self.index, Query::parse(request.uri().query()));
+        let index = &self.index;
+        let query = Query::parse(request.uri().query());
         let path = percent_decode_str(request.uri().path()).decode_utf8_lossy();
         let path = path.strip_prefix('/').unwrap_or(&path);
         let (page, rest) = path.split_once('/').unwrap_or((path, ""));

@@ -94,7 +94,8 @@ impl Query {
             let wanted = self.get(column.name);
             wanted.is_empty() || (column.values)(&run.run).contains(&wanted)
         };
-        let (from, to) = (self.get("from"), self.get("to"));
+        let from = self.get("from");
+        let to = self.get("to");
         let is_in_time = (from.is_empty() && to.is_empty()) || {
             let day = run.run.started_at.strftime("%Y-%m-%d").to_string();
             from <= day.as_str() && (to.is_empty() || day.as_str() <= to)

@@ -56,7 +56,8 @@ impl Server {
         if !can_install(system) {
             return None;
         }
-        let (folder, root) = (tempfile::tempdir().unwrap(), unpacked(system));
+        let folder = tempfile::tempdir().unwrap();
+        let root = unpacked(system);
         let mut server = Self { system, process: None, port: free_port(), root, folder };
         server.shell(CERTIFICATES).finish().expect_code(0);
         server.process = Some(Background::start(&mut server.shell(script)));
@@ -108,7 +109,8 @@ fn etcd_with_users_and_tls_is_tested() {
     let Some(etcd) = Server::start("etcd", ETCD) else { return };
     etcd.shell(ETCD_LOGIN).finish().expect_code(0);
     let ca = etcd.file("ca.pem");
-    let (user, tls) = (["--user", "root"], ["--tls-ca", ca.as_str()]);
+    let user = ["--user", "root"];
+    let tls = ["--tls-ca", ca.as_str()];
     // With users, etcd 3.3 needs 300 ms for a request: on a busy machine too few succeed for a verdict.
     let run = etcd.test("secret", &[user, tls].concat());
     let succeeded = run.verdict()["statistics"]["operations"]["ok"].as_u64();

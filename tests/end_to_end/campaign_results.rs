@@ -140,7 +140,8 @@ fn the_files_are_written_after_signals() {
 #[test]
 fn a_dry_run_starts_no_program() {
     let campaign = Campaign::new(&format!("{DESCRIBED}[[runs]]\nsystem = 'etcd'\nbinary = 'etcd=./program'"));
-    let (program, mark) = (campaign.path().join("program"), campaign.path().join("ran"));
+    let program = campaign.path().join("program");
+    let mark = campaign.path().join("ran");
     fs::write(&program, format!("#!/bin/sh\ntouch {}", mark.display())).unwrap();
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
     describe(&campaign, "./program");
@@ -152,7 +153,8 @@ fn a_dry_run_starts_no_program() {
 fn links_in_a_store_are_not_followed() {
     let campaign = Campaign::new(INVALID);
     campaign.run(&["--store", "store"], 1);
-    let (records, outside) = (campaign.path().join("store/records"), campaign.path().join("outside"));
+    let records = campaign.path().join("store/records");
+    let outside = campaign.path().join("outside");
     fs::rename(&records, &outside).unwrap();
     symlink(&outside, &records).unwrap();
     let output = merge(&campaign, &["store", "--out", "merged"], 2);

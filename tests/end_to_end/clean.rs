@@ -56,7 +56,8 @@ fn only_old_runs_are_removed_and_failing_ones_only_on_request() {
 fn copies_links_and_files_of_the_user_are_kept() {
     let run = Run::of("raft --simulate --seed 1 --time-limit 1s");
     let folder = run.folder();
-    let (group, name) = (folder.parent().unwrap(), folder.file_name().unwrap().to_str().unwrap());
+    let group = folder.parent().unwrap();
+    let name = folder.file_name().unwrap().to_str().unwrap();
     let results = group.parent().unwrap();
     fs::remove_file(results.join("latest")).unwrap();
     let write = |path: &Path| {
@@ -121,7 +122,8 @@ fn compressed_histories_can_be_checked_and_compared() {
     let folder = run.folder();
     let packed = Command::new("gzip").arg(folder.join("history.jsonl")).status().unwrap();
     assert!(packed.success());
-    let (path, history) = (folder.to_str().unwrap(), folder.join("history.jsonl.gz"));
+    let path = folder.to_str().unwrap();
+    let history = folder.join("history.jsonl.gz");
     for arguments in
         [&["check", path][..], &["check", history.to_str().unwrap()], &["compare", path, path, "--out", path]]
     {

@@ -34,7 +34,8 @@ fn simulated_systems_are_compared_and_the_worst_verdict_counts() {
 fn only_comparisons_are_replaced() {
     let run = Run::of("raft --simulate --seed 1");
     let report = run.folder().join("report.html");
-    let (folder, before) = (run.folder().display().to_string(), std::fs::read(&report).unwrap());
+    let folder = run.folder().display().to_string();
+    let before = std::fs::read(&report).unwrap();
     let compare = |page: &str| run_rashomon(&["compare", &folder, &folder, "--page", page]);
     let page = format!("{folder}/page.html");
     for _ in 0..2 {

@@ -78,7 +78,8 @@ fn every_command_of_the_second_tutorial_works() {
     }
     let root = tempfile::tempdir().unwrap();
     symlink(Path::new("examples").canonicalize().unwrap(), root.path().join("examples")).unwrap();
-    let (mut folder, mut printed) = (root.path().to_owned(), String::new());
+    let mut folder = root.path().to_owned();
+    let mut printed = String::new();
     let text = fs::read_to_string("docs/guides/booking.md").unwrap();
     for (language, block) in text.split("```").skip(1).step_by(2).filter_map(|block| block.split_once('\n')) {
         if let Some(file) = [("toml", "booking.toml"), ("python", "booking.py")].iter().find(|file| file.0 == language)

@@ -112,7 +112,9 @@ fn watches_report_each_change_once_and_in_order() {
     let both = json!({"OperationsOnSuccess": [put_step("b", "2", 0), put_step("c", "3", 0)]});
     let requests =
         [put("a", "1", Some(2)), txn(both, json!({"Results": [{}, {}]}), Some(3)), range(2, &[("a", "1", 2)], 3)];
-    let (a, b, c) = (("a", "1", 2), ("b", "2", 3), ("c", "3", 3));
+    let a = ("a", "1", 2);
+    let b = ("b", "2", 3);
+    let c = ("c", "3", 3);
     let progress = json!({"IsProgressNotify": true, "Revision": 3});
     expect(&requests, &[events(&[a]), events(&[b, c]), progress.clone()], 0, "watch-event 3");
     expect(&requests, &[events(&[a])], 0, "");

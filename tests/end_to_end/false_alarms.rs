@@ -126,7 +126,8 @@ fn a_final_read_that_always_fails_is_named_and_does_not_block_the_others() {
     if has(&["python3"]) {
         let run = run("stuck", HTTP, "--workload register --operation-deadline 1500ms");
         run.expect_verdict("unknown", 2);
-        let (reason, history) = (run.verdict()["reason"].to_string(), run.history());
+        let reason = run.verdict()["reason"].to_string();
+        let history = run.history();
         assert!(reason.contains("`read r1` always failed on n1") && reason.contains("HTTP 500"), "{reason}");
         let reads = |key| history.lines().filter(|line| line.contains(r#""final":true"#) && line.contains(key)).count();
         assert!(reads(r#""r2""#) == 2 && reads(r#""r1""#) < 400, "{history}");

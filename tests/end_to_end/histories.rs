@@ -145,7 +145,8 @@ fn the_worst_of_several_files_gives_the_exit_code() {
 fn all_files_are_checked_and_unreadable_ones_are_reported_at_the_end() {
     let good = lines(&[INVOKE_WRITE, OK_WRITE, INVOKE_READ, READ_1]);
     let bad = lines(&[INVOKE_WRITE, OK_WRITE, INVOKE_READ, READ_NIL]);
-    let (empty, broken) = (lines(&[]), lines(&[INVOKE_WRITE, "nonsense"]));
+    let empty = lines(&[]);
+    let broken = lines(&[INVOKE_WRITE, "nonsense"]);
     let check = |files: &[&HistoryFile]| rashomon(&["check"]).args(files.iter().map(|file| &file.path)).finish();
     let output = check(&[&empty, &bad, &broken, &good]);
     assert_eq!(output.code, Some(1), "an invalid history is worse than one that can't be read");

@@ -52,7 +52,8 @@ fn commands_of_the_user_inject_faults_into_hosts() {
     }
     let redis = OwnRedis::start();
     let hosts = format!("127.0.0.1:{}", redis.port);
-    let (kill, start) = (redis.kill_command(), redis.start_command());
+    let kill = redis.kill_command();
+    let start = redis.start_command();
     let arguments = ["redis", "--hosts", &hosts, "--kill-command", &kill, "--start-command", &start];
     let run = Run::new(&[&arguments[..], &["--time-limit", "8s", "--seed", "1"]].concat());
     run.expect_verdict("valid", 0);

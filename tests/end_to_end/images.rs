@@ -156,7 +156,8 @@ fn a_hostile_container_changes_nothing_outside() {
         return;
     }
     let project = Project::new("");
-    let (outside, description) = (project.path("outside"), project.path("kv.toml"));
+    let outside = project.path("outside");
+    let description = project.path("kv.toml");
     let test = |entrypoint: &str, options| {
         let fields = format!("image = './image.tar'\nentrypoint = {entrypoint}\nenvironment.OUTSIDE = '{outside}'");
         fs::write(&description, fields + DESCRIPTION).unwrap();
@@ -183,7 +184,8 @@ fn a_hostile_container_changes_nothing_outside() {
 #[test]
 fn an_ordinary_user_needs_subordinate_ids_to_switch_users() {
     let Some(user) = has(&["busybox", "newuidmap"]).then(OrdinaryUser::new).flatten() else { return };
-    let (project, options) = (Project::new("image = './image.tar'"), "--nemesis none --time-limit 1s");
+    let project = Project::new("image = './image.tar'");
+    let options = "--nemesis none --time-limit 1s";
     project.test(user.rashomon(), options).output.expect_error(255, &["chown: ", "subordinate ids"]);
 
     let as_user = Project::new("image = './image.tar'\nuser = 'kv'").test(user.rashomon(), options);
@@ -193,7 +195,8 @@ fn an_ordinary_user_needs_subordinate_ids_to_switch_users() {
     // Only this command sees the ids.
     fs::write(project.path("ids"), "rashomon-test:3000000:65536\n").unwrap();
     let script = r#"mount --bind "$0" /etc/subuid && mount --bind "$0" /etc/subgid && exec "$@""#;
-    let (inner, mut with_ids) = (user.rashomon(), Command::new("unshare"));
+    let inner = user.rashomon();
+    let mut with_ids = Command::new("unshare");
     with_ids
         .args(["--mount", "sh", "-c", script, &project.path("ids")])
         .arg(inner.get_program())
@@ -226,7 +229,8 @@ fn start_registry(folder: &TempDir) -> Option<(String, Guard, std::process::Chil
     let mut command = Command::new("docker-registry");
     command.env("PATH", format!("{}:{cache}/rashomon/systems/docker-registry/usr/bin", env::var("PATH").unwrap()));
     command.args(["serve", &path("registry.yml")]).stdout(Stdio::null()).stderr(Stdio::null());
-    let (guard, started_at) = (Guard::new(&mut command).unwrap(), Instant::now());
+    let guard = Guard::new(&mut command).unwrap();
+    let started_at = Instant::now();
     let child = command.spawn().unwrap();
     while TcpStream::connect(&address).is_err() {
         assert!(started_at.elapsed() < Duration::from_secs(60), "the registry starts");
@@ -242,7 +246,8 @@ fn install_pulls_from_a_registry_and_a_replay_notices_another_image() {
         return;
     };
     let name = format!("{address}/kv:1");
-    let (project, options) = (Project::new(&format!("image = '{name}'")), "--nemesis none --time-limit 1s");
+    let project = Project::new(&format!("image = '{name}'"));
+    let options = "--nemesis none --time-limit 1s";
     let publish = || {
         let places = [format!("docker-archive:{}", project.path("image.tar")), format!("docker://{name}")];
         Command::new("skopeo").args(["copy", "--dest-tls-verify=false"]).args(places).finish().expect_code(0);
@@ -251,7 +256,8 @@ fn install_pulls_from_a_registry_and_a_replay_notices_another_image() {
     };
     project.test(rashomon(&[]), options).output.expect_error(255, &["is not installed", "rashomon install"]);
     publish();
-    let (run, first) = (project.test(rashomon(&[]), options), project.digest());
+    let run = project.test(rashomon(&[]), options);
+    let first = project.digest();
     assert_eq!(run.verdict()["images"][&name], first, "{}", run.output);
     assert!(run.read("report.html").contains(&first));
 

@@ -17,7 +17,8 @@ fn kafka_keeps_acknowledged_records_when_its_leader_is_killed() {
     let events: Vec<Value> = run.history().lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let successes = |f: &'static str| events.iter().filter(move |event| event["type"] == "ok" && event["f"] == f);
     let final_poll = successes("poll").find(|poll| poll["final"] == true).expect("a final poll");
-    let (sent, polled) = (successes("send").count(), final_poll["value"].as_array().unwrap().len());
+    let sent = successes("send").count();
+    let polled = final_poll["value"].as_array().unwrap().len();
     assert!(0 < sent && sent <= polled, "{sent} records were acknowledged, and {polled} were polled");
 
     let logs = ["n1", "n2", "n3"].map(|node| run.read(&format!("nodes/{node}/node.log"))).concat();

@@ -38,7 +38,8 @@ fn the_first_violation_ends_a_long_run_unless_it_keeps_going() {
         return;
     }
     // The clients move on to new keys while the server is down.
-    let (forgetful, kill) = ("redis --set appendonly=no --workload set --disk-budget 2MiB", [(2.0, 3.0, "kill", "")]);
+    let forgetful = "redis --set appendonly=no --workload set --disk-budget 2MiB";
+    let kill = [(2.0, 3.0, "kill", "")];
     let run = scheduled(&format!("{forgetful} --time-limit 10m"), &kill);
     run.output.expect_printed(1, &["lost", "ended early", "streaming"]);
     assert!(run.verdict()["statistics"]["final_reads"].as_u64() > Some(0));
@@ -83,7 +84,8 @@ fn a_disk_budget_removes_the_oldest_segments_and_says_so() {
         return;
     }
     let out = tempfile::tempdir().unwrap();
-    let (process, run) = (start(&format!("{BUSY_REDIS} --disk-budget 1MiB"), out.path()), out.path().join("latest"));
+    let process = start(&format!("{BUSY_REDIS} --disk-budget 1MiB"), out.path());
+    let run = out.path().join("latest");
     wait_until("a segment is removed", || rashomon_history::segments::numbers(&run).min() > Some(3));
     assert_eq!(interrupt(process), Some(2));
     let verdict = read_json(&run.join("verdict.json"));
@@ -105,7 +107,8 @@ fn a_killed_run_leaves_its_segments_and_its_verdict_so_far() {
         return;
     }
     let out = tempfile::tempdir().unwrap();
-    let (process, run) = (start(&format!("{BUSY_REDIS} --disk-budget 16MiB"), out.path()), out.path().join("latest"));
+    let process = start(&format!("{BUSY_REDIS} --disk-budget 16MiB"), out.path());
+    let run = out.path().join("latest");
     wait_until("it has segments", || run.join("history/000001.jsonl.gz").exists() && is_valid_so_far(&run));
     drop(process);
     assert!(is_valid_so_far(&run));
@@ -190,8 +193,10 @@ fn valid_operations(keys: u64) -> String {
 
 #[test]
 fn a_file_that_does_not_fit_into_memory_is_checked_with_its_oldest_keys() {
-    let (folder, text) = (tempfile::tempdir().unwrap(), valid_operations(100_000));
-    let (path, report) = (folder.path().join("history.edn"), folder.path().join("report.html"));
+    let folder = tempfile::tempdir().unwrap();
+    let text = valid_operations(100_000);
+    let path = folder.path().join("history.edn");
+    let report = folder.path().join("report.html");
     for (value, code) in [(2, 0), (1, 1)] {
         fs::write(&path, text.clone() + &operation("read", 0, value)).unwrap();
         let output = run_rashomon(&[

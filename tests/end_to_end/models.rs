@@ -9,7 +9,8 @@ use crate::rashomon::{CommandOutput, run_rashomon};
 fn check(operations: &[(u64, &str, &str)], more: &[&str]) -> CommandOutput {
     let mut text = String::new();
     for (index, (process, call, returned)) in operations.iter().enumerate() {
-        let (invoked, completed) = (index * 2_000_000, index * 2_000_000 + 1_000_000);
+        let invoked = index * 2_000_000;
+        let completed = index * 2_000_000 + 1_000_000;
         text += &format!("{{\"time\":{invoked},\"process\":{process},\"type\":\"invoke\",{call}}}\n");
         text += &format!("{{\"time\":{completed},\"process\":{process},\"type\":\"ok\",{returned}}}\n");
     }

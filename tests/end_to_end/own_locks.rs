@@ -68,7 +68,8 @@ fn a_lock_service_is_tested_with_a_client_program() {
     fs::copy("examples/python/locks.py", folder.path().join("locks.py")).unwrap();
     fs::write(folder.path().join("client.py"), CLIENT).unwrap();
     let text = fs::read_to_string("examples/python/locks.toml").unwrap();
-    let (http, settings) = (text.find("[http]").unwrap(), text.find("[settings]").unwrap());
+    let http = text.find("[http]").unwrap();
+    let settings = text.find("[settings]").unwrap();
     let text = format!("{}client = [\"python3\", \"./client.py\"]\n\n{}", &text[..http], &text[settings..]);
     let path = folder.path().join("locks.toml");
     fs::write(&path, text.replace("\"http\"", "\"process\"")).unwrap();

@@ -18,7 +18,8 @@ fn a_bank_is_valid_under_kills_and_nothing_succeeds_inside_a_pause() {
     run.expect_verdict("valid", 0);
 
     // All processes of PostgreSQL must stop, although each has a session of its own.
-    let (mut pauses, mut current_pause) = (0, None);
+    let mut pauses = 0;
+    let mut current_pause = None;
     let mut pause_at_invocation = BTreeMap::new();
     for line in run.history().lines() {
         let event: Value = serde_json::from_str(line).unwrap();

@@ -92,7 +92,8 @@ fn a_briefly_full_disk_ends_the_run_cleanly_with_a_readable_history() {
         code=0; wait $run || code=$?
         cp "$1/latest/history.jsonl" "$1/latest/verdict.json" "$3/"
         exit $code"#;
-    let (disk, kept) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let disk = tempfile::tempdir().unwrap();
+    let kept = tempfile::tempdir().unwrap();
     let mut command = Command::new("unshare");
     command.args(["--mount", "--map-root-user", "sh", "-c", script, "sh"]);
     let output = command.arg(disk.path()).arg(BINARY).arg(kept.path()).finish();
@@ -135,7 +136,8 @@ fn files_of_the_user_are_unchanged() {
 {"process":0,"type":"ok","f":"read","key":"x","value":1}
 "#;
     fs::write(&history, text).unwrap();
-    let (history, page) = (history.to_str().unwrap(), folder.path().join("page.html"));
+    let history = history.to_str().unwrap();
+    let page = folder.path().join("page.html");
     expect(&run_rashomon(&["check", "--report", history, history]), 254, &["is not a page of rashomon", "--force"]);
     assert_eq!(fs::read_to_string(history).unwrap(), text);
     for _ in 0..2 {
@@ -147,7 +149,8 @@ fn files_of_the_user_are_unchanged() {
 #[test]
 fn commands_of_foreign_files_are_shown_and_not_run() {
     let folder = tempfile::tempdir().unwrap();
-    let (marker, description) = (folder.path().join("marker"), folder.path().join("foreign.toml"));
+    let marker = folder.path().join("marker");
+    let description = folder.path().join("foreign.toml");
     let text = format!(
         r#"
 name = "foreign"

@@ -42,7 +42,8 @@ fn check(arguments: &[&str]) -> Duration {
 }
 
 fn measure(operations: u64, folder: &Path) {
-    let (file, page) = (folder.join("history.jsonl"), folder.join("report.html"));
+    let file = folder.join("history.jsonl");
+    let page = folder.join("report.html");
     fs::write(&file, history(operations)).unwrap();
     let file = file.to_str().unwrap();
     let without = check(&[file]);

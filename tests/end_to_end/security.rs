@@ -167,7 +167,8 @@ fn the_consent_prompt_shows_everything_that_a_plan_does() {
 
 #[test]
 fn the_consent_prompt_names_the_hosts_that_get_the_password() {
-    let (project, host) = (Project::new(""), TcpListener::bind("127.0.0.1:0").unwrap());
+    let project = Project::new("");
+    let host = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = host.local_addr().unwrap().to_string();
     let hosts = json!({"addresses": [address], "user": "default", "key_suffix": "-x"});
     project.write_plan("redis", &json!({"environment": "hosts", "hosts": hosts, "nemesis": [], "schedule": []}));

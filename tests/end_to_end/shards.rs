@@ -124,7 +124,8 @@ fn another_machine_continues_from_the_store() {
         let variables = [("ID", id), ("MIN", "0"), ("MAX", "1"), ("STEP", "1"), ("COUNT", "2")];
         variables.map(|(name, value)| (format!("SLURM_ARRAY_TASK_{name}"), value))
     };
-    let (first, second) = (of_slurm("0"), of_slurm("1"));
+    let first = of_slurm("0");
+    let second = of_slurm("1");
     kill_after(Campaign::new(TEXT).command(&["--store", name]).envs(first.clone()), || recorded(&location).len() >= 5);
     let before = recorded(&location);
 

@@ -104,7 +104,8 @@ fn shrinking_a_shrunk_run_does_not_enlarge_it() {
         "1",
     ]);
     assert_eq!(again.code, Some(0), "{}{}", again.stdout, again.stderr);
-    let (before, after) = (read_json(&folder.join("plan.json")), read_json(&folder.join("plan-shrunk/plan.json")));
+    let before = read_json(&folder.join("plan.json"));
+    let after = read_json(&folder.join("plan-shrunk/plan.json"));
     assert!(size(&after).1 <= size(&before).1, "{}", again.stdout);
 }
 

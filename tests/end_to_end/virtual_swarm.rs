@@ -21,7 +21,8 @@ fn a_failure_of_a_swarm_repeats_exactly_and_a_changed_run_is_noticed() {
         "redis --set appendfsync=no --nemesis power:unsynced {SMALL} --count 20 --threads 1"
     ));
     swarm.output.expect_printed(1, &[", exactly reproducible", "runs/min"]);
-    let (verdict, mut plan) = (swarm.verdict(), swarm.plan());
+    let verdict = swarm.verdict();
+    let mut plan = swarm.plan();
     let hash = verdict["replay"]["hash"].as_str().unwrap();
     assert!(swarm.read("report.html").contains(hash));
     assert!(plan["binaries"]["redis-server"].is_string() && plan["binaries"]["rashomon"].is_string(), "{plan}");

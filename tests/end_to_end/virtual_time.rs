@@ -176,7 +176,8 @@ fn the_hash_does_not_depend_on_the_user_the_cores_or_the_folder() {
     let (_folder, server) = server_with("");
     let kills = "--nemesis kill --fault-gap 500ms --fault-duration 500ms";
     let arguments = format!("{server} {SHORT_RUN} {kills} --simulate --seed {}", shifted_seed(1));
-    let (mut on_one_core, mut of_user) = (Command::new("taskset"), user.rashomon());
+    let mut on_one_core = Command::new("taskset");
+    let mut of_user = user.rashomon();
     on_one_core.args(["1", BINARY, "test"]).env("PATH", "/usr/bin:/bin");
     of_user.arg("test").env("HOME", "/var/empty");
     let [first, second] = [on_one_core, of_user].map(|command| Run::by(command, &split(&arguments)));
@@ -206,7 +207,8 @@ fn a_replay_stops_at_a_time_and_leaves_the_processes_for_a_debugger() {
     }
     let run = Run::in_virtual_time("redis --nemesis none --time-limit 2s");
     run.replay(&["--until", "1h"]).output.expect_error(254, &["the run ends before"]);
-    let (out, folder) = (tempfile::tempdir().unwrap(), run.folder());
+    let out = tempfile::tempdir().unwrap();
+    let folder = run.folder();
     let mut replay =
         rashomon(&["replay", folder.to_str().unwrap(), "--until", "1s", "--out", out.path().to_str().unwrap()]);
     let mut replay = replay.stdout(Stdio::piped()).spawn().unwrap();

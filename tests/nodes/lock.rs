@@ -82,7 +82,8 @@ fn token(returned: Returned) -> u64 {
 #[test]
 fn a_lock_passes_from_a_lost_client_to_a_waiting_one_and_its_token_is_rejected() {
     let nodes = start();
-    let (mut first, mut second) = (client(1), client(2));
+    let mut first = client(1);
+    let mut second = client(2);
     until_ok(&nodes, &mut first, &open("a"));
     let old = token(until_ok(&nodes, &mut first, &acquire("a")));
     let added = nodes.call(&mut first, &add(1), TIMEOUT_US);

@@ -68,7 +68,8 @@ impl Driven {
         let folder = tempfile::tempdir().unwrap();
         let listeners = free_ports();
         let resource = listeners.client_address().unwrap();
-        let (id, data) = (NodeId(1), folder.path().join("data"));
+        let id = NodeId(1);
+        let data = folder.path().join("data");
         let options = ResourceNodeOptions { cluster: "test".into(), id, data, fencing, bug: None };
         tokio::spawn(async move { serve_resource(&options, listeners, std::future::pending()).await.unwrap() });
         let unused: SocketAddr = "127.0.0.1:0".parse().unwrap();

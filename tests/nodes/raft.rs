@@ -34,7 +34,8 @@ fn value(value: i64) -> Outcome {
 fn every_call_works_and_is_linearizable_from_the_leader() {
     let cluster = Cluster::start();
     let list = |values: &[i64]| Outcome::Ok(Returned::List(values.iter().map(|&value| value.into()).collect()));
-    let (key, member) = (|| "r/1".into(), || "s".into());
+    let key = || "r/1".into();
+    let member = || "s".into();
     let calls = [
         (write("r/1", 1), done()),
         (read("r/1"), value(1)),
@@ -156,7 +157,8 @@ fn a_node_joins_catches_up_and_replaces_another() {
         assert_eq!(cluster.call_until_ok(&write("r", number)), done());
     }
     let change = |body: &str| {
-        let (path_and_query, body) = ("/v1/members".into(), body.as_bytes().to_vec().into());
+        let path_and_query = "/v1/members".into();
+        let body = body.as_bytes().to_vec().into();
         cluster.send_to_leader(&HttpRequest { method: Method::Post, path_and_query, body })
     };
     let newcomer = cluster.status(3).unwrap();

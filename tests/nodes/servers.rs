@@ -68,7 +68,8 @@ impl ServerThread {
 impl Drop for ServerThread {
     fn drop(&mut self) {
         let Some((stop, thread)) = self.0.take() else { return };
-        let (was_running, has_succeeded) = (stop.send(()).is_ok(), thread.join().is_ok());
+        let was_running = stop.send(()).is_ok();
+        let has_succeeded = thread.join().is_ok();
         assert!(was_running && has_succeeded || std::thread::panicking(), "the server failed");
     }
 }

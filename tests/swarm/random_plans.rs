@@ -99,7 +99,8 @@ fn user_options_are_kept_and_change_nothing_else() {
     for (free, fixed) in plans(&any_raft()).iter().zip(plans(&fixed)) {
         assert_eq!((fixed.workload, fixed.clients, fixed.rate), (rashomon_workloads::APPEND, 9, 77));
         assert!(fixed.operation_deadline_ms == 123 && fixed.settings.is_on("sessions"));
-        let (free, fixed) = (saved(free), saved(&fixed));
+        let free = saved(free);
+        let fixed = saved(&fixed);
         let moved: Vec<&String> = free.keys().filter(|key| free[*key] != fixed[*key]).collect();
         let fixed = ["command", "workload", "clients", "rate", "operation_deadline_ms", "settings", "simulation"];
         assert!(moved.iter().all(|key| fixed.contains(&key.as_str())), "{moved:?}");

@@ -79,7 +79,9 @@ fn problem(expected: &Expected, plan: &Plan) -> Option<String> {
 
 #[test]
 fn saved_plans_have_their_expected_results() {
-    let (mut valid, mut invalid, mut problems) = (0, 0, Vec::new());
+    let mut valid = 0;
+    let mut invalid = 0;
+    let mut problems = Vec::new();
     for path in files() {
         let (kept, plan) = read(&path);
         match kept.expected {

@@ -206,7 +206,8 @@ mod tests {
         let mut generator = DISCOVERY.generator(seed);
         let mut registry = Registry { bug, instances: BTreeMap::new(), lists: Vec::new() };
         let operation = |number: u64| {
-            let (client, now) = (usize::from(number % 2 == 1), 2 * number);
+            let client = usize::from(number % 2 == 1);
+            let now = 2 * number;
             let call = generator.next_call(client, Role::Mixed);
             let outcome = registry.execute(&call, client, now);
             generator.observe(client, &call, &outcome);

@@ -285,7 +285,8 @@ mod tests {
 
         /// `None` if the file or the directory is missing.
         fn apply(&mut self, key: &Key, call: FileCall<'_>) -> Option<Returned> {
-            let (leftover, has) = (self.leftover.take(), |bug| self.bug == Some(bug));
+            let leftover = self.leftover.take();
+            let has = |bug| self.bug == Some(bug);
             if call == FileCall::Mkdir {
                 self.directories.entry(key.clone()).or_default();
             }
@@ -320,7 +321,8 @@ mod tests {
 
     impl Store for FileSystem {
         fn execute(&mut self, call: &Call) -> Outcome {
-            let (key, file_call) = (call.key().unwrap(), FileCall::of(call).unwrap());
+            let key = call.key().unwrap();
+            let file_call = FileCall::of(call).unwrap();
             let missing = if call.only_reads() { Returned::Value(Value::Nil) } else { Returned::Flag(false) };
             let is_dirty = self.bug == Some(Bug::ReadsDirty) && matches!(file_call, FileCall::Create(_));
             match self.rng.below(30) {

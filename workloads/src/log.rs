@@ -40,7 +40,8 @@ impl Workload for Logs {
     }
 
     fn generator(&self, seed: u64) -> Box<dyn Generator> {
-        let (rng, has_transactions) = (Rng::stream(seed, "calls"), self.has_transactions);
+        let rng = Rng::stream(seed, "calls");
+        let has_transactions = self.has_transactions;
         Box::new(LogGenerator { rng, has_transactions, last_record: 0, consumers: BTreeSet::new() })
     }
 
@@ -229,7 +230,8 @@ mod tests {
 
         fn poll(&mut self, client: usize, bug: Bug) -> Returned {
             let (keys, position) = self.assigned.get_mut(&client).unwrap_or(&mut self.group);
-            let (keys, from) = (keys.clone(), std::mem::replace(position, self.records.len()));
+            let keys = keys.clone();
+            let from = std::mem::replace(position, self.records.len());
             self.read(&keys, from + usize::from(bug == Bug::Skip))
         }
 
@@ -284,9 +286,12 @@ mod tests {
     /// The history of a run, as it is read from its file.
     fn run(workload: WorkloadRef, bug: Bug) -> Vec<Operation> {
         let mut store = LogStore { records: Vec::new(), assigned: BTreeMap::new(), group: (all_logs(), 0), bug };
-        let (mut generator, mut recording, node) = (workload.generator(1), Recording::default(), "n1".into());
+        let mut generator = workload.generator(1);
+        let mut recording = Recording::default();
+        let node = "n1".into();
         let mut execute = |store: &mut LogStore, number: usize, client: usize, call: &Call| {
-            let (time, outcome) = (Time(number as u64), store.execute(number, client, call));
+            let time = Time(number as u64);
+            let outcome = store.execute(number, client, call);
             let open = recording.invoke(time, ProcessId(client as u64), &node, number >= CALLS, call.clone());
             recording.complete(time, open, &node, outcome.clone());
             outcome

@@ -158,7 +158,8 @@ fn append_means_transactions_for_systems_that_support_them() {
 #[test]
 fn compare_and_sets_expect_the_last_value_that_was_observed() {
     for workload in [REGISTER, DELETE] {
-        let (mut generator, mut swaps) = (workload.generator(1), 0);
+        let mut generator = workload.generator(1);
+        let mut swaps = 0;
         let mut registers = std::collections::BTreeMap::<Key, Value>::new();
         for _ in 0..1000 {
             let call = generator.next_call(0, Role::Mixed);

@@ -113,7 +113,9 @@ mod tests {
     #[test]
     fn readers_start_at_the_beginning_and_sometimes_restart() {
         let mut generator = WatchGenerator::new(3);
-        let (mut sent, mut started, mut polls) = (BTreeSet::new(), [0_u32; 3], 0);
+        let mut sent = BTreeSet::new();
+        let mut started = [0_u32; 3];
+        let mut polls = 0;
         for number in 0..6000 {
             let client = number % 3;
             match generator.next_call(client, Role::Mixed) {

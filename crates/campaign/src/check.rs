@@ -56,7 +56,8 @@ fn keep_ambiguous_paths(combinations: &mut [Combination]) {
 fn repeated(combinations: &[Combination]) -> Vec<Problem> {
     let mut tested: HashMap<String, &str> = HashMap::new();
     let repeats = combinations.iter().filter_map(|combination| {
-        let (name, other) = (&combination.name, tested.insert(combination.title(), &combination.name)?);
+        let name = &combination.name;
+        let other = tested.insert(combination.title(), &combination.name)?;
         let text = format!("{name:?} is the same as {other:?}: leave one of them out, or use count for more runs");
         Some(Problem { at: combination.at, text })
     });

@@ -36,7 +36,8 @@ impl FailureHistory {
     pub fn add_verdicts(&mut self, summary: &Summary) {
         let finished = summary.combinations.iter().filter(|combination| combination.finished_runs() > 0);
         let results = finished.map(|summary| {
-            let (valid, invalid) = (summary.runs.valid, summary.runs.invalid);
+            let valid = summary.runs.valid;
+            let invalid = summary.runs.invalid;
             (summary.combination.id.clone(), PastResult { verdict: summary.verdict, valid, invalid })
         });
         let results = results.collect();

@@ -88,8 +88,10 @@ fn in_slurm(variable: impl Fn(&str) -> Option<String>) -> Result<(Shard, String)
         let value = variable(count).ok_or(SchedulerError::Missing { number: "SLURM_ARRAY_TASK_ID", count })?;
         value.parse::<u64>().map_err(|_| SchedulerError::Wrong(format!("{count}={value}")))
     };
-    let (id, count) = (read("SLURM_ARRAY_TASK_ID")?, read("SLURM_ARRAY_TASK_COUNT")?);
-    let (first, last) = (read("SLURM_ARRAY_TASK_MIN")?, read("SLURM_ARRAY_TASK_MAX")?);
+    let id = read("SLURM_ARRAY_TASK_ID")?;
+    let count = read("SLURM_ARRAY_TASK_COUNT")?;
+    let first = read("SLURM_ARRAY_TASK_MIN")?;
+    let last = read("SLURM_ARRAY_TASK_MAX")?;
     let step = read("SLURM_ARRAY_TASK_STEP")?.max(1);
     let index = id.checked_sub(first).filter(|distance| distance % step == 0).map(|distance| distance / step + 1);
     let is_even = last.checked_sub(first).is_some_and(|distance| distance / step + 1 == count);

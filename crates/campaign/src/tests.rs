@@ -86,7 +86,8 @@ fn runs_that_did_not_finish_or_pass_are_shown_in_each_format() {
     ];
     for (expect, outcomes, text) in cases {
         let summary = summary(expect, outcomes, "the text of the run");
-        let (junit, markdown) = (junit(&summary, false).unwrap(), markdown(&summary));
+        let junit = junit(&summary, false).unwrap();
+        let markdown = markdown(&summary);
         assert!(junit.contains(&format!("<error message=\"{text}")), "{junit}");
         assert!(markdown.contains(text) && markdown.contains("1 incomplete of 1"), "{markdown}");
         assert!(!summary.is_complete() && annotations(&summary).starts_with("::error"), "{text}");
@@ -99,7 +100,8 @@ fn runs_that_did_not_finish_or_pass_are_shown_in_each_format() {
 #[test]
 fn a_crash_does_not_pass_as_an_expected_violation() {
     let outcomes = Expectation::ALL.map(|expect| {
-        let (plan, mut records) = (plan(expect), Records::default());
+        let plan = plan(expect);
+        let mut records = Records::default();
         for seed in 7..10 {
             records.add(changed(record(&plan, seed, RunStatus::Invalid, ""), |run| run.kind = Some("crash".into())));
         }

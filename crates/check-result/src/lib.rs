@@ -80,7 +80,8 @@ impl CheckResult {
     /// The result for a violation that clients can't see.
     pub fn of_violation(violation: &Violation) -> Self {
         let summary = violation.text.trim_end_matches('.').to_owned();
-        let (at, kind) = (violation.at, &violation.kind);
+        let at = violation.at;
+        let kind = &violation.kind;
         let when = match violation.check {
             Check::Invariants => {
                 format!(", at {at}. It was found inside the servers, which are checked after every step")
@@ -281,7 +282,8 @@ mod tests {
 
     #[test]
     fn only_losses_count_as_lost_writes() {
-        let (lost, acknowledged) = (6_507, 10_096);
+        let lost = 6_507;
+        let acknowledged = 10_096;
         for damage in [Damage::LostElements { lost, acknowledged }, Damage::LostIncrements { lost, acknowledged }] {
             assert_eq!(lost_writes(&damage), Some(LostWrites { lost, acknowledged }));
         }

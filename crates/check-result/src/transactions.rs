@@ -87,7 +87,8 @@ fn broken_levels(report: &TransactionReport) -> String {
 
 /// `3 G2-item (write skew)`.
 fn counted_kind(count: usize, kind: AnomalyKind, has_phantom: bool) -> String {
-    let (name, meaning) = (name(kind, has_phantom), kind.meaning());
+    let name = name(kind, has_phantom);
+    let meaning = kind.meaning();
     if name.replace('-', " ") == meaning { format!("{count} {name}") } else { format!("{count} {name} ({meaning})") }
 }
 

@@ -48,7 +48,8 @@ fn main() {
     let recorder = Recorder::new();
     thread::scope(|threads| {
         for thread in 0..3 {
-            let (store, recorder) = (&store, &recorder);
+            let store = &store;
+            let recorder = &recorder;
             threads.spawn(move || {
                 for round in 0..200 {
                     let key = if round % 2 == 0 { 'x' } else { 'y' };

@@ -30,7 +30,9 @@ fn main() -> Result<(), TransactionError> {
     let both_have_read = Barrier::new(2);
     thread::scope(|threads| {
         for doctor in DOCTORS {
-            let (on_call, recorder, both_have_read) = (&on_call, &recorder, &both_have_read);
+            let on_call = &on_call;
+            let recorder = &recorder;
+            let both_have_read = &both_have_read;
             threads.spawn(move || {
                 recorder.call((), || {
                     let snapshot = on_call.lock().expect("no thread panics").clone();
@@ -48,7 +50,9 @@ fn main() -> Result<(), TransactionError> {
     for (position, operation) in recorder.history().into_iter().enumerate() {
         // A transaction of unknown outcome would be `Unknown`, with what it tried to write.
         let Some((observed, written)) = operation.returned else { continue };
-        let (process, invoked, completed) = (operation.process, operation.invoked, operation.completed);
+        let process = operation.process;
+        let invoked = operation.invoked;
+        let completed = operation.completed;
         let outcome = TransactionOutcome::Committed;
         history.begin(Transaction { process, outcome, invoked, completed, position })?;
         for (doctor, value) in observed {

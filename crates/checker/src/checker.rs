@@ -97,7 +97,8 @@ impl<M: Model> Checker<M> {
     pub fn check(&self, history: &[Operation<M::Call, M::Return>]) -> Result<Report, CheckError> {
         let entry = |position: usize| {
             let entry = Entry::new(position, &history[position]);
-            let (invoked, completed) = (entry.invoked, entry.completed);
+            let invoked = entry.invoked;
+            let completed = entry.completed;
             if completed < invoked {
                 return Err(CheckError::EndsBeforeItBegins { position, invoked, completed });
             }

@@ -57,7 +57,8 @@ pub fn run_watched(
     on_line: &mut dyn FnMut(&str),
 ) -> Result<Finished, RunError> {
     let mut guard = Guard::new(command)?;
-    let ((stdout, stdout_writer), (stderr, stderr_writer)) = (io::pipe()?, io::pipe()?);
+    let (stdout, stdout_writer) = io::pipe()?;
+    let (stderr, stderr_writer) = io::pipe()?;
     let mut outputs = [Output::new(stdout)?, Output::new(stderr)?];
     let child = command.stdin(Stdio::null()).stdout(stdout_writer).stderr(stderr_writer).spawn();
     // Closes the ends that this process does not write to.

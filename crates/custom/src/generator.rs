@@ -75,8 +75,10 @@ impl ProgramGenerator {
 impl Session {
     fn request<T: DeserializeOwned>(&mut self, mut request: Json) -> Result<T, ProgramError> {
         request["completed"] = std::mem::take(&mut self.completed).into();
-        let (line, [program, twin]) = (request.to_string(), &mut self.programs);
-        let (first, second): (Json, Json) = (program.request(&line)?, twin.request(&line)?);
+        let line = request.to_string();
+        let [program, twin] = &mut self.programs;
+        let first: Json = program.request(&line)?;
+        let second: Json = twin.request(&line)?;
         if first != second {
             return Err(program.error(format!(
                 "is not deterministic: with the same seed, one process returned {first}, and another {second}"

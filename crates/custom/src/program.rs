@@ -80,8 +80,11 @@ impl Program {
         for pipe in [stdin.as_fd(), stdout.as_fd(), stderr.as_fd()] {
             fcntl(pipe, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
         }
-        let (stderr, stderr_end, last_request) = (Some(stderr), Vec::new(), String::new());
-        let (deadline, timeout) = (START_TIME + DEFAULT_TIMEOUT, DEFAULT_TIMEOUT);
+        let stderr = Some(stderr);
+        let stderr_end = Vec::new();
+        let last_request = String::new();
+        let deadline = START_TIME + DEFAULT_TIMEOUT;
+        let timeout = DEFAULT_TIMEOUT;
         Ok(Self { name, child, guard, stdin, stdout, stderr, stderr_end, last_request, deadline, timeout })
     }
 
@@ -125,7 +128,8 @@ impl Program {
 
     /// Returns everything that the program has printed once that contains a line break.
     fn exchange(&mut self, until: Instant) -> Result<Vec<u8>, String> {
-        let (mut sent, mut output) = (0, Vec::new());
+        let mut sent = 0;
+        let mut output = Vec::new();
         let mut buffer = [0; 8192];
         if let Ok(bytes @ 1..) = self.stdout.read(&mut buffer) {
             return Err(format!("printed `{}` without a request", quoted(&String::from_utf8_lossy(&buffer[..bytes]))));

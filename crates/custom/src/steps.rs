@@ -118,7 +118,8 @@ impl Steps {
         if second == first {
             return Ok(());
         }
-        let (first, second) = (self.describe(first, ", "), self.describe(&second, ", "));
+        let first = self.describe(first, ", ");
+        let second = self.describe(&second, ", ");
         Err(self.program.error(format!("is not deterministic: it returned the states [{first}], and later [{second}]")))
     }
 

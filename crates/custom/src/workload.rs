@@ -26,7 +26,8 @@ impl CustomWorkload {
     /// [check](WorkloadDefinition::check).
     #[must_use]
     pub fn leak(name: &str, definition: &WorkloadDefinition, launcher: Launcher) -> WorkloadRef {
-        let (name, definition) = (String::leak(name.into()), Box::leak(Box::new(definition.clone())));
+        let name = String::leak(name.into());
+        let definition = Box::leak(Box::new(definition.clone()));
         Box::leak(Box::new(Self { name, definition, launcher, probe: OnceLock::new() }))
     }
 }
@@ -49,7 +50,8 @@ impl Workload for CustomWorkload {
     }
 
     fn checks(&self, guarantees: &Parameters) -> Vec<Check> {
-        let (argv, launcher) = (&self.definition.model, Arc::clone(&self.launcher));
+        let argv = &self.definition.model;
+        let launcher = Arc::clone(&self.launcher);
         let check = Check::by_function(guarantees, move |parameters, operations, options| {
             check_with_program(argv, &launcher, parameters, operations, options)
         });

@@ -25,7 +25,8 @@ impl BuiltInFolder {
         }
         create_atomically(folder, |fresh| {
             for (name, content) in self.files {
-                let (path, mode) = (fresh.join(name), if content.starts_with("#!") { 0o755 } else { 0o644 });
+                let path = fresh.join(name);
+                let mode = if content.starts_with("#!") { 0o755 } else { 0o644 };
                 let written =
                     fs::write(&path, content).and_then(|()| fs::set_permissions(&path, Permissions::from_mode(mode)));
                 written.map_err(|error| format!("writing {}: {error}", path.display()))?;

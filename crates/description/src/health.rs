@@ -157,7 +157,8 @@ async fn poll(
         latest.send_replace(None);
         sleep(COMMAND_EVERY).await;
     }
-    let (mut deadline, mut started_at) = (DEADLINE, None);
+    let mut deadline = DEADLINE;
+    let mut started_at = None;
     loop {
         match (&*prepared, started_at) {
             (PreparedProbe::Url { .. }, _) => wanted.notified().await,

@@ -55,7 +55,9 @@ pub fn default_patterns() -> Vec<String> {
 /// The file can't be read.
 pub fn scan(log: &Path, size: u64, skipped: &[Range<u64>], patterns: &[String]) -> io::Result<Vec<LogMatch>> {
     let mut log = BufReader::new(File::open(log)?.take(size));
-    let (mut matches, mut bytes, mut line) = (Vec::new(), Vec::new(), 0);
+    let mut matches = Vec::new();
+    let mut bytes = Vec::new();
+    let mut line = 0;
     while matches.len() < MATCHES_MAX {
         bytes.clear();
         let at = size - log.get_ref().limit() - log.buffer().len() as u64;

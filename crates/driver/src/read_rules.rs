@@ -36,7 +36,8 @@ impl ReadRules {
         if let Some((index, _)) = unapplied.filter(|(_, at)| *at < received_at) {
             return Err(format!("it has not applied entry {index}, which was committed before the read"));
         }
-        let (members, active) = (self.sent_at.len(), self.sent_at.iter().filter(|at| **at >= received_at).count());
+        let members = self.sent_at.len();
+        let active = self.sent_at.iter().filter(|at| **at >= received_at).count();
         match !self.needs_majority || members == 1 || 2 * active > members {
             true => Ok(()),
             false => Err("no majority has confirmed the leader since the read arrived".into()),

@@ -18,7 +18,8 @@ pub fn check<S: SimulatedSystem>(
     let violation = |(kind, text): (&str, String)| {
         CheckResult::of_violation(&Violation { check: Check::StoredData, kind: kind.into(), text, at: Time::ZERO })
     };
-    let (mut build, mut servers) = (S::build(plan), Vec::new());
+    let mut build = S::build(plan);
+    let mut servers = Vec::new();
     for StoppedNode { node, data, commit_index } in nodes {
         let server = match Log::reopen(&data.join("wal"), S::log_options(plan)) {
             Ok((_, recovered)) => build.build(*node, 1, recovered),

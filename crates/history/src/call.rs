@@ -226,14 +226,18 @@ impl Call {
     /// A custom call that may change its object.
     #[must_use]
     pub fn custom_write(name: &str, key: impl Into<Key>, arguments: impl Into<Vec<Value>>) -> Self {
-        let (name, key, arguments) = (name.into(), key.into(), arguments.into());
+        let name = name.into();
+        let key = key.into();
+        let arguments = arguments.into();
         Self::Custom(Box::new(CustomCall { name, key, arguments, only_reads: false }))
     }
 
     /// A custom call that never changes its object.
     #[must_use]
     pub fn custom_read(name: &str, key: impl Into<Key>, arguments: impl Into<Vec<Value>>) -> Self {
-        let (name, key, arguments) = (name.into(), key.into(), arguments.into());
+        let name = name.into();
+        let key = key.into();
+        let arguments = arguments.into();
         Self::Custom(Box::new(CustomCall { name, key, arguments, only_reads: true }))
     }
 

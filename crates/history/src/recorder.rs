@@ -102,7 +102,8 @@ impl Recorder {
         call: &Call,
     ) -> Result<Time, HistoryError> {
         let mut writer = self.writer();
-        let (kept_back, index) = (writer.unwritten.len(), writer.next_index);
+        let kept_back = writer.unwritten.len();
+        let index = writer.next_index;
         let time = self.append(&mut writer, client_event(process, node, is_final, call, ClientEventKind::Invoke));
         let written = writer.write(&self.path);
         if written.is_err() {
@@ -180,7 +181,8 @@ fn client_event(
     call: &Call,
     kind: ClientEventKind,
 ) -> impl FnOnce(u64, Time) -> Event {
-    let (node, call) = (node.map(Into::into), call.clone());
+    let node = node.map(Into::into);
+    let call = call.clone();
     move |index, time| Event::Client(ClientEvent { index, time, process, node, is_final, call, kind })
 }
 

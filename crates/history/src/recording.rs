@@ -60,7 +60,8 @@ impl Recording {
 
     /// Records a later event of a fault.
     pub fn nemesis(&mut self, time: Time, fault: u64, f: &str, phase: FaultPhase, detail: String) {
-        let (index, targets) = (self.index(), FaultTargets::default());
+        let index = self.index();
+        let targets = FaultTargets::default();
         self.history.nemesis.push(NemesisEvent { index, time, fault, f: f.into(), phase, detail, targets });
     }
 
@@ -138,7 +139,8 @@ mod tests {
     #[test]
     fn written_values_are_read_back_unchanged() {
         let mut recording = Recording::default();
-        let (n1, n2) = (Arc::from("n1"), Arc::from("n2"));
+        let n1 = Arc::from("n1");
+        let n2 = Arc::from("n2");
         let write = Call::Write { key: "a".into(), value: 1.into() };
         let first = recording.invoke(Time(5), ProcessId(0), &n1, false, write);
         recording.nemesis(Time(6), 0, "kill", FaultPhase::Begin, "kill n1".into());

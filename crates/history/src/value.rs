@@ -182,7 +182,8 @@ pub(crate) fn long_number(json: &[u8]) -> Option<&str> {
 }
 
 fn is_in_string(json: &[u8], at: usize) -> bool {
-    let (mut is_inside, mut is_escaped) = (false, false);
+    let mut is_inside = false;
+    let mut is_escaped = false;
     for byte in &json[..at] {
         match byte {
             _ if is_escaped => is_escaped = false,

@@ -128,7 +128,8 @@ fn missing_packages(plan: &str) -> Vec<String> {
 
 /// Options for apt with package lists in a folder of our own.
 fn own_apt(folder: &Path) -> Result<Vec<String>, InstallError> {
-    let (lists, cache) = (folder.join("lists"), folder.join("cache"));
+    let lists = folder.join("lists");
+    let cache = folder.join("cache");
     for made in [lists.join("partial"), cache.join("archives/partial")] {
         make_folder(&made)?;
     }

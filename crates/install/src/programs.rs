@@ -169,7 +169,8 @@ impl Programs {
         // MariaDB prints its own path, which may contain another version, and differs between machines.
         let said = said.replace(&path.display().to_string(), program);
         if !own.contains_key(program) && !says_version(&said, wants) {
-            let (program, wants) = (path.display().to_string(), wants.clone());
+            let program = path.display().to_string();
+            let wants = wants.clone();
             return Err(InstallError::WrongVersion { program, found: first_line(&said), wants });
         }
         // The command may only check a runtime, such as Java.

@@ -128,7 +128,9 @@ impl FaultSettings {
     /// time to recover between them.
     pub fn apply(&self, options: ScheduleOptions) -> ScheduleOptions {
         let leader_percent = if self.target == FaultTarget::Leader { 100 } else { options.leader_percent };
-        let (lanes, variants, storms) = (self.overlap.unwrap_or(options.lanes), self.variants.clone(), self.storms);
+        let lanes = self.overlap.unwrap_or(options.lanes);
+        let variants = self.variants.clone();
+        let storms = self.storms;
         let options = ScheduleOptions { leader_percent, lanes, variants, storms, ..options };
         if self.duration_ms.is_none() && self.gap_ms.is_none() {
             return options;

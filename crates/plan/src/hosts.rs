@@ -97,7 +97,8 @@ impl Hosts {
     pub fn check_driver(&self) -> Result<(), String> {
         let Some(Driver { names, .. }) = &self.driver else { return Ok(()) };
         if names.len() != self.addresses.len() {
-            let (hosts, names) = (self.addresses.len(), names.len());
+            let hosts = self.addresses.len();
+            let names = names.len();
             return Err(format!(
                 "--hosts lists {hosts} addresses, but the driver has {names} names: give one for each"
             ));

@@ -157,7 +157,8 @@ pub struct ConsensusSettings {
 
 impl Default for ConsensusSettings {
     fn default() -> Self {
-        let (timing, limits) = (Timing::default(), Limits::default());
+        let timing = Timing::default();
+        let limits = Limits::default();
         Self {
             heartbeat_us: timing.heartbeat_us,
             election_min_us: timing.election_min_us,

@@ -78,7 +78,8 @@ impl<'a> Chart<'a> {
                         rect.fault x=(x) y=(row * ROW) width=(width) height=(ROW - 2) style=(fill(fault)) { title { (describe(fault, scales.end)) } }
                     }
                     @for (number, bucket) in (0..).zip(&self.series.buckets) {
-                        @let (from, to) = (Time(number * self.series.width_ns), Time((number + 1) * self.series.width_ns));
+                        @let from = Time(number * self.series.width_ns);
+                        @let to = Time((number + 1) * self.series.width_ns);
                         @let (x, width) = scales.extent(from, to.min(scales.end));
                         rect.column x=(x) y=(top) width=(width) height=(HEIGHT) { title { (self.describe_bucket(bucket, from, to)) } }
                     }
@@ -137,7 +138,8 @@ impl Scales {
 
     /// The position and the width of a period.
     fn extent(&self, from: Time, to: Time) -> (u64, u64) {
-        let (from, to) = (self.x(from), self.x(to));
+        let from = self.x(from);
+        let to = self.x(to);
         (from, (to - from).max(1))
     }
 
@@ -150,7 +152,8 @@ impl Scales {
 
 /// The share of branches that fail over time, with the faults above it.
 pub(crate) fn failure_chart(bisection: &Bisection, faults: Vec<FaultInterval>, end: Time) -> Markup {
-    let (scales, faults) = (Scales { end, highest: 1 }, in_rows(faults, end));
+    let scales = Scales { end, highest: 1 };
+    let faults = in_rows(faults, end);
     let height = faults.iter().map(|(_, row)| (row + 2) * ROW).max().unwrap_or(0) + HEIGHT;
     let y = |part: u64, whole: u64| height - HEIGHT * part.min(whole) / whole.max(1);
     let position = |point: &BranchPoint| format!("{} {}", scales.x(point.time_ns), y(point.failed, point.runs));

@@ -16,14 +16,16 @@ fn history() -> History {
         for (kind, shift) in [("invoke", 0), ("ok", 2_000_000)] {
             let time = turn * 3_000_000 + shift;
             for process in 0..CLIENTS {
-                let (key, value) = (process % 4, turn * CLIENTS + process);
+                let key = process % 4;
+                let value = turn * CLIENTS + process;
                 text += &format!(
                     "{{\"time\":{time},\"process\":{process},\"type\":\"{kind}\",\"f\":\"write\",\"key\":\"{key}\",\
                      \"value\":{value},\"node\":\"n{key}\"}}\n"
                 );
             }
         }
-        let (time, fault) = (turn * 3_000_000 + 2_000_000, turn / 2);
+        let time = turn * 3_000_000 + 2_000_000;
+        let fault = turn / 2;
         let phase = if turn % 2 == 0 { "begin" } else { "end" };
         text += &format!(
             "{{\"time\":{time},\"process\":\"nemesis\",\"type\":\"info\",\"f\":\"partition\",\"fault\":{fault},\

@@ -154,7 +154,9 @@ fn check_numbers(plan: &Plan) -> Result<()> {
     let layout = plan.layout();
     let max = plan.system.sizes(plan.workload, &plan.settings).max_nodes.max(9);
     ensure!((1..=max).contains(&layout.servers), "it has {} nodes, not 1 to {max}", layout.servers);
-    let (nodes, min_nodes, name) = (plan.nodes, layout.min_nodes, plan.system.name());
+    let nodes = plan.nodes;
+    let min_nodes = layout.min_nodes;
+    let name = plan.system.name();
     ensure!(nodes >= min_nodes, "it has {nodes} nodes, and {name} needs at least {min_nodes}");
     match &plan.script {
         Some(script) => check_script(plan, script)?,

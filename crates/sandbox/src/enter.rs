@@ -137,7 +137,9 @@ fn unshare_everything(mapper: fn() -> Option<IdMapper>) -> Result<bool, SandboxE
         Err(Errno::EPERM) => {}
         Err(errno) => return Err(SandboxError::NoNamespaces { errno }),
     }
-    let (user, group, mapper) = (geteuid(), getegid(), mapper());
+    let user = geteuid();
+    let group = getegid();
+    let mapper = mapper();
     unshare(CloneFlags::CLONE_NEWUSER | all).map_err(|errno| SandboxError::NoNamespaces { errno })?;
     if !mapper.is_some_and(IdMapper::map) {
         map_to_root(user, group)?;

@@ -99,7 +99,8 @@ fn find_or_add(file: &str, name: &str, line: impl Fn(u32) -> String, folder: &Pa
 fn prepend(file: &str, lines: &str, folder: &Path) -> io::Result<()> {
     let content = [lines.as_bytes(), &fs::read(file)?].concat();
     // The copy is in memory, so that the users and hosts of the machine never end up in results.
-    let (memory, nothing) = (folder.join(".etc"), None::<&str>);
+    let memory = folder.join(".etc");
+    let nothing = None::<&str>;
     fs::create_dir_all(&memory)?;
     mount(Some("tmpfs"), &memory, Some("tmpfs"), MsFlags::empty(), nothing)?;
     let copy = memory.join("copy");

@@ -60,7 +60,9 @@ fn sockets() -> io::Result<Vec<Socket>> {
 /// A line of the table: number, own address, remote address, state, five other fields, inode, ...
 fn parse_socket(line: &str) -> Option<Socket> {
     let mut fields = line.split_ascii_whitespace().skip(1);
-    let (own, state, inode) = (fields.next()?, fields.nth(1)?, fields.nth(5)?.parse().ok()?);
+    let own = fields.next()?;
+    let state = fields.nth(1)?;
+    let inode = fields.nth(5)?.parse().ok()?;
     let (ip, port) = own.split_once(':').filter(|_| state == LISTEN)?;
     // Each group of eight digits is a number in the byte order of the machine.
     let groups = ip.as_bytes().chunks(8).map(|digits| u32::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok());

@@ -77,7 +77,8 @@ impl Sandbox {
     /// Checks that partitions work on this machine: n1 must drop a packet of n2. Returns a description.
     pub fn try_partition(&self) -> Result<String, SandboxError> {
         const DISCARD_PORT: u16 = 9;
-        let (sender, receiver) = (NodeId(2), NodeId(1));
+        let sender = NodeId(2);
+        let receiver = NodeId(1);
         let link = Links::from([(sender, receiver)]);
         let rule = self.drop_packets(&link)?;
         let socket = self.node(sender)?.namespace().inside(|| UdpSocket::bind((Self::address(sender), 0)));

@@ -99,7 +99,8 @@ impl Sandbox {
             );
         }
         let namespace = NetNamespace::create().map_err(SandboxError::io("make a network namespace"))?;
-        let (address, path) = (client_address_for(Self::address(node)), namespace.path());
+        let address = client_address_for(Self::address(node));
+        let path = namespace.path();
         let lines = format!(
             "address del {address}/23 dev {BRIDGE}\n\
              link add {node}-clients type veth peer name eth0 netns {path}\n\

@@ -217,7 +217,8 @@ mod tests {
 
     #[test]
     fn a_rejected_retry_does_not_decide_the_first_attempt() {
-        let (fail, info) = (|| Outcome::Fail("f".into()), || Outcome::Info("i".into()));
+        let fail = || Outcome::Fail("f".into());
+        let info = || Outcome::Info("i".into());
         let ok = || Outcome::Ok(Returned::Done);
         assert_eq!(merge_attempts(info(), ok()), ok());
         assert_eq!(merge_attempts(fail(), ok()), ok());

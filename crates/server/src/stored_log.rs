@@ -58,8 +58,10 @@ impl<M: StateMachine + Clone> StoredLog<'_, M> {
     }
 
     fn agrees_with(&self, other: &Self) -> Checked {
-        let (one, two) = (self.node, other.node);
-        let (base, committed) = (self.base.max(other.base), self.commit_index.min(other.commit_index));
+        let one = self.node;
+        let two = other.node;
+        let base = self.base.max(other.base);
+        let committed = self.commit_index.min(other.commit_index);
         let both = (base + 1..).map_while(|index| Some((index, self.get(index)?, other.get(index)?)));
         // Logs must agree up to the last entry with the same term (log matching).
         let matching = both.clone().filter(|(_, own, others)| own.0 == others.0).last();

@@ -124,7 +124,8 @@ pub fn fault_marks(history: &History) -> Vec<Mark> {
             FaultPhase::End => format!("{} ends", event.f),
             FaultPhase::Confirmed | FaultPhase::Failed => return None,
         };
-        let (at, detail) = (event.time, event.detail.clone());
+        let at = event.time;
+        let detail = event.detail.clone();
         Some(Mark { lane: None, at, kind: MarkKind::Fault, label, detail })
     });
     ends.collect()

@@ -15,7 +15,8 @@ pub fn clipped(text: &str, max_chars: usize) -> Cow<'_, str> {
     }
     let offset = |letter: usize| text.char_indices().nth(letter).map_or(text.len(), |(offset, _)| offset);
     // The beginning gets more room, because it names the operation.
-    let (begin, end) = (offset(max_chars * 2 / 3), offset(letters - max_chars / 3));
+    let begin = offset(max_chars * 2 / 3);
+    let end = offset(letters - max_chars / 3);
     Cow::Owned(format!("{} ... {}", &text[..begin], &text[end..]))
 }
 
@@ -35,7 +36,9 @@ pub fn with_short_values(text: &str) -> String {
 
 /// The length of the value at the beginning of the text: up to its closing quote or bracket, or the whole text.
 fn value_length(text: &str) -> usize {
-    let (mut depth, mut is_quoted, mut is_escaped) = (0_usize, false, false);
+    let mut depth = 0_usize;
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     for (offset, letter) in text.char_indices() {
         match letter {
             _ if is_escaped => is_escaped = false,

@@ -144,7 +144,8 @@ impl Node {
         match request {
             Request::Command(command) => match self.raft.propose(Vec::new(), command.to_vec()) {
                 Ok(()) => {
-                    let (index, term) = (self.raft.raft.raft_log.last_index(), self.raft.raft.term);
+                    let index = self.raft.raft.raft_log.last_index();
+                    let term = self.raft.raft.term;
                     self.proposed.insert(index, (term, id));
                 }
                 Err(_) => reply(outputs, id, Response::Rejected(Rejection::Overloaded)),

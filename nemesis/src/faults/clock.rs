@@ -170,7 +170,8 @@ fn rates<'a>(faults: impl Iterator<Item = (&'a Clock, &'a Targets)>) -> FaultCom
 
 /// For simulated servers. In half of the cases the clock also jumps.
 fn generator(options: &ScheduleOptions, _rng: &mut Rng) -> Box<dyn FaultGenerator> {
-    let (max_rate_ppm, max_ahead_ms) = (u64::from(options.clock_rate_ppm), u64::from(options.clock_ahead_ms));
+    let max_rate_ppm = u64::from(options.clock_rate_ppm);
+    let max_ahead_ms = u64::from(options.clock_ahead_ms);
     NodeSelector::generator(options.nodes, move |nodes, rng| {
         let rate_ppm = rng.between(max_rate_ppm / 10, max_rate_ppm) as i32;
         let ahead_ms = if rng.chance(50) { rng.between(0, max_ahead_ms) as i32 } else { 0 };

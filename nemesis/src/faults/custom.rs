@@ -84,7 +84,8 @@ fn generator(options: &ScheduleOptions, _rng: &mut Rng) -> Box<dyn FaultGenerato
     let named = Vec::from_iter(options.variants.iter().filter(|variant| variant.kind == FaultKind::Custom));
     let is_chosen = |name: &String| named.is_empty() || named.iter().any(|variant| variant.name == *name);
     let faults = Vec::from_iter(options.custom.clone().into_iter().filter(|(name, _)| is_chosen(name)));
-    let (mut deck, count) = (Deck::new(Vec::from_iter(0..faults.len())), usize::from(options.nodes));
+    let mut deck = Deck::new(Vec::from_iter(0..faults.len()));
+    let count = usize::from(options.nodes);
     let only_leader = options.leader_percent >= 100;
     Box::new(move |_targets_leader: bool, rng: &mut Rng| {
         let (name, NodeSelector { group, nodes }) = &faults[deck.deal(rng)];

@@ -186,7 +186,8 @@ impl FaultType for Disk {
     }
 
     fn end(&self, targets: &Targets, others: &ActiveFaults) -> Vec<FaultCommand> {
-        let (repair, restart) = (states(disks(others)), others.restart(&targets.nodes));
+        let repair = states(disks(others));
+        let restart = others.restart(&targets.nodes);
         match self.failure {
             DiskFailure::SlowSync { .. } => vec![repair],
             // The server must restart with the contents of the disk, without data that could not be synced.
@@ -266,7 +267,8 @@ fn states<'a>(faults: impl Iterator<Item = (&'a Disk, &'a Targets)>) -> FaultCom
 
 /// For simulated servers. Bits flip only on the disk of one node: no system survives the loss of data on a majority of its disks.
 fn generator(options: &ScheduleOptions, rng: &mut Rng) -> Box<dyn FaultGenerator> {
-    let (count, max_delay_us) = (options.nodes, options.longest_delay_us);
+    let count = options.nodes;
+    let max_delay_us = options.longest_delay_us;
     let mut failures = vec![DiskFailure::SlowSync { us: max_delay_us }, DiskFailure::SyncError, DiskFailure::Full];
     failures.extend((count >= NODES_TO_FLIP).then_some(DiskFailure::BitFlip));
     let mut deck = Deck::new(Vec::from_iter(0..failures.len()));

@@ -144,7 +144,8 @@ impl FaultType for Partition {
     }
 
     fn for_nodes(&self, nodes: NodeSelector, count: u16) -> Option<Fault> {
-        let (first, direction) = (*nodes.nodes.first()?, Direction::Both);
+        let first = *nodes.nodes.first()?;
+        let direction = Direction::Both;
         let grudge = Grudge::around(&nodes.nodes, count, direction);
         let (shape, cut) = match nodes.group {
             _ if grudge.is_empty() => return None,

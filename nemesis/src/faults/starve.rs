@@ -94,7 +94,8 @@ impl fmt::Display for Starve {
 
 impl fmt::Display for Starvation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (percent, ms) = (f64::from(self.per_mille) / 10.0, f64::from(self.max_delay_us) / 1e3);
+        let percent = f64::from(self.per_mille) / 10.0;
+        let ms = f64::from(self.max_delay_us) / 1e3;
         write!(f, "up to {ms} ms at {percent}% of the system calls")
     }
 }

@@ -138,7 +138,9 @@ impl Nemesis {
     {
         let started_at = tokio::time::Instant::now();
         let mut stop = std::pin::pin!(stop);
-        let (mut waiting, mut poll, mut triggered) = (VecDeque::new(), None, None);
+        let mut waiting = VecDeque::new();
+        let mut poll = None;
+        let mut triggered = None;
         let mut first_error = Ok(());
         while first_error.is_ok() && (self.executor.next_step_ms().is_some() || !waiting.is_empty()) {
             let is_turn = poll.is_none() && triggered.is_none_or(|number| self.executor.active(number).is_none());
@@ -285,7 +287,9 @@ impl Nemesis {
     async fn counter(&self, number: u64) -> Option<u64> {
         let ActiveFault { fault, targets, .. } = self.executor.active(number)?;
         counter_texts(fault)?;
-        let (injector, fault, targets) = (Arc::clone(&self.injector), fault.clone(), targets.clone());
+        let injector = Arc::clone(&self.injector);
+        let fault = fault.clone();
+        let targets = targets.clone();
         spawn_blocking(move || injector.counter(&fault, &targets)).await.ok().flatten()
     }
 

@@ -65,7 +65,9 @@ impl Schedule {
     /// # Errors
     /// A fault does not fit the cluster.
     pub fn exact(faults: &[ExactFault], options: &ScheduleOptions, seed: u64) -> Result<Self, ScheduleError> {
-        let (mut rng, count, mut entries) = (Rng::stream(seed, "schedule"), options.nodes, Vec::new());
+        let mut rng = Rng::stream(seed, "schedule");
+        let count = options.nodes;
+        let mut entries = Vec::new();
         for (number, exact) in (1..).zip(faults) {
             let problem = |problem: &str| ScheduleError::Exact { number, problem: problem.into() };
             let Selection { kinds, variants } = exact.selection.clone();

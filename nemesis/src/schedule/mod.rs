@@ -99,7 +99,8 @@ impl Schedule {
     pub fn retarget(mut self, targets: Retarget<'_>, count: u16, seed: u64) -> Result<Self, FaultKind> {
         let all = Vec::from_iter(NodeId::all(count));
         let mut deck = Deck::new(if let Retarget::OneOf(nodes) = targets { nodes.to_vec() } else { all.clone() });
-        let (mut rng, mut turns) = (Rng::stream(seed, "targets"), BTreeMap::<FaultKind, usize>::new());
+        let mut rng = Rng::stream(seed, "targets");
+        let mut turns = BTreeMap::<FaultKind, usize>::new();
         for ScheduledFault { fault, .. } in &mut self.entries {
             let turn = turns.entry(fault.kind()).and_modify(|turn| *turn += 1).or_default();
             let retargeted = match targets {
@@ -267,7 +268,8 @@ fn random_times(options: &ScheduleOptions, rng: &mut Rng) -> Vec<(u64, u64)> {
 
 /// The times of consecutive faults, each after a pause: as many as fit on average, and at least `wanted` if possible.
 fn random_lane(options: &ScheduleOptions, wanted: u64, rng: &mut Rng) -> Vec<(u64, u64)> {
-    let (duration, quiet) = (options.duration_ms, options.quiet_ms);
+    let duration = options.duration_ms;
+    let quiet = options.quiet_ms;
     let shortest = (duration.min + quiet.min).max(1);
     // The smaller of two random durations is on average the minimum plus a third of the range.
     let average = (duration.min + (duration.max - duration.min) / 3 + quiet.min.midpoint(quiet.max)).max(1);
@@ -280,7 +282,8 @@ fn random_lane(options: &ScheduleOptions, wanted: u64, rng: &mut Rng) -> Vec<(u6
         })
         .collect();
     let total: u64 = times.iter().map(|(quiet, lasting)| quiet + lasting).sum();
-    let (available, spare) = (options.time_limit_ms - count * shortest, total.saturating_sub(count * shortest));
+    let available = options.time_limit_ms - count * shortest;
+    let spare = total.saturating_sub(count * shortest);
     let mut now_ms = 0;
     for (at_ms, lasting) in &mut times {
         // Everything beyond the minimum durations is scaled down until all faults fit.

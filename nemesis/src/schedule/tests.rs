@@ -109,7 +109,8 @@ fn a_short_run_has_as_many_kinds_as_fit() {
 fn all_shapes_occur_and_all_targets_exist() {
     for nodes in [2, 3, 4, 5, 7, 9] {
         let kinds = FaultKind::ALL.to_vec();
-        let (custom, is_real) = ([("backup".into(), NodeId(2).into())].into(), nodes % 2 == 1);
+        let custom = [("backup".into(), NodeId(2).into())].into();
+        let is_real = nodes % 2 == 1;
         let options = ScheduleOptions { time_limit_ms: 900_000, kinds, custom, is_real, ..default_options(nodes) };
         let schedule = Schedule::random(&options, u64::from(nodes)).unwrap();
         let mut shapes: BTreeMap<Shape, usize> = BTreeMap::new();
@@ -199,7 +200,8 @@ fn the_number_of_lanes_limits_overlapping_faults() {
 #[test]
 fn faults_may_have_no_duration_and_no_pauses() {
     for (max, lanes) in [(0, 1), (0, 3), (1, 2), (40, 1)] {
-        let (duration_ms, quiet_ms) = (RangeMs { min: 0, max }, RangeMs { min: 0, max: 0 });
+        let duration_ms = RangeMs { min: 0, max };
+        let quiet_ms = RangeMs { min: 0, max: 0 };
         let options = ScheduleOptions { duration_ms, quiet_ms, lanes, time_limit_ms: 300, ..simulated(3) };
         let schedule = Schedule::random(&options, 1).unwrap();
         assert!(!schedule.entries.is_empty() && schedule.entries.iter().all(|entry| entry.end_ms() <= 300));
@@ -271,7 +273,8 @@ fn companions_overlap_a_fault_on_the_leader() {
         let alone = Schedule::random(&ScheduleOptions { companion_percent: 0, ..options.clone() }, seed).unwrap();
         let schedule = Schedule::random(&options, seed).unwrap();
         let at_leader = |entry: &&ScheduledFault| entry.fault.wants_leader();
-        let (before, now) = (alone.entries.len(), schedule.entries.len());
+        let before = alone.entries.len();
+        let now = schedule.entries.len();
         assert_eq!(now - before, alone.entries.iter().filter(at_leader).count(), "seed {seed}");
         assert!(schedule.entries.is_sorted_by_key(|entry| entry.at_ms));
         for companion in schedule.entries.iter().filter(|entry| !alone.entries.contains(entry)) {

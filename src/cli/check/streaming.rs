@@ -62,7 +62,8 @@ pub(super) struct Reader<'a> {
 
 impl Reader<'_> {
     pub(super) fn read(&self) -> Result<Input> {
-        let (args, path) = (self.args, self.path);
+        let args = self.args;
+        let path = self.path;
         let is_pipe = path == Path::new("-") || path.exists() && !path.is_file() && !path.is_dir();
         if is_pipe || args.follow {
             let interrupted = (!is_pipe).then(on_interrupt).transpose()?;
@@ -95,7 +96,8 @@ impl Reader<'_> {
     /// Fails if later lines change the order, the meaning or the model of earlier ones.
     fn read_to_end(&self) -> Result<()> {
         let mut source = growing::open(self.path)?;
-        let (head, mut fits) = (self.head(&mut source)?, Ok(()));
+        let head = self.head(&mut source)?;
+        let mut fits = Ok(());
         self.stream_options().stream(self.path, &head.bytes, &mut source, &mut |batch| {
             fits = check_model(head.inferred, &head.operations, &batch);
             if fits.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
@@ -123,9 +125,12 @@ impl Reader<'_> {
 
     /// Waits until the input ends, has a violation, or is long enough to show its format and its model.
     fn read_growing(&self, mut source: Growing) -> Result<Input> {
-        let (mut due, mut checked_bytes, mut was_invalid, mut has_warned) =
-            (Instant::now() + PIPE_TIMEOUT, 0, false, false);
-        let (progress, name) = (self.progress(), || self.name().display().to_string());
+        let mut due = Instant::now() + PIPE_TIMEOUT;
+        let mut checked_bytes = 0;
+        let mut was_invalid = false;
+        let mut has_warned = false;
+        let progress = self.progress();
+        let name = || self.name().display().to_string();
         let stream = |source: &Growing, rest: Box<dyn Read + Send>, is_complete| -> Result<_> {
             progress.finish();
             let mut copy = source.copy()?;
@@ -199,7 +204,9 @@ impl Reader<'_> {
     }
 
     fn head(&self, source: &mut dyn Read) -> Result<Head> {
-        let (args, mut bytes, mut operations) = (self.args, Vec::new(), Vec::new());
+        let args = self.args;
+        let mut bytes = Vec::new();
+        let mut operations = Vec::new();
         if args.model_command.is_some() || self.plan.is_some_and(|plan| plan.workload.runs_programs()) {
             bail!("a model of your own needs the whole history");
         }
@@ -229,7 +236,9 @@ impl Reader<'_> {
     fn stream(&self, head: Head, rest: Box<dyn Read + Send>, is_complete: bool) -> Result<Box<Stream>> {
         let source = Source { path: self.name(), options: self.stream_options(), head: head.bytes, rest };
         let mut check = StreamCheck::new(head.checks, Limits::within(self.args.options()), &std::env::temp_dir());
-        let (mut excerpt, progress, mut other_model) = (Excerpt::default(), self.progress(), None);
+        let mut excerpt = Excerpt::default();
+        let progress = self.progress();
+        let mut other_model = None;
         let followed = follow(source, &mut check, &mut |check, batch| {
             match batch {
                 _ if check.violation().is_some() => return ControlFlow::Break(()),

@@ -15,7 +15,8 @@ fn send(method: &str, key: &Value, body: Value) -> io::Result<(u16, Value)> {
     let timeout = variable("RASHOMON_TIMEOUT_MS")?.parse().map_err(Error::other)?;
     let mut server = TcpStream::connect(variable("RASHOMON_ADDRESS")?)?;
     server.set_read_timeout(Some(Duration::from_millis(timeout)))?;
-    let (key, body) = (key.as_str().unwrap_or_default(), body.to_string());
+    let key = key.as_str().unwrap_or_default();
+    let body = body.to_string();
     let length = body.len();
     let request = format!("{method} /kv/{key} HTTP/1.1\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}");
     server.write_all(request.as_bytes())?;
@@ -27,7 +28,8 @@ fn send(method: &str, key: &Value, body: Value) -> io::Result<(u16, Value)> {
 }
 
 fn execute(call: &mut Value) -> io::Result<()> {
-    let (key, value) = (call["key"].clone(), call["value"].clone());
+    let key = call["key"].clone();
+    let value = call["value"].clone();
     let is_read = call["f"] == "read";
     let (status, response) = match call["f"].as_str() {
         Some("read") => send("GET", &key, Value::Null)?,

@@ -36,7 +36,8 @@ pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<ExitCode, Fai
     let folder = folder.or(compose.parent()).unwrap_or(Path::new(""));
     let absolute =
         |path: &Path| path::absolute(Path::new(".").join(path)).map_err(|error| Failure::Input(error.into()));
-    let (from, to) = (absolute(folder)?, absolute(compose)?);
+    let from = absolute(folder)?;
+    let to = absolute(compose)?;
     let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
     let name = if name.starts_with(|c: char| c.is_ascii_lowercase()) { name } else { format!("system-{name}") };
 
@@ -48,7 +49,8 @@ pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<ExitCode, Fai
         Some(_) => "Clients use the services that have this port in `ports` or `expose`.",
         None => "No service lists a port: write the one that clients use.",
     };
-    let (reference, port) = (serde_json::Value::from(relative(&from, &to)), port.unwrap_or(8080));
+    let reference = serde_json::Value::from(relative(&from, &to));
+    let port = port.unwrap_or(8080);
     let login = login_settings(&file, protocol);
     let text = format!(
         "name = \"{name}\"\ncompose = {reference}\n# {hint}\nport = {port}\nprotocol = \"{protocol}\"\nworkloads = [\"{workload}\"]\n{login}{requests}"
@@ -90,7 +92,8 @@ fn login_settings(file: &ComposeFile, protocol: &str) -> String {
 /// The path of a file as seen from a folder. Both are absolute.
 fn relative(folder: &Path, file: &Path) -> String {
     let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.into());
-    let (folder, file) = (real(folder), real(file.parent().unwrap_or(file)).join(file.file_name().unwrap_or_default()));
+    let folder = real(folder);
+    let file = real(file.parent().unwrap_or(file)).join(file.file_name().unwrap_or_default());
     let from_ancestor = |(up, ancestor): (usize, &Path)| {
         Some(format!("{}{}", "../".repeat(up), file.strip_prefix(ancestor).ok()?.display()))
     };

@@ -47,8 +47,11 @@ struct ErrorBody {
 impl Gateway {
     /// A gateway to the assigned node of this config.
     pub(crate) fn new(config: &ClientConfig) -> Result<Self, reqwest::Error> {
-        let (member, access) = (config.nodes[config.assigned_node], Arc::clone(&config.access));
-        let (http, token, pause_gate) = (http_client(&access), Mutex::default(), Arc::clone(&config.pause_gate));
+        let member = config.nodes[config.assigned_node];
+        let access = Arc::clone(&config.access);
+        let http = http_client(&access);
+        let token = Mutex::default();
+        let pause_gate = Arc::clone(&config.pause_gate);
         if access.tls.is_none() {
             return Ok(Self { pause_gate, http: http.build()?, base: format!("http://{member}/v3/"), access, token });
         }

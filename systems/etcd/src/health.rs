@@ -62,7 +62,8 @@ struct Empty {}
 
 impl EtcdProbe {
     pub(crate) fn new(config: &ClientConfig) -> Result<Self, reqwest::Error> {
-        let (nodes, access) = (Arc::clone(&config.nodes), Arc::clone(&config.access));
+        let nodes = Arc::clone(&config.nodes);
+        let access = Arc::clone(&config.access);
         Ok(Self { gateway: Gateway::new(config)?, nodes, node: config.assigned_node, access, members: BTreeMap::new() })
     }
 

@@ -72,7 +72,8 @@ impl Kv<'_> {
     /// Everything that the member stores, key by key, after it has caught up with the others. See the check `copies`.
     pub(crate) async fn copy(&self) -> CallResult<Returned> {
         let all = |serializable| {
-            let (key, range_end) = (EVERYTHING.into(), Some(EVERYTHING.into()));
+            let key = EVERYTHING.into();
+            let range_end = Some(EVERYTHING.into());
             RangeRequest { key, range_end, serializable }
         };
         let barrier = RangeRequest { range_end: None, ..all(false) };

@@ -108,7 +108,8 @@ mod tests {
 
     #[test]
     fn a_read_sees_what_its_own_transaction_wrote_before_it() {
-        let (x, y) = (key("x"), key("y"));
+        let x = key("x");
+        let y = key("y");
         let read = |key: &Key| MicroOp::Read { key: key.clone(), observed: None };
         let ops = [
             read(&x),
@@ -132,7 +133,8 @@ mod tests {
 
     #[test]
     fn keys_that_were_only_read_are_guarded_too() {
-        let (x, y) = (key("x"), key("y"));
+        let x = key("x");
+        let y = key("y");
         let ops =
             [MicroOp::Read { key: x.clone(), observed: None }, MicroOp::Write { key: y.clone(), value: Value::Int(1) }];
         let mut entries = BTreeMap::from([(&x, entry_at(None, 0)), (&y, entry_at(None, 0))]);

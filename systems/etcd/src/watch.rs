@@ -137,7 +137,8 @@ impl Watch {
                 Err(reason) => {
                     // A slow watch continues, a broken one is opened again.
                     self.stream = (reason == RequestError::Timeout).then_some(stream);
-                    let (log, last_revision) = (&self.log, self.last_revision);
+                    let log = &self.log;
+                    let last_revision = self.last_revision;
                     let reason =
                         format_args!("the watch of {log} reached revision {last_revision}, not {revision}: {reason}");
                     return Err(Outcome::Fail(short_reason(reason)));

@@ -312,7 +312,8 @@ mod tests {
 
     #[test]
     fn a_list_keeps_order_and_repetition_and_a_set_does_not() {
-        let (mut list, mut set) = (Kv::default(), Kv::default());
+        let mut list = Kv::default();
+        let mut set = Kv::default();
         for value in [2, 1, 2] {
             assert_eq!(apply(&mut list, &append(value)), KvOutput::Done);
             assert_eq!(apply(&mut set, &add(value)), KvOutput::Done);

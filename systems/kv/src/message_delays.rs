@@ -42,7 +42,8 @@ impl<S: Server> Observer<S> for Nothing {
 
 /// A cluster with a leader, and a follower.
 fn cluster<P: Protocol>() -> (Cluster<Members<P>, Nothing>, NodeId, NodeId) {
-    let (network, disk) = (NetworkOptions::default(), DiskOptions::default());
+    let network = NetworkOptions::default();
+    let disk = DiskOptions::default();
     let members = Members(PhantomData);
     let mut cluster = Cluster::new(members, Nothing, NODES, network, disk, WalOptions::simulated(), 1);
     let link = Disturbance { delay_min_us: LINK_US as u32, delay_max_us: LINK_US as u32, ..Disturbance::default() };

@@ -105,7 +105,8 @@ mod tests {
 
     /// Connects client, routes and state machine without Raft.
     fn run(calls: &[Call], used: impl Fn(u64) -> Option<SessionUse>) -> Vec<Outcome> {
-        let (api, mut machine) = (KvApi::default(), session_kv(SessionOptions::default()));
+        let api = KvApi::default();
+        let mut machine = session_kv(SessionOptions::default());
         machine.apply(1, &rashomon_server::session::Command::Open.encode());
         let mut outcomes = Vec::new();
         for (index, call) in (2..).zip(calls) {

@@ -65,7 +65,8 @@ struct World {
 
 impl World {
     fn new(nodes: u16, seed: u64) -> Self {
-        let (network, disk) = (NetworkOptions::default(), DiskOptions::default());
+        let network = NetworkOptions::default();
+        let disk = DiskOptions::default();
         let mut cluster =
             Cluster::new(Members(nodes), EventLog::default(), nodes, network, disk, WalOptions::simulated(), seed);
         cluster.nodes().for_each(|node| cluster.start(node));

@@ -67,7 +67,8 @@ impl Session {
             self.awaiting = rng.between(self.awaiting, sequence);
         }
         let capacity = if rng.chance(5) { 2 } else { SIZES[lock] };
-        let (permits, wait_ms) = (rng.pick(&[1, 1, 1, 2, 2, 3, 4]), rng.pick(&[0, 1, ttl_ms / 4, 3 * ttl_ms]));
+        let permits = rng.pick(&[1, 1, 1, 2, 2, 3, 4]);
+        let wait_ms = rng.pick(&[0, 1, ttl_ms / 4, 3 * ttl_ms]);
         let (kind, action, body) = match (capacity, rng.chance(60)) {
             (1, true) => ("locks", "acquire", json!({ "wait_ms": wait_ms })),
             (1, false) => ("locks", "release", json!({ "permits": permits.min(2) })),
@@ -84,7 +85,8 @@ impl Session {
 
 impl Explorer for LockExplorer {
     fn request(&mut self, rng: &mut Rng) -> HttpRequest {
-        let (slot, lock) = (rng.below(SESSIONS), rng.below(SIZES.len()));
+        let slot = rng.below(SESSIONS);
+        let lock = rng.below(SIZES.len());
         // In bursts, so that they find the node of the resource.
         if rng.chance(if matches!(self.last_request.0, RequestKind::Resource) { 85 } else { 3 }) {
             self.last_request.0 = RequestKind::Resource;

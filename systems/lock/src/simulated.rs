@@ -79,7 +79,9 @@ impl Simulator for LockService {
     fn random_settings(&self, context: &RandomContext<'_>) -> Settings {
         let mut rng = context.rng("lock");
         let ttl_ms = (context.consensus.election_max_us * rng.pick(&[2, 5, 10, 30]) / 1000).max(100);
-        let (careful, tries, unfenced) = (rng.chance(50), rng.chance(30), rng.chance(50));
+        let careful = rng.chance(50);
+        let tries = rng.chance(30);
+        let unfenced = rng.chance(50);
         let chosen = context.chosen;
         let careful = chosen.parsed("careful").unwrap_or(careful);
         random_raft_settings(context)
@@ -161,7 +163,8 @@ impl SimulatedSystem for LockService {
     }
 
     fn client_probe(_plan: &Plan, unique: u64) -> Vec<Call> {
-        let (key, owner) = (Key::from(format!("l{unique}")), Value::from(format!("probe-{unique}").as_str()));
+        let key = Key::from(format!("l{unique}"));
+        let owner = Value::from(format!("probe-{unique}").as_str());
         vec![
             Call::OpenSession { owner: owner.clone() },
             Call::Acquire { key: key.clone(), owner: owner.clone(), permits: 1 },

@@ -31,7 +31,8 @@ pub(super) fn bug(plan: &Plan) -> Option<Bug> {
 pub(super) fn client(plan: &Plan, assigned_node: NodeId) -> Box<dyn ClientMachine> {
     let LockSettings { ttl_ms, fencing, careful, tries } = LockSettings::of(&plan.settings);
     let permits = plan.workload.permits();
-    let (members, resource) = (plan.nodes - 1, NodeId(plan.nodes));
+    let members = plan.nodes - 1;
+    let resource = NodeId(plan.nodes);
     Box::new(LockClient::new(LockClientOptions {
         assigned_node,
         members,

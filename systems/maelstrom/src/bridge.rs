@@ -86,7 +86,9 @@ impl Bridge {
         let mut child = started.map_err(|error| BridgeError::Start(program.clone(), error))?;
         let (stdin, stdout) = child.stdin.take().zip(child.stdout.take()).expect("both are pipes");
         fcntl(&stdin, FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).map_err(io::Error::from)?;
-        let (input, output, buffer) = (VecDeque::new(), Vec::new(), vec![0; 1 << 16]);
+        let input = VecDeque::new();
+        let output = Vec::new();
+        let buffer = vec![0; 1 << 16];
         let mut bridge = Self { network, name, setup, child, stdin, stdout, input, output, buffer };
         bridge.continue_setup();
         Ok(bridge)
@@ -97,7 +99,8 @@ impl Bridge {
             self.network.is_ready = true;
             return;
         };
-        let (name, kind) = (&self.name, &request["type"]);
+        let name = &self.name;
+        let kind = &request["type"];
         log(format_args!("waiting for {name} to answer {kind} with one line on standard output, and to flush it"));
         self.input.extend(Message::new(SETUP_CLIENT, name, request).to_line().as_bytes());
     }

@@ -134,7 +134,8 @@ impl NodeClient {
 
     /// Reads logs from their beginning to their end.
     async fn poll_all(&mut self, keys: &[Key], deadline: Instant) -> Result<Returned, Outcome> {
-        let (mut positions, mut records) = (keys.iter().map(|key| (key.clone(), 0)).collect(), Vec::new());
+        let mut positions = keys.iter().map(|key| (key.clone(), 0)).collect();
+        let mut records = Vec::new();
         loop {
             let before = BTreeMap::clone(&positions);
             records.extend(self.poll(&mut positions, deadline).await?);
@@ -153,7 +154,8 @@ struct Response {
 impl Response {
     fn successful(self) -> Result<Self, Outcome> {
         if self.body["type"] == "error" {
-            let (code, text) = (self.field("code")?, self.body["text"].as_str().unwrap_or_default());
+            let code = self.field("code")?;
+            let text = self.body["text"].as_str().unwrap_or_default();
             let reason = shortened(format_args!("error {code}: {text}"), MAX_QUOTED_CHARS);
             return Err(if DEFINITE_ERRORS.contains(&code) { Outcome::Fail(reason) } else { Outcome::Info(reason) });
         }
@@ -167,7 +169,8 @@ impl Response {
     }
 
     fn invalid(&self, problem: &str) -> Outcome {
-        let (code, body) = (ErrorCode::InvalidResponse.as_str(), shortened(&self.body, MAX_QUOTED_CHARS));
+        let code = ErrorCode::InvalidResponse.as_str();
+        let body = shortened(&self.body, MAX_QUOTED_CHARS);
         Outcome::Info(format!("{code} the node to {}: {problem}: {body}", self.request_type))
     }
 }

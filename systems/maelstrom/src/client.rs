@@ -85,7 +85,8 @@ pub(crate) struct Probe {
 
 impl Probe {
     pub(crate) fn new(config: &ClientConfig) -> io::Result<Self> {
-        let (connection, shared) = (Connection::open(config)?, config.shared.get_or_create(Shared::default));
+        let connection = Connection::open(config)?;
+        let shared = config.shared.get_or_create(Shared::default);
         Ok(Self { connection, shared, nodes: config.nodes.len() + 1, is_ready: false })
     }
 }

@@ -112,7 +112,8 @@ impl Generator for CallGenerator {
     }
 
     fn next_call(&mut self, client: usize, role: Role) -> Call {
-        let (key, reads) = (self.object(), self.rng.chance(role.reads_percent()));
+        let key = self.object();
+        let reads = self.rng.chance(role.reads_percent());
         match self.kind {
             Kind::Echo => echo(self.rng.between(0, 127)),
             Kind::UniqueIds => Call::Generate { key },

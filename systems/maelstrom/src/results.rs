@@ -53,10 +53,13 @@ pub(crate) fn min_availability(settings: &Settings) -> Result<f64, &'static str>
 
 fn check_availability(requests: &[&Operation], min_share: f64) -> CheckResult {
     let failed = Vec::from_iter(requests.iter().filter(|operation| operation.outcome.returned().is_none()));
-    let (succeeded, all) = ((requests.len() - failed.len()) as u64, requests.len() as u64);
+    let succeeded = (requests.len() - failed.len()) as u64;
+    let all = requests.len() as u64;
     let detail = format!("{} of {} requests succeeded", count(succeeded), count(all));
     let violation = failed.first().filter(|_| (succeeded as f64) < min_share * all as f64).map(|first| {
-        let (call, at, error) = (&first.call, first.invoked, first.outcome.reason().unwrap_or_default());
+        let call = &first.call;
+        let at = first.invoked;
+        let error = first.outcome.reason().unwrap_or_default();
         let explanation =
             format!("--availability requires a share of {min_share}. `{call}` at {at} failed first: {error}.");
         (format!("only {detail}"), explanation)

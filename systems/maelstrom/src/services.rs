@@ -15,11 +15,13 @@ const MAX_LAG: u64 = 31;
 
 /// Answers requests until the process is killed.
 pub(crate) fn serve(mut network: Network) -> io::Result<()> {
-    let (mut services, mut rng) = (BTreeMap::<String, Service>::new(), Rng::stream(network.config.seed, "services"));
+    let mut services = BTreeMap::<String, Service>::new();
+    let mut rng = Rng::stream(network.config.seed, "services");
     network.is_ready = true;
     loop {
         let (Some(message), _) = network.wait(&[])? else { continue };
-        let (service, request) = (services.entry(message.dest.clone()).or_default(), message.parse_body());
+        let service = services.entry(message.dest.clone()).or_default();
+        let request = message.parse_body();
         let response = service.handle(&message.dest, message.source(), &request, &mut rng);
         network.send(message.reply(&request["msg_id"], response));
     }
@@ -47,8 +49,8 @@ impl Service {
             }
             _ => return error(NOT_SUPPORTED, "the type must be ts"),
         };
-        let (oldest, position) =
-            (self.last_change.saturating_sub(lag), self.positions.entry(reader.into()).or_default());
+        let oldest = self.last_change.saturating_sub(lag);
+        let position = self.positions.entry(reader.into()).or_default();
         *position = rng.between(oldest.max(*position), self.last_change);
         let values = self.values.entry(request["key"].to_string()).or_default();
         let visible = values.iter().rfind(|(change, _)| change <= position).map(|(_, value)| value);
@@ -95,7 +97,8 @@ mod tests {
 
     /// One client writes 1 to 200, and another one reads after each write, and 50 times at the end.
     fn reads_of_another_client(service: &str) -> Vec<u64> {
-        let (mut services, mut rng) = (Service::default(), Rng::from_seed(1));
+        let mut services = Service::default();
+        let mut rng = Rng::from_seed(1);
         let read = |value: u64| {
             if value <= 200 {
                 services.handle(service, "n1", &json!({"type": "write", "key": "x", "value": value}), &mut rng);
@@ -116,7 +119,8 @@ mod tests {
 
     #[test]
     fn a_client_of_seq_kv_sees_all_changes_before_its_own_write() {
-        let (mut services, mut rng) = (Service::default(), Rng::from_seed(1));
+        let mut services = Service::default();
+        let mut rng = Rng::from_seed(1);
         let mut request = |client, request: Json| services.handle("seq-kv", client, &request, &mut rng);
         for value in 0..100 {
             let cas = json!({"type": "cas", "key": 1, "from": value - 1, "to": value, "create_if_not_exists": true});

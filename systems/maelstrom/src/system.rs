@@ -67,8 +67,12 @@ impl System for Maelstrom {
         let (services, nodes) = hosts.split_last().ok_or("there are no nodes")?;
         let mut nodes = Vec::from_iter(nodes.iter().map(|other| (name(plan, other.node), other.ip)));
         nodes.rotate_right(has_node_zero(plan).into());
-        let (ip, services, seed, settings) = (host.ip, services.ip, plan.seed, plan.settings.clone());
-        let (program, needs_topology) = (program(plan)?, Kind::of(plan.workload) == Kind::Broadcast);
+        let ip = host.ip;
+        let services = services.ip;
+        let seed = plan.seed;
+        let settings = plan.settings.clone();
+        let program = program(plan)?;
+        let needs_topology = Kind::of(plan.workload) == Kind::Broadcast;
         let config =
             serde_json::to_string(&NodeConfig { ip, nodes, services, seed, settings, program, needs_topology })?;
         Ok(NodeCommand {
@@ -84,7 +88,8 @@ impl System for Maelstrom {
     }
 
     fn client(&self, plan: &Plan, config: &ClientConfig) -> Result<Box<dyn Client>, SystemError> {
-        let (connection, node) = (Connection::open(config)?, name(plan, config.assigned_node_id()));
+        let connection = Connection::open(config)?;
+        let node = name(plan, config.assigned_node_id());
         Ok(Box::new(NodeClient { connection, node, kind: Kind::of(plan.workload), positions: Default::default() }))
     }
 

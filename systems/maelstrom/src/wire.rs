@@ -130,7 +130,8 @@ mod tests {
     fn a_large_message_arrives_unchanged_in_any_order_but_not_without_a_part() {
         let body = format!(r#"{{"z":123456789012345678901234567890,"a":"{}"}}"#, "x".repeat(150_000));
         let message: Message = serde_json::from_str(&format!(r#"{{"src":"n1","dest":"n2","body":{body}}}"#)).unwrap();
-        let (mut assembler, sender) = (Assembler::default(), "10.0.0.1:1".parse().unwrap());
+        let mut assembler = Assembler::default();
+        let sender = "10.0.0.1:1".parse().unwrap();
         assert!(message.to_datagrams(1)[1..].iter().all(|datagram| assembler.add(sender, datagram).is_none()));
         let received: Vec<Message> =
             message.to_datagrams(2).iter().rev().filter_map(|datagram| assembler.add(sender, datagram)).collect();

@@ -226,7 +226,8 @@ impl<M: StateMachine> Paxos<M> {
 
     /// The value of the next slot, if a fast quorum has accepted it, or a quorum from the leader.
     fn chosen_directly(&self) -> Option<Value> {
-        let (next, ballot) = (self.learner.decided() + 1, self.acceptor.promised());
+        let next = self.learner.decided() + 1;
+        let ballot = self.acceptor.promised();
         self.open_from().filter(|first| *first <= next)?;
         let votes = self.fast.votes.get(&next)?;
         let has_same = |vote: &Vote, id: NodeId| votes.get(&id) == Some(vote);
@@ -283,7 +284,8 @@ impl<M: StateMachine> Paxos<M> {
         if !is_open || !self.quorum.reached(has_voted) {
             return false;
         }
-        let (reporters, bug) = (self.quorum.count(has_voted), self.config.bug);
+        let reporters = self.quorum.count(has_voted);
+        let bug = self.config.bug;
         if !is_late && possible_choice(&votes, reporters, &self.quorum, bug).is_some() {
             return false;
         }

@@ -116,7 +116,8 @@ impl<M: StateMachine> Paxos<M> {
 
     /// Sends a heartbeat round to all members.
     pub(super) fn broadcast_heartbeat(&mut self) {
-        let (decided, open) = (self.learner.decided(), self.open_from());
+        let decided = self.learner.decided();
+        let open = self.open_from();
         let Role::Leader(leader) = &mut self.role else { return };
         leader.round += 1;
         let message = Message::Heartbeat { ballot: leader.promises.ballot, round: leader.round, decided, open };
@@ -128,7 +129,8 @@ impl<M: StateMachine> Paxos<M> {
     /// Repeats messages that were probably lost: proposals without enough votes, and requests for a promise, which another
     /// configuration may need.
     fn repeat_messages(&mut self) {
-        let (now, timeout_us) = (self.now, 2 * self.config.timing.heartbeat_us);
+        let now = self.now;
+        let timeout_us = 2 * self.config.timing.heartbeat_us;
         let Role::Leader(leader) = &mut self.role else { return };
         let ballot = leader.promises.ballot;
         let unpromised = leader.followers.keys().filter(|id| !leader.promises.has(**id));
@@ -154,7 +156,8 @@ impl<M: StateMachine> Paxos<M> {
         if let Some(first) = open {
             self.on_open(ballot, first);
         }
-        let (known, proposed) = (self.learner.decided(), self.last_direct_proposal());
+        let known = self.learner.decided();
+        let proposed = self.last_direct_proposal();
         self.catch_up(from, decided);
         self.outbox.send(from, Message::Heard { ballot, round, decided: known, proposed });
     }
@@ -165,7 +168,8 @@ impl<M: StateMachine> Paxos<M> {
         if ballot == leader.promises.ballot
             && let Some(follower) = leader.followers.get_mut(&from)
         {
-            let (round, decided) = (follower.round.max(round), follower.decided.max(decided));
+            let round = follower.round.max(round);
+            let decided = follower.decided.max(decided);
             *follower = Follower { heard_at: now, round, decided };
             // A follower that knows of other members has left the open ballot, and only reports its decisions.
             self.fast.last_reported = self.fast.last_reported.max(proposed).max(decided);

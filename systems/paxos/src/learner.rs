@@ -191,7 +191,8 @@ impl<M: StateMachine> Paxos<M> {
             let decided = value.id;
             self.applied = slot;
             let Some((request, proposed)) = self.requests.take_proposed(slot) else { continue };
-            let (leads, is_direct) = (matches!(self.role, Role::Leader(_)), self.open_from().is_some());
+            let leads = matches!(self.role, Role::Leader(_));
+            let is_direct = self.open_from().is_some();
             match response {
                 Some(Response::Changed) if proposed.id == decided && leads => self.changed = Some(request),
                 Some(response) if proposed.id == decided => self.reply(request, response),

@@ -59,7 +59,8 @@ impl<M: StateMachine> Paxos<M> {
         if self.is_replaced() {
             self.step_down();
         }
-        let (now, others) = (self.now, self.others().collect::<Vec<_>>());
+        let now = self.now;
+        let others = self.others().collect::<Vec<_>>();
         match &mut self.role {
             Role::Leader(leader) => {
                 for id in others {
@@ -82,7 +83,8 @@ impl<M: StateMachine> Paxos<M> {
 
     /// Forgets removed members when they know of it, or do not answer.
     pub(super) fn forget_removed(&mut self) {
-        let (now, silent_us) = (self.now, self.config.timing.election_max_us);
+        let now = self.now;
+        let silent_us = self.config.timing.election_max_us;
         let Role::Leader(leader) = &mut self.role else { return };
         leader.followers.retain(|id, follower| {
             let knows_change =

@@ -100,10 +100,13 @@ impl<M: StateMachine> Paxos<M> {
     /// the members waits until everything before it is decided, and nothing follows it until it is decided itself. So it is
     /// always certain who decides, and which members the change applies to.
     fn next_proposal(&mut self) -> Option<(u64, Value)> {
-        let (now, limit) = (self.now, self.config.limits.open_requests);
-        let (ignores_votes, skips_gaps) = (self.has(Bug::IgnoreReportedVotes), self.has(Bug::LeaveGaps));
+        let now = self.now;
+        let limit = self.config.limits.open_requests;
+        let ignores_votes = self.has(Bug::IgnoreReportedVotes);
+        let skips_gaps = self.has(Bug::LeaveGaps);
         let trusts_quorum = self.has(Bug::NoPromisesFromNewMembers) || self.has(Bug::SkipPhaseOne);
-        let (is_open, is_opening) = (self.open_from().is_some(), self.is_opening());
+        let is_open = self.open_from().is_some();
+        let is_opening = self.is_opening();
         let Role::Leader(leader) = &mut self.role else { return None };
         if skips_gaps && let Some(reported) = leader.promises.first_reported() {
             leader.next = leader.next.max(reported);
@@ -129,7 +132,9 @@ impl<M: StateMachine> Paxos<M> {
     /// Messages with these proposals: consecutive slots in each, within the limits.
     pub(super) fn accept_messages(&self, mut proposals: &[(u64, Value)]) -> Vec<Message> {
         let Role::Leader(leader) = &self.role else { return Vec::new() };
-        let (ballot, decided, limits) = (leader.promises.ballot, self.learner.decided(), &self.config.limits);
+        let ballot = leader.promises.ballot;
+        let decided = self.learner.decided();
+        let limits = &self.config.limits;
         let mut messages = Vec::new();
         while let Some((first, _)) = proposals.first() {
             let consecutive = proposals.iter().zip(*first..).take_while(|((slot, _), next)| slot == next).count();
@@ -147,7 +152,8 @@ impl<M: StateMachine> Paxos<M> {
     /// has completed phase 1 can only propose the decided value there.
     pub(super) fn on_accept(&mut self, from: NodeId, ballot: Ballot, first: u64, values: Vec<Value>, decided: u64) {
         let last = (first + values.len() as u64).saturating_sub(1);
-        let (before, open_from) = (self.acceptor.promised(), first.max(self.learner.decided() + 1));
+        let before = self.acceptor.promised();
+        let open_from = first.max(self.learner.decided() + 1);
         let open = (first..).zip(values).skip_while(|(slot, _)| *slot < open_from).collect::<Vec<_>>();
         if let Err(promised) = self.acceptor.accept(ballot, open.iter().cloned()) {
             return self.outbox.send(from, Message::Rejected { promised });

@@ -71,7 +71,8 @@ impl<M: StateMachine> Paxos<M> {
             return;
         }
         let slot = self.applied;
-        let (configuration, configured_at) = (self.configuration.clone(), self.configured_at);
+        let configuration = self.configuration.clone();
+        let configured_at = self.configured_at;
         let snapshot = Snapshot { slot, configuration, configured_at, machine: self.machine.snapshot() };
         self.snapshot = Some(EncodedSnapshot::new(slot, encode(&snapshot)));
         self.applied_bytes = 0;
@@ -172,7 +173,8 @@ pub(super) fn replay(config: &Config, recovered: Recovered) -> Result<Replayed, 
         Some((_, snapshot)) => (snapshot.slot, snapshot.configuration.clone(), snapshot.configured_at),
         None => (0, config.initial_configuration(), 0),
     };
-    let (acceptor, learner) = (Acceptor::new(config.bug), Learner::after(slot));
+    let acceptor = Acceptor::new(config.bug);
+    let learner = Learner::after(slot);
     let mut disk = Replayed { acceptor, learner, snapshot, configuration, configured_at };
     for (number, record) in (1..).zip(&recovered.records) {
         disk.add(postcard::from_bytes(record).map_err(|error| RecoverError::Record { number, error })?);

@@ -166,7 +166,8 @@ impl<M: StateMachine> Raft<M> {
         if let Some((_, snapshot)) = &snapshot {
             machine.restore(&snapshot.machine)?;
         }
-        let (applied_index, recovered_index) = (log.base().index, log.last_index());
+        let applied_index = log.base().index;
+        let recovered_index = log.last_index();
         // A configuration counts as soon as it is in the log, even if it is not committed.
         let known = if config.bug == Some(Bug::RecoverOldConfiguration) { applied_index } else { recovered_index };
         let configuration = log.configuration_at(known).1.clone();
@@ -321,7 +322,8 @@ impl<M: StateMachine> Member for Raft<M> {
 impl<M: StateMachine> Raft<M> {
     /// The log of a member that was just recovered, and had reported this commit index before it stopped.
     pub fn stored(&self, commit_index: u64) -> StoredLog<'_, M> {
-        let (base, last_index) = (self.applied_index, self.log.last_index());
+        let base = self.applied_index;
+        let last_index = self.log.last_index();
         let entries = (base + 1..=last_index).filter_map(|index| self.log.get(index));
         let commit_index = commit_index.max(base);
         StoredLog {

@@ -129,8 +129,8 @@ impl<M: StateMachine> Raft<M> {
             done && !self.configuration.contains(**id)
         };
         let known_commit = |(id, progress): (&NodeId, &Progress)| (*id, progress.matched.min(self.commit_index));
-        let (leaving, round) =
-            (leader.progress.iter().filter(leaves).map(known_commit).collect::<Vec<_>>(), leader.round);
+        let leaving = leader.progress.iter().filter(leaves).map(known_commit).collect::<Vec<_>>();
+        let round = leader.round;
         for (to, commit) in leaving {
             leader.progress.remove(&to);
             self.outbox.send(to, Message { term: self.hard.term, body: Body::Heartbeat { commit, round } });

@@ -170,7 +170,8 @@ impl<M: StateMachine> Raft<M> {
             self.broadcast_heartbeat();
         }
         let Role::Leader(leader) = &self.role else { return };
-        let (index, round) = (self.commit_index, leader.round);
+        let index = self.commit_index;
+        let round = leader.round;
         let queue = if leased { &mut self.reads.confirmed } else { &mut self.reads.unconfirmed };
         queue.extend(self.reads.arrived.drain(..).map(|reader| Read { reader, index, round }));
     }

@@ -137,7 +137,8 @@ impl<M: StateMachine> Raft<M> {
 
     /// Sends a heartbeat round to all followers.
     pub(super) fn broadcast_heartbeat(&mut self) {
-        let (repeats, sends_own_commit) = (self.has(Bug::ReuseHeartbeatRound), self.has(Bug::CommitUnverifiedEntries));
+        let repeats = self.has(Bug::ReuseHeartbeatRound);
+        let sends_own_commit = self.has(Bug::CommitUnverifiedEntries);
         let Role::Leader(leader) = &mut self.role else { return };
         if !repeats || leader.unconfirmed.is_empty() {
             leader.round += 1;
@@ -194,7 +195,9 @@ impl<M: StateMachine> Raft<M> {
     }
 
     pub(super) fn on_appended(&mut self, from: NodeId, matched: u64) {
-        let (now, first, last) = (self.now, self.log.base().index + 1, self.log.last_index());
+        let now = self.now;
+        let first = self.log.base().index + 1;
+        let last = self.log.last_index();
         if let Some(progress) = self.heard_progress(from).filter(|_| matched <= last) {
             progress.appended(matched, first, now);
         }

@@ -29,11 +29,13 @@ pub(crate) struct RedisProbe {
 
 impl RedisProbe {
     pub(crate) fn new(config: &ClientConfig) -> Result<Self, InvalidSetting> {
-        let (nodes, node) = (Arc::clone(&config.nodes), config.assigned_node);
+        let nodes = Arc::clone(&config.nodes);
+        let node = config.assigned_node;
         let access = Arc::clone(&config.access);
         let link = |address| Link::new(address, Arc::clone(&access), Arc::new(NeverPaused));
         let sentinel = link(SocketAddr::new(nodes[node].ip(), sentinel::PORT));
-        let (server, find) = (link(nodes[node]), Settings::read(&config.settings)?.find);
+        let server = link(nodes[node]);
+        let find = Settings::read(&config.settings)?.find;
         Ok(Self { server, sentinel, find, nodes, node, access })
     }
 
@@ -93,7 +95,9 @@ impl RedisProbe {
                 .leader(self.node)
                 .is_some_and(|leader| fields.get("ip").is_some_and(|ip| *ip == self.nodes[leader].ip().to_string()));
         let has_copies = if server.is_primary { server.copies == others } else { server.copies_its_primary };
-        let (role, leader, term) = (server.role(), server.leader(self.node), number("config-epoch")?);
+        let role = server.role();
+        let leader = server.leader(self.node);
+        let term = number("config-epoch")?;
         Some(NodeStatus { commit_index: 0, role, term, leader, is_ready: knows_all && agrees && has_copies })
     }
 }

@@ -134,7 +134,8 @@ pub(crate) struct Links {
 
 impl Links {
     pub(crate) fn new(config: &ClientConfig) -> Self {
-        let (access, pause_gate) = (Arc::clone(&config.access), Arc::clone(&config.pause_gate));
+        let access = Arc::clone(&config.access);
+        let pause_gate = Arc::clone(&config.pause_gate);
         Self { access, pause_gate, links: BTreeMap::new() }
     }
 

@@ -40,7 +40,8 @@ pub(crate) struct RedisLocks {
 
 impl RedisLocks {
     pub(crate) fn owned(config: &ClientConfig) -> Result<Self, InvalidSetting> {
-        let (client, ttl) = (RedisClient::new(config)?, config.ttl);
+        let client = RedisClient::new(config)?;
+        let ttl = config.ttl;
         Ok(Self { client, is_plain: false, ttl, owner: String::new(), held: BTreeMap::new() })
     }
 

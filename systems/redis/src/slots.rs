@@ -94,7 +94,8 @@ mod tests {
 
     #[test]
     fn the_owner_of_a_slot_is_cached_until_it_is_removed() {
-        let (key, owner) = (Key::from("s1"), "10.0.0.3:6379".parse().unwrap());
+        let key = Key::from("s1");
+        let owner = "10.0.0.3:6379".parse().unwrap();
         let mut slots = Slots::default();
         assert_eq!(slots.owner(&key), None);
         slots.remember(&key, owner);

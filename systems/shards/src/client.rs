@@ -110,7 +110,9 @@ impl ShardClient {
     fn send(&mut self, node: NodeId, pending: PendingRequest) -> Next {
         self.last_attempt += 1;
         self.node = node;
-        let (request, attempt, until) = (pending.request.clone(), self.last_attempt, pending.until);
+        let request = pending.request.clone();
+        let attempt = self.last_attempt;
+        let until = pending.until;
         self.pending = Some(PendingRequest { attempt, rejected: None, ..pending });
         Next::Send { node, request, attempt, until }
     }

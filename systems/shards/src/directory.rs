@@ -135,7 +135,8 @@ impl Directory {
         let mut busy: BTreeSet<GroupId> = self.shards.iter().filter_map(|shard| shard.from).collect();
         for shard in &mut self.shards {
             if shard.from.is_none() && shard.owner != shard.planned && busy.insert(shard.owner) {
-                let (from, owner) = (Some(shard.owner), shard.planned);
+                let from = Some(shard.owner);
+                let owner = shard.planned;
                 *shard = Assignment { owner, from, epoch: shard.epoch + 1, ..*shard };
             }
         }

@@ -44,7 +44,8 @@ impl Explorer for ShardExplorer {
         match self.burst {
             None => self.inner.request(rng),
             Some(Burst::Groups) => {
-                let (change, group) = (rng.pick(&["join", "leave"]), rng.below(self.groups.all().count() + 1));
+                let change = rng.pick(&["join", "leave"]);
+                let group = rng.below(self.groups.all().count() + 1);
                 post("/v1/groups", &json!({ change: group }))
             }
             Some(Burst::Contest) if rng.chance(40) => {

@@ -196,7 +196,8 @@ impl ShardNode {
         if self.migration.open.values().any(|open| (open.log, open.shard) == (step.log, step.shard)) {
             return;
         }
-        let (id, log) = (self.own_request(), step.log);
+        let id = self.own_request();
+        let log = step.log;
         self.migration.open.insert(id, step);
         match log {
             GroupId::DIRECTORY => self.send_to_directory(id, rashomon_server::Request::Command(command)),

@@ -171,7 +171,8 @@ impl ShardNode {
 
     fn pass_on_of_coordinator(&mut self, outputs: Vec<Output<rashomon_txn::Message, rashomon_txn::Response>>) {
         use rashomon_txn::Message::{Commit, Raft};
-        let (mut of_raft, mut to_shards) = (Vec::new(), Vec::new());
+        let mut of_raft = Vec::new();
+        let mut to_shards = Vec::new();
         for output in outputs {
             match output {
                 Output::Persist { id, write } => of_raft.push(Output::Persist { id, write }),

@@ -75,7 +75,8 @@ impl Shard {
 
     /// The results of the reads, and the commands that commit the writes. Changes nothing.
     fn evaluate(&self, ops: &[Op]) -> Result<(Vec<Option<Object>>, Vec<rashomon_kv::Command>), AbortReason> {
-        let (mut reads, mut writes) = (Vec::new(), Vec::new());
+        let mut reads = Vec::new();
+        let mut writes = Vec::new();
         let mut objects: BTreeMap<&Key, Option<Object>> = BTreeMap::new();
         let mut free_bytes = MAX_BYTES;
         for op in ops {

@@ -97,7 +97,8 @@ impl Api for ShardApi {
             Response::Kv(response) => self.kv.respond(response),
             Response::NotOwner { owner, node } => {
                 let message = format!("the shard of this key belongs to {owner}; {node} is one of its nodes");
-                let (leader, leader_address) = (Some(node.to_string()), self.client_addresses.get(&node).cloned());
+                let leader = Some(node.to_string());
+                let leader_address = self.client_addresses.get(&node).cloned();
                 ErrorBody { leader, leader_address, ..ErrorBody::new(ErrorCode::NotOwner, message) }.into_response()
             }
             Response::Txn(response) => self.txn.respond(response),

@@ -109,7 +109,8 @@ mod tests {
 
     #[test]
     fn every_group_recovers_its_own_writes() {
-        let (first, second) = (GroupId(1), GroupId(2));
+        let first = GroupId(1);
+        let second = GroupId(2);
         let mut log = SharedLog::default();
         let mut disk = Recovered::default();
         let checkpoint = Write::Checkpoint { snapshot: "s".into(), tail: vec!["t".into()] };

@@ -99,7 +99,8 @@ impl Simulator for Shards {
     /// Few shards, so that those with keys move often.
     fn random_settings(&self, context: &RandomContext<'_>) -> Settings {
         let mut rng = context.rng("shards");
-        let (sessions, shards) = (rng.chance(50), rng.pick(&[3, 5, 8, 16]));
+        let sessions = rng.chance(50);
+        let shards = rng.pick(&[3, 5, 8, 16]);
         let churn_ms = context.consensus.election_max_us * rng.pick(&[1, 1, 3]) / 1000;
         let chosen = context.chosen;
         random_raft_settings(context)

@@ -22,7 +22,8 @@ fn two_groups() -> (Store, Store) {
     let raft = rashomon_raft::Config::new(NodeId(1), (1..=groups.nodes).map(NodeId));
     let config = Config::new(raft, groups, 1);
     let first = super::Directory::new(groups, 1);
-    let (one, two) = (Store::new(&config, &first, GroupId(1)), Store::new(&config, &first, GroupId(2)));
+    let one = Store::new(&config, &first, GroupId(1));
+    let two = Store::new(&config, &first, GroupId(2));
     if one.serves(SHARD) { (one, two) } else { (two, one) }
 }
 

@@ -82,7 +82,8 @@ impl ShardNode {
     pub(super) fn propose_to_shard(&mut self, shard: ShardId, message: TxnMessage) {
         let owner = self.groups.iter().find(|(_, raft)| raft.is_leader() && raft.machine().serves(shard));
         let Some((&group, raft)) = owner else { return };
-        let (txn, proposed) = (message.txn(), &self.transactions.proposed);
+        let txn = message.txn();
+        let proposed = &self.transactions.proposed;
         let Some(open) = raft.machine().get(shard).map(|held| &held.participant.open) else { return };
         let phase = open.get(&txn).map(|part| part.phase);
         let has_capacity = proposed.len().max(open.len()) < MAX_OPEN.min(self.config.raft.limits.open_requests);

@@ -27,7 +27,8 @@ enum Route {
 
 impl WorkloadClient {
     pub(super) fn new(options: ShardClientOptions) -> Self {
-        let (assigned_node, coordinators) = (options.kv.assigned_node, (1..=options.kv.nodes).map(NodeId).collect());
+        let assigned_node = options.kv.assigned_node;
+        let coordinators = (1..=options.kv.nodes).map(NodeId).collect();
         let transactions =
             TxnClient::new(TxnClientOptions { assigned_node, coordinators, bank: Bank::default(), bug: None });
         Self { keys: ShardClient::new(options), transactions, route: Route::Key }

@@ -53,7 +53,8 @@ impl SqlClient {
     /// A client only leaves its assigned node if that is a replica. If all nodes accept writes, it stays.
     async fn connect_to_primary(&mut self) -> Result<Connection> {
         for _ in 0..self.nodes.len() {
-            let (node, next) = (self.primary, (self.primary + 1) % self.nodes.len());
+            let node = self.primary;
+            let next = (self.primary + 1) % self.nodes.len();
             if node != self.assigned_node {
                 // In case this node does not answer.
                 self.primary = next;

@@ -46,7 +46,8 @@ pub(crate) async fn connect(server: SocketAddr, settings: &Settings) -> Result<W
         wire = wire.start_tls(server, &settings.access).await?;
     }
     let proof = scramble(NATIVE_PASSWORD, settings.password(), &nonce)?;
-    let (user, database) = (format!("{}\0", settings.user), format!("{}\0{NATIVE_PASSWORD}\0", settings.database));
+    let user = format!("{}\0", settings.user);
+    let database = format!("{}\0{NATIVE_PASSWORD}\0", settings.database);
     let login = [&header, user.as_bytes(), &[proof.len() as u8], &proof, database.as_bytes()].concat();
     send(&mut wire, 1 + u8::from(uses_tls), &login).await?;
     finish_login(&mut wire, settings).await?;

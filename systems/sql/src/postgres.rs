@@ -32,7 +32,8 @@ pub(crate) async fn connect(server: SocketAddr, settings: &Settings) -> Result<W
 }
 
 async fn log_in(wire: &mut Wire, settings: &Settings) -> Result<()> {
-    let (user, password) = (settings.user.as_str(), settings.password());
+    let user = settings.user.as_str();
+    let password = settings.password();
     send(wire, |out| frontend::startup_message([("user", user), ("database", &settings.database)], out)).await?;
     let mut scram = ScramSha256::new(password, ChannelBinding::unsupported());
     loop {
@@ -66,7 +67,8 @@ pub(crate) async fn query(wire: &mut Wire, sql: &str) -> Result<Response> {
 
 /// Reads until the server is ready for the next statement.
 async fn response(wire: &mut Wire) -> Result<Response> {
-    let (mut response, mut error) = (Response::default(), None);
+    let mut response = Response::default();
+    let mut error = None;
     loop {
         match receive(wire).await {
             Ok(Message::DataRow(row)) => {

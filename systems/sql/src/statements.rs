@@ -156,7 +156,8 @@ impl Transaction<'_> {
 
     /// Computes the new balances in the client, as many applications do.
     async fn transfer(&mut self, from: &Key, to: &Key, amount: i64) -> Result<Returned> {
-        let (source, target) = (self.balance(from).await?, self.balance(to).await?);
+        let source = self.balance(from).await?;
+        let target = self.balance(to).await?;
         if source < amount {
             return Err(SqlError::Aborted("the account would be overdrawn"));
         }

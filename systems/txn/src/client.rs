@@ -84,7 +84,8 @@ impl TxnClient {
             return Next::Done { outcome, node };
         };
         self.attempts += 1;
-        let (attempt, until) = (self.attempts, operation.deadline);
+        let attempt = self.attempts;
+        let until = operation.deadline;
         operation.node = node;
         operation.state = State::InFlight { attempt };
         self.operation = Some(operation);

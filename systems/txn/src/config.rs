@@ -148,7 +148,9 @@ impl Config {
         }
         let TxnTiming { resend_us, execute_us, vote_us, idle_us, inquire_us } = self.timing;
         let TxnLimits { ops, open, decisions, versions, records } = self.limits;
-        let (ops, open, decisions) = (ops as u64, open as u64, decisions as u64);
+        let ops = ops as u64;
+        let open = open as u64;
+        let decisions = decisions as u64;
         let settings = [
             ("resend_us", resend_us),
             ("execute_us", execute_us),

@@ -63,9 +63,11 @@ impl Explorer for TxnExplorer {
             is_possible: true,
             is_too_large: count > self.max_ops,
         };
-        let (mut ops, mut is_current) = (Vec::new(), [self.isolation != Isolation::ReadCommitted; KEYS]);
+        let mut ops = Vec::new();
+        let mut is_current = [self.isolation != Isolation::ReadCommitted; KEYS];
         while ops.len() < count {
-            let (key, step) = (rng.below(KEYS), rng.pick(&["r", "w", "append", "add", "add"]));
+            let key = rng.below(KEYS);
+            let step = rng.pick(&["r", "w", "append", "add", "add"]);
             let value = match step {
                 "r" => Value::Null,
                 "w" | "append" if rng.chance(10) => json!("text"),

@@ -25,7 +25,8 @@ pub(super) fn remarks(run: &FinishedRun, verdict: &VerdictFile) -> Vec<Remark> {
 
 /// The history was checked against a stronger level than the isolation promises, and only shows what that isolation allows.
 fn more_than_promised(settings: TxnSettings, run: &FinishedRun, verdict: &VerdictFile) -> Option<Remark> {
-    let (promised, checked) = (settings.promised(), settings.checked(&run.plan));
+    let promised = settings.promised();
+    let checked = settings.checked(&run.plan);
     if promised.implies(checked) || !verdict.anomalies.iter().all(|anomaly| allows(promised, &anomaly.kind)) {
         return None;
     }
@@ -125,7 +126,8 @@ fn blocked(settings: TxnSettings, run: &FinishedRun, verdict: &VerdictFile) -> O
         .filter_map(|fault| {
             let availability =
                 verdict.statistics.availability.iter().find(|availability| availability.fault == fault.number)?;
-            let (window, ended) = (availability.longest_without_ok?, fault.ended?);
+            let window = availability.longest_without_ok?;
+            let ended = fault.ended?;
             let lasted = window.to_ns >= ended && window.length_ns() * 2 >= ended.0 - fault.started_at.0;
             lasted.then_some((fault, window, availability.ok_after_ns?))
         })

@@ -88,7 +88,8 @@ impl SimulatedSystem for Transactions {
     fn build(plan: &Plan) -> Servers {
         let rashomon_raft::Config { timing: raft_timing, check_quorum, .. } = raft_config(plan, plan.nodes);
         let default = config(plan, NodeId(1));
-        let (mut timing, mut limits) = (tuning::timing(plan), tuning::limits(plan));
+        let mut timing = tuning::timing(plan);
+        let mut limits = tuning::limits(plan);
         // Three-phase commit needs timeouts that are longer than any delay, and decisions that outlast any crash.
         if default.protocol == Protocol::ThreePhase {
             (timing, limits.decisions) = (default.timing, default.limits.decisions);

@@ -41,7 +41,8 @@ impl System for Transactions {
 
     fn start(&self, cluster: &Cluster<'_>, host: &Host) -> Result<NodeCommand, SystemError> {
         let TxnSettings { protocol, isolation } = TxnSettings::of(&cluster.plan.settings);
-        let (protocol, isolation) = (protocol.to_string(), isolation.to_string());
+        let protocol = protocol.to_string();
+        let isolation = isolation.to_string();
         let args = ["txn", "--protocol", &protocol, "--isolation", &isolation];
         node_command(cluster, host, cluster.plan.nodes, &args)
     }

@@ -24,7 +24,8 @@ pub(super) const TIMING: [Tunable; 5] = [
 
 /// The limits that the plan sets, and the defaults for all others.
 pub fn limits(plan: &Plan) -> TxnLimits {
-    let ([ops, open, decisions, versions, records], default) = (LIMITS, TxnLimits::default());
+    let [ops, open, decisions, versions, records] = LIMITS;
+    let default = TxnLimits::default();
     TxnLimits {
         ops: ops.get(plan, default.ops),
         open: open.get(plan, default.open),
@@ -35,7 +36,8 @@ pub fn limits(plan: &Plan) -> TxnLimits {
 }
 
 pub(super) fn timing(plan: &Plan) -> TxnTiming {
-    let ([resend, execute, vote, idle, inquire], default) = (TIMING, TxnTiming::default());
+    let [resend, execute, vote, idle, inquire] = TIMING;
+    let default = TxnTiming::default();
     TxnTiming {
         resend_us: resend.get(plan, default.resend_us),
         execute_us: execute.get(plan, default.execute_us),

@@ -121,7 +121,9 @@ impl Message {
     pub(crate) fn parse(frame: &[u8]) -> Result<Self, Malformed> {
         const EVENT_ID: i32 = -1;
         let mut reader = Reader::new(frame);
-        let (id, transaction, error) = (reader.int()?, reader.long()?, reader.int()?);
+        let id = reader.int()?;
+        let transaction = reader.long()?;
+        let error = reader.int()?;
         Ok(match id {
             PING_ID => Self::Pong,
             EVENT_ID => Self::Event,
@@ -171,7 +173,8 @@ impl Connected {
     pub(crate) fn parse(frame: &[u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(frame);
         let _protocol_version = reader.int()?;
-        let (timeout_ms, session) = (reader.int()?, reader.long()?);
+        let timeout_ms = reader.int()?;
+        let session = reader.long()?;
         Ok(Self { timeout_ms, session, password: reader.bytes()?.to_vec() })
     }
 }

@@ -63,10 +63,14 @@ impl Connection {
             .process_group(0)
             .spawn()
             .expect("sh starts");
-        let (input, output) = (process.stdin.take().expect("a pipe"), process.stdout.take().expect("a pipe"));
+        let input = process.stdin.take().expect("a pipe");
+        let output = process.stdout.take().expect("a pipe");
         let (sender, messages) = channel();
         std::thread::spawn(move || forward(output, &sender));
-        let (events, session, last_id, _profile) = (Vec::new(), None, 0, profile);
+        let events = Vec::new();
+        let session = None;
+        let last_id = 0;
+        let _profile = profile;
         let mut connection = Self { process, input, messages, events, session, last_id, _profile };
         connection.attach();
         Some(connection)

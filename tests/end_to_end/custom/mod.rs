@@ -137,7 +137,8 @@ fn a_generator_that_fails_makes_the_run_unknown() {
 #[test]
 fn the_schema_describes_the_tables() {
     let schema: Value = serde_json::from_str(&run_rashomon(&["schema"]).stdout).unwrap();
-    let (fields, types) = (&schema["properties"], &schema["definitions"]);
+    let fields = &schema["properties"];
+    let types = &schema["definitions"];
     assert_eq!(fields["workload"]["additionalProperties"]["$ref"], "#/definitions/WorkloadDefinition");
     assert!(
         types["OperationDefinition"]["properties"]["reads"]["description"].as_str().unwrap().contains("final reads")

@@ -12,10 +12,13 @@ const LINKS: &str = "target = 'clients>n1'";
 /// The end of a fault is recorded when its commands have finished, and packets may pass long before that. So only the first
 /// `certain_ms` of a fault count.
 fn shortest_operations(run: &Run, certain_ms: u64) -> Vec<u64> {
-    let (mut shortest, mut invoked, mut is_certain) = (vec![u64::MAX], BTreeMap::new(), true);
+    let mut shortest = vec![u64::MAX];
+    let mut invoked = BTreeMap::new();
+    let mut is_certain = true;
     let mut until = u64::MAX;
     for event in events(run) {
-        let (time, process) = (event["time"].as_u64().unwrap() / 1_000_000, event["process"].to_string());
+        let time = event["time"].as_u64().unwrap() / 1_000_000;
+        let process = event["process"].to_string();
         match (event["phase"].as_str(), event["type"].as_str().unwrap()) {
             (Some("begin"), _) => (is_certain, invoked, until) = (false, BTreeMap::new(), time + certain_ms),
             (Some(phase), _) => {

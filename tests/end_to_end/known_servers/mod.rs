@@ -222,7 +222,8 @@ fn successes_on_stopped_nodes(history: &str) -> usize {
     let mut count = 0;
     for (position, line) in history.lines().enumerate() {
         let event: Value = serde_json::from_str(line).unwrap();
-        let (process, fault) = (event["process"].to_string(), event["fault"].to_string());
+        let process = event["process"].to_string();
+        let fault = event["fault"].to_string();
         match (event["f"].as_str(), event["phase"].as_str(), event["type"].as_str()) {
             (Some("kill" | "pause"), Some("begin"), _) => {
                 assert!(event["targets"]["nodes"].is_array(), "{event}");

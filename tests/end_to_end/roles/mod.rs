@@ -62,7 +62,8 @@ fn mistakes_about_roles_are_rejected() {
     run_rashomon(&["test", SYSTEM, "--fault-target", "router"])
         .expect_error(254, &["rolling, clients, store, witness"]);
     run_rashomon(&["test", SYSTEM, "--nodes", "1"]).expect_error(254, &["at least 2"]);
-    let (folder, text) = (tempfile::tempdir().unwrap(), fs::read_to_string(SYSTEM).unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let text = fs::read_to_string(SYSTEM).unwrap();
     let file = folder.path().join("roles.toml");
     for (right, wrong, expected) in [
         ("role = \"witness\"", "role = \"witnes\"", "no [[role]] with this name"),

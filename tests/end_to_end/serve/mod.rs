@@ -56,7 +56,8 @@ fn runs_are_listed_filtered_compared_and_downloaded() {
     fs::copy(run.folder().join("plan.json"), results.join("raft-register/killed/plan.json")).unwrap();
 
     let server = Server::start(&results, "127.0.0.1:0");
-    let (report, encoded) = (format!("/results/{path}/report.html"), other.replace(' ', "%20"));
+    let report = format!("/results/{path}/report.html");
+    let encoded = other.replace(' ', "%20");
     let list = server.list("");
     assert!(list.contains("2 runs") && !list.contains("terraform") && !list.contains("killed"), "{list}");
     assert!(list.contains(&report) && list.contains(&encoded), "{list}");

@@ -68,7 +68,8 @@ fn value(argument: u8) -> Value {
 
 fn register(byte: u8, argument: u8) -> (Call, Returned) {
     let key = Key::from("x");
-    let (one, other) = (value(argument), value(argument / 5));
+    let one = value(argument);
+    let other = value(argument / 5);
     match byte % 7 {
         0..=2 => (Call::Read { key }, Returned::Value(one)),
         3 => (Call::Write { key, value: one }, Returned::Done),
@@ -94,7 +95,8 @@ fn grow_only(byte: u8, argument: u8, is_list: bool) -> (Call, Returned) {
 fn key_value(byte: u8, argument: u8) -> (Call, Returned) {
     let key = Key::from(if byte & 128 == 0 { "x" } else { "y" });
     let pieces = ["", "a", "b", "ab", "longer than eight bytes"];
-    let (one, other) = (pieces[usize::from(argument % 5)], pieces[usize::from(argument / 5 % 5)]);
+    let one = pieces[usize::from(argument % 5)];
+    let other = pieces[usize::from(argument / 5 % 5)];
     match byte % 6 {
         0 | 1 => (Call::Read { key }, Returned::Value(Value::Text(format!("{one}{other}").into()))),
         2 => (Call::Write { key, value: one.into() }, Returned::Done),

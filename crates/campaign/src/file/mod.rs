@@ -71,7 +71,8 @@ fn read(source: &str, reader: &Reader, problems: &mut Vec<Problem>) -> CampaignF
             return file;
         }
     };
-    let (mut defaults, mut runs) = (BTreeMap::new(), Vec::new());
+    let mut defaults = BTreeMap::new();
+    let mut runs = Vec::new();
     for (key, value) in table.get_ref() {
         let read = match &**key.get_ref() {
             "time-budget" => duration("time-budget", value).map(|budget| file.time_budget = Some(budget)),

@@ -47,7 +47,8 @@ impl<'a> Name<'a> {
     }
 
     fn of(combination: &'a Combination) -> Self {
-        let (mut settings, mut others) = (Vec::new(), Vec::new());
+        let mut settings = Vec::new();
+        let mut others = Vec::new();
         let workload = combination.workload.as_deref();
         let mut name = Self { system: combination.system_name(), workload, ..Self::default() };
         for option in &combination.options {

@@ -29,7 +29,9 @@ impl Page<'_> {
             if !columns.contains(&name.faults) {
                 columns.push(name.faults);
             }
-            let (system, settings, consistency) = (name.system, name.settings.as_str(), name.consistency);
+            let system = name.system;
+            let settings = name.settings.as_str();
+            let consistency = name.consistency;
             match rows
                 .iter_mut()
                 .find(|row| (row.system, row.settings, row.consistency) == (system, settings, consistency))
@@ -108,7 +110,8 @@ impl Row<'_> {
 
 /// The verdict of a workload.
 fn result(tested: &Tested<'_>) -> Markup {
-    let (name, summary) = (&tested.name, tested.summary);
+    let name = &tested.name;
+    let summary = tested.summary;
     html! {
         a class={ "result " (verdict_class(summary.verdict)) } href={ "#" (summary.combination.id) } {
             span aria-hidden="true" { (mark(summary.verdict)) } span.hidden { (summary.verdict) ": " } "\u{a0}"

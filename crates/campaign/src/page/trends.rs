@@ -58,7 +58,8 @@ impl Page<'_> {
 
 /// `stale-read, first seen 2026-01-01 (redis 7.0.15), last seen 2026-01-09`.
 fn date_range(past: &PastFailure) -> Markup {
-    let (first, last) = (day(&past.first_seen.started_at), day(&past.last_seen.started_at));
+    let first = day(&past.first_seen.started_at);
+    let last = day(&past.last_seen.started_at);
     html! {
         strong { (clip(past.signature.as_str(), 60)) }
         span.note {

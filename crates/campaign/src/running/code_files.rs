@@ -101,7 +101,8 @@ impl CodeFiles {
 
     /// All files, and whether all folders were searched to their end.
     pub(super) fn search(mut self) -> (BTreeSet<PathBuf>, bool) {
-        let (mut searched, mut entries) = (BTreeSet::new(), 0);
+        let mut searched = BTreeSet::new();
+        let mut entries = 0;
         while let Some(folder) = self.folders.pop_front() {
             if !searched.insert(folder.clone()) {
                 continue;

@@ -150,7 +150,8 @@ fn read_history(history: &Path) -> Result<FailureHistory> {
     };
     let hint = || format!("{path} is not the history of a campaign: choose another file with --history");
     let saved: FailureHistory = serde_json::from_slice(&text).with_context(hint)?;
-    let (version, ours) = (saved.schema_version, FailureHistory::SCHEMA_VERSION);
+    let version = saved.schema_version;
+    let ours = FailureHistory::SCHEMA_VERSION;
     ensure!(version == ours, "{path} has schema_version {version}, and this version of rashomon reads {ours}");
     Ok(saved)
 }

@@ -56,7 +56,8 @@ struct CampaignParts {
 
 /// Finds the newest campaign in these places, and reports what does not belong to it.
 fn find(locations: &[String]) -> Result<CampaignParts> {
-    let (mut found, mut ignored) = (Vec::new(), Vec::new());
+    let mut found = Vec::new();
+    let mut ignored = Vec::new();
     for location in locations {
         let campaigns = Store::open(location)?.campaigns(&mut ignored)?;
         if campaigns.is_empty() {
@@ -72,12 +73,15 @@ fn find(locations: &[String]) -> Result<CampaignParts> {
     ensure!(names == newest.name, "these are results of several campaigns: {names}; choose folders with one of them");
     ensure!(Path::new(&names).file_name() == Some(names.as_ref()), "{names:?} can't be the name of a campaign");
 
-    let (mut plan, mut parts, mut others) = (newest.clone(), Vec::new(), Vec::new());
+    let mut plan = newest.clone();
+    let mut parts = Vec::new();
+    let mut others = Vec::new();
     // If a shard was started more than once, its last start counts.
     found.sort_by(|(_, one), (_, other)| other.started_at.cmp(&one.started_at));
     let mut starts: Vec<(Option<Shard>, String)> = Vec::new();
     for (part, mut other) in found {
-        let (name, started_at) = (part.name(), &other.started_at);
+        let name = part.name();
+        let started_at = &other.started_at;
         let later = starts.iter().find(|(shard, start)| *shard == other.shard && start != started_at);
         let restarted = later.map(|(_, start)| format!("it began at {started_at}, and was started again at {start}"));
         if let Some(difference) = newest.difference(&other).or(restarted) {

@@ -83,7 +83,8 @@ impl Store {
     /// The campaign that this place belongs to. `None` if it is empty.
     pub(crate) fn plan(&self) -> Result<Option<CampaignPlan>> {
         let Some(plan): Option<CampaignPlan> = self.read(PLAN)? else { return Ok(None) };
-        let (version, ours) = (plan.schema_version, CampaignPlan::SCHEMA_VERSION);
+        let version = plan.schema_version;
+        let ours = CampaignPlan::SCHEMA_VERSION;
         ensure!(version == ours, "{}/{PLAN} has schema_version {version}, but only {ours} is supported", self.name);
         let is_possible = plan.combinations.iter().all(|combination| combination.count <= Combination::MAX_COUNT);
         ensure!(is_possible, "{}/{PLAN} has a count above {}", self.name, Combination::MAX_COUNT);
@@ -135,7 +136,8 @@ impl Store {
             let mut folders = vec![campaign.join(folder)];
             while let Some(folder) = folders.pop() {
                 for entry in fs::read_dir(&folder).with_context(|| format!("reading {}", folder.display()))?.flatten() {
-                    let (path, kind) = (entry.path(), entry.file_type().context("reading a file type")?);
+                    let path = entry.path();
+                    let kind = entry.file_type().context("reading a file type")?;
                     // The data of the servers can have hundreds of megabytes.
                     if kind.is_dir() && entry.file_name() != "data" {
                         folders.push(path);

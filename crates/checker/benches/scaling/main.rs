@@ -23,7 +23,8 @@ const ROUNDS: usize = 3;
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
     if let [fast_path, length, rounds] = &arguments[..] {
-        let (length, rounds) = (length.parse().expect("a length"), rounds.parse().expect("a number of rounds"));
+        let length = length.parse().expect("a length");
+        let rounds = rounds.parse().expect("a number of rounds");
         return measure(fast_path, length, rounds);
     }
     println!(

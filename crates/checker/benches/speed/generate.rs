@@ -98,7 +98,8 @@ pub(crate) fn registers(recipe: &Recipe) -> Vec<Operation<Call, Returned>> {
     let mut history: Vec<Operation<Call, Returned>> = Vec::with_capacity(pending.len());
     for (number, Pending { client, invoked, completed, .. }) in pending.into_iter().enumerate() {
         let object = source.below(recipe.keys) as usize;
-        let (key, values) = (keys[object].clone(), &mut objects[object]);
+        let key = keys[object].clone();
+        let values = &mut objects[object];
         let current = values[values.len() - 1];
         let choice = source.below(100);
         next_value += 1;

@@ -20,7 +20,8 @@ pub(crate) fn locks(recipe: &Recipe) -> Vec<Operation<Call, Returned>> {
         && let Some(Reverse((invoked, client))) = next.pop()
     {
         let lock = source.below(recipe.keys) as usize;
-        let (key, owner): (Key, Value) = (keys[lock].clone(), (client as i64).into());
+        let key: Key = keys[lock].clone();
+        let owner: Value = (client as i64).into();
         let granted = (invoked + source.below(20_000)).max(free_from[lock]);
         let completed = granted + 1 + source.below(20_000);
         tokens[lock] += 1;

@@ -119,7 +119,8 @@ fn run_locks(is_wanted: impl Fn(&str) -> bool) {
 /// The same for a checker that knows nothing of recorded histories.
 fn as_own(history: History) -> Vec<Operation<Call, Returned>> {
     let operation = |recorded: rashomon_history::Operation| {
-        let (process, invoked) = (recorded.process.0, recorded.invoke_index);
+        let process = recorded.process.0;
+        let invoked = recorded.invoke_index;
         match (recorded.outcome, recorded.complete_index) {
             (Outcome::Ok(returned), Some(completed)) => {
                 Operation::new(process, recorded.call, returned, invoked, completed)

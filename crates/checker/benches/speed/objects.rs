@@ -94,7 +94,8 @@ fn set() -> impl FnMut(&mut Source, i64) -> (Call, Returned) {
     let mut there = BTreeSet::new();
     move |source, _| {
         let element = source.below(RECIPE.operations as u64 / 20) as i64;
-        let (key, value) = (key.clone(), Value::Int(element));
+        let key = key.clone();
+        let value = Value::Int(element);
         match source.below(4) {
             0 => (Call::Add { key, value }, Returned::Flag(there.insert(element))),
             1 => (Call::Remove { key, value }, Returned::Flag(there.remove(&element))),
@@ -119,7 +120,8 @@ fn counter() -> impl FnMut(&mut Source, i64) -> (Call, Returned) {
 /// Only a hundred different values, so that only the versions show the order.
 fn versions() -> impl FnMut(&mut Source, i64) -> (Call, Returned) {
     let key = Key::from("x");
-    let (mut version, mut value) = (0, Value::Nil);
+    let mut version = 0;
+    let mut value = Value::Nil;
     move |source, _| {
         let key = key.clone();
         let (call, returned) = if source.below(2) == 0 {

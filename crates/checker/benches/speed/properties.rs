@@ -92,7 +92,8 @@ fn versioned(recipe: &Recipe) -> Vec<Operation> {
     let mut values = vec![(0u64, Value::Nil); names.len()];
     recorded(recipe, &mut |source, number, _| {
         let object = source.below(names.len() as u64) as usize;
-        let (key, (version, current)) = (names[object].clone(), &mut values[object]);
+        let key = names[object].clone();
+        let (version, current) = &mut values[object];
         let (call, returned) = if source.below(2) == 0 {
             (Call::Read { key }, Returned::Value(current.clone()))
         } else {
@@ -136,7 +137,8 @@ fn banks(recipe: &Recipe) -> Vec<Operation> {
             let entries = names.iter().cloned().zip(balances.iter().copied().map(Value::from)).collect();
             return (Call::Read { key: Key::from("") }, Returned::Map(entries));
         }
-        let (from, to) = (source.below(10) as usize, source.below(10) as usize);
+        let from = source.below(10) as usize;
+        let to = source.below(10) as usize;
         let amount = balances[from].min(source.below(10) as i64);
         balances[from] -= amount;
         balances[to] += amount;
@@ -174,7 +176,8 @@ fn leased_locks(recipe: &Recipe) -> Vec<Operation> {
     let mut holders: Vec<Option<u64>> = vec![None; names.len()];
     recorded(recipe, &mut |source, number, client| {
         let lock = source.below(names.len() as u64) as usize;
-        let (key, owner) = (names[lock].clone(), Value::from(client as i64));
+        let key = names[lock].clone();
+        let owner = Value::from(client as i64);
         match holders[lock] {
             None => {
                 holders[lock] = Some(client);

@@ -39,7 +39,8 @@ enum By {
 }
 
 fn cases() -> Vec<(&'static str, Recipe, By, usize)> {
-    let (auto, search) = (By::Register(Algorithm::Auto), By::Register(Algorithm::Search));
+    let auto = By::Register(Algorithm::Auto);
+    let search = By::Register(Algorithm::Search);
     vec![
         ("b 1k C=50, promises nothing", B, By::Silent, 1),
         ("b 10k C=20, promises nothing", Recipe { operations: 10_000, clients: 20, ..B }, By::Silent, 1),

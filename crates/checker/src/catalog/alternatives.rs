@@ -224,7 +224,8 @@ impl Search<'_> {
         }
         let mut found = Vec::new();
         if let Some(initial) = unexplained_value(self.operations, &requested.parameters.initial) {
-            let (option, assumption) = (format!("--init {}", quoted(&initial)), format!("objects start at {initial}"));
+            let option = format!("--init {}", quoted(&initial));
+            let assumption = format!("objects start at {initial}");
             let question = requested.with(&option, &assumption, |other| other.parameters.initial = initial);
             if let Some(alternative) = self.result(&question) {
                 found.push(alternative);

@@ -49,7 +49,8 @@ impl Drained {
         let indices: BTreeMap<u64, u64> = all.into_iter().zip((0..).map(|index| index * capacity)).collect();
         let mut drained = Self { operations: Vec::new(), indices: Vec::new() };
         for (operation, parts) in operations.iter().zip(parts) {
-            let (from, to) = (operation.invoke_index, operation.complete_index);
+            let from = operation.invoke_index;
+            let to = operation.complete_index;
             let is_alone = operation
                 .call
                 .key()

@@ -63,7 +63,8 @@ pub(super) fn as_register_transactions(
             }
         }
     }
-    let (mut transactions, mut reads) = (Vec::new(), 0);
+    let mut transactions = Vec::new();
+    let mut reads = 0;
     for operation in operations {
         let ops: Vec<MicroOp> = steps(operation).iter().flat_map(|step| single_steps(step, &writes, level)).collect();
         reads += ops.len() - ops.len().min(steps(operation).len());

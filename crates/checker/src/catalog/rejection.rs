@@ -79,7 +79,8 @@ impl<'a> Rejected<'a> {
         let is_valid = |index: &u32| matches!(found(Cutoff::after_completion(whole, *index)), Found::Valid(_));
         let known = completed.iter().find(|index| Some(whole.entries[**index as usize].position) == stuck);
         let index = *known.or_else(|| completed.get(completed.partition_point(is_valid)))?;
-        let (before, after) = (Cutoff::before_completion(whole, index), Cutoff::after_completion(whole, index));
+        let before = Cutoff::before_completion(whole, index);
+        let after = Cutoff::after_completion(whole, index);
         let Found::Valid(mut order) = found(before) else { return None };
         let Found::Invalid { .. } = found(after) else { return None };
         if !order.contains(&index) {

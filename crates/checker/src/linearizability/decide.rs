@@ -173,7 +173,8 @@ impl<M: Model> Check<'_, '_, M> {
     /// The result of the fast path. Returns an error if it does not apply and a search is allowed.
     fn by_rule(&self, part: &Part<'_, M::Call, M::Return>, has_memory: bool) -> Result<ObjectVerdict, &'static str> {
         if !has_memory {
-            let (reason, suspects) = (Stopped::OutOfMemory, [0; 2]);
+            let reason = Stopped::OutOfMemory;
+            let suspects = [0; 2];
             return Ok(ObjectVerdict::Open(Open::Stopped { reason, suspects, completed: 0 }));
         }
         if let Some(deadline) = self.deadline

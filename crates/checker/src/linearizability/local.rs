@@ -116,7 +116,9 @@ mod tests {
             (*source >> 33) % end
         };
         let operation = |_| {
-            let (invoked, value, key) = (below(40), (below(4) as i64).into(), "x".into());
+            let invoked = below(40);
+            let value = (below(4) as i64).into();
+            let key = "x".into();
             let completed = invoked + below(30);
             match below(10) {
                 0..5 => Operation::new(0, Call::Read { key }, Returned::Value(value), invoked, completed),
@@ -129,9 +131,12 @@ mod tests {
 
     #[test]
     fn a_local_contradiction_is_a_contradiction_of_the_whole_history() {
-        let (model, mut source) = (Register { initial: 0.into() }, 1);
+        let model = Register { initial: 0.into() };
+        let mut source = 1;
         let budget = Budget { deadline: None, memory_bytes: usize::MAX, steps: u64::MAX };
-        let (mut valid, mut invalid, mut found) = (0, 0, 0);
+        let mut valid = 0;
+        let mut invalid = 0;
+        let mut found = 0;
         for _ in 0..20_000 {
             let history = random(&mut source);
             let partition: Partition<'_, _, _> = history.iter().collect();

@@ -112,7 +112,8 @@ impl<'a> Chunk<'a> {
         budget: &Budget,
     ) -> Result<Self, PartitionError> {
         let mut numbers: FxHashMap<ObjectKey<'a>, u32> = FxHashMap::default();
-        let (mut objects, mut sizes): (Vec<ObjectKey<'a>>, Vec<u32>) = (Vec::new(), Vec::new());
+        let mut objects: Vec<ObjectKey<'a>> = Vec::new();
+        let mut sizes: Vec<u32> = Vec::new();
         let mut object_of = Vec::with_capacity(range.len());
         let mut pace = Pace::new();
         for position in range.clone() {

@@ -30,7 +30,9 @@ pub(super) fn name_failed_write(witness: &mut Witness, operations: &[Operation])
     };
     let Some(writer) = operations.iter().position(is_source) else { return };
     let formatter = Recorded { operations };
-    let (process, from, to) = (formatter.process_name(writer), formatter.invoked(writer), formatter.completed(writer));
+    let process = formatter.process_name(writer);
+    let from = formatter.invoked(writer);
+    let to = formatter.completed(writer);
     let text = format!("{process} failed to {}, from {from} to {to}", operations[writer].call);
     witness.claims.push(Claim::FailedWrite { key: key.clone(), value: value.clone(), writer, reader });
     witness.kind = Kind::FailedWriteObserved;

@@ -226,7 +226,8 @@ impl<'a> Bank<'a> {
         let groups = by_total.chunk_by(|left, right| left.1 == right.1);
         let majority = groups.min_by_key(|group| (Reverse(group.len()), run.operation(group[0].0).invoke_index));
         let Some(majority @ &[(example, frequent), ..]) = majority else { return Ok(()) };
-        let (expected, reads) = (rules.total.map_or(frequent, i128::from), majority.len());
+        let expected = rules.total.map_or(frequent, i128::from);
+        let reads = majority.len();
         for &(position, total) in self.totals.iter().filter(|(_, total)| *total != expected) {
             run.step()?;
             let (positions, claims) = match rules.total {

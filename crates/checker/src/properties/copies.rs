@@ -139,7 +139,9 @@ mod tests {
     fn check(copies: &[(u64, &str)]) -> PropertyReport {
         let mut text = String::new();
         for (index, (version, entries)) in copies.iter().enumerate() {
-            let (from, to, node) = (10 * index, 10 * index + 5, index + 1);
+            let from = 10 * index;
+            let to = 10 * index + 5;
+            let node = index + 1;
             text += &format!(
                 "{{\"time\":{from},\"process\":{index},\"type\":\"invoke\",\"f\":\"read\",\"key\":\"copy\",\"node\":\"n{node}\"}}\n\
                  {{\"time\":{to},\"process\":{index},\"type\":\"ok\",\"f\":\"read\",\"key\":\"copy\",\"node\":\"n{node}\",\

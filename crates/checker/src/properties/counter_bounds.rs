@@ -176,8 +176,9 @@ impl<'a> Counters<'a> {
         let before = self.all[counter].done_before(operation.invoke_index).filter(|_| is_promised);
         run.count("read", 1);
         run.count("read-after-acknowledged", u64::from(before.is_some()));
-        let (before, invoked_sums, own) =
-            (before.unwrap_or_default(), self.all[counter].invoked_sums, added(operation).unwrap_or(0));
+        let before = before.unwrap_or_default();
+        let invoked_sums = self.all[counter].invoked_sums;
+        let own = added(operation).unwrap_or(0);
         let bounds = Bounds {
             min: before.more + invoked_sums.less + own.max(0),
             max: before.less + invoked_sums.more + own.min(0),

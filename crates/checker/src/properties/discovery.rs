@@ -186,7 +186,8 @@ fn renewed_spans(renewals: Vec<&Operation>, mut interruptions: Vec<Span>, ttl: u
 fn states(run: &Run<'_>, instance: &Instance, ttl: u64) -> Vec<(State, Span)> {
     let operations = |positions: &[u32]| positions.iter().map(|position| run.operation(*position)).collect::<Vec<_>>();
     let last_effect = |positions| operations(positions).into_iter().map(latest_effect).max().unwrap_or(NEVER);
-    let (registered, deregisters) = (last_effect(&instance.registers), operations(&instance.deregisters));
+    let registered = last_effect(&instance.registers);
+    let deregisters = operations(&instance.deregisters);
     let after_register = deregisters.iter().copied().filter(|deregister| deregister.invoked.0 > registered);
     let deregistered = after_register.map(latest_effect).min().unwrap_or(NEVER);
 

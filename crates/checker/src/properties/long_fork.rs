@@ -226,7 +226,8 @@ impl<'a> LongFork<'a> {
         for pair in order.windows(2) {
             run.step()?;
             let [left, right] = [pair[0], pair[1]].map(|index| &self.snapshots[index as usize]);
-            let (ours, theirs) = (self.reads(left), self.reads(right));
+            let ours = self.reads(left);
+            let theirs = self.reads(right);
             if ours.first().map(|read| read >> 1) != theirs.first().map(|read| read >> 1) {
                 continue;
             }
@@ -277,7 +278,8 @@ impl<'a> LongFork<'a> {
         positions.extend([left_write, right_write].into_iter().filter(|write| *write != NONE));
         run.violation(AnomalyKind::LongFork, None, &positions, |describer| {
             let did = |write: u32| if write == NONE { "one write".to_owned() } else { describer.did(write) };
-            let (one, other) = (did(left_write), did(right_write));
+            let one = did(left_write);
+            let other = did(right_write);
             format!(
                 "{} and saw what {one}, but not what {other}; {} and saw what {other}, but not what {one}.",
                 describer.whole(left.0),

@@ -237,7 +237,8 @@ impl Property {
             Err(Halt::UnsupportedOperation(position)) => {
                 let operation = &operations[position as usize];
                 let call = describe_call(&operation.call, access::returned(operation));
-                let (model, known) = (self.name(), self.known_calls());
+                let model = self.name();
+                let known = self.known_calls();
                 Err(CheckError::NotOfTheModel { position: position as usize, call, model, known })
             }
         }

@@ -84,8 +84,10 @@ impl<'a> Monotonic<'a> {
         let before = self.highest[stream];
         if number < before.number {
             run.violation(AnomalyKind::NonMonotonic, key, &[before.position, position], |describer| {
-                let (earlier, later) = (describer.whole(before.position), describer.whole(position));
-                let (name, from) = (carries.name(), before.number);
+                let earlier = describer.whole(before.position);
+                let later = describer.whole(position);
+                let name = carries.name();
+                let from = before.number;
                 format!("{earlier}; then {later}: the {name} went down from {from} to {number}.")
             });
         } else {

@@ -50,7 +50,8 @@ impl<'a> Run<'a> {
             return Err(CheckError::TooLong { operations: operations.len() });
         }
         for (position, operation) in operations.iter().enumerate() {
-            let (invoked, completed) = (operation.invoke_index, completed(operation));
+            let invoked = operation.invoke_index;
+            let completed = completed(operation);
             if completed < invoked {
                 return Err(CheckError::EndsBeforeItBegins { position, invoked, completed });
             }

@@ -221,7 +221,8 @@ impl<'a> SetElements<'a> {
             std::cmp::Reverse(completed(run.operation(self.observations[*observation as usize].position)))
         });
         self.close(run, &missed, &observations, |run, element, observation| {
-            let (known, observation) = (completed(run.operation(element.known)), run.operation(observation));
+            let known = completed(run.operation(element.known));
+            let observation = run.operation(observation);
             let is_late = known < observation.invoke_index;
             if is_late {
                 element.missed_completed = completed(observation);
@@ -261,7 +262,8 @@ impl<'a> SetElements<'a> {
         for observation in &self.observations {
             run.step()?;
             let Evidence::Lacks(number) = observation.shows else { continue };
-            let (element, first) = (&self.elements[number as usize], &mut lost_at[number as usize]);
+            let element = &self.elements[number as usize];
+            let first = &mut lost_at[number as usize];
             let started = |position: u32| run.operation(position).invoke_index;
             if element.is_lost(run)
                 && started(observation.position) > gone_from(run, element)

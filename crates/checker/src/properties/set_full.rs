@@ -44,8 +44,10 @@ pub(super) fn check(run: &mut Run<'_>, linearizable: bool) -> Result<Inconclusiv
     sets.find_misses(run)?;
     sets.find_last_miss_completions(run)?;
     sets.find_losses(run)?;
-    let (mut stable_after, mut lost_after) = (Vec::new(), Vec::new());
-    let (mut lost, mut acknowledged) = (0, 0);
+    let mut stable_after = Vec::new();
+    let mut lost_after = Vec::new();
+    let mut lost = 0;
+    let mut acknowledged = 0;
     for number in 0..sets.elements.len() {
         run.step()?;
         let element = &sets.elements[number];

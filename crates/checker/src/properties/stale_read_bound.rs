@@ -197,7 +197,8 @@ impl<'a> Bound<'a> {
         if times > 1 || is_nil || first_observed == NONE {
             return write;
         }
-        let (wrote, read_value) = (run.operation(write), run.operation(first_observed));
+        let wrote = run.operation(write);
+        let read_value = run.operation(first_observed);
         // A read that completed before the write was invoked returned the initial value.
         let is_observed_first = wrote.invoke_index <= completed(read_value) && completed(read_value) < completed(wrote);
         if is_observed_first { first_observed } else { write }
@@ -269,7 +270,8 @@ impl<'a> Bound<'a> {
             } else {
                 format!(", as {} shows", describer.whole(completion_evidence))
             };
-            let (read, newer) = (describer.whole(read.position), describer.whole(newer));
+            let read = describer.whole(read.position);
+            let newer = describer.whole(newer);
             format!("{read}, {} after this was over: {newer}{shown}. {older}", duration(late_ns))
         });
         Ok(())
@@ -277,7 +279,8 @@ impl<'a> Bound<'a> {
 
     /// The time from the completion of `over` to the invocation of the other operation, if it exceeds the bound.
     fn lateness_ns(&self, run: &Run<'a>, finished: u32, started: u32) -> Option<u64> {
-        let (finished, started) = (run.operation(finished), run.operation(started));
+        let finished = run.operation(finished);
+        let started = run.operation(started);
         lateness_ns(finished, started).filter(|late_ns| *late_ns > self.delta_ns || self.delta_ns == 0)
     }
 
@@ -297,7 +300,8 @@ impl<'a> Bound<'a> {
             run.push(&mut self.staleness_ns, late_ns)?;
             let key = run.operation(known).call.key();
             run.violation(AnomalyKind::Stale, key, &[known, missed], |describer| {
-                let (late, missed) = (duration(late_ns), describer.whole(missed));
+                let late = duration(late_ns);
+                let missed = describer.whole(missed);
                 format!("{missed}, without {value}, {late} after it was known to be there: {}.", describer.whole(known))
             });
         }

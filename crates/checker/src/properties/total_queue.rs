@@ -233,7 +233,9 @@ impl<'a> TotalQueue<'a> {
             let item = &mut self.items[number as usize];
             let operation = run.operation(position);
             let is_in_time = |put: u32| put != NONE && run.operation(put).invoke_index <= completed(operation);
-            let (value, failed, key) = (item.value, item.failed, operation.call.key());
+            let value = item.value;
+            let failed = item.failed;
+            let key = operation.call.key();
             if is_in_time(item.enqueue) {
                 item.take(position);
             } else if let Some(key) = key {
@@ -289,7 +291,8 @@ impl<'a> TotalQueue<'a> {
         });
         let mut hidden_by_drains = 0;
         // The number of dequeues with an unknown outcome that already account for a value of the current queue.
-        let (mut queue_at_hand, mut used) = (NONE, 0);
+        let mut queue_at_hand = NONE;
+        let mut used = 0;
         for Candidate { item, empty_by, position } in candidates {
             run.step()?;
             let queue_number = self.items[item as usize].queue;

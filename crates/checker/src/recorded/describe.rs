@@ -128,7 +128,8 @@ fn list<T: ToString>(values: &[T]) -> String {
     if values.len() <= SHOWN_MAX {
         return format!("[{}]", join(values));
     }
-    let (first, last) = (&values[..SHOWN_MAX / 4], &values[values.len() - SHOWN_MAX / 2..]);
+    let first = &values[..SHOWN_MAX / 4];
+    let last = &values[values.len() - SHOWN_MAX / 2..];
     format!("[{}, ..., {}] ({} elements)", join(first), join(last), values.len())
 }
 

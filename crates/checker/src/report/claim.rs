@@ -62,7 +62,8 @@ impl<'a, C, R> Partition<'a, C, R> {
     pub(crate) fn has_none(&self, scope: ClaimScope, matches: impl Fn(&Entry<'a, C, R>) -> bool) -> bool {
         let Some(all) = self.whole_object() else { return false };
         let find = |position: usize| all.iter().find(|entry| entry.position == position);
-        let (after, before) = (scope.after.and_then(find), scope.before.and_then(find));
+        let after = scope.after.and_then(find);
+        let before = scope.before.and_then(find);
         let is_in_scope = |entry: &&Entry<'a, C, R>| {
             scope.except != Some(entry.position)
                 && after.is_none_or(|after| !entry.precedes(after))

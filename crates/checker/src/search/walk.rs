@@ -119,7 +119,8 @@ impl<'a, 'c, M: Model, const W: usize> Walk<'a, 'c, M, W> {
             }
             let Some(frame) = self.frames.last_mut() else { break };
             self.steps += 1;
-            let (at, ready) = (frame.at, frame.ready.clone());
+            let at = frame.at;
+            let ready = frame.ready.clone();
             let stage = frame.stage;
             frame.stage = if stage == Stage::Next { Stage::Expand } else { Stage::Choose };
             self.path.truncate(frame.path_len);
@@ -217,8 +218,9 @@ impl<'a, 'c, M: Model, const W: usize> Walk<'a, 'c, M, W> {
         self.furthest = self.furthest.max(at.event);
         let ready_start = self.ready.len();
         if self.can_become_legal(&at, last, ready_before) && self.memo.insert(&at, &self.unknowns) {
-            let (path_len, candidates_start, ready) =
-                (self.path.len(), self.candidates.len(), ready_start..self.ready.len());
+            let path_len = self.path.len();
+            let candidates_start = self.candidates.len();
+            let ready = ready_start..self.ready.len();
             self.frames.push(Frame { at, ready, path_len, candidates_start, stage: Stage::Next });
         }
         false

@@ -81,7 +81,8 @@ fn add_edges_of<M: HistoryModel>(
         }
         before = own;
     }
-    let (mut never_shown, mut perhaps) = (Vec::new(), Vec::new());
+    let mut never_shown = Vec::new();
+    let mut perhaps = Vec::new();
     for add in ops.iter().filter(|op| !program.class(**op).does.is_pure && !is_shown.contains(op)) {
         let list = if program.ops[*add as usize].status == Status::Certain { &mut never_shown } else { &mut perhaps };
         list.push(*add);

@@ -49,7 +49,8 @@ pub(super) fn decide_all<M: HistoryModel>(
     let program = &all.program;
     let has_registers = program.changes.iter().all(|change| *change == Change::Replaces);
     let limited = |steps: u64| Budget { steps, ..*budget };
-    let (mut round, mut steps) = (0, FIRST_STEPS + FIRST_STEPS_PER_OPERATION * program.ops.len() as u64);
+    let mut round = 0;
+    let mut steps = FIRST_STEPS + FIRST_STEPS_PER_OPERATION * program.ops.len() as u64;
     loop {
         match all.search(model, &limited(if has_registers || round == 0 { steps / SEARCH_PART } else { u64::MAX })) {
             Decision::Open(Stopped::StepsSpent) => {}

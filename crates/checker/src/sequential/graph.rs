@@ -71,8 +71,8 @@ impl Graph {
             let first = first_of.entry(self.process_of[*op as usize]).or_insert(*op);
             *first = (*first).min(*op);
         }
-        let (mut last_of, mut first_of): (Vec<OpId>, Vec<OpId>) =
-            (last_of.into_values().collect(), first_of.into_values().collect());
+        let mut last_of: Vec<OpId> = last_of.into_values().collect();
+        let mut first_of: Vec<OpId> = first_of.into_values().collect();
         last_of.sort_unstable();
         first_of.sort_unstable();
         for from in last_of {
@@ -104,7 +104,8 @@ impl Graph {
     /// Puts the operations in order. If this is impossible, returns the indices of the edges between the operations
     /// that are left. Some of these edges form a cycle.
     pub(super) fn order(&mut self) -> Result<(), Vec<u32>> {
-        let (operations, processes) = (self.process_of.len(), self.ends.len());
+        let operations = self.process_of.len();
+        let processes = self.ends.len();
         let starts = self.starts();
         let mut out: Vec<Vec<OpId>> = vec![Vec::new(); operations];
         let mut waits: Vec<u32> = self.into.iter().map(|edges| edges.len() as u32).collect();

@@ -32,7 +32,8 @@ impl NextReads {
         let mut elements = vec![Vec::new(); program.classes.len()];
         for (op, details) in (0..).zip(&program.ops) {
             let Some(object) = objects.get_mut(&details.object) else { continue };
-            let (does, own) = (&program.class(op).does, &mut elements[details.class as usize]);
+            let does = &program.class(op).does;
+            let own = &mut elements[details.class as usize];
             if !does.is_pure {
                 *own = vec![model.effect(does.call)];
             } else if let Observed::Effects(mut returned) = model.observes(does.call, does.returned) {

@@ -52,7 +52,8 @@ impl<'p, 'a> Placement<'p, 'a> {
     /// every state that can be reached.
     pub(super) fn new<M: HistoryModel>(model: &'p M, program: &'p Program<'a>, distance_cost: f64) -> Option<Self> {
         let mut states = States::new(model, program.classes.len());
-        let (makes, unit) = (resulting_states(program, &mut states), time_unit(program));
+        let makes = resulting_states(program, &mut states);
+        let unit = time_unit(program);
         let mut orders = vec![Vec::new(); program.changes.len()];
         let mut ops: Vec<TimedOp> = Vec::with_capacity(program.ops.len());
         for (op, details) in (0..).zip(&program.ops) {
@@ -68,7 +69,8 @@ impl<'p, 'a> Placement<'p, 'a> {
             ops.push(TimedOp { time, invoked, completed, makes, weight: 1.0, index: 0, illegal_index: None });
             orders[details.object as usize].push(op);
         }
-        let (illegal, moved) = (Vec::new(), Vec::new());
+        let illegal = Vec::new();
+        let moved = Vec::new();
         let mut placement = Self { program, states, ops, orders, illegal, distance_cost, moved, cost_change: 0.0 };
         for object in 0..placement.orders.len() {
             sort_by_time(&mut placement.orders[object], &placement.ops);
@@ -108,7 +110,8 @@ impl<'p, 'a> Placement<'p, 'a> {
     /// Moves the operation, and with it those of its process that it would overtake.
     pub(super) fn shift(&mut self, op: OpId, time: f64) {
         let process = self.program.ops[op as usize].process;
-        let (start, end) = (self.program.start(process), self.program.ends[process as usize]);
+        let start = self.program.start(process);
+        let end = self.program.ends[process as usize];
         let first = (start..op).rev().take_while(|other| self.time(*other) > time).last().unwrap_or(op);
         let last = (op + 1..end).take_while(|other| self.time(*other) < time).last().unwrap_or(op);
         for other in first..=last {
@@ -136,7 +139,8 @@ impl<'p, 'a> Placement<'p, 'a> {
         self.ops[op as usize].time = time;
         self.cost_change += self.time_cost(op);
         let object = self.program.ops[op as usize].object as usize;
-        let (ops, order) = (&mut self.ops, &mut self.orders[object]);
+        let ops = &mut self.ops;
+        let order = &mut self.orders[object];
         let from = ops[op as usize].index;
         let mut to = from;
         loop {
@@ -185,7 +189,8 @@ impl<'p, 'a> Placement<'p, 'a> {
 
     /// Records whether the operation is legal in the state.
     fn check(&mut self, op: OpId, state: StateId) {
-        let (class, does) = (self.program.ops[op as usize].class, &self.program.class(op).does);
+        let class = self.program.ops[op as usize].class;
+        let does = &self.program.class(op).does;
         let timed = &mut self.ops[op as usize];
         let is_legal = timed.time == OMITTED || self.states.step(state, class, does).is_some();
         match (is_legal, timed.illegal_index) {
@@ -220,7 +225,8 @@ fn resulting_states(program: &Program<'_>, states: &mut States<'_, Call, Returne
     loop {
         let before = open.len();
         open.retain(|op| {
-            let (number, class) = (program.ops[*op as usize].class, program.class(*op));
+            let number = program.ops[*op as usize].class;
+            let class = program.class(*op);
             let helpers = class.helpers.iter().flatten();
             let earlier = helpers.filter_map(|helper| makes[program.ops[*helper as usize].class as usize]);
             let mut earlier = [INITIAL].into_iter().chain(earlier);

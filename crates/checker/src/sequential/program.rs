@@ -213,7 +213,8 @@ impl<'a> Program<'a> {
             if change == Change::Replaces {
                 // An operation that replaces the whole state makes this one legal on its own, or not at all.
                 helpers.retain(|helper| {
-                    let (helper, class) = (&self.class(*helper).does, &self.classes[class].does);
+                    let helper = &self.class(*helper).does;
+                    let class = &self.classes[class].does;
                     let state = model.step(&model.init(), helper.call, helper.returned);
                     state.is_none_or(|state| model.step(&state, class.call, class.returned).is_some())
                 });

@@ -139,7 +139,8 @@ impl Repair<'_, '_> {
 
     /// Moves the operation, a possible source of it, or the change before it.
     fn try_move(&mut self, op: OpId) {
-        let (choice, time) = (self.random(), self.placement.time(op));
+        let choice = self.random();
+        let time = self.placement.time(op);
         let earlier = &self.placement.order_of(op)[..self.placement.ops[op as usize].index];
         let previous = self.placement.first_change(earlier.iter().rev());
         let is_dependent = self.program.class(op).is_dependent;
@@ -154,7 +155,8 @@ impl Repair<'_, '_> {
         }
         match self.source(op) {
             Some(source) if choice < 0.35 && self.placement.time(source) < OMITTED => {
-                let (from, index) = (self.placement.time(source), self.placement.ops[source as usize].index);
+                let from = self.placement.time(source);
+                let index = self.placement.ops[source as usize].index;
                 let next = self.placement.first_change(self.placement.order_of(source)[index + 1..].iter());
                 let until = next.map(|next| self.placement.time(next)).filter(|until| *until < OMITTED);
                 let time = self.between(from, until.unwrap_or(from + 1.0));
@@ -185,7 +187,8 @@ impl Repair<'_, '_> {
     fn source(&mut self, op: OpId) -> Option<OpId> {
         let skipped = -(1.0 - self.random()).log2() as usize;
         let is_later = self.random() < 0.5;
-        let (sources, time) = (&self.sources[self.program.ops[op as usize].class as usize], self.placement.time(op));
+        let sources = &self.sources[self.program.ops[op as usize].class as usize];
+        let time = self.placement.time(op);
         let next = sources.partition_point(|source| self.placement.ops[*source as usize].invoked < time);
         let index = if is_later { Some(next + skipped) } else { next.checked_sub(skipped + 1) };
         let nearest = || sources.get(next.saturating_sub(1)).filter(|_| !self.program.class(op).is_legal_at_first);

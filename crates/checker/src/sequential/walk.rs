@@ -139,7 +139,8 @@ impl<'p, 'a, M: HistoryModel> Walk<'p, 'a, M> {
                     return Walked::Stopped(reason);
                 }
                 let Some(fork) = self.forks.last_mut() else { return Walked::Exhausted };
-                let (taken, choice) = (fork.taken, fork.left.pop());
+                let taken = fork.taken;
+                let choice = fork.left.pop();
                 while self.taken.len() > taken {
                     self.undo();
                 }
@@ -211,7 +212,8 @@ impl<'p, 'a, M: HistoryModel> Walk<'p, 'a, M> {
             return false;
         }
         let details = &self.program.ops[op as usize];
-        let (object, does) = (details.object as usize, &self.program.classes[details.class as usize].does);
+        let object = details.object as usize;
+        let does = &self.program.classes[details.class as usize].does;
         let state = self.state_of[object];
         let mut next = state;
         if !self.only_grows(op) {

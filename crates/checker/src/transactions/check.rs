@@ -144,7 +144,9 @@ impl Check<'_> {
         let verdict = self.verdict(certificate.as_ref(), open_value(history, &facts, consistency));
         self.statistics.check_seconds = started.elapsed().as_secs_f64();
         let describer = Describer { history, formatter };
-        let (facts, versions, registers) = (&facts, &versions, registers.as_ref());
+        let facts = &facts;
+        let versions = &versions;
+        let registers = registers.as_ref();
         let explainer = Explainer { history, facts, versions, registers, describer };
         let unexplained = core.iter().map(|core| explainer.contradiction(core));
         let named = self.findings.listed().map(|finding| explainer.explain(finding, consistency));
@@ -172,7 +174,8 @@ impl Check<'_> {
     }
 
     fn has_memory(&mut self) -> bool {
-        let (history, consistency) = (self.history, self.options.consistency);
+        let history = self.history;
+        let consistency = self.options.consistency;
         let known = Facts::memory_bytes(history) + Versions::memory_bytes(history);
         let needed = known + memory_bytes(history, consistency).max(graph_bytes(history, consistency.order()));
         let is_enough = self.options.memory_budget_bytes.is_none_or(|budget| needed <= budget);
@@ -191,7 +194,8 @@ impl Check<'_> {
         registers: Option<&Registers>,
         graph: &mut Option<(Graph, Components)>,
     ) -> Option<TransactionCertificate> {
-        let (history, consistency) = (self.history, self.options.consistency);
+        let history = self.history;
+        let consistency = self.options.consistency;
         let position = |id: &TxnId| history.transaction(*id).position;
         let ids: Vec<TxnId> = history.ids().filter(|id| known.facts.takes_effect(*id)).collect();
         if let Some((_, components)) = graph
@@ -351,7 +355,8 @@ impl Check<'_> {
 
 /// An upper estimate of the memory that the dependency graph takes, in bytes.
 fn graph_bytes(history: &TransactionHistory, order: Order) -> usize {
-    let (transactions, steps) = (history.len(), history.all_steps());
+    let transactions = history.len();
+    let steps = history.all_steps();
     let has_registers = history.keys.iter().any(|key| key.kind == KeyKind::Register);
     let ordered = match order {
         Order::Data => 0,

@@ -70,7 +70,8 @@ impl Component {
     }
 
     pub(super) fn edges_from(&self, node: Node) -> impl Iterator<Item = (Node, Kinds)> {
-        let (to, kinds) = (self.graph.neighbors_slice(node), self.graph.edges_slice(node));
+        let to = self.graph.neighbors_slice(node);
+        let kinds = self.graph.edges_slice(node);
         to.iter().copied().zip(kinds.iter().copied())
     }
 
@@ -150,7 +151,8 @@ impl Successors for RestrictedComponent<'_> {
         let kinds = self.component.graph.edges_slice(node);
         // Each edge is visited twice: as an edge that may follow any other, and as a lone edge.
         while (*cursor as usize) < to.len() * 2 {
-            let (at, is_lone) = (*cursor as usize / 2, *cursor % 2 == 1);
+            let at = *cursor as usize / 2;
+            let is_lone = *cursor % 2 == 1;
             *cursor += 1;
             if is_lone && kinds[at].meets(self.lone) {
                 // The second half of an edge through a point is not an edge of its own.

@@ -88,7 +88,8 @@ impl Explainer<'_> {
         name: &dyn Fn(usize) -> String,
         (from, to): (usize, usize),
     ) -> CycleEdge {
-        let (earlier, later) = (name(edge.from), name(edge.to));
+        let earlier = name(edge.from);
+        let later = name(edge.to);
         let observed = |reader: usize, key: &Key| {
             let steps = self.history.steps(ids[&reader]);
             let read =
@@ -102,7 +103,8 @@ impl Explainer<'_> {
                 (kind, key.map(|key| self.describer.key(key)), reason)
             }
             Reason::Overwritten { reader, key } => {
-                let (reader_name, value) = (name(*reader), observed(*reader, key));
+                let reader_name = name(*reader);
+                let value = observed(*reader, key);
                 let reason = format!(
                     "{reader_name} read {value} from {key}, which {later} wrote, although {earlier} had written {key} \
                      before {reader_name} read it"
@@ -173,7 +175,8 @@ impl<'a> Proof<'a> {
 
     /// Adds the edges that a link represents.
     fn expand(&self, link: &ProofLink, walk: &mut Vec<Edge>) -> Option<()> {
-        let (from, to) = (link.earlier.position, link.later.position);
+        let from = link.earlier.position;
+        let to = link.later.position;
         let kind = match link.because {
             LinkReason::Snapshot => return Some(()),
             LinkReason::Read(_) => EdgeKind::Wr,
@@ -189,7 +192,8 @@ impl<'a> Proof<'a> {
 
     /// Adds the edges from which it follows that one event comes before another.
     fn derived(&self, statement: Precedes, walk: &mut Vec<Edge>) -> Option<()> {
-        let (from, to) = (statement.earlier.position, statement.later.position);
+        let from = statement.earlier.position;
+        let to = statement.later.position;
         let reason = match &self.reason_of(*self.known.get(&statement)?).reason {
             ProofReason::Cycle(links) => {
                 // The opposite statement closes a cycle: the rest of the cycle leads from the earlier event to the

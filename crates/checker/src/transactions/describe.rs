@@ -39,7 +39,8 @@ impl Describer<'_> {
         if steps.len() > SHOWN_MAX {
             did += &format!(" and {} more", steps.len() - SHOWN_MAX);
         }
-        let (invoked, completed) = (self.invoked(id), self.completed(id));
+        let invoked = self.invoked(id);
+        let completed = self.completed(id);
         match outcome {
             TransactionOutcome::Unknown => did + &format!(", from {invoked} on, with no response"),
             TransactionOutcome::Committed | TransactionOutcome::Aborted => {

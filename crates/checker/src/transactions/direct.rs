@@ -43,7 +43,8 @@ impl Direct<'_> {
                         let (never_written, aborted) = spines[key.index()];
                         let version_order = &self.history.keys[key.index()].version_order;
                         let first = |index: u32| (index < length).then(|| version_order[index as usize]);
-                        let (never_written, aborted) = (first(never_written), first(aborted));
+                        let never_written = first(never_written);
+                        let aborted = first(aborted);
                         self.add(read, Faults { never_written, aborted, duplicate: None });
                         self.intermediate(read, version_order[length as usize - 1]);
                     }
@@ -55,7 +56,8 @@ impl Direct<'_> {
                     }
                     Step::ReadValue(element) => {
                         let is = |status| (self.facts.status(element) == status).then_some(element);
-                        let (never_written, aborted) = (is(Status::NeverWritten), is(Status::Aborted));
+                        let never_written = is(Status::NeverWritten);
+                        let aborted = is(Status::Aborted);
                         self.add(read, Faults { never_written, aborted, duplicate: None });
                         self.intermediate(read, element);
                     }

@@ -39,7 +39,8 @@ impl Explainer<'_> {
         let mut sentences = Vec::new();
         for (from, (id, kind)) in found.steps.iter().enumerate().filter(|(from, _)| is_listed(*from)) {
             let to = (from + 1) % length;
-            let (earlier, later) = (format!("T{}", from + 1), format!("T{}", to + 1));
+            let earlier = format!("T{}", from + 1);
+            let later = format!("T{}", to + 1);
             let pair = Pair { from: *id, to: found.steps[to].0, earlier: &earlier, later: &later };
             let (kind, key, reason) = self.edge(pair, *kind);
             if to == 0 && length > MAX_LISTED {
@@ -66,7 +67,8 @@ impl Explainer<'_> {
                 format!("{} invoked {later} after {earlier} had completed", self.describer.process_name(from)),
             )),
             EdgeKind::Realtime => {
-                let (completion, started_at) = (self.describer.completed(from), self.describer.invoked(to));
+                let completion = self.describer.completed(from);
+                let started_at = self.describer.invoked(to);
                 Some((
                     kind,
                     None,
@@ -100,8 +102,9 @@ impl Explainer<'_> {
             if writer != from || self.facts.effective_writer(element) != Some(to) {
                 continue;
             }
-            let (old, new, name) =
-                (self.describer.value(before), self.describer.value(element), self.describer.key(key));
+            let old = self.describer.value(before);
+            let new = self.describer.value(element);
+            let name = self.describer.key(key);
             let is_unread = is_unread && !self.facts.is_observed(element);
             let unread = if is_unread { format!("; no read returned {new}") } else { String::new() };
             let reason = format!("{later} appended {new} to {name} after {old}, which {earlier} appended{unread}");
@@ -115,7 +118,8 @@ impl Explainer<'_> {
         let Pair { from, to, earlier, later } = pair;
         for step in self.steps(to) {
             let key = self.history.key_of(*step);
-            let (read_value, name) = (self.describer.observed(step), self.describer.key(key));
+            let read_value = self.describer.observed(step);
+            let name = self.describer.key(key);
             if let Step::ReadValue(value) = *step {
                 if self.facts.effective_writer(value) == Some(from) {
                     return Some((key, format!("{later} read {read_value} from {name}, which {earlier} wrote")));
@@ -168,8 +172,11 @@ impl Explainer<'_> {
                         .any(|step| matches!(*step, Step::Write(other) | Step::ReadValue(other) if other == value))
                 };
                 let or_next = |id, value| if is_about(id, value) { "" } else { " or a value that followed it" };
-                let (or_next_old, or_next_new) = (or_next(completion, old), or_next(started_at, new));
-                let (old, new, name) = (self.describer.value(old), self.describer.value(new), self.describer.key(key));
+                let or_next_old = or_next(completion, old);
+                let or_next_new = or_next(started_at, new);
+                let old = self.describer.value(old);
+                let new = self.describer.value(new);
+                let name = self.describer.key(key);
                 let to_or_from = if kind == EdgeKind::Rw { "from" } else { "to" };
                 let reason = format!(
                     "{earlier} {did} {old} {to_or_from} {name}, and {later} wrote {new} after that: {} completed its \
@@ -204,8 +211,9 @@ impl Explainer<'_> {
             None => self.versions.unread(key).find(is_missed)?,
         };
         let status = if self.facts.is_observed(missed) { "" } else { "; no read ever saw it" };
-        let (read_value, missed, name) =
-            (self.describer.observed(step), self.describer.value(missed), self.describer.key(key));
+        let read_value = self.describer.observed(step);
+        let missed = self.describer.value(missed);
+        let name = self.describer.key(key);
         Some((
             key,
             format!("{earlier} read {read_value} from {name}, without {missed}, which {later} appended{status}"),
@@ -220,21 +228,24 @@ impl Explainer<'_> {
             match (*other, *step) {
                 (Step::Write(new), _) if !self.facts.is_final(new) => {}
                 (Step::Write(new), Step::ReadNothing(_)) => {
-                    let (initial, new, name) =
-                        (self.describer.observed(step), self.describer.value(new), self.describer.key(key));
+                    let initial = self.describer.observed(step);
+                    let new = self.describer.value(new);
+                    let name = self.describer.key(key);
                     return Some((key, format!("{earlier} read {initial} from {name}, before {later} wrote {new}")));
                 }
                 (Step::Write(new), Step::ReadValue(old)) if first_read == Some(old) => {
-                    let (old, new, name) =
-                        (self.describer.value(old), self.describer.value(new), self.describer.key(key));
+                    let old = self.describer.value(old);
+                    let new = self.describer.value(new);
+                    let name = self.describer.key(key);
                     let reason =
                         format!("{earlier} read {old} from {name}, which {later} read as well and replaced by {new}");
                     return Some((key, reason));
                 }
                 (Step::ReadValue(old), _) => first_read = first_read.or(Some(old)),
                 (Step::Write(new), Step::ReadValue(old)) if self.registers?.is_beginning(key, old) => {
-                    let (old, new, name) =
-                        (self.describer.value(old), self.describer.value(new), self.describer.key(key));
+                    let old = self.describer.value(old);
+                    let new = self.describer.value(new);
+                    let name = self.describer.key(key);
                     let reason = format!(
                         "{earlier} read {old} from {name}, which follows from {} without the {new} that {later} wrote",
                         self.history.initial

@@ -71,7 +71,8 @@ impl Explainer<'_> {
             | Finding::FutureRead { element, .. }
             | Finding::DirtyUpdate { aborted: (_, element), .. } => vec![no_other_write(element)],
             Finding::AbortedRead { read, element, writer } => {
-                let (writer, reader) = (position(*writer), position(read.id));
+                let writer = position(*writer);
+                let reader = position(read.id);
                 vec![
                     no_other_write(element),
                     Claim::FailedWrite { key: key(element), value: value(element), writer, reader },
@@ -130,9 +131,10 @@ impl Explainer<'_> {
     }
 
     fn incompatible(&self, key: KeyId, read: StepRef, longest: StepRef) -> Details {
-        let (left, right) = (self.step(read), self.step(longest));
-        let (left, right) =
-            (self.history.observed(&left).unwrap_or_default(), self.history.observed(&right).unwrap_or_default());
+        let left = self.step(read);
+        let right = self.step(longest);
+        let left = self.history.observed(&left).unwrap_or_default();
+        let right = self.history.observed(&right).unwrap_or_default();
         let index = left.iter().zip(right).take_while(|(one, other)| one == other).count();
         let differ = match (left.get(index), right.get(index)) {
             (Some(one), Some(other)) => {
@@ -154,8 +156,10 @@ impl Explainer<'_> {
 
     fn describe_reordered_appends(&self, id: TxnId, first: ElementId, second: ElementId) -> Details {
         let key = self.history.elements[first.index()].key;
-        let (who, name) = (self.describer.process_name(id), self.describer.key(key));
-        let (before, after) = (self.describer.value(first), self.describer.value(second));
+        let who = self.describer.process_name(id);
+        let name = self.describer.key(key);
+        let before = self.describer.value(first);
+        let after = self.describer.value(second);
         let status = if self.facts.is_observed(first) { "the other way round" } else { "without the first one" };
         let list = self.describer.list(self.versions.order(self.history, key));
         let text = format!(
@@ -165,13 +169,15 @@ impl Explainer<'_> {
     }
 
     fn aborted(&self, read: StepRef, element: ElementId, writer: TxnId) -> Details {
-        let (who, value) = (self.describer.process_name(writer), self.describer.value(element));
+        let who = self.describer.process_name(writer);
+        let value = self.describer.value(element);
         let text = format!("{}, although the write of {value} by {who} failed.", self.read_value(read));
         self.about_read(read, &[writer], text)
     }
 
     fn unwritten(&self, read: StepRef, element: ElementId) -> Details {
-        let (read_value, value) = (self.read_value(read), self.describer.value(element));
+        let read_value = self.read_value(read);
+        let value = self.describer.value(element);
         self.about_read(
             read,
             &[],
@@ -192,7 +198,8 @@ impl Explainer<'_> {
     }
 
     fn intermediate(&self, read: StepRef, element: ElementId, writer: TxnId) -> Details {
-        let (who, value) = (self.describer.process_name(writer), self.describer.value(element));
+        let who = self.describer.process_name(writer);
+        let value = self.describer.value(element);
         let text = format!(
             "{}, the state right after {who} put {value} there, although {who} wrote more to it in the same transaction.",
             self.read_value(read)

@@ -375,7 +375,8 @@ impl TransactionHistory {
         if self.list_elements.len() >= NONE as usize {
             return Err(TransactionError::TooLong);
         }
-        let (elements, lists) = (&self.list_elements, &self.lists);
+        let elements = &self.list_elements;
+        let lists = &self.lists;
         let slice = |list: &List| &elements[list.begin as usize..list.end as usize];
         let hash = FxBuildHasher.hash_one(&elements[begin..]);
         let is_it = |id: &ListId| lists[id.index()].key == key && *slice(&lists[id.index()]) == elements[begin..];
@@ -386,7 +387,8 @@ impl TransactionHistory {
         }
         let id = ListId(self.lists.len() as u32);
         self.lists.push(List { key, begin: begin as u32, end: self.list_elements.len() as u32 });
-        let (elements, lists) = (&self.list_elements, &self.lists);
+        let elements = &self.list_elements;
+        let lists = &self.lists;
         let rehash = |id: &ListId| {
             let list = &lists[id.index()];
             FxBuildHasher.hash_one(&elements[list.begin as usize..list.end as usize])

@@ -175,7 +175,8 @@ impl Cases<'_> {
         let describer = Describer { history, formatter: self.formatter };
         let step = &history.steps(read.id)[read.step];
         let key = describer.key(history.key_of(*step));
-        let (reader, value) = (describer.process_name(read.id), describer.observed(step));
+        let reader = describer.process_name(read.id);
+        let value = describer.observed(step);
         let mut explanation = format!("{reader} read {value} from {key}. ");
         let mut operations = vec![describer.operation(read.id)];
         let mut cycle = None;

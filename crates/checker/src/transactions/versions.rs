@@ -53,7 +53,9 @@ impl Versions {
             }
         }
         let unknown = || vec![NONE; history.elements.len()];
-        let (index, known_from, known_until) = (unknown(), unknown(), unknown());
+        let index = unknown();
+        let known_from = unknown();
+        let known_until = unknown();
         let mut versions = Self { longest, replaced, index, known_from, known_until, unread: Vec::new() };
         for key in (0..history.keys.len() as u32).map(KeyId) {
             versions.find_indices(history, facts, key);

@@ -115,7 +115,8 @@ impl<'a> Walker<'a> {
             let start = Origin { from: NONE, node: walk.to, is_after_lone, kind: Kinds::default() };
             self.pass(walk.from, start, limits);
         }
-        let (mut begin, mut length) = (0, 0);
+        let mut begin = 0;
+        let mut length = 0;
         while begin < self.queue.len() && length < walk.length_max {
             length += 1;
             let end = self.queue.len();
@@ -184,7 +185,8 @@ impl<'a> Walker<'a> {
         while let Some(point) = self.points.pop() {
             let index = self.index(State { node: point, is_after_lone }) as usize;
             if from != NONE {
-                let (is_first, last) = (self.reached[index] != self.walk, self.parent[index].0);
+                let is_first = self.reached[index] != self.walk;
+                let last = self.parent[index].0;
                 if !is_first && (last == NONE || last == from) {
                     continue;
                 }

@@ -114,7 +114,8 @@ impl Within<'_> {
                 self.slots.push(Known::default());
             }
             let known = &mut self.slots[self.used];
-            let (mut own, mut lists_read) = (std::mem::take(&mut known.own), std::mem::take(&mut known.lists_read));
+            let mut own = std::mem::take(&mut known.own);
+            let mut lists_read = std::mem::take(&mut known.lists_read);
             own.clear();
             lists_read.clear();
             *known = Known { own, lists_read, ..Known::default() };

@@ -51,7 +51,8 @@ pub fn verify<M: Model>(
 ) -> Option<Verification> {
     let entry = |position: usize| history.get(position).map(|operation| Entry::new(position, operation));
     let model: &dyn Model<Call = M::Call, Return = M::Return, State = AnyState> = &WithAnyState(model);
-    let (positions, clock) = (history.len(), Clock::new(limit));
+    let positions = history.len();
+    let clock = Clock::new(limit);
     History { model: &model, positions, entry: &entry, process: None, part: &|_, _, _| None, clock }.verify(verdict)
 }
 
@@ -90,7 +91,8 @@ fn verify_recorded(
 ) -> Option<Verification> {
     let entry = |position: usize| {
         let operation = operations.get(position)?;
-        let (call, invoked) = (&operation.call, operation.invoke_index);
+        let call = &operation.call;
+        let invoked = operation.invoke_index;
         let returned = match &operation.outcome {
             Outcome::Ok(returned) => Some(returned),
             Outcome::Info(_) => None,
@@ -107,7 +109,8 @@ fn verify_recorded(
     let part = |own: &[Entry<'_, _, _>], kept: &HashSet<usize>, precedes: &Precedes<'_, _, _>| {
         model.separable().part(own, kept, precedes)
     };
-    let (positions, clock) = (operations.len(), Clock::new(limit));
+    let positions = operations.len();
+    let clock = Clock::new(limit);
     let history = History { model: &model, positions, entry: &entry, process, part: &part, clock };
     let claims = verdict.witness().into_iter().flat_map(|witness| &witness.claims);
     Some(with_claims(history.verify(verdict)?, claims, operations, &history.clock))

@@ -207,7 +207,8 @@ pub(super) fn is_out_of_reach(
         let earlier = observers.iter().filter(|earlier| precedes(earlier.entry, later.entry));
         earlier.map(Some).chain([None]).any(|earlier| {
             let start = earlier.map_or(i128::from(initial), |earlier| earlier.after);
-            let (mut lowest, mut highest) = (start, start);
+            let mut lowest = start;
+            let mut highest = start;
             for other in own {
                 let is_observer = [Some(later), earlier].iter().flatten().any(|it| it.entry.position == other.position);
                 let is_before = earlier.is_some_and(|earlier| precedes(other, earlier.entry));

@@ -13,7 +13,8 @@ pub(crate) fn random(model: AppendOnly, source: &mut Source, twice_percent: u64)
     let key = Key::from("x");
     let call = |source: &mut Source, number: u64| {
         let new = if source.percent(twice_percent) { source.below(3) } else { number } as i64;
-        let (key, value) = (key.clone(), new.into());
+        let key = key.clone();
+        let value = new.into();
         match model {
             _ if source.percent(50) => Call::Read { key },
             AppendList => Call::Append { key, value },
@@ -24,7 +25,8 @@ pub(crate) fn random(model: AppendOnly, source: &mut Source, twice_percent: u64)
         Call::Read { .. } => {
             let mut observed = state.clone();
             if source.percent(10) && !observed.is_empty() {
-                let (one, other) = (source.below(observed.len() as u64), source.below(observed.len() as u64));
+                let one = source.below(observed.len() as u64);
+                let other = source.below(observed.len() as u64);
                 match source.below(4) {
                     0 => observed.swap(one as usize, other as usize),
                     1 => drop(observed.remove(one as usize)),

@@ -104,7 +104,8 @@ pub(crate) fn compare_random<M: Model + Clone>(
     rounds: usize,
     mut random: impl FnMut(&mut Source, usize) -> Vec<Operation<M::Call, M::Return>>,
 ) -> Tally {
-    let (mut tally, mut source) = (Tally::default(), Source::new(seed));
+    let mut tally = Tally::default();
+    let mut source = Source::new(seed);
     for round in 0..rounds {
         compare(model, &random(&mut source, round), &mut tally);
     }

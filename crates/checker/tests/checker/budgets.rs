@@ -50,7 +50,8 @@ fn stale(operations: u64, clients: u64, seed: u64) -> Vec<Operation<Call, Return
     let stale_from = linearization_points.len() * 99 / 100;
     let mut is_stale = false;
     for (number, (_, client, invoked, completed)) in linearization_points.into_iter().enumerate() {
-        let (key, new) = ("x".into(), Value::Int(number as i64 + 1));
+        let key = "x".into();
+        let new = Value::Int(number as i64 + 1);
         let current = old[old.len() - 1].clone();
         let (call, returned) = match source.below(100) {
             0..50 if number > stale_from && !is_stale => {

@@ -71,8 +71,10 @@ const PHRASES: &[(&[&str], Backs)] = &[
 /// A random call of the model with one of three values, and its result. `state` has the value of a register or counter,
 /// or the elements of a collection.
 fn step(model: Model, source: &mut Source, state: &mut Vec<Value>, version: u64) -> (Call, Returned) {
-    let (key, number) = (Key::from("x"), source.below(3) as i64 + 1);
-    let (value, current) = (Value::Int(number), state.last().cloned().unwrap_or_default());
+    let key = Key::from("x");
+    let number = source.below(3) as i64 + 1;
+    let value = Value::Int(number);
+    let current = state.last().cloned().unwrap_or_default();
     let is_read = source.percent(40);
     match model {
         Model::VersionedRegister => {
@@ -183,7 +185,8 @@ fn random(model: Model, source: &mut Source) -> Vec<Operation> {
         let step = steps.remove(source.below(steps.len() as u64) as usize);
         steps.insert(source.below(steps.len() as u64 + 1) as usize, step);
     }
-    let (mut history, mut process) = (Vec::new(), [0, 1, 2, 3]);
+    let mut history = Vec::new();
+    let mut process = [0, 1, 2, 3];
     for (index, (call, returned)) in (0..).zip(steps) {
         let process = &mut process[index as usize % 4];
         let outcome = match source.below(100) {
@@ -209,7 +212,8 @@ fn explanations_of_random_histories_make_only_verified_claims() {
         .flat_map(|model| [(model, None, 1_000), (model, Some(RequestedConsistency::Sequential), 200)])
         .chain(others.map(|model| (model, None, 1_000)))
         .chain([(M::ListAppend, serializable, 1_000), (M::Register, None, 4_000)]);
-    let (mut source, mut used) = (Source::new(7), BTreeMap::new());
+    let mut source = Source::new(7);
+    let mut used = BTreeMap::new();
     for (model, consistency, histories) in cases {
         let mut invalid = 0;
         for _ in 0..histories {
@@ -217,7 +221,8 @@ fn explanations_of_random_histories_make_only_verified_claims() {
             let parameters = Parameters { consistency, ..Parameters::default() };
             let checked = model.check(&parameters, &history, &Options::default()).unwrap();
             invalid += usize::from(checked.is_broken() == Some(true));
-            let (verification, all) = (&checked.verification, explanations(&checked));
+            let verification = &checked.verification;
+            let all = explanations(&checked);
             let context = || format!("{model} {consistency:?} {verification:?}: {all:#?} of {history:?}");
             assert!(matches!(verification, None | Some(Verification::Verified)), "{}", context());
             for (text, claims) in &all {
@@ -241,7 +246,8 @@ fn the_verifier_refutes_false_claims() {
         in_turn("write x 5; write x 6; read x 5; !write x 7; write x 5; increment x -1; release x; read y [1]");
     let checked = Model::Register.check(&Parameters::default(), &history[..5], &Options::default()).unwrap();
     let ModelReport::Linearizability(report) = checked.result else { panic!("{checked:?}") };
-    let (key, all) = (|| Key::from("x"), ClaimScope::default());
+    let key = || Key::from("x");
+    let all = ClaimScope::default();
     let no_write = |value: i64, scope| Claim::NoWrite { key: key(), value: value.into(), scope };
     let failed = |writer, reader| Claim::FailedWrite { key: key(), value: 7.into(), writer, reader };
     let no_attempt = |reader| Claim::NoAttempt { key: key(), value: 7.into(), reader };
@@ -312,7 +318,8 @@ fn an_old_value_is_not_called_unwritten() {
 
 #[test]
 fn a_failed_write_is_only_blamed_if_it_was_invoked_in_time() {
-    let (early, late) = (in_turn("!write x 5; read x 5"), in_turn("read x 5; !write x 5"));
+    let early = in_turn("!write x 5; read x 5");
+    let late = in_turn("read x 5; !write x 5");
     assert_explains(Model::Register, "", &early, "a value whose write had failed");
     assert_explains(Model::Register, "", &late, "a value that no client had written");
     assert_explains(Model::Register, "serializable", &early, "the write of an aborted one");

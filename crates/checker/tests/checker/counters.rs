@@ -30,7 +30,8 @@ fn shaped(
     let key = Key::from("c");
     let wrong_percent = *source.pick(&[0, 0, 10]);
     let call = |source: &mut Source, _: u64| {
-        let (key, by) = (key.clone(), *source.pick(amounts));
+        let key = key.clone();
+        let by = *source.pick(amounts);
         match source.below(10) {
             0..4 => Call::Read { key },
             4 => Call::Add { key, value: by.into() },

@@ -98,7 +98,8 @@ fn a_text_that_contains_an_append_does_not_miss_it() {
 
 #[test]
 fn the_verifier_stops_at_its_time_limit() {
-    let (model, history) = (Register::default(), in_turn(&["ok read x null"; 40].join(";")));
+    let model = Register::default();
+    let history = in_turn(&["ok read x null"; 40].join(";"));
     let verdict = check_history(&model, &history, &Options::default()).unwrap().verdict;
     assert_eq!(verify_history(&model, &history, &verdict, Duration::ZERO), Some(Verification::OutOfTime));
 }

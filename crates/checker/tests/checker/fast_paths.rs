@@ -98,7 +98,8 @@ fn queue_violations_are_found_with_repeated_values_and_equal_times() {
 
 #[test]
 fn a_second_dequeue_of_a_value_can_be_left_out() {
-    let (kept, dropped) = ([enqueue(1, 0), dequeue(1, 2)], [dequeue(1, 1)]);
+    let kept = [enqueue(1, 0), dequeue(1, 2)];
+    let dropped = [dequeue(1, 1)];
     let rest = FifoQueue::default().sub_history(&kept.iter().collect(), &dropped.iter().collect());
     assert!(matches!(rest, SubHistory::Unchanged));
 }

@@ -45,7 +45,8 @@ impl History {
     /// Makes the last operations concurrent.
     fn together(mut self, count: usize) -> Self {
         let from = self.0.len() - count;
-        let (started_at, completed_at) = (self.0[from].invoke_index, self.0.last().unwrap().complete_index);
+        let started_at = self.0[from].invoke_index;
+        let completed_at = self.0.last().unwrap().complete_index;
         for operation in &mut self.0[from..] {
             (operation.invoke_index, operation.invoked) = (started_at, Time(started_at));
             (operation.complete_index, operation.completed) = (completed_at, completed_at.map(Time));
@@ -340,7 +341,8 @@ fn from_zero(model: Model, history: &History, consistency: Option<&str>) -> Opti
 
 #[test]
 fn registers_next_to_lists_have_an_initial_value() {
-    let (list, register) = (Key::from("list"), Key::from("register"));
+    let list = Key::from("list");
+    let register = Key::from("register");
     let observed = |key: &Key, observed| MicroOp::Read { key: key.clone(), observed: Some(observed) };
     let append = || MicroOp::Append { key: list.clone(), value: 1.into() };
     let txn = |ops| History::from([txn(ops)]);

@@ -14,7 +14,10 @@ fn recorded(lines: &str) -> Vec<Operation> {
         let fields: Vec<&str> = line.split(' ').collect();
         let token = fields.get(3).filter(|_| fields[1] != "invoke");
         let token = token.map_or(String::new(), |token| format!(r#","token":{token}"#));
-        let (process, kind, f, time) = (fields[0], fields[1], fields[2], index * 1_000_000);
+        let process = fields[0];
+        let kind = fields[1];
+        let f = fields[2];
+        let time = index * 1_000_000;
         text += &format!(r#"{{"time":{time},"process":{process},"type":"{kind}","f":"{f}","key":"l"{token}}}"#);
         text.push('\n');
     }

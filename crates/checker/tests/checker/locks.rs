@@ -36,11 +36,13 @@ pub(crate) fn random<M: Model<Call = Call, Return = Returned>>(
     let unknown_percent = if source.percent(70) { shape.unknown_percent } else { 3 * shape.unknown_percent };
     let mut free_from = vec![0u64; shape.owners as usize];
     let mut state = model.init();
-    let (mut now, mut token) = (0, 0);
+    let mut now = 0;
+    let mut token = 0;
     let mut history = Vec::new();
     for _ in 0..1 + source.below(shape.operations_max) {
         let owner = source.below(shape.owners) as usize;
-        let (key, permits) = (key.clone(), 1 + source.below(shape.permits_max) as u32);
+        let key = key.clone();
+        let permits = 1 + source.below(shape.permits_max) as u32;
         let acquire = Call::Acquire { key: key.clone(), owner: (owner as i64).into(), permits };
         let release = Call::Release { key, owner: (owner as i64).into(), permits };
         // Prefer calls that make sense.

@@ -178,7 +178,8 @@ fn witnesses_of_ranges_agree_with_brute_force() {
 
 #[test]
 fn ranges_are_checked_like_one_map() {
-    let (mut source, mut invalid) = (Source::new(2), 0);
+    let mut source = Source::new(2);
+    let mut invalid = 0;
     for _ in 0..1_500 {
         let history = random_history(&one_object(), &mut source).into_iter().zip(0..).map(|(random, index)| {
             // The generator may have swapped the results of different calls.
@@ -203,7 +204,9 @@ fn ranges_are_checked_like_one_map() {
 
 /// Transactions that read from recent snapshots, and sometimes from another one in each step.
 fn random_transactions(source: &mut Source) -> Vec<Operation> {
-    let (mut snapshots, mut history, mut last_value) = (vec![Rows::new()], Vec::new(), 0);
+    let mut snapshots = vec![Rows::new()];
+    let mut history = Vec::new();
+    let mut last_value = 0;
     for number in 0..2 + source.below(4) {
         let mut latest = snapshots.last().unwrap().clone();
         let mut ops = Vec::new();
@@ -219,7 +222,8 @@ fn random_transactions(source: &mut Source) -> Vec<Operation> {
                 _ => MicroOp::ReadRange { range: random_range(source).into(), observed: None },
             });
         }
-        let (mut snapshot, mut done) = (source.pick(&snapshots).clone(), Vec::new());
+        let mut snapshot = source.pick(&snapshots).clone();
+        let mut done = Vec::new();
         for end in 1..=ops.len() {
             if source.percent(15) {
                 snapshot = source.pick(&snapshots).clone();
@@ -246,7 +250,8 @@ fn random_transactions(source: &mut Source) -> Vec<Operation> {
 
 #[test]
 fn transactions_with_ranges_agree_with_brute_force() {
-    let (mut source, mut verdicts) = (Source::new(3), BTreeMap::<_, usize>::new());
+    let mut source = Source::new(3);
+    let mut verdicts = BTreeMap::<_, usize>::new();
     for _ in 0..2_000 {
         let history = random_transactions(&mut source);
         let all: Vec<&Operation> = history.iter().collect();

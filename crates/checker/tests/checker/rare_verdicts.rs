@@ -39,7 +39,8 @@ fn failed_compare_and_sets_without_a_duration_keep_their_order() {
 
 #[test]
 fn a_failed_cas_does_not_become_a_write_in_a_sub_history() {
-    let (kept, dropped) = ([not_swapped(2, Some(1), 1)], [write(1, 0, 0)]);
+    let kept = [not_swapped(2, Some(1), 1)];
+    let dropped = [write(1, 0, 0)];
     let rest = Register::default().sub_history(&kept.iter().collect(), &dropped.iter().collect());
     assert!(matches!(rest, SubHistory::Unsound));
 }
@@ -64,12 +65,16 @@ fn a_read_that_ends_with_a_repeated_element_is_not_a_read_of_the_version_before(
 fn serial_histories_with_repeated_values_are_never_invalid() {
     for seed in 0..3000 {
         let mut rng = Source::new(seed);
-        let (mut lists, mut register, mut lines) = ([Vec::new(), Vec::new()], "null".to_owned(), Vec::new());
+        let mut lists = [Vec::new(), Vec::new()];
+        let mut register = "null".to_owned();
+        let mut lines = Vec::new();
         for _ in 0..3 + rng.below(10) {
-            let (before, mut steps) = ((lists.clone(), register.clone()), Vec::new());
+            let before = (lists.clone(), register.clone());
+            let mut steps = Vec::new();
             let outcome = *rng.pick(&["ok", "ok", "ok", "ok", "info", "fail"]);
             for _ in 0..=rng.below(3) {
-                let (key, value) = (rng.below(2) as usize, 1 + rng.below(4));
+                let key = rng.below(2) as usize;
+                let value = 1 + rng.below(4);
                 steps.push(match rng.below(if outcome == "ok" { 6 } else { 3 }) {
                     0 | 1 => {
                         lists[key].push(value.to_string());

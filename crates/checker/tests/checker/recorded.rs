@@ -24,7 +24,8 @@ fn etcd_and_key_value_histories_have_porcupines_verdicts() {
     let mut etcd_time = Duration::ZERO;
     for line in expected.lines().skip(1) {
         let fields: Vec<&str> = line.split('\t').collect();
-        let (name, wanted) = (fields[0], fields[1]);
+        let name = fields[0];
+        let wanted = fields[1];
         let file = name.split(' ').next().unwrap_or(name);
         let history = read_history(&folder.join(file)).expect("a readable history").into_operations();
         let (report, time) = if file.starts_with("jepsen") {

@@ -55,7 +55,8 @@ fn collection<const IS_SET: bool>(
     log: &mut Vec<Vec<Value>>,
     index: &mut usize,
 ) -> (Call, Returned) {
-    let (key, value) = (Key::from("x"), Value::Int(source.below(if IS_SET { 200 } else { 10 }) as i64));
+    let key = Key::from("x");
+    let value = Value::Int(source.below(if IS_SET { 200 } else { 10 }) as i64);
     if source.percent(50) {
         return (Call::Read { key }, Returned::List(log[lag(source, log.len(), index)].clone()));
     }
@@ -68,8 +69,10 @@ fn collection<const IS_SET: bool>(
 
 /// Three registers with ten values.
 fn registers(source: &mut Source, log: &mut Vec<[Value; 3]>, index: &mut usize) -> (Call, Returned) {
-    let (register, mut state) = (source.below(3) as usize, log[log.len() - 1].clone());
-    let (key, value) = (Key::from(KEYS[register]), Value::Int(source.below(10) as i64));
+    let register = source.below(3) as usize;
+    let mut state = log[log.len() - 1].clone();
+    let key = Key::from(KEYS[register]);
+    let value = Value::Int(source.below(10) as i64);
     if source.percent(60) {
         return (Call::Read { key }, Returned::Value(log[lag(source, log.len(), index)][register].clone()));
     }

@@ -31,7 +31,8 @@ fn shaped(
     let reported_percent = *source.pick(&[0, 50, 100]);
     let wrong_percent = *source.pick(&[0, 20]);
     let call = |source: &mut Source, _: u64| {
-        let (key, value) = (key.clone(), Value::Int(source.below(elements) as i64));
+        let key = key.clone();
+        let value = Value::Int(source.below(elements) as i64);
         if source.percent(read_percent) {
             return Call::Read { key };
         }

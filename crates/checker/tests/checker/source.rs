@@ -89,9 +89,11 @@ pub(crate) fn history<M: Model>(
 }
 
 fn corrupt<C: Clone, R: Clone>(source: &mut Source, history: &mut [Operation<C, R>], shape: &Shape) {
-    let (one, other) = (source.below(history.len() as u64) as usize, source.below(history.len() as u64) as usize);
+    let one = source.below(history.len() as u64) as usize;
+    let other = source.below(history.len() as u64) as usize;
     if source.percent(50) {
-        let (left, right) = (source.below(shape.times), source.below(shape.times));
+        let left = source.below(shape.times);
+        let right = source.below(shape.times);
         history[one].invoked = left.min(right);
         if history[one].returned.is_some() {
             history[one].completed = left.max(right);

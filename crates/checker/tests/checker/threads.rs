@@ -11,7 +11,8 @@ fn random(source: &mut Source, length: u64, keys: u64, altered_percent: u64) -> 
     let mut held = vec![Value::Nil; keys as usize];
     let operation = |number: u64| {
         let nth = source.below(keys);
-        let (key, held) = (format!("k{nth}").into(), &mut held[nth as usize]);
+        let key = format!("k{nth}").into();
+        let held = &mut held[nth as usize];
         let invoked = number * 10 - source.below(60).min(number * 10);
         let completed = number * 10 + source.below(60);
         if source.percent(50) {
@@ -60,7 +61,8 @@ fn compare<M: Model<Call = Call, Return = Returned> + Clone>(
 #[test]
 fn reports_are_the_same_with_any_number_of_threads() {
     let mut source = Source::new(41);
-    let (mut valid, mut invalid) = (0, 0);
+    let mut valid = 0;
+    let mut invalid = 0;
     for round in 0..120 {
         let (length, keys) =
             if round % 10 == 0 { (20_000, 1 + source.below(500)) } else { (300, 1 + source.below(40)) };

@@ -53,7 +53,8 @@ pub(crate) fn witness(positions: Vec<usize>) -> Witness {
 /// refuted.
 fn verify_random<M: HistoryModel>(model: &M, mut random: impl FnMut(&mut Source) -> Vec<Operation<Call, Returned>>) {
     let mut source = Source::new(71);
-    let (mut valid, mut invalid) = (0, 0);
+    let mut valid = 0;
+    let mut invalid = 0;
     for _ in 0..8_000 {
         let history = random(&mut source);
         let history = record(history, &mut source);

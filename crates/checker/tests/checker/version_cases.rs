@@ -35,7 +35,8 @@ fn fast_path(steps: &[Step]) -> FastPath {
 
 /// Whether the sub-history without the write at this index is legal.
 fn is_legal_without(index: usize, steps: &[Step]) -> bool {
-    let (model, mut kept) = (VersionedRegister::default(), in_turn(steps));
+    let model = VersionedRegister::default();
+    let mut kept = in_turn(steps);
     let dropped = [kept.remove(index)];
     let SubHistory::Weakened(rest) = model.sub_history(&kept.iter().collect(), &dropped.iter().collect()) else {
         panic!("the operations were not weakened")

@@ -62,7 +62,8 @@ impl Description {
         let steps =
             self.init.iter().map(|step| ("initialize", step)).chain(self.setup.iter().map(|step| ("set up", step)));
         for (purpose, step) in steps {
-            let (on, variables) = (on(&step.on), assignments(&step.environment));
+            let on = on(&step.on);
+            let variables = assignments(&step.environment);
             lines.extend(step.wait_for.iter().map(|address| format!("connect to {address}")));
             if !step.command.is_empty() {
                 lines.push(format!("run to {purpose}{on}: {variables}{}", self.line(&step.command)));

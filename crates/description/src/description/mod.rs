@@ -261,7 +261,9 @@ impl Description {
             Err(error @ RunError::Timeout(_)) => format!("{error}; if it needs longer, increase build_s"),
             Err(error) => error.to_string(),
         };
-        let (system, command, folder) = (self.name.clone(), command.clone(), folder.display().to_string());
+        let system = self.name.clone();
+        let command = command.clone();
+        let folder = folder.display().to_string();
         Err(DescriptionError::Build { system, command, folder, problem })
     }
 

@@ -74,7 +74,8 @@ impl Description {
 
     /// The smallest and the largest number of nodes with which every role has a node, and every node a role.
     fn node_limits(&self) -> (u16, Option<u16>) {
-        let (fixed, has_rest) = (self.fixed_nodes(), self.roles.iter().any(|role| role.nodes.is_none()));
+        let fixed = self.fixed_nodes();
+        let has_rest = self.roles.iter().any(|role| role.nodes.is_none());
         if has_rest { (fixed.saturating_add(1), None) } else { (fixed, Some(fixed)) }
     }
 

@@ -96,7 +96,8 @@ mod tests {
 
     #[test]
     fn a_number_is_complete_unless_a_longer_one_was_written() {
-        let (results, read) = (PossibleResults::default(), Call::Read { key: "r1".into() });
+        let results = PossibleResults::default();
+        let read = Call::Read { key: "r1".into() };
         let bodies = ["", "1", "12", "12\n", "123", "13", "null", "nu", "\"12", "[1,2]", "[1,2", "{\"a\":"];
         results.add_call(&Call::Write { key: "r2".into(), value: 130.into() });
         assert_eq!(cut_off(&results, &read, &bodies), ["nu", "\"12", "[1,2", "{\"a\":"]);
@@ -106,7 +107,8 @@ mod tests {
 
     #[test]
     fn a_body_that_keeps_coming_is_complete_until_the_next_write() {
-        let (results, read) = (PossibleResults::default(), Call::Read { key: "r1".into() });
+        let results = PossibleResults::default();
+        let read = Call::Read { key: "r1".into() };
         for _ in 0..2 {
             results.add_call(&Call::Write { key: "r1".into(), value: 123.into() });
             assert_eq!(cut_off(&results, &read, &["12"; 30]).len(), 19);

@@ -300,7 +300,8 @@ mod tests {
 
     #[test]
     fn a_lock_may_have_a_token_and_can_be_denied() {
-        let (key, owner) = (|| "l1".into(), || "c0-1".into());
+        let key = || "l1".into();
+        let owner = || "c0-1".into();
         let acquire = Call::Acquire { key: key(), owner: owner(), permits: 1 };
         let request = || json!({"request": "POST /", "value": "/token"});
         assert_eq!(outcome(200, "{\"token\":\"7\"}", &acquire, request()), Ok(Outcome::Ok(Returned::Token(7))));

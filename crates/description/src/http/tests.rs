@@ -163,7 +163,8 @@ async fn a_response_that_may_be_cut_off_has_an_unknown_outcome() {
     let description = description(&API.replace(", value = \"/value\"", ""));
     for (response, expected) in cases {
         let (node, _requests) = server(&response).await;
-        let (config, deadline) = (config(&[node]), Instant::now() + Duration::from_secs(20));
+        let config = config(&[node]);
+        let deadline = Instant::now() + Duration::from_secs(20);
         description.client(&[], &Default::default(), &config).unwrap().call(&write(), deadline).await;
         let read = description
             .client(&[], &Default::default(), &config)

@@ -63,7 +63,8 @@ impl Program {
             let own: Vec<&str> = (0..addresses.len()).filter(has_role).map(|index| addresses[index].as_str()).collect();
             environment.push((format!("RASHOMON_ROLE_{}", variable(&role.name)), own.join(" ")));
         }
-        let (log, namespace) = (config.log.clone(), config.namespace.clone());
+        let log = config.log.clone();
+        let namespace = config.namespace.clone();
         Self { environment, log, namespace, ..Self::without_cluster(description, tools, argv) }
     }
 
@@ -149,7 +150,8 @@ impl Program {
         let mut stdout = BufReader::new(running.child.stdout.take()?);
         let mut deadline = start_deadline;
         loop {
-            let (mut line, mut limited) = (Vec::new(), (&mut stdout).take(LINE_BYTES_MAX));
+            let mut line = Vec::new();
+            let mut limited = (&mut stdout).take(LINE_BYTES_MAX);
             let length = tokio::time::timeout(deadline, limited.read_until(b'\n', &mut line)).await.ok()?.ok()?;
             if length == 0 {
                 return Some(());

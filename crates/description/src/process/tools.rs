@@ -29,7 +29,8 @@ impl ClientTools {
             return Ok(tools);
         }
         let failed = |problem: String| format!("building the client of {}: {problem}", description.name);
-        let (mut hasher, installer) = (blake3::Hasher::new(), Installer::new()?);
+        let mut hasher = blake3::Hasher::new();
+        let installer = Installer::new()?;
         for word in tools.fill("client_build", &description.client_build)? {
             // In virtual time, the cache has another path.
             hasher.update(word.replace(&*installer.cache().to_string_lossy(), "").as_bytes()).update(b"\0");

@@ -29,7 +29,9 @@ pub(super) fn check(condition: &str) -> Result<(), String> {
 
 /// minijinja orders values of any types, so `result >= 0` would be true for an object. Adding 0 to both sides makes that an error.
 fn compile(condition: &str) -> Result<Expression<'static, 'static>, String> {
-    let (mut strict, mut quote, mut chars) = (String::new(), None, condition.chars().peekable());
+    let mut strict = String::new();
+    let mut quote = None;
+    let mut chars = condition.chars().peekable();
     while let Some(c) = chars.next() {
         match (c, quote) {
             ('<' | '>', None) => strict += &format!("+ 0 {c}{} 0 +", chars.next_if_eq(&'=').map_or("", |_| "=")),
@@ -98,7 +100,8 @@ fn every_operation_was_sent(definition: &WorkloadDefinition, operations: &[Opera
 }
 
 fn check_always(rule: &InvariantRule, operations: &[Operation]) -> Option<CheckResult> {
-    let (f, text) = (rule.operation.as_ref()?, rule.always.as_ref()?);
+    let f = rule.operation.as_ref()?;
+    let text = rule.always.as_ref()?;
     let selected = operations.iter().filter(|it| it.call.f() == f && matches!(it.outcome, Outcome::Ok(_)));
     let condition = compile(text).ok()?;
     let mut error = selected.clone().next().is_none().then(|| format!("no operation {f:?} succeeded"));
@@ -122,7 +125,9 @@ fn check_always(rule: &InvariantRule, operations: &[Operation]) -> Option<CheckR
 fn evaluate_guard(rule: &GuardRule, operations: &[Operation]) -> Guard {
     let selected = operations.iter().filter(|it| rule.operation.as_ref().is_none_or(|f| it.call.f() == f));
     let condition = compile(&rule.sometimes);
-    let (mut all, mut met, mut error) = (0, 0, None);
+    let mut all = 0;
+    let mut met = 0;
+    let mut error = None;
     for operation in selected {
         all += 1;
         match condition.as_ref().map_err(String::clone).and_then(|condition| holds(condition, operation)) {

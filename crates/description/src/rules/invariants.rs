@@ -47,7 +47,8 @@ struct Blocking(Option<InvariantProgram>);
 impl InvariantProbe for Blocking {
     fn violations<'a>(&'a mut self, is_final: bool, history: &'a Path) -> Future<'a, Result<Vec<String>, String>> {
         Box::pin(async move {
-            let (mut program, history) = (self.0.take().ok_or("its last check has not ended")?, history.to_owned());
+            let mut program = self.0.take().ok_or("its last check has not ended")?;
+            let history = history.to_owned();
             let checked = tokio::task::spawn_blocking(move || (program.violations(is_final, &history), program));
             let (violations, program) = checked.await.map_err(|error| error.to_string())?;
             self.0 = Some(program);

@@ -19,7 +19,8 @@ impl Administration for DescribedSystem {
     }
 
     fn custom_targets(&self, servers: u16, settings: &Settings) -> Result<BTreeMap<String, NodeSelector>, SystemError> {
-        let (nodes, mut targets) = (NodeValues::examples(servers), BTreeMap::new());
+        let nodes = NodeValues::examples(servers);
+        let mut targets = BTreeMap::new();
         for node in &nodes {
             let template = Template::new(&self.description, settings.as_map(), &nodes, node, Path::new("/"));
             for fault in &self.description.custom_faults {
@@ -45,7 +46,8 @@ impl Administration for DescribedSystem {
                 (fault.steps(), fault.may_exit, false)
             }
         };
-        let (programs, template) = (self.installed(cluster.plan)?, self.template(cluster, host)?);
+        let programs = self.installed(cluster.plan)?;
+        let template = self.template(cluster, host)?;
         let commands = |steps: Vec<Step>| -> Result<Vec<_>, SystemError> {
             let filled =
                 steps.iter().filter_map(|step| template.fault_step(name.unwrap_or("membership"), step).transpose());
@@ -55,7 +57,8 @@ impl Administration for DescribedSystem {
     }
 
     fn in_version(&self, version: Option<&str>) -> Result<SystemRef, SystemError> {
-        let (mut description, mut argument) = (self.description.clone(), self.argument.clone());
+        let mut description = self.description.clone();
+        let mut argument = self.argument.clone();
         if let Some(version) = version {
             if !is_version(version) || description.install.versions.is_empty() {
                 let name = &description.name;

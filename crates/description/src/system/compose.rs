@@ -38,7 +38,8 @@ impl DescribedSystem {
     /// As in Docker Compose, a replica also has a name of its own, such as `shop-app-2`.
     pub(super) fn service_names(&self, plan: &Plan) -> Vec<(NodeId, String)> {
         let Some(composed) = &self.description.composed else { return Vec::new() };
-        let (mut names, mut replicas) = (Vec::new(), BTreeMap::<&str, u16>::new());
+        let mut names = Vec::new();
+        let mut replicas = BTreeMap::<&str, u16>::new();
         for node in NodeId::all(self.servers(plan)) {
             let Some(service) = self.service_of(plan, node) else { continue };
             let replica = replicas.entry(&service.name).and_modify(|number| *number += 1).or_insert(1);
@@ -55,7 +56,8 @@ impl DescribedSystem {
     fn job_command(&self, cluster: &Cluster<'_>, host: &Host, service: &Service) -> Result<NodeCommand, SystemError> {
         // That creates the containers of the node, which may start later than the job.
         self.start_server(cluster, host)?;
-        let (template, process) = (self.template(cluster, host)?, self.process_of(service)?);
+        let template = self.template(cluster, host)?;
+        let process = self.process_of(service)?;
         let command = template.service_command(&service.name, process, &process.command)?;
         let command = self.start_process(command, &template.containers()?, host.node)?;
         Ok(self.node_command(self.installed(cluster.plan)?, &command, &host.data))
@@ -104,7 +106,8 @@ impl DescribedSystem {
             let after: Vec<usize> = awaited.flatten().copied().collect();
             let has_role =
                 |host: &&Host| self.role_of(cluster.plan, host.node).is_some_and(|role| role.name == service.role);
-            let (first, mut started) = (tasks.len(), Vec::new());
+            let first = tasks.len();
+            let mut started = Vec::new();
             for host in cluster.hosts.iter().filter(has_role) {
                 let step = |purpose: String, log, command, retries| {
                     let within = Duration::from_secs(self.description.ready_s);
@@ -113,10 +116,8 @@ impl DescribedSystem {
                     StartAction::Run { purpose, log, step: step.into() }
                 };
                 if service.is_job {
-                    let (purpose, command) = (
-                        format!("running the service {} once", service.name),
-                        self.job_command(cluster, host, service)?,
-                    );
+                    let purpose = format!("running the service {} once", service.name);
+                    let command = self.job_command(cluster, host, service)?;
                     started.extend(&after);
                     tasks.push(StartTask {
                         after,

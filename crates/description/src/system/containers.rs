@@ -56,7 +56,8 @@ impl DescribedSystem {
     ) -> Result<Layer, SystemError> {
         static MEMORY: OnceLock<io::Result<()>> = OnceLock::new();
         let filled = &containers[index];
-        let (image, file) = (self.image(&filled.image)?, container_file(host.node, index)?);
+        let image = self.image(&filled.image)?;
+        let file = container_file(host.node, index)?;
         let folder = Installer::new()?.containers();
         let prepared = MEMORY.get_or_init(|| mount_memory(&folder).and_then(|()| copy_helper(&folder.join(HELPER))));
         prepared.as_ref().map_err(|error| format!("preparing a tmpfs: {error}"))?;

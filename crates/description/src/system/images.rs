@@ -41,7 +41,8 @@ impl DescribedSystem {
             return Ok(());
         }
         let names = |description| image_names(description, self.servers(plan), plan.settings.as_map());
-        let (mut upgraded, mut digests) = (self.description.clone(), BTreeMap::new());
+        let mut upgraded = self.description.clone();
+        let mut digests = BTreeMap::new();
         if let Some(version) = plan.faults.upgrade_to.as_deref().filter(|target| is_version(target)) {
             upgraded.install.select(version);
         }
@@ -100,7 +101,8 @@ fn image_names(
     servers: u16,
     settings: &BTreeMap<String, String>,
 ) -> Result<BTreeSet<String>, SystemError> {
-    let (nodes, mut names) = (NodeValues::examples(servers), BTreeSet::new());
+    let nodes = NodeValues::examples(servers);
+    let mut names = BTreeSet::new();
     for node in &nodes {
         let template = Template::new(description, settings, &nodes, node, Path::new("/"));
         names.extend(template.containers()?.into_iter().map(|container| container.image));

@@ -78,7 +78,8 @@ impl DescribedSystem {
         argument: String,
         is_built_in: bool,
     ) -> Self {
-        let (programs, client_tools) = (OnceLock::new(), OnceLock::new());
+        let programs = OnceLock::new();
+        let client_tools = OnceLock::new();
         let (digests, planned_digests) = Default::default();
         Self {
             workloads: description.create_workloads(),
@@ -470,7 +471,8 @@ impl Setup for DescribedSystem {
         if host.node.0 > self.servers(cluster.plan) {
             return Ok(Vec::new());
         }
-        let (programs, steps) = (self.installed(cluster.plan)?, self.template(cluster, host)?.init()?);
+        let programs = self.installed(cluster.plan)?;
+        let steps = self.template(cluster, host)?.init()?;
         steps.into_iter().map(|step| self.setup_command(programs, step, host)).collect()
     }
 

@@ -127,7 +127,8 @@ fn statuses(api: &HttpApi, run: &FinishedRun, anomalies: &[Anomaly]) -> Vec<Rema
         let all = api.requests().map(|(_, request)| &request.status).chain([&api.status]);
         all.flat_map(list).copied().collect::<BTreeSet<_>>().into_iter().collect()
     };
-    let (mut ok, nil) = (listed(|statuses| &statuses.ok), listed(|statuses| &statuses.nil));
+    let mut ok = listed(|statuses| &statuses.ok);
+    let nil = listed(|statuses| &statuses.nil);
     ok.retain(|status| ![200, 201, 204].contains(status));
     let mut remarks = Vec::new();
     if !ok.is_empty() {
@@ -202,7 +203,8 @@ fn copies(run: &FinishedRun) -> Option<Remark> {
 
 /// The history satisfies a weaker level than the one that was checked.
 fn weaker_level(run: &FinishedRun, anomalies: &[Anomaly]) -> Option<Remark> {
-    let (workload, guarantees) = (run.plan.workload, run.plan.guarantees());
+    let workload = run.plan.workload;
+    let guarantees = run.plan.guarantees();
     // No level excuses a loss, and an excerpt satisfies none.
     if run.streamed.is_some()
         || anomalies
@@ -282,7 +284,9 @@ fn timeouts(run: &FinishedRun) -> Option<Remark> {
     let late = writes().filter(|write| {
         matches!(write.outcome, Outcome::Info(_)) && write.outcome.error_code() == Some(ErrorCode::Timeout)
     });
-    let (late, all, deadline_ms) = (late.count(), writes().count(), run.plan.operation_deadline_ms);
+    let late = late.count();
+    let all = writes().count();
+    let deadline_ms = run.plan.operation_deadline_ms;
     let text = format!(
         "{late} of {all} writes timed out. Clients wait {deadline_ms} ms, and those that mostly write a fifth of that."
     );

@@ -30,7 +30,8 @@ impl DescribedSystem {
             }
             .map_err(|error| format!("writing {}: {error}", host.data.join(path).display()))?;
         }
-        let (containers, mut layers) = (template.containers()?, Vec::new());
+        let containers = template.containers()?;
+        let mut layers = Vec::new();
         for (index, container) in containers.iter().enumerate() {
             let created = self.create_container(&containers, index, host);
             let layer = created.map_err(|error| format!("creating a container from {}: {error}", container.image))?;
@@ -70,7 +71,8 @@ impl DescribedSystem {
         };
         let servers = usize::from(self.servers(cluster.plan));
         let nodes: Vec<NodeValues> = cluster.hosts.iter().take(servers).map(values).collect();
-        let (programs, settings) = (self.installed(cluster.plan)?, cluster.plan.settings.as_map());
+        let programs = self.installed(cluster.plan)?;
+        let settings = cluster.plan.settings.as_map();
         let template = Template::new(&self.description, settings, &nodes, &values(host), programs.root());
         Ok(template.with_paths(|name| programs.path(name)).replaced(host.replacements))
     }

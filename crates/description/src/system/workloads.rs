@@ -23,7 +23,8 @@ impl Description {
 
     /// Starts models and generators like clients, but without a cluster.
     fn launcher(&self) -> Launcher {
-        let (description, tools) = (self.clone(), OnceLock::new());
+        let description = self.clone();
+        let tools = OnceLock::new();
         Arc::new(move |argv| {
             let prepare = || {
                 let installed =

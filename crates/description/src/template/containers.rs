@@ -36,7 +36,8 @@ pub(crate) struct FilledContainer {
 impl Template<'_> {
     /// One for each process of the node that has an image.
     pub(crate) fn containers(&self) -> Result<Vec<FilledContainer>, TemplateError> {
-        let (inside, mut containers) = (self.for_target(Target::Container(0)), Vec::new());
+        let inside = self.for_target(Target::Container(0));
+        let mut containers = Vec::new();
         // Only for the environment of a container, which gets these variables anyway.
         let own = |name| (name, env::var(name).unwrap_or_default());
         let passed: BTreeMap<&String, String> = self.description.pass_environment.iter().map(own).collect();

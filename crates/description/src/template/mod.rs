@@ -162,7 +162,8 @@ impl<'a> Template<'a> {
     /// # Errors
     /// What is wrong, and in which template.
     pub fn files(&self) -> Result<Vec<(&'a str, String)>, TemplateError> {
-        let (reader, mut files) = (self.for_target(self.target_of(&[])?), Vec::new());
+        let reader = self.for_target(self.target_of(&[])?);
+        let mut files = Vec::new();
         for file in &self.description.files {
             let field = format!("file {:?}", file.path);
             if self.has_role(file.role.as_deref()) && self.is_on(&field, file.on.as_deref(), true)? {
@@ -182,7 +183,8 @@ impl<'a> Template<'a> {
 
     /// The processes of the node, each with its exits by design.
     pub(crate) fn processes(&self) -> Result<Vec<(Command, Option<&'a Restart>)>, TemplateError> {
-        let (mut processes, mut containers) = (Vec::new(), (0..).map(Target::Container));
+        let mut processes = Vec::new();
+        let mut containers = (0..).map(Target::Container);
         for (field, process) in self.own_processes()? {
             let command = match process.image.as_ref().and_then(|_| containers.next()) {
                 None => self.command_for(Target::Machine, &field, &process.command, &process.environment)?,

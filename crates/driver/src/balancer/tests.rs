@@ -101,6 +101,7 @@ fn a_server_that_was_slow_gets_another_chance_with_time() {
         let mut balancer = balancer.clone();
         (0..1_000).filter(|_| balancer.assign(at).server == 1).count()
     };
-    let (soon, later) = (share(Time::from_micros(200_000)), share(Time::from_micros(100 * SECOND)));
+    let soon = share(Time::from_micros(200_000));
+    let later = share(Time::from_micros(100 * SECOND));
     assert!(soon < 200 && later > 300, "{soon}, then {later} of 1000");
 }

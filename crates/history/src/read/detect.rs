@@ -44,7 +44,8 @@ pub(crate) fn detect(source: &mut Source<'_>) -> Result<Format, ReadError> {
     }
     let reason = if is_binary { "binary data, not a history".into() } else { unknown(text) };
     // The setup of a test may fill any number of lines before the first operation.
-    let (mut events, mut is_porcupine) = (0, true);
+    let mut events = 0;
+    let mut is_porcupine = true;
     while let Some(line) = input.line()?.filter(|_| events < MAX_LINES) {
         let line = String::from_utf8_lossy(line.bytes);
         if let Some(event_text) = event(&line) {

@@ -30,7 +30,8 @@ impl Drains {
         if f == Some("drain") {
             return self.continued.remove(&process);
         }
-        let (dequeue, index) = (Call::Dequeue { key: key.clone() }, pairing.last_index(process));
+        let dequeue = Call::Dequeue { key: key.clone() };
+        let index = pairing.last_index(process);
         pairing.operations_mut()[index].call = dequeue;
         self.continued.remove(&process);
         self.dequeuing.insert(process);

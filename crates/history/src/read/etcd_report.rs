@@ -177,7 +177,8 @@ fn watch(watch: Watch, process: ProcessId) -> (Operation, Exchange) {
     });
     let times = || watch.responses.iter().map(|response| response.time);
     let key = format!("{}{}", watch.request.key, if watch.request.with_prefix { "*" } else { "" });
-    let (call, outcome) = (Call::Poll { keys: vec![key.into()] }, Outcome::Ok(Returned::Records(records.collect())));
+    let call = Call::Poll { keys: vec![key.into()] };
+    let outcome = Outcome::Ok(Returned::Records(records.collect()));
     let operation = operation(process, call, outcome, times().min().unwrap_or(0), times().max().unwrap_or(0));
     (operation, Exchange::Watch(watch))
 }

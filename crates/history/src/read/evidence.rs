@@ -54,7 +54,8 @@ impl Evidence {
         if op.is_nemesis() || is_remark(&op.f) {
             return;
         }
-        let (f, kind) = (word(&op.f).unwrap_or_default(), op.kind.name().unwrap_or_default());
+        let f = word(&op.f).unwrap_or_default();
+        let kind = op.kind.name().unwrap_or_default();
         self.transfers |= f == "transfer";
         self.increments |= f == "increment";
         self.adds |= f == "add";

@@ -460,7 +460,8 @@ impl Importer {
         if let Some(key) = &op.key {
             return Ok((Some(named(key, self.pairing.names())), &op.value));
         }
-        let (f, is_result) = (word(&op.f).unwrap_or_default(), op.kind.name() == Some("ok"));
+        let f = word(&op.f).unwrap_or_default();
+        let is_result = op.kind.name() == Some("ok");
         let Interpretation { has_keys, reads_omit_keys, reads_several, increments_name_keys, .. } = self.interpretation;
         let (key, value) = match (op.value.list(), op.value.get("key"), op.value.get("value")) {
             (Some([key, value]), ..) if is_tuple(&op.value) => (key, value),

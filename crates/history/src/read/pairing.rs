@@ -410,7 +410,8 @@ impl Pairing {
         }
         crate::call::recognize_node_reads(&mut operations);
         let open = operations.extract_if(.., |operation| operation.completed.is_none()).collect();
-        let (time, has_times) = (Time(self.latest.0 - start.0), !self.lacks_times());
+        let time = Time(self.latest.0 - start.0);
+        let has_times = !self.lacks_times();
         Ok(Batch { completed: operations, open, nemesis, time, has_times })
     }
 

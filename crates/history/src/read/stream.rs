@@ -55,7 +55,8 @@ impl ReadOptions {
         rest: &mut dyn Read,
         take: &mut dyn FnMut(Batch) -> ControlFlow<()>,
     ) -> Result<History, HistoryError> {
-        let (history, mut is_stopped) = (History::default(), false);
+        let history = History::default();
+        let mut is_stopped = false;
         let mut take = |batch: Result<Batch, String>| {
             let mut batch =
                 batch.map_err(|reason| io::Error::other(format!("it can't be read as a stream: {reason}")))?;
@@ -81,7 +82,8 @@ impl ReadOptions {
         let format = self.format_of(&mut sample)?;
         let mut pass = |flush: &mut dyn FnMut() -> io::Result<()>,
                         read: &dyn Fn(&mut Input<'_>) -> Result<Ending, ReadError>| {
-            let (source, meter) = (&mut head.chain(&mut *rest), Meter::new(ReadBudget { time: None, ..self.budget }));
+            let source = &mut head.chain(&mut *rest);
+            let meter = Meter::new(ReadBudget { time: None, ..self.budget });
             let mut input = Input::new(Flushing { source, flush }, meter)?;
             input.fill_to(head.len().min(SAMPLE_BYTES))?;
             let ending = read(&mut input.into_text());

@@ -168,7 +168,9 @@ fn both_readers_agree_on_random_lines() {
     let mut dice = TestRng(1);
     let mut names = Names::default();
     let mut scanner = Scanner::default();
-    let (mut fast, mut sound, mut unsound) = (0, 0, 0);
+    let mut fast = 0;
+    let mut sound = 0;
+    let mut unsound = 0;
     for _ in 0..240_000 {
         let line = line(&mut dice);
         let slow = read_line(&line, 9);

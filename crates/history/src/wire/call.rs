@@ -73,7 +73,8 @@ mod tests {
 
     #[test]
     fn calls_are_serialized_like_their_events() {
-        let (key, owner) = (|| "l1".into(), || Value::from("c0-1"));
+        let key = || "l1".into();
+        let owner = || Value::from("c0-1");
         round_trip(
             Call::Cas { key: key(), from: Value::Nil, to: 3.into() },
             r#"{"at":7,"f":"cas","key":"l1","value":[null,3]}"#,

@@ -98,7 +98,8 @@ mod tests {
 
     #[test]
     fn every_call_of_the_other_objects_survives_a_round_trip() {
-        let (key, owner) = (Key::from("k"), Value::from("c1"));
+        let key = Key::from("k");
+        let owner = Value::from("c1");
         let element = Value::Int(3);
         let read = |observed| MicroOp::Read { key: key.clone(), observed };
         let others = [

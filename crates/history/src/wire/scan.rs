@@ -89,7 +89,8 @@ impl Scanner {
     /// `None` if only the slow reader can read the line.
     pub(crate) fn scan(&mut self, line: &[u8], names: &mut Names) -> Option<Scanned> {
         let fields = Fields::of(Cursor::new(line))?;
-        let (time, process) = (Time(fields.time?), ProcessId(fields.process?));
+        let time = Time(fields.time?);
+        let process = ProcessId(fields.process?);
         let has_no_value = match fields.f? {
             "read" | "dequeue" | "pop" | "drain" | "generate" => fields.kind? == "invoke",
             f => f == "delete",

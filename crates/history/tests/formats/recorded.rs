@@ -4,7 +4,8 @@ use rashomon_history::{Call, Outcome, ProcessId, Recording, Returned, Time};
 
 #[test]
 fn final_reads_are_still_final_when_they_are_read_back() {
-    let (mut recording, node) = (Recording::default(), "n1".into());
+    let mut recording = Recording::default();
+    let node = "n1".into();
     // Lines with escapes take another path through the reader.
     for (time, key, is_final) in [(0, "k", false), (2, "k", true), (4, "\"k\"", true)] {
         let open = recording.invoke(Time(time), ProcessId(0), &node, is_final, Call::Read { key: key.into() });

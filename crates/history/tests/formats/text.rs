@@ -89,7 +89,8 @@ fn the_analysis_at_the_end_of_a_log_is_ignored() {
 
 #[test]
 fn a_log_may_mix_styles_but_loses_no_operation() {
-    let (logged, alone) = ("INFO  jepsen.util - ", "");
+    let logged = "INFO  jepsen.util - ";
+    let alone = "";
     let mixed = |others: &str| {
         let log = |event: &str| format!("{logged}{event}\nWARN something: else\n");
         log("0 :invoke :write 1")

@@ -81,7 +81,8 @@ impl Installer {
         }
         if let Some((store, id, is_oci)) = STORES.into_iter().find_map(|(store, format)| inspect(store, format, name)) {
             let saved = self.import_once(&format!("{store} {id}"), report, |folder, _| {
-                let (archive, mut save) = (folder.with_extension("tar"), tool(store)?);
+                let archive = folder.with_extension("tar");
+                let mut save = tool(store)?;
                 // A conversion would change the digest, and fails for zstd.
                 save.arg("save").args(is_oci.then_some("--format=oci-archive")).arg("-o").arg(&archive).arg(&id);
                 output_of(&mut save, COPY_DEADLINE, &mut |_| {})?;
@@ -134,7 +135,8 @@ impl Installer {
     ) -> Attempt<Digest> {
         let _lock = lock(self.cache(), "images", report)?;
         self.with_scratch("download", |scratch| {
-            let (layout, record) = (scratch.join("layout"), scratch.join("source"));
+            let layout = scratch.join("layout");
+            let record = scratch.join("source");
             get(&layout, report)?;
             let digest = self.unpack_image(&Layout::read(&layout)?)?;
             fs::write(&record, digest.to_string())?;
@@ -144,8 +146,8 @@ impl Installer {
     }
 
     fn unpack_image(&self, layout: &Layout) -> Attempt<Digest> {
-        let (digest, expected) =
-            (Digest::of(&layout.configuration), Configuration::parse(&layout.configuration)?.rootfs.diff_ids);
+        let digest = Digest::of(&layout.configuration);
+        let expected = Configuration::parse(&layout.configuration)?.rootfs.diff_ids;
         let folder = self.images().join(digest.hex());
         if folder.is_dir() {
             return Ok(digest);

@@ -18,7 +18,8 @@ const SYMLINK: EntryType = EntryType::Symlink;
 fn tar(entries: &[TarEntry<'_>]) -> Vec<u8> {
     let mut archive = Builder::new(Vec::new());
     for (kind, path, text) in entries {
-        let (mut header, content) = (Header::new_gnu(), if *kind == FILE { text.as_bytes() } else { &[] });
+        let mut header = Header::new_gnu();
+        let content = if *kind == FILE { text.as_bytes() } else { &[] };
         // The setters reject the paths that matter here.
         header.as_old_mut().name[..path.len()].copy_from_slice(path.as_bytes());
         header.as_old_mut().linkname[..text.len()].copy_from_slice(text.as_bytes());
@@ -104,8 +105,10 @@ fn later_layers_replace_and_delete_files() {
 #[test]
 fn paths_and_links_that_lead_outside_change_nothing_there() {
     let machine = Machine::new();
-    let (outside, secret) = (&machine.path("outside"), &machine.path("outside/secret"));
-    let (up, link) = ("../../../../outside", (SYMLINK, "link", outside.as_str()));
+    let outside = &machine.path("outside");
+    let secret = &machine.path("outside/secret");
+    let up = "../../../../outside";
+    let link = (SYMLINK, "link", outside.as_str());
     let attacks: [(&[TarEntry<'_>], bool); 13] = [
         (&[(FILE, "../../../../outside/new", "x")], false),
         (&[(FILE, secret, "x")], true),

@@ -91,7 +91,8 @@ impl<'a> Unpacker<'a> {
     }
 
     fn create(&mut self, path: &Path, entry: &mut Entry<'_, impl Read>) -> io::Result<()> {
-        let (kind, mode) = (entry.header().entry_type(), entry.header().mode().unwrap_or_default());
+        let kind = entry.header().entry_type();
+        let mode = entry.header().mode().unwrap_or_default();
         if !(kind.is_dir() && is_folder(path)) {
             self.remove(path)?;
         }

@@ -129,7 +129,9 @@ impl Installer {
         unfinished: &Path,
         report: &mut dyn FnMut(Progress<'_>),
     ) -> Result<(), InstallError> {
-        let (into, root, scratch) = (&unfinished.join("root"), &self.root(install), &unfinished.join("scratch"));
+        let into = &unfinished.join("root");
+        let root = &self.root(install);
+        let scratch = &unfinished.join("scratch");
         let packages = Job { cache: &self.cache, into, root, scratch, report }.install(install)?;
         fetch::write(&into.join(MANIFEST), &(packages.join("\n") + "\n"))?;
         put(into, root)

@@ -106,7 +106,8 @@ impl TestOptions {
         // Some possible faults need more nodes or further options.
         let usable = self.all_faults().unwrap_or_else(|_| possible.to_vec());
         let known: Vec<_> = usable.iter().map(|kind| kind.name()).collect();
-        let (name, environment) = (self.system.name(), self.environment);
+        let name = self.system.name();
+        let environment = self.environment;
         format!(
             "the fault {kind} has no effect on {name} with the workload {workload} (environment {environment}); use {}",
             known.join(", ")

@@ -108,7 +108,8 @@ fn fit_all_kinds(options: ScheduleOptions) -> ScheduleOptions {
 
 /// Moves all faults to the nodes of `--fault-target`.
 fn retarget(plan: Plan) -> Result<Plan, PlanError> {
-    let (roles, target) = (plan.system.abilities().configuration.roles(&plan), &plan.faults.target);
+    let roles = plan.system.abilities().configuration.roles(&plan);
+    let target = &plan.faults.target;
     let targets = match target {
         FaultTarget::Any | FaultTarget::Leader => return Ok(plan),
         FaultTarget::Rolling => Retarget::InTurn,

@@ -94,7 +94,8 @@ pub(super) fn nodes_that_stopped_writing(operations: &[Operation]) -> Vec<String
 pub(super) fn nodes_without_writes(operations: &[Operation]) -> Vec<Unsuccessful> {
     let describe = |(node, calls): (&str, Vec<&Operation>)| {
         let is_suspicious = calls.len() >= MIN_CALLS && !are_rejected(&calls);
-        let (count, error) = (calls.len(), most_frequent_error(&calls));
+        let count = calls.len();
+        let error = most_frequent_error(&calls);
         let hint = if is_suspicious { "; if that is by design, the outcome must be `fail`: see `status`" } else { "" };
         let description = format!("nothing was written through {node}: 0 of {count} writes succeeded{error}{hint}");
         Unsuccessful { name: format!("writes through {node}"), description, is_suspicious }
@@ -158,7 +159,8 @@ pub(super) fn downgrade_if_reads_are_empty(
 
 /// The number of successful reads and writes, if no read found a value. An empty list and the number 0 are values.
 fn empty_reads(operations: &[Operation]) -> Option<(usize, usize)> {
-    let (mut reads, mut writes) = (0, 0);
+    let mut reads = 0;
+    let mut writes = 0;
     for operation in operations {
         match (&operation.call, &operation.outcome) {
             (Call::Read { .. }, Outcome::Ok(Returned::Value(Value::Nil))) => reads += 1,
@@ -203,8 +205,8 @@ mod tests {
             outcome,
             ..operation(Call::Txn { ops: ops.to_vec() }, Returned::Done)
         };
-        let (read, write) =
-            (MicroOp::Read { key: "x".into(), observed: None }, MicroOp::Write { key: "x".into(), value: 1.into() });
+        let read = MicroOp::Read { key: "x".into(), observed: None };
+        let write = MicroOp::Write { key: "x".into(), value: 1.into() };
         let succeeded = [&read, &write].map(|op| txn(std::slice::from_ref(op), Outcome::Ok(Returned::Done)));
         let rejected = vec![txn(&[read, write], Outcome::Fail("HTTP 409".into())); MIN_CALLS];
         let history = [succeeded.to_vec(), rejected].concat();

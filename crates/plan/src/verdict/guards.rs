@@ -20,7 +20,8 @@ const MAX_ERROR_CHARS: usize = 200;
 
 /// All guards of a run, in the order of the report.
 pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
-    let (plan, operations) = (&run.plan, run.sample());
+    let plan = &run.plan;
+    let operations = run.sample();
     if plan.environment == Environment::Simulation {
         // The other guards apply to all runs of a swarm together. The checks of the run cover its recovery.
         let acknowledged = operations.iter().filter(|operation| matches!(operation.outcome, Outcome::Ok(_))).count();
@@ -104,7 +105,8 @@ fn enough_acknowledged(run: &FinishedRun) -> Guard {
 fn took_effect(plan: &Plan, kind: FaultKind, faults: &[FaultInterval]) -> Option<Guard> {
     let of_kind: Vec<&FaultInterval> = faults.iter().filter(|fault| fault.known_kind() == Some(kind)).collect();
     let confirmed = of_kind.iter().filter(|fault| fault.took_effect()).count();
-    let (every, counts) = (format!("every {kind} took effect"), format!("{confirmed} of {}", of_kind.len()));
+    let every = format!("every {kind} took effect");
+    let counts = format!("{confirmed} of {}", of_kind.len());
     if let Some((fault, reason)) = of_kind.iter().find_map(|fault| Some((fault.name(), fault.failed.as_ref()?))) {
         return Some(guard(&every, false, format!("{counts}; {fault}: {reason}")));
     }
@@ -209,7 +211,8 @@ fn stuck_read(operations: &[Operation]) -> Option<String> {
     reads().find_map(|read| {
         let (Outcome::Fail(error) | Outcome::Info(error)) = &read.outcome else { return None };
         let mut attempts = reads().filter(|other| other.node == read.node && other.call == read.call);
-        let (call, node) = (shortened(&read.call, MAX_CALL_CHARS), read.node.as_deref()?);
+        let call = shortened(&read.call, MAX_CALL_CHARS);
+        let node = read.node.as_deref()?;
         (!attempts.any(|attempt| matches!(attempt.outcome, Outcome::Ok(_)))).then(|| {
             format!("; `{call}` always failed on {node}, last with: {}", shortened(error.trim(), MAX_ERROR_CHARS))
         })

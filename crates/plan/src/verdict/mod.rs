@@ -89,7 +89,8 @@ pub fn check_history(
         // A swarm checks one run on each core.
         (options.threads, options.memory_budget_bytes) = (1, Some(1 << 30));
     }
-    let (mut results, mut idle) = (Vec::new(), Vec::new());
+    let mut results = Vec::new();
+    let mut idle = Vec::new();
     let checks = match plan.workload.check(&plan.guarantees(), operations, &options) {
         Err(ModelError::Program(reason)) => return Ok((vec![CheckResult::of_failed_model(reason)], idle)),
         checks => checks?,

@@ -156,7 +156,8 @@ fn files_without_volume(run: &FinishedRun) -> Vec<Gap> {
     let has_disks =
         run.plan.schedule.entries.iter().any(|entry| entry.fault.needs_disk() || entry.fault.kind() == FaultKind::Disk);
     let gap = |(node, files): &(NodeId, Vec<PathBuf>)| {
-        let (newest, files) = (files.first()?, counted(files.len(), "file"));
+        let newest = files.first()?;
+        let files = counted(files.len(), "file");
         let text = format!(
             "the container of {node} wrote {files} that no power or disk fault can lose, such as {newest:?}: if that is its data, add a volume"
         );

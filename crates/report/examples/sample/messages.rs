@@ -48,7 +48,8 @@ impl Diagram {
     }
 
     fn span(&mut self, lane: usize, from_us: u64, to_us: Option<u64>, kind: SpanKind, label: String) {
-        let (from, to) = (Time(from_us * US), to_us.map(|to| Time(to * US)));
+        let from = Time(from_us * US);
+        let to = to_us.map(|to| Time(to * US));
         self.lamport.spans.push(Span { lane, from, to, kind, label, detail: String::new() });
     }
 

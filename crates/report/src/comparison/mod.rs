@@ -119,7 +119,8 @@ fn shares(history: &History) -> (Share, Share) {
         .filter(|fault| fault.failed.is_none())
         .map(|fault| (fault.started_at, fault.ended_by(Time(u64::MAX))))
         .collect();
-    let (mut during, mut without) = (Share::default(), Share::default());
+    let mut during = Share::default();
+    let mut without = Share::default();
     for operation in history.operations().iter().filter(|operation| !operation.is_final) {
         let is_during = faults.iter().any(|(started_at, ended)| (*started_at..=*ended).contains(&operation.invoked));
         let share = if is_during { &mut during } else { &mut without };

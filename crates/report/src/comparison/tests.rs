@@ -99,7 +99,8 @@ fn partitioned(write: &str) -> History {
 
 #[test]
 fn partitions_show_whether_a_system_keeps_consistency_or_availability() {
-    let (registers, sets) = (partitioned("write"), partitioned("add"));
+    let registers = partitioned("write");
+    let sets = partitioned("add");
     let (mut verdict, _) = stale_read();
     let mut kept = |history: &History, result, cuts_clients| {
         verdict.verdict = result;

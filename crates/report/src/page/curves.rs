@@ -12,7 +12,8 @@ const MAX_FAULTS: usize = 100;
 
 impl Page<'_> {
     pub(super) fn curves(&self) -> Markup {
-        let (verdict, statistics) = (self.input.verdict, &self.input.verdict.statistics);
+        let verdict = self.input.verdict;
+        let statistics = &self.input.verdict.statistics;
         let end = self.end.max(Time(statistics.started_ns.0.saturating_add(statistics.duration_ns)));
         let faults = if self.faults.len() <= MAX_FAULTS { &self.faults[..] } else { &[] };
         let violation = verdict.witness.iter().map(|operation| operation.invoked_ns).max();

@@ -112,9 +112,11 @@ fn arrow_down(edge: &CycleEdge, row: usize, anchor: &str) -> Markup {
 
 /// The edge from the last transaction back to the first one, on the left side.
 fn arrow_back(edge: &CycleEdge, rows: usize, anchor: &str) -> Markup {
-    let (first, last) = (top(0) + BOX_PX / 2, top(rows - 1) + BOX_PX / 2);
+    let first = top(0) + BOX_PX / 2;
+    let last = top(rows - 1) + BOX_PX / 2;
     let path = if rows == 1 {
-        let (up, down) = (first - 12, first + 12);
+        let up = first - 12;
+        let down = first + 12;
         format!("M {BOX_LEFT_PX} {down} C 40 {down} 40 {up} {} {up}", BOX_LEFT_PX - 2)
     } else {
         format!("M {BOX_LEFT_PX} {last} C 30 {last} 30 {first} {} {first}", BOX_LEFT_PX - 2)

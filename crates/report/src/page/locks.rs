@@ -108,7 +108,9 @@ fn holds(operations: &[Operation], lock: &Key, ttl: Option<Duration>) -> Vec<Hol
         let mut open: Option<OpenHold<'_>> = None;
         let mut close = |hold: OpenHold<'_>, at: Time| {
             let certain_until = leases.get(hold.owner).copied().unwrap_or_default().min(at).max(hold.from);
-            let (from, token, believed_until) = (hold.from, hold.token, at.max(hold.from));
+            let from = hold.from;
+            let token = hold.token;
+            let believed_until = at.max(hold.from);
             holds.push(Hold { client: client.clone(), token, from, certain_until, believed_until });
         };
         for (owner, step) in steps {

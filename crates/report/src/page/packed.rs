@@ -88,7 +88,8 @@ impl<'a> Packed<'a> {
 fn compressed(numbers: &[u8], operations: &[Operation], chars: usize) -> io::Result<Vec<u8>> {
     let mut packed = ZlibEncoder::new(Vec::new(), Compression::fast());
     packed.write_all(numbers)?;
-    let (mut lengths, mut texts) = (Vec::new(), String::new());
+    let mut lengths = Vec::new();
+    let mut texts = String::new();
     for operation in operations {
         let text = describe::operation(operation);
         let text = ellipsis(&text, chars);

@@ -218,8 +218,10 @@ impl Summary {
             self.labelled(label, &text);
         }
         if statistics.duration_ns > 0 {
-            let (from, length) = (statistics.started_ns, statistics.duration_ns);
-            let (rate, to) = (statistics.acknowledged_per_second, Time(from.0 + length));
+            let from = statistics.started_ns;
+            let length = statistics.duration_ns;
+            let rate = statistics.acknowledged_per_second;
+            let to = Time(from.0 + length);
             let decimals = usize::from(rate < 99.95) + usize::from(rate < 9.995);
             self.labelled("rate", &format!("{rate:.decimals$} ok/s for {}, from {from} to {to}", duration(length)));
         }

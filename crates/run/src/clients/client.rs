@@ -154,7 +154,8 @@ impl RunClient {
         match self.workload.validate_response(call, returned) {
             Ok(()) => (outcome, node),
             Err(expected) => {
-                let (f, workload) = (call.f(), self.workload);
+                let f = call.f();
+                let workload = self.workload;
                 let code = ErrorCode::InvalidResponse;
                 let reason = format_args!("{code} {node} to {f}: {workload} needs {expected}, not {returned}");
                 (Outcome::Info(shortened(reason, REASON_CHARS)), node)

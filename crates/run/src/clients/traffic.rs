@@ -144,7 +144,8 @@ impl Traffic {
         nodes.iter().copied().find(|node| {
             let node = self.of(&node.to_string());
             // A node that is always slow has to be slower.
-            let (duration, before) = (duration + 2 * node.write_latency, AVAILABLE_BEFORE + node.write_latency);
+            let duration = duration + 2 * node.write_latency;
+            let before = AVAILABLE_BEFORE + node.write_latency;
             waiting_since(node).is_some_and(|start| start + before >= since && start.max(since).elapsed() >= duration)
         })
     }
@@ -165,7 +166,8 @@ mod tests {
     fn only_a_node_that_accepted_writes_before_shows_a_partition() {
         let description = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/python/kv.toml");
         let system = SystemRef::new(Catalog::default().find(description).unwrap());
-        let (plan, traffic) = (TestOptions::new(system).plan(1).unwrap(), Traffic::default());
+        let plan = TestOptions::new(system).plan(1).unwrap();
+        let traffic = Traffic::default();
         let targets = Targets { nodes: NodeId::all(3).collect(), ..Targets::default() };
         let write = Call::Write { key: "r1".into(), value: 1.into() };
         let effect_after_a_rejected_write = || {

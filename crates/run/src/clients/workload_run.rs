@@ -100,7 +100,8 @@ impl WorkloadRun {
         self.started_at.get_or_init(|| self.recorder.now());
         let start = Instant::now();
         for (number, client) in clients.into_iter().enumerate() {
-            let (role, process) = (plan.role_of(number), ProcessId(number as u64));
+            let role = plan.role_of(number);
+            let process = ProcessId(number as u64);
             let (calls, timeout) = match &plan.script {
                 Some(script) => {
                     let own = script.operations.iter().filter(|operation| usize::from(operation.client) == number);
@@ -148,7 +149,8 @@ impl WorkloadRun {
         deadline: Instant,
         is_wanted: impl Fn(&Call) -> bool,
     ) -> Result<(u64, u64)> {
-        let (mut wanted, completed) = (0, Arc::new(AtomicU64::new(0)));
+        let mut wanted = 0;
+        let completed = Arc::new(AtomicU64::new(0));
         let mut tasks = JoinSet::new();
         let reads_at = |node| -> Result<_> {
             let mut reads = self.planned_final_reads(node)?;
@@ -162,7 +164,8 @@ impl WorkloadRun {
             let is_scripted = self.scripted_reads.is_some();
             let reads = if is_scripted { reads_at(Some(client.node_id()))? } else { Arc::clone(&all_reads) };
             wanted += reads.len() as u64;
-            let (workload, completed) = (Arc::clone(self), Arc::clone(&completed));
+            let workload = Arc::clone(self);
+            let completed = Arc::clone(&completed);
             tasks.spawn(async move {
                 let mut process = workload.process_of_new_client();
                 // Calls with an effect, such as a drain or a poll, keep their position.
@@ -186,9 +189,11 @@ impl WorkloadRun {
         calls: &[Call],
         deadline: Instant,
     ) -> Result<u64> {
-        let (timeout, due) = (self.operation_deadline, Instant::now());
+        let timeout = self.operation_deadline;
+        let due = Instant::now();
         let mut unsent = calls.iter().map(|call| PendingRead { call, timeout, due, pause: RETRY_PAUSE, invalid: 0 });
-        let (mut failed, mut completed) = (VecDeque::new(), 0);
+        let mut failed = VecDeque::new();
+        let mut completed = 0;
         while let Some(mut read) = unsent.next().or_else(|| failed.pop_front()).filter(|_| Instant::now() < deadline) {
             if read.due > Instant::now() {
                 sleep_until(read.due).await;

@@ -27,7 +27,9 @@ pub(crate) struct Administrator {
 impl Administrator {
     pub(super) fn new(plan: &Plan, hosts: &[Host], folder: PathBuf) -> Result<Self> {
         let upgraded_plan = plan.upgraded().map_err(|error| system_error(&error))?;
-        let (plan, upgraded, hosts) = (plan.clone(), BTreeSet::new(), hosts.to_vec());
+        let plan = plan.clone();
+        let upgraded = BTreeSet::new();
+        let hosts = hosts.to_vec();
         Ok(Self { plan, upgraded_plan, upgraded, hosts, folder, runtime: Handle::current() })
     }
 

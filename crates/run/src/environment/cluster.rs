@@ -57,7 +57,8 @@ impl RunningCluster {
         let (sandbox, new) = Sandbox::build(inside, plan.nodes, folder)?;
         prepare_faults(plan, &sandbox)?;
         let host = |node: NodeId| {
-            let (data, network) = (sandbox.data_folder(node)?, sandbox.node(node)?.namespace().path().into());
+            let data = sandbox.data_folder(node)?;
+            let network = sandbox.node(node)?.namespace().path().into();
             Ok(Host { node: NodeId(node.0), ip: Sandbox::address(node).into(), data, replacements: 0, network })
         };
         let hosts: Vec<Host> = sandbox.nodes().map(host).collect::<Result<_>>()?;

@@ -43,7 +43,9 @@ pub(super) fn choose(
     rng: &mut Rng,
 ) -> impl Iterator<Item = ChosenFile> + use<> {
     let data = &data.canonicalize().unwrap_or_else(|_| data.into());
-    let (pattern, mut folders, mut files) = (pattern.map(WildMatch::new), vec![data.to_owned()], Vec::new());
+    let pattern = pattern.map(WildMatch::new);
+    let mut folders = vec![data.to_owned()];
+    let mut files = Vec::new();
     while let Some(folder) = folders.pop() {
         // The server may still be running, and remove files. Links are not followed.
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
@@ -74,16 +76,19 @@ impl ChosenFile {
         let Self { path, name, content: older } = self;
         let Ok(file) = no_links::open_file(&path).and_then(|file| file.metadata()) else { return Ok(None) };
         let original = no_links::read(&path)?;
-        let (at, len) = (rng.below(used_len(&original).max(1)), count(original.len() as u64));
+        let at = rng.below(used_len(&original).max(1));
+        let len = count(original.len() as u64);
         let (description, damaged) = match kind {
             _ if original.is_empty() => return Ok(None),
             DamageKind::BitFlip => {
-                let (bit, mut flipped) = (rng.below(8), original.clone());
+                let bit = rng.below(8);
+                let mut flipped = original.clone();
                 flipped[at] ^= 1 << bit;
                 (format!("flipped bit {bit} of byte {} in {name}", count(at as u64)), Some(flipped))
             }
             DamageKind::Misdirect => {
-                let (to, sectors) = (at / SECTOR * SECTOR, used_len(&original).div_ceil(SECTOR));
+                let to = at / SECTOR * SECTOR;
+                let sectors = used_len(&original).div_ceil(SECTOR);
                 let first = rng.below(sectors.max(1));
                 let sources = (first..sectors).chain(0..first).map(|sector| sector * SECTOR);
                 let mut sources = sources.map(|from| (from, SECTOR.min(original.len() - from.max(to))));
@@ -155,8 +160,10 @@ mod tests {
 
     #[test]
     fn damage_hits_the_data_of_a_matching_file_and_is_repaired_unless_the_server_has_changed_it() {
-        let (data, mut rng) = (tempfile::tempdir().unwrap(), Rng::from_seed(1));
-        let (log, original) = (data.path().join("wal/1.log"), [&b"newer"[..], &[0; 9000]].concat());
+        let data = tempfile::tempdir().unwrap();
+        let mut rng = Rng::from_seed(1);
+        let log = data.path().join("wal/1.log");
+        let original = [&b"newer"[..], &[0; 9000]].concat();
         fs::create_dir(data.path().join("wal")).unwrap();
         fs::write(data.path().join("config"), "port = 1").unwrap();
         std::os::unix::fs::symlink("config", data.path().join("link.log")).unwrap();
@@ -182,7 +189,9 @@ mod tests {
 
     #[test]
     fn a_folder_that_became_a_link_is_not_followed() {
-        let (data, outside, mut rng) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap(), Rng::from_seed(1));
+        let data = tempfile::tempdir().unwrap();
+        let outside = tempfile::tempdir().unwrap();
+        let mut rng = Rng::from_seed(1);
         let folder = data.path().join("wal");
         fs::create_dir(&folder).unwrap();
         fs::write(folder.join("log"), "inside").unwrap();
@@ -205,7 +214,8 @@ mod tests {
 
     #[test]
     fn a_misdirected_write_copies_one_sector_over_a_different_one() {
-        let (data, mut rng) = (tempfile::tempdir().unwrap(), Rng::from_seed(1));
+        let data = tempfile::tempdir().unwrap();
+        let mut rng = Rng::from_seed(1);
         let mut misdirect = |sectors: &[u8]| {
             let content = Vec::from_iter(sectors.iter().flat_map(|byte| [*byte; SECTOR]));
             fs::write(data.path().join("log"), content).unwrap();

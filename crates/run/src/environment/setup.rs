@@ -105,7 +105,8 @@ pub(super) async fn prepare_node(cluster: &Cluster<'_>, host: &Host, sandbox: &S
 }
 
 pub(super) fn node_command(cluster: &Cluster<'_>, host: &Host) -> Result<NodeCommand> {
-    let (plan, node) = (cluster.plan, host.node);
+    let plan = cluster.plan;
+    let node = host.node;
     let command = plan.system.start(cluster, host).map_err(|error| system_error(&error));
     let mut command = command.with_context(|| format!("preparing {node}"))?;
     // Built-in systems start subcommands of `rashomon`, also when a system of the user wraps them.
@@ -151,8 +152,9 @@ pub(super) async fn read_version(cluster: &Cluster<'_>, sandbox: &Sandbox) -> Re
 /// Returns the path of the file with the output of the command.
 pub(super) async fn run_step(step: &SetupCommand, sandbox: &Sandbox, log_name: &str) -> Result<PathBuf> {
     let SetupCommand { node, command, wait_for, retries, within } = step;
-    let (log, deadline, seconds) =
-        (sandbox.log(*node)?.with_file_name(log_name), Instant::now() + *within, within.as_secs());
+    let log = sandbox.log(*node)?.with_file_name(log_name);
+    let deadline = Instant::now() + *within;
+    let seconds = within.as_secs();
     for address in wait_for {
         while let Err(error) =
             timeout(*within, TcpStream::connect(address)).await.unwrap_or_else(|late| Err(late.into()))

@@ -32,7 +32,8 @@ impl Run<'_> {
         let reads = self.workload.planned_final_reads(None)?.into_iter().rev().take(Acknowledged::MAX_KEYS).rev();
         let reads = reads.filter(|read| read.only_reads() && plan.system.abilities().final_reads.supports(read));
         let mut pending: Vec<(Call, Vec<Returned>)> = reads.map(|read| (read, Vec::new())).collect();
-        let (deadline, mut changed_at) = (Instant::now() + plan.system.info().ready_deadline, Instant::now());
+        let deadline = Instant::now() + plan.system.info().ready_deadline;
+        let mut changed_at = Instant::now();
         let timeout = Duration::from_millis(plan.operation_deadline_ms);
         loop {
             let started_at = Instant::now();

@@ -37,7 +37,8 @@ impl Run<'_> {
                     file.seek(SeekFrom::End(0)).ok()?;
                     Some(LogSearch { node, file, end: Vec::new() })
                 };
-                let (mut logs, text) = (Vec::from_iter(servers.filter_map(open)), text.clone());
+                let mut logs = Vec::from_iter(servers.filter_map(open));
+                let text = text.clone();
                 Box::new(move || logs.iter_mut().find_map(|log| log.finds(&text).then_some(log.node)))
             }
             Event::AfterSync => self.watch_for_breakpoint(Breakpoint::AfterSync, nodes),

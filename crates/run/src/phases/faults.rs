@@ -31,7 +31,8 @@ impl Run<'_> {
         let pauses = ClientPauses::default();
         let injector = cluster.injector(plan, pauses.clone())?;
         let servers = plan.layout().servers;
-        let (observed_plan, observed) = (Plan::clone(plan), Arc::clone(workload));
+        let observed_plan = Plan::clone(plan);
+        let observed = Arc::clone(workload);
         let nemesis = Nemesis::new(schedule(plan), servers, injector, workload.recorder()).with_observer(Box::new(
             move |active, since| observed.traffic.effect(&observed_plan, active.fault.kind(), &active.targets, since),
         ));
@@ -114,7 +115,8 @@ pub(super) async fn warm_up(plan: &Plan, clients: Vec<RunClient>) -> Result<Vec<
     }
     let mut tasks = JoinSet::new();
     for (number, mut client) in clients.into_iter().enumerate() {
-        let (call, timeout) = (plan.probe(), plan.timeout(plan.role_of(number)));
+        let call = plan.probe();
+        let timeout = plan.timeout(plan.role_of(number));
         tasks.spawn(async move {
             client.call(&call, timeout).await;
             (number, client)

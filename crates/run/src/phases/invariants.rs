@@ -45,7 +45,8 @@ impl<'a> Invariants<'a> {
     /// Checks those with `every` until `phase` has ended.
     pub(super) async fn check_during<T>(&mut self, phase: impl Future<Output = T>, violated: &Stop) -> T {
         let (end, ended) = watch::channel(false);
-        let (recorder, history) = (self.recorder, self.history);
+        let recorder = self.recorder;
+        let history = self.history;
         let repeat = async |progress: &mut Progress| {
             let mut ended = ended.clone();
             while let Some(pause) = progress.invariant.every.filter(|_| progress.violated.is_none()) {

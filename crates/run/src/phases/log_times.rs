@@ -58,7 +58,8 @@ impl LogWatch {
             Log { path: folder.join(&node).join("node.log"), node, sizes: Vec::new() }
         };
         let logs = Arc::new(Mutex::new(NodeId::all(nodes).map(log).collect::<Vec<_>>()));
-        let (shared_logs, recorder) = (Arc::clone(&logs), Arc::clone(recorder));
+        let shared_logs = Arc::clone(&logs);
+        let recorder = Arc::clone(recorder);
         let mut changes = watch_folders(NodeId::all(nodes).map(|node| folder.join(node.to_string()))).ok();
         let task = tokio::spawn(async move {
             loop {
@@ -168,7 +169,9 @@ impl Log {
     /// The lines closest to any of these periods, each with its distance.
     fn around(&self, intervals: &[(Time, Time)]) -> io::Result<Vec<(u64, LogLine)>> {
         let mut log = BufReader::new(self.open()?);
-        let (mut closest, mut bytes, mut end) = (Vec::new(), Vec::new(), 0);
+        let mut closest = Vec::new();
+        let mut bytes = Vec::new();
+        let mut end = 0;
         for (time, size) in &self.sizes {
             let distance = |(from, to): &(Time, Time)| from.0.saturating_sub(time.0).max(time.0.saturating_sub(to.0));
             let distance = intervals.iter().map(distance).min().unwrap_or(u64::MAX);

@@ -97,11 +97,14 @@ pub(crate) async fn observe(
     let (run, ready_after) = Run::set_up(plan, folder, inside, stop, progress).await?;
     let system_version = run.read_version(folder).await?;
 
-    let (recorder, history_path) = (run.workload.recorder(), folder.history());
+    let recorder = run.workload.recorder();
+    let history_path = folder.history();
     let invariants = crate::clients::invariants(plan, &run.nodes).context("preparing the invariants")?;
     let mut invariants = Invariants::new(invariants, &recorder, &history_path);
     let inspection = Inspection::start(&run);
-    let (mut recovered_after_ms, mut not_recovered, mut final_reads) = (None, None, (0, 0));
+    let mut recovered_after_ms = None;
+    let mut not_recovered = None;
+    let mut final_reads = (0, 0);
     let mut stopped_at = None;
     let monitor = plan.is_long().then(|| Monitor::start(&run, folder)).transpose()?;
     let phases = async {

@@ -55,8 +55,8 @@ impl Progress {
 
     /// Shows how far the history is known to be valid; without a terminal, once a minute.
     pub fn valid_until(&self, time: Time) {
-        let (text, minute) =
-            (format!("valid up to {:.0} s", time.as_secs_f64().floor()), self.bar.elapsed().as_secs() / 60);
+        let text = format!("valid up to {:.0} s", time.as_secs_f64().floor());
+        let minute = self.bar.elapsed().as_secs() / 60;
         if time == Time::ZERO {
             return;
         } else if self.bar.is_hidden() && self.printed_minute.swap(minute, Ordering::Relaxed) != minute {
@@ -84,7 +84,8 @@ impl Progress {
 
     /// Shows the numbers of operations until the returned guard is dropped.
     pub(crate) fn follow(&self, workload: &Arc<WorkloadRun>) -> Following {
-        let (progress, workload) = (self.clone(), Arc::clone(workload));
+        let progress = self.clone();
+        let workload = Arc::clone(workload);
         Following(tokio::spawn(async move {
             let per_second =
                 f64::from(u32::try_from(Duration::from_secs(1).as_millis() / REFRESH.as_millis()).unwrap_or(1));

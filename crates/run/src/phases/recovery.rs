@@ -108,7 +108,8 @@ impl Run<'_> {
     /// Waits until the nodes agree on a leader, serve what they served before, and have no unfinished work. Returns how long that
     /// took. `first_start` is how long the cluster took to become ready at the beginning.
     pub(super) async fn recover(&self, first_start: Duration) -> Result<Result<Duration, NotRecovered>> {
-        let (started_at, limit) = (Instant::now(), self.plan.system.info().ready_deadline);
+        let started_at = Instant::now();
+        let limit = self.plan.system.info().ready_deadline;
         let damaged = self.cluster.damaged_nodes();
         if damaged.is_empty() {
             return self.recover_within(limit, first_start).await;
@@ -137,7 +138,8 @@ impl Run<'_> {
         let mut recovery = Recovery::new(self, started_at + limit)?;
         let mut readers = self.readers()?;
         let cpu_waits = self.cluster.cpu_waits();
-        let (mut interval, mut stalled) = (POLL_INTERVAL, Duration::ZERO);
+        let mut interval = POLL_INTERVAL;
+        let mut stalled = Duration::ZERO;
         loop {
             self.cluster.repair_damaged(false)?;
             let is_settled = self.watch.is_settled();

@@ -78,7 +78,8 @@ impl<'a> Run<'a> {
     }
 
     async fn wait_until(&self, holds: impl Fn(&Watch) -> bool) -> Result<()> {
-        let (started_at, deadline) = (Instant::now(), self.plan.system.info().ready_deadline);
+        let started_at = Instant::now();
+        let deadline = self.plan.system.info().ready_deadline;
         let mut give_up = started_at + deadline;
         // Built-in systems have the right ports, but may open others first.
         let may_be_user_code = match self.plan.system.abilities().definition {
@@ -113,8 +114,9 @@ impl<'a> Run<'a> {
             if Instant::now() >= give_up {
                 let wrong = self.cluster.wrong_ports().into_iter().map(|port| port.problem).collect();
                 let reason = [vec![self.watch.not_ready(&self.nodes.addresses)], wrong].concat();
-                let (seconds, reason, ends) =
-                    ((give_up - started_at).as_secs(), reason.join("; "), self.cluster.ends_of_logs());
+                let seconds = (give_up - started_at).as_secs();
+                let reason = reason.join("; ");
+                let ends = self.cluster.ends_of_logs();
                 bail!("the cluster was not ready after {seconds} s: {reason}; the ends of the logs:{ends}");
             }
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -125,7 +127,8 @@ impl<'a> Run<'a> {
     /// Makes one call before the run begins, so that a broken client ends the run with the reason.
     async fn try_client(&self) -> Result<()> {
         let plan = self.plan;
-        let (mut client, call) = (RunClient::reader(plan, plan.assigned_node(0), &self.nodes)?, plan.probe());
+        let mut client = RunClient::reader(plan, plan.assigned_node(0), &self.nodes)?;
+        let call = plan.probe();
         let give_up = Instant::now() + plan.system.info().ready_deadline;
         loop {
             let (outcome, _) = client.call(&call, Duration::from_millis(plan.operation_deadline_ms)).await;

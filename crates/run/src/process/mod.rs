@@ -124,7 +124,8 @@ impl ChildRuns {
     /// Listens for signals from now on.
     pub fn new() -> Result<Self> {
         let current = Current::default();
-        let (stopped, aborted) = (current.clone(), current.clone());
+        let stopped = current.clone();
+        let aborted = current.clone();
         let is_stopped = on_interrupts_do(move || stopped.stop(), move || aborted.abort())?;
         Ok(Self { is_stopped, current, restart: None })
     }

@@ -97,7 +97,8 @@ fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
 fn free_zeros(path: &Path) -> io::Result<()> {
     let mut file = OpenOptions::new().read(true).write(true).custom_flags(OFlag::O_NOFOLLOW.bits()).open(path)?;
     let modified = file.metadata()?.modified()?;
-    let (mut block, zeros) = (vec![0; BLOCK_BYTES], vec![0; BLOCK_BYTES]);
+    let mut block = vec![0; BLOCK_BYTES];
+    let zeros = vec![0; BLOCK_BYTES];
     let mut offset = 0;
     loop {
         let length = file.read(&mut block)?;

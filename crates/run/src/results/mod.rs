@@ -266,7 +266,8 @@ mod tests {
     #[test]
     fn files_of_the_user_are_not_replaced() {
         let folder = tempfile::tempdir().unwrap();
-        let (history, page) = (folder.path().join("a.jsonl"), folder.path().join("page.html"));
+        let history = folder.path().join("a.jsonl");
+        let page = folder.path().join("page.html");
         fs::write(&history, "precious").unwrap();
         let write = |path: &Path, page: &str, force: bool| write_page(path, page, "compare", force);
         let problem = write(&history, "<html>", false).unwrap_err().to_string();

@@ -24,7 +24,8 @@ const LABEL_CHARS: usize = 32;
 
 /// The messages that are closest to the operations and faults of the first violation; `None` if there is none, or no message.
 pub(super) fn diagram(checked: &ObservedRun, messages: &[Message]) -> Option<Lamport> {
-    let (run, anomaly) = (&checked.run, checked.verdict.anomalies.first()?);
+    let run = &checked.run;
+    let anomaly = checked.verdict.anomalies.first()?;
     let nodes = || NodeId::all(run.plan.nodes);
     let lane_of = |address: SocketAddr| {
         nodes().find(|node| address.ip() == Sandbox::address(*node)).map_or(CLIENTS, |node| node.0.into())

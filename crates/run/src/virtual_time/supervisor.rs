@@ -39,7 +39,8 @@ pub fn supervise() -> Result<ExitCode> {
     let job: Job = receive()?;
     let _core = Core::claim();
     // Both stay reachable when the mounts change.
-    let (folder, processes) = (File::open(&job.folder).context("opening the run's folder")?, File::open("/proc")?);
+    let folder = File::open(&job.folder).context("opening the run's folder")?;
+    let processes = File::open("/proc")?;
     if let Entered::Finished(code) = enter_for_supervisor(job.has_images).context("creating a sandbox")? {
         return Ok(ExitCode::from(code));
     }

@@ -110,7 +110,8 @@ pub fn check_clocks() -> Result<(), ClockError> {
 /// # Errors
 /// [`ClockError`].
 pub(crate) fn set_clock(clock: &WallClock, process: Pid) -> Result<(), ClockError> {
-    let (vdso, process) = (Vdso::of_this_machine()?, folder(process));
+    let vdso = Vdso::of_this_machine()?;
+    let process = folder(process);
     let Some(mapping) = Mapping::of(&process) else { return Ok(()) };
     let write = || {
         let memory = OpenOptions::new().write(true).open(process.join("mem"))?;

@@ -26,7 +26,8 @@ struct ClockProcess {
 impl ClockProcess {
     fn start() -> Self {
         let mut child = perl(CLOCK_SCRIPT).spawn().unwrap();
-        let (requests, responses) = (child.stdin.take().unwrap(), BufReader::new(child.stdout.take().unwrap()));
+        let requests = child.stdin.take().unwrap();
+        let responses = BufReader::new(child.stdout.take().unwrap());
         Self { child, requests, responses }
     }
 
@@ -67,7 +68,8 @@ fn now_us() -> i64 {
 
 #[test]
 fn a_clock_jumps_and_returns_only_in_one_process() {
-    let (mut wrong, mut right) = (ClockProcess::start(), ClockProcess::start());
+    let mut wrong = ClockProcess::start();
+    let mut right = ClockProcess::start();
     let monotonic = wrong.times()[3];
     assert_eq!(wrong.processes().set_wall_clock(&WallClock::default().jumped(3_600_000), false).unwrap(), 1);
     let ahead = wrong.ahead_us();
@@ -90,7 +92,9 @@ fn a_clock_runs_at_another_rate() {
             process.times();
         }
         let expected = |now: i64| now + (now - started_at) * i64::from(rate_ppm) / 1_000_000;
-        let (before, measured, after) = (now_us(), process.times()[0], now_us());
+        let before = now_us();
+        let measured = process.times()[0];
+        let after = now_us();
         assert!(
             (expected(before) - 2..=expected(after) + 2).contains(&measured),
             "{rate_ppm}: {before} {measured} {after}"

@@ -94,7 +94,9 @@ impl Container {
 
     /// Returns `/proc`, and all others with their targets.
     fn system_mounts(&self) -> io::Result<(Tree, Vec<(&Path, Tree)>)> {
-        let (dev, sys, host_name) = (self.layer.path("dev"), self.layer.path("sys"), self.layer.path("hostname"));
+        let dev = self.layer.path("dev");
+        let sys = self.layer.path("sys");
+        let host_name = self.layer.path("hostname");
         for path in READ_ONLY_IN_PROC.iter().map(Path::new).filter(|path| path.exists()) {
             Tree::of(path, true)?.attach(path)?;
         }
@@ -149,8 +151,9 @@ impl Tree {
         if is_read_only {
             // `struct mount_attr`, of which the first field has the attributes to set.
             let attributes: [u64; 4] = [libc::MOUNT_ATTR_RDONLY, 0, 0, 0];
-            let (fd, flags, size) =
-                (tree.as_raw_fd(), libc::AT_EMPTY_PATH | libc::AT_RECURSIVE, size_of_val(&attributes));
+            let fd = tree.as_raw_fd();
+            let flags = libc::AT_EMPTY_PATH | libc::AT_RECURSIVE;
+            let size = size_of_val(&attributes);
             // SAFETY: the pointers are valid during the call.
             #[expect(unsafe_code, reason = "neither nix nor rustix has a wrapper for mount_setattr")]
             Errno::result(unsafe {

@@ -94,7 +94,8 @@ impl Layer {
     pub(crate) fn written_files(&self) -> Vec<(SystemTime, PathBuf)> {
         // A new owner also copies a file to the layer, but keeps its time.
         let created_at = fs::metadata(self.path("work")).and_then(|folder| folder.modified()).ok();
-        let (mut folders, mut files) = (vec![(self.path("upper"), PathBuf::from("/"))], Vec::new());
+        let mut folders = vec![(self.path("upper"), PathBuf::from("/"))];
+        let mut files = Vec::new();
         while let Some((folder, inside)) = folders.pop() {
             for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
                 let path = inside.join(entry.file_name());

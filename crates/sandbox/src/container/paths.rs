@@ -21,7 +21,9 @@ const MAX_LINKS: usize = 40;
 /// # Errors
 /// The links form a cycle.
 pub fn resolve_in(root: &Path, path: &Path) -> io::Result<PathBuf> {
-    let (mut resolved, mut rest, mut links) = (PathBuf::new(), path.to_owned(), 0);
+    let mut resolved = PathBuf::new();
+    let mut rest = path.to_owned();
+    let mut links = 0;
     loop {
         let mut parts = rest.components();
         let Some(part) = parts.next() else { return Ok(root.iter().chain(&resolved).collect()) };
@@ -100,8 +102,10 @@ pub fn copy_tree(from: &Path, to: &Path, owner: Option<Owner>) -> io::Result<()>
         copy.set_permissions(original.permissions())?;
     } else if original.is_dir() {
         fs::create_dir(to)?;
-        let (from, to) = (open(from, O_DIRECTORY)?, open(to, O_DIRECTORY)?);
-        let (real_from, real_to) = (fs::read_link(path_of(&from))?, fs::read_link(path_of(&to))?);
+        let from = open(from, O_DIRECTORY)?;
+        let to = open(to, O_DIRECTORY)?;
+        let real_from = fs::read_link(path_of(&from))?;
+        let real_to = fs::read_link(path_of(&to))?;
         for entry in fs::read_dir(path_of(&from))? {
             let entry = entry?;
             // The folder of a project may contain the results, and so the copy.
@@ -121,7 +125,8 @@ pub(crate) fn reclaim(path: &Path) -> io::Result<()> {
     // This also removes the capabilities of a file.
     lchown(path, Some(geteuid().as_raw()), Some(getegid().as_raw()))?;
     let file = open(path, O_PATH)?;
-    let (found, path) = (file.metadata()?, path_of(&file));
+    let found = file.metadata()?;
+    let path = path_of(&file);
     if !found.is_symlink() {
         let own = if found.is_dir() { 0o700 } else { 0o600 };
         fs::set_permissions(&path, Permissions::from_mode(found.mode() & 0o755 | own))?;
@@ -140,7 +145,8 @@ mod tests {
 
     #[test]
     fn a_pinned_path_stays_inside_if_its_folder_becomes_a_link() {
-        let (root, outside) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let root = tempfile::tempdir().unwrap();
+        let outside = tempfile::tempdir().unwrap();
         symlink("/../folder", root.path().join("link")).unwrap();
         let pinned = PinnedPath::new(root.path(), "link/file".as_ref()).unwrap();
         fs::rename(root.path().join("folder"), root.path().join("moved")).unwrap();

@@ -50,7 +50,8 @@ impl User {
             let rows = text.lines().map(|line| Vec::from_iter(line.split(':').map(String::from)));
             rows.filter(|row| row.len() >= 4).collect()
         };
-        let (users, groups) = (table("/etc/passwd"), table("/etc/group"));
+        let users = table("/etc/passwd");
+        let groups = table("/etc/group");
         let (user, group) = text.split_once(':').map_or((text, None), |(user, group)| (user, Some(group)));
         let user = if user.is_empty() || user == "root" { "0" } else { user };
         let number = |table: &[Vec<String>], name: &str, kind: &str| {
@@ -96,7 +97,8 @@ impl User {
                 )?);
             }
         }
-        let (own_user, own_group) = (geteuid(), getegid());
+        let own_user = geteuid();
+        let own_group = getegid();
         unshare(CloneFlags::CLONE_NEWUSER)?;
         fs::write("/proc/self/setgroups", "deny")?;
         fs::write("/proc/self/uid_map", format!("{user} {own_user} 1"))?;

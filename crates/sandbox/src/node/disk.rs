@@ -82,7 +82,8 @@ impl NodeDisk {
 impl Node {
     /// Mounts a [`Disk`] on the data folder, which must be empty.
     pub fn mount_disk(&self) -> Result<(), SandboxError> {
-        let (mount_point, storage) = (self.data_folder(), self.shared.folder.join("disk"));
+        let mount_point = self.data_folder();
+        let storage = self.shared.folder.join("disk");
         let owner = match self.namespace().host {
             Some(host) => host.control.mount_disk(host.id, mount_point, storage).map(|()| Owner::Supervisor(host)),
             None => Disk::mount(&mount_point, &storage, None).map(Owner::ThisProcess),

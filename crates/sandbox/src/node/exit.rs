@@ -113,7 +113,8 @@ impl Shared {
         let find_servers = || -> BTreeSet<Pid> {
             command.client_port.map(|port| listeners(&self.namespace, self.processes(), port)).unwrap_or_default()
         };
-        let (mut first_status, mut is_reported) = (ExitStatus::default(), false);
+        let mut first_status = ExitStatus::default();
+        let mut is_reported = false;
         let mut on_exit = |Exit { process, status, name, closed_ports }| {
             let is_first = process == tracer.first;
             if is_first {
@@ -146,7 +147,8 @@ impl Shared {
         };
         std::thread::scope(|scope| {
             let (_running, ended) = channel::<()>();
-            let (servers, find_servers) = (&servers, &find_servers);
+            let servers = &servers;
+            let find_servers = &find_servers;
             // The server may open its port at any time, and again after a supervisor has restarted it.
             let poll = move || {
                 let mut interval = POLL_EVERY;

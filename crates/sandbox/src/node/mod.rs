@@ -204,7 +204,8 @@ impl Node {
             self.mark_log(&format!("the container can't switch users or change owners: {SUBORDINATE_IDS_ADVICE}"))?;
         }
         let failed = SandboxError::io(format!("start {node} with `{}`", command.command_line()));
-        let (shared, (started, result)) = (Arc::clone(&self.shared), channel());
+        let shared = Arc::clone(&self.shared);
+        let (started, result) = channel();
         let thread = std::thread::Builder::new().name(format!("trace {node}"));
         let spawned = thread.spawn(move || shared.run(&command, &log, &started));
         spawned.and_then(|_| result.recv().map_err(io::Error::other)?).map_err(failed)

@@ -62,7 +62,8 @@ impl Sandbox {
                 // This rule shows whether the kernel has the target. It matches no packet.
                 let rules = render_queue_rules(&[Ipv4Addr::BROADCAST.to_string()], true);
                 self.iptables.load(&namespace, &rules).and_then(|load| load.finish()).map_err(io::Error::other)?;
-                let (links, rng) = (Arc::downgrade(&links), Rng::stream(seed, &format!("packets to {receiver:?}")));
+                let links = Arc::downgrade(&links);
+                let rng = Rng::stream(seed, &format!("packets to {receiver:?}"));
                 // If the thread fails, packets pass, and no fault is confirmed.
                 std::thread::Builder::new().name("packets".into()).spawn(move || serve(queue, &raw, &links, rng))?;
                 Ok(namespace)

@@ -31,7 +31,8 @@ impl RawSocket {
     pub(super) fn reset(&self, packet: &[u8]) -> bool {
         let tcp = packet.first().and_then(|first| packet.get(usize::from(first & 0x0f) * 4..)?.first_chunk::<20>());
         let Some(tcp) = tcp.filter(|tcp| packet[9] == TCP && tcp[13] & (SYN | RST) == 0) else { return false };
-        let (sender, receiver) = ((&packet[SOURCE..][..4], &tcp[..2]), (&packet[DESTINATION..][..4], &tcp[2..4]));
+        let sender = (&packet[SOURCE..][..4], &tcp[..2]);
+        let receiver = (&packet[DESTINATION..][..4], &tcp[2..4]);
         // A host only accepts a reset with exactly the sequence number that it expects (RFC 5961, section 3.2).
         self.send(&reset_packet(sender, receiver, &tcp[4..8])) & self.send(&reset_packet(receiver, sender, &tcp[8..12]))
     }

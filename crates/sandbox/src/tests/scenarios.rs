@@ -240,7 +240,8 @@ fn ahead_secs(sandbox: &Sandbox, node: NodeId) -> i64 {
 
 fn clocks(inside: &Inside) {
     let sandbox = build(inside);
-    let (wrong, right) = (NodeId(1), NodeId(2));
+    let wrong = NodeId(1);
+    let right = NodeId(2);
     for node in [wrong, right] {
         let folder = sandbox.data_folder(node).unwrap();
         // A daemon that starts long after the node.

@@ -52,8 +52,8 @@ pub(super) fn random_times(
     let tenths = |count: u64| (count * consensus.election_max_us / 10_000).max(1);
     let longest_delay_us = tenths(rng.pick(&[1, 5, 10, 20, 50])) * 1000;
     // Leases rely on clocks that agree to a sixth, see `Timing::lease_us`.
-    let (clock_rate_ppm, clock_ahead_ms) =
-        (rng.pick(&[10_000, 100_000, 300_000]), tenths(rng.pick(&[1, 10, 100])) as u32);
+    let clock_rate_ppm = rng.pick(&[10_000, 100_000, 300_000]);
+    let clock_ahead_ms = tenths(rng.pick(&[1, 10, 100])) as u32;
     let (clock_rate_ppm, clock_ahead_ms) = if leader_leases { (50_000, 0) } else { (clock_rate_ppm, clock_ahead_ms) };
     let options = ScheduleOptions {
         duration_ms: RangeMs { min: tenths(shortest).min(limit_ms / 4), max: tenths(longest).min(limit_ms / 2) },

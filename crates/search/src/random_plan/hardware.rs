@@ -61,7 +61,8 @@ pub(super) fn random_disk(consensus: &ConsensusSettings, rng: &mut Rng) -> DiskO
 
 /// In some runs, messages arrive after the election or the restart that made them obsolete.
 pub(super) fn with_late_messages(network: NetworkOptions, rng: &mut Rng) -> NetworkOptions {
-    let (echo_ppm, held_ppm) = (rng.pick(&[0, 0, 0, 0, 10_000, 100_000]), rng.pick(&[0, 0, 0, 200_000, 1_000_000]));
+    let echo_ppm = rng.pick(&[0, 0, 0, 0, 10_000, 100_000]);
+    let held_ppm = rng.pick(&[0, 0, 0, 200_000, 1_000_000]);
     NetworkOptions { echo_ppm, held_ppm, ..network }
 }
 

@@ -63,7 +63,8 @@ fn simulation_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
     let size = Size { nodes: options.nodes.unwrap_or(simulator.nodes(size.nodes, &settings)), ..size };
     let min_nodes = system.sizes(workload, &settings).min_nodes;
     if size.nodes < min_nodes {
-        let (name, nodes) = (system.name(), size.nodes);
+        let name = system.name();
+        let nodes = size.nodes;
         return Err(PlanError::Impossible(format!("--nodes is {nodes}: {name} needs at least {min_nodes} here")));
     }
     let limits = simulator.limits(&options.settings, &settings);

@@ -26,7 +26,8 @@ pub(super) fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, Plan
     let workload = options.workload()?.unwrap_or(system.workloads()[0]);
     let sizes = system.sizes(workload, &options.settings.complete(system.name(), &system.settings())?);
     let sized = with_random_size(options, &sizes, &mut stream("size"));
-    let (all, mut rng) = (sized.all_faults()?, stream("faults"));
+    let all = sized.all_faults()?;
+    let mut rng = stream("faults");
     let is_fixed = options.faults.schedule_file.is_some() || options.nemesis.as_ref().unwrap_or(&all).is_empty();
     let random = (0..if is_fixed { 0 } else { ATTEMPTS }).find_map(|_| {
         let time_limit_ms = options.time_limit_ms.or(Some(sizes.time_limit_ms));

@@ -29,7 +29,9 @@ impl SessionUse {
     /// # Errors
     /// A message for the client.
     pub fn parse(query: &str) -> Result<Option<Self>, String> {
-        let (mut session, mut sequence, mut awaiting) = (None, None, None);
+        let mut session = None;
+        let mut sequence = None;
+        let mut awaiting = None;
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             let (name, text) = pair.split_once('=').unwrap_or((pair, ""));
             let field = match name {

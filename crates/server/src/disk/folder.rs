@@ -207,7 +207,8 @@ impl Folder {
         if bytes == 0 {
             return None;
         }
-        let (mut byte, bit) = (rng.below(bytes), rng.below(8));
+        let mut byte = rng.below(bytes);
+        let bit = rng.below(8);
         let mut flipped = None;
         for (name, inode, file) in files() {
             if byte < file.flippable() {

@@ -156,7 +156,8 @@ impl<S: Protocol> Cluster<S> {
 
     /// Steps without a flush.
     pub fn input(&mut self, id: u16, input: Input<S::Message, Request>) {
-        let (now, mut outputs) = (self.now, Vec::new());
+        let now = self.now;
+        let mut outputs = Vec::new();
         if let Some(server) = &mut self.host(id).server {
             server.step(now, input, &mut outputs);
         }

@@ -51,7 +51,9 @@ pub fn assert_transcripts_match<S: Transcribed>(folder: &str, min_files: usize, 
 
 /// Runs the commands of a script, and writes the results of each below it.
 fn replay<S: Transcribed>(script: &str) -> String {
-    let (mut cluster, mut shown, mut text) = (None, BTreeMap::new(), String::new());
+    let mut cluster = None;
+    let mut shown = BTreeMap::new();
+    let mut text = String::new();
     for line in script.lines() {
         if line.starts_with('#') {
             text += &format!("{line}\n");

@@ -229,7 +229,9 @@ impl<D: Disk> Log<D> {
 
     fn next_segment(&mut self, needed: u64) -> Result<(), WalError> {
         let SegmentHeader { generation, segment, .. } = self.open.header;
-        let (segment, first_number, salt) = (segment + 1, self.next_number, self.new_salt());
+        let segment = segment + 1;
+        let first_number = self.next_number;
+        let salt = self.new_salt();
         let header = SegmentHeader { generation, segment, first_number, salt };
         self.begin_segment(header, &[], self.options.segment_bytes.max(SEGMENT_HEAD_BYTES as u64 + needed))
     }

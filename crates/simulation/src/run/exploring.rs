@@ -46,7 +46,8 @@ impl Exploring {
 impl<S: SimulatedSystem> Run<'_, S> {
     /// Sends the next request, if it is due.
     pub(super) fn explore(&mut self) {
-        let (now, is_driving) = (self.now(), self.is_driving());
+        let now = self.now();
+        let is_driving = self.is_driving();
         let Some(this) = self.exploring.as_mut().filter(|this| is_driving && this.next_request <= now) else { return };
         let is_pending = this.sent_request.is_some();
         if is_pending && this.rng.chance(50) {
@@ -60,7 +61,8 @@ impl<S: SimulatedSystem> Run<'_, S> {
         this.token.0 += 1;
         this.next_request = now.plus_micros(this.rng.between(1, this.timeout_us.max(1)));
         self.cluster.wake(this.next_request, WAKE_EXPLORER);
-        let (node, token) = (this.node, this.token);
+        let node = this.node;
+        let token = this.token;
         match self.shared.api.route(&request) {
             Ok(request) => self.cluster.send_request(node, token, request),
             Err(response) => self.explored(token, &response),

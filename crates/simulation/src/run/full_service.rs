@@ -42,7 +42,8 @@ impl<S: SimulatedSystem> Run<'_, S> {
         let history = std::mem::take(&mut self.shared.recording);
         self.phase = Phase::Probing;
         for number in 0..self.clients.len().min(PROBED_CLIENTS) {
-            let (bound_us, started_at) = (self.liveness_bound_us() + LONGEST_WAIT_US, self.now());
+            let bound_us = self.liveness_bound_us() + LONGEST_WAIT_US;
+            let started_at = self.now();
             self.clients[number].timeout_us = self.liveness_bound_us();
             while let Err(reason) = S::client_probe(self.plan, self.now().as_micros())
                 .into_iter()
@@ -111,7 +112,8 @@ impl<S: SimulatedSystem> Run<'_, S> {
         let can_take_over =
             |node: &&NodeId| !self.considers_itself_leader(**node) && S::transfer_leadership(**node).is_some();
         let Some(&to) = members.iter().find(can_take_over) else { return };
-        let (bound_us, pause_us) = (self.liveness_bound_us(), 2 * self.simulation().consensus.election_max_us);
+        let bound_us = self.liveness_bound_us();
+        let pause_us = 2 * self.simulation().consensus.election_max_us;
         for _ in 0..bound_us / pause_us {
             if let Some(leader) = self.leader() {
                 self.request_transfer(NodeId(leader.0), to);

@@ -77,7 +77,8 @@ impl<S: SimulatedSystem> Run<'_, S> {
     }
 
     fn record_fault_events(&mut self) {
-        let (now, recording) = (self.cluster.now(), &mut self.shared.recording);
+        let now = self.cluster.now();
+        let recording = &mut self.shared.recording;
         for FaultEvent { number, kind, phase, detail, targets } in self.nemesis.take_events() {
             match phase {
                 FaultPhase::Begin => recording.fault_begins(now, number, kind.name(), detail, targets),

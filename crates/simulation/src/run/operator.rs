@@ -83,8 +83,8 @@ impl Operator {
         let missing = self.wanted.iter().filter(|node| is_ready(node) && !now.contains(**node));
         let learners = now.learners().iter().filter(is_ready);
         let superfluous = now.voters().iter().chain(now.learners()).filter(|node| !self.wanted.contains(*node));
-        let (promote, remove) =
-            (learners.map(|node| Change::Promote(*node)), superfluous.map(|node| Change::Remove(*node)));
+        let promote = learners.map(|node| Change::Promote(*node));
+        let remove = superfluous.map(|node| Change::Remove(*node));
         promote.chain(remove).chain(missing.map(|node| Change::AddLearner(*node))).collect()
     }
 

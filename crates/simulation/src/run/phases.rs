@@ -87,7 +87,8 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
         let simulation = plan.simulation.clone().unwrap_or_default();
         let mut wal_options = S::log_options(plan);
         wal_options.segment_bytes = Tunable::SEGMENT_BYTES.get(plan, wal_options.segment_bytes);
-        let (network, disk) = (simulation.network, simulation.disk);
+        let network = simulation.network;
+        let disk = simulation.disk;
         let mut cluster =
             Cluster::new(S::build(plan), Watcher::new(plan), plan.nodes, network, disk, wal_options, plan.seed);
         cluster.slow_down(simulation.batch_us);
@@ -226,7 +227,8 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
 
     fn finish(mut self) -> FinishedRun {
         let trace = self.cluster.observer_mut().trace.take();
-        let (history, processes) = (self.shared.recording.history(), &self.shared.processes);
+        let history = self.shared.recording.history();
+        let processes = &self.shared.processes;
         let lamport = trace.map(|trace| trace.draw(history, processes, self.violation.as_ref()));
         let server_checks = match &self.violation {
             Some(violation) => vec![CheckResult::of_violation(violation)],

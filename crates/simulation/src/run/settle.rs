@@ -285,7 +285,8 @@ impl<S: SimulatedSystem> Run<'_, S> {
     }
 
     fn compare_states(&mut self) {
-        let (now, wanted) = (self.now(), self.wanted_nodes());
+        let now = self.now();
+        let wanted = self.wanted_nodes();
         self.cluster.show(|watcher, running| {
             let members = running.iter().filter(|(node, _)| wanted.contains(node));
             watcher.converged(now, &members.map(|(node, server)| (*node, *server)).collect());

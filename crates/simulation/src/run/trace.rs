@@ -55,7 +55,9 @@ impl Trace {
     pub(super) fn stepped<S: SimulatedSystem>(&mut self, now: Time, node: NodeId, server: &S::Server) {
         let Some(member) = S::member(server) else { return };
         let state = self.state(node);
-        let (leads, term, commit_index) = (member.is_leader(), member.term(), member.commit_index());
+        let leads = member.is_leader();
+        let term = member.term();
+        let commit_index = member.commit_index();
         let led = state.leads_since.take_if(|_| !leads || state.term != term).map(|since| (since, state.term));
         if leads && state.leads_since.is_none() {
             state.leads_since = Some(now);
@@ -138,7 +140,8 @@ impl Trace {
         lamport.spans.extend(operation_spans(history, lane_of));
         lamport.marks.extend(fault_marks(history));
         if let Some(violation) = violation {
-            let (at, label) = (violation.at, violation.kind.clone());
+            let at = violation.at;
+            let label = violation.kind.clone();
             let detail = violation.text.clone();
             lamport.marks.push(Mark { lane: None, at, kind: MarkKind::Violation, label, detail });
         }

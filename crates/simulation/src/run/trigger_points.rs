@@ -85,7 +85,8 @@ mod tests {
 
     #[test]
     fn a_rare_message_is_chosen_about_as_often_as_a_frequent_one() {
-        let (mut trigger_points, mut chosen) = (TriggerPoints::new(1), [0, 0]);
+        let mut trigger_points = TriggerPoints::new(1);
+        let mut chosen = [0, 0];
         for round in 0..100_000 {
             let is_rare = round % 100 == 0;
             let message = if is_rare { None } else { Some(round) };

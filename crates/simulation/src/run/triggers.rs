@@ -30,7 +30,8 @@ enum Step {
 impl Triggers {
     pub(super) fn new(plan: &Plan) -> Self {
         let simulation = plan.simulation.clone().unwrap_or_default();
-        let (network, disk) = (simulation.network, simulation.disk);
+        let network = simulation.network;
+        let disk = simulation.disk;
         let parts = [network.latency_min_us, network.latency_extra_us, disk.sync_min_us, disk.sync_extra_us];
         Self {
             waiting: simulation.triggers.into(),
@@ -109,7 +110,8 @@ impl<S: SimulatedSystem> Run<'_, S> {
     /// Cuts a node off from the nodes of its own consensus group, from those with other roles, from some nodes, or from all.
     fn cut_off(&mut self, victim: NodeId) -> Grudge {
         let group = self.cluster.server(victim).map(|server| server.status().voters).unwrap_or_default();
-        let (rng, alone) = (&mut self.triggers.rng, BTreeSet::from([NodeId(victim.0)]));
+        let rng = &mut self.triggers.rng;
+        let alone = BTreeSet::from([NodeId(victim.0)]);
         let others = NodeId::all(self.plan.nodes).filter(|node| node.0 != victim.0);
         let others: BTreeSet<NodeId> = match rng.below(4) {
             0 => others.filter(|node| group.contains(&node.to_string())).collect(),

@@ -147,7 +147,8 @@ impl<S: SimulatedSystem> Observer<S::Server> for Watcher<S> {
         if self.checks_requests
             && let Err(reason) = self.inner.on_response(now, server, received, response)
         {
-            let (request, response) = (shortened(&received.request), shortened(response));
+            let request = shortened(&received.request);
+            let response = shortened(response);
             let text = format!("{node} answered `{request}` with `{response}`, but {reason}");
             self.wrong_exchange.get_or_insert(Violation {
                 check: Check::Api,

@@ -63,7 +63,8 @@ pub(super) struct Arrivals {
 impl Network {
     pub(super) fn new(options: NetworkOptions, nodes: u16, seed: u64) -> Self {
         let nodes = usize::from(nodes);
-        let (rng, clients) = (Rng::stream(seed, "network"), Rng::stream(seed, "clients' network"));
+        let rng = Rng::stream(seed, "network");
+        let clients = Rng::stream(seed, "clients' network");
         Self {
             options,
             nodes,

@@ -113,7 +113,8 @@ impl RunningStatistics {
         }
         let invoked = operation.invoked;
         let Some(time) = operation.completed else { return };
-        let (outcome, latency_ns) = (OutcomeKind::from(&operation.outcome), time.0 - invoked.0);
+        let outcome = OutcomeKind::from(&operation.outcome);
+        let latency_ns = time.0 - invoked.0;
         update(&mut self.latencies, operation.call.f(), |by_outcome| by_outcome[outcome as usize].add(latency_ns, 1));
         self.period =
             Some(Window { from_ns: self.period.map_or(invoked, |period| period.from_ns.min(invoked)), to_ns: time });

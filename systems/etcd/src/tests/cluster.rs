@@ -47,7 +47,8 @@ impl Cluster {
         let initial: Vec<String> = (0..members).map(|n| format!("n{}={}", n + 1, url(ports[members + n]))).collect();
         let data = TempDir::new().expect("a folder");
         let start = |n: usize| {
-            let (client, peer) = (url(ports[n]), url(ports[members + n]));
+            let client = url(ports[n]);
+            let peer = url(ports[members + n]);
             let mut command = Command::new(programs.path("etcd"));
             command.args(["--name", &format!("n{}", n + 1), "--heartbeat-interval", "50", "--election-timeout", "500"]);
             command.arg("--data-dir").arg(data.path().join(format!("n{}", n + 1)));

@@ -53,7 +53,8 @@ async fn registers_lists_and_sets_return_what_was_written() {
 async fn a_transaction_reads_its_own_writes_and_a_conflict_is_fail() {
     let Some(cluster) = Cluster::start(1).await else { return };
     let mut client = cluster.client(0, &[]);
-    let (list, register) = (Key::from("l1"), Key::from("r1"));
+    let list = Key::from("l1");
+    let register = Key::from("r1");
     let see = |key: &Key, observed: Option<ReadValue>| MicroOp::Read { key: key.clone(), observed };
     let append = |value: i64| MicroOp::Append { key: list.clone(), value: value.into() };
     let one = || Some(ReadValue::List(vec![1.into()]));
@@ -68,7 +69,8 @@ async fn a_transaction_reads_its_own_writes_and_a_conflict_is_fail() {
     let observed = vec![see(&register, Some(ReadValue::Value(5.into()))), see(&list, one())];
     assert_eq!(call_once(&mut client, both).await, Outcome::Ok(Returned::Txn(observed)));
 
-    let (mut lost, mut acknowledged) = (0, Vec::new());
+    let mut lost = 0;
+    let mut acknowledged = Vec::new();
     let appends = (0..8).map(|number| {
         let mut client = cluster.client(0, &[]);
         let key = list.clone();
@@ -172,7 +174,8 @@ fn records(outcome: Outcome) -> Vec<(u64, Value)> {
 #[tokio::test]
 async fn a_watch_returns_all_records_in_order_and_resumes_after_the_last_one() {
     let Some(cluster) = Cluster::start(1).await else { return };
-    let (mut writer, mut reader) = (cluster.client(0, &[]), cluster.client(0, &[]));
+    let mut writer = cluster.client(0, &[]);
+    let mut reader = cluster.client(0, &[]);
     let log = || Key::from("w1");
     let poll = || Call::Poll { keys: Vec::new() };
     assert_eq!(call_once(&mut reader, Call::Assign { keys: vec![log()] }).await, DONE);
@@ -229,7 +232,8 @@ fn token(outcome: &Outcome) -> u64 {
 #[tokio::test]
 async fn a_lock_waits_for_its_holder_and_its_tokens_grow() {
     let Some(cluster) = Cluster::start(1).await else { return };
-    let (mut one, mut other) = (cluster.lock_client("background", 2), cluster.lock_client("background", 2));
+    let mut one = cluster.lock_client("background", 2);
+    let mut other = cluster.lock_client("background", 2);
     for (client, owner) in [(&mut one, "a"), (&mut other, "b")] {
         assert_eq!(call_once(client, Call::OpenSession { owner: owner.into() }).await, DONE);
     }
@@ -247,7 +251,8 @@ async fn a_lock_waits_for_its_holder_and_its_tokens_grow() {
 
 /// The lease of a session runs out while it waits for a lock. Returns its client, and the outcome of the wait.
 async fn expire_while_waiting(cluster: &Cluster) -> (Box<dyn Client>, Outcome) {
-    let (mut holder, mut waits) = (cluster.lock_client("none", 60), cluster.lock_client("none", 2));
+    let mut holder = cluster.lock_client("none", 60);
+    let mut waits = cluster.lock_client("none", 2);
     for (client, owner) in [(&mut holder, "a"), (&mut waits, "b")] {
         assert_eq!(call_once(client, Call::OpenSession { owner: owner.into() }).await, DONE);
     }

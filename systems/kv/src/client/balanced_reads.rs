@@ -57,7 +57,8 @@ mod tests {
         let balancer = Arc::new(Mutex::new(Balancer::new(Policy::RoundRobin, 3, 7)));
         let options = ClientOptions { assigned_node: NodeId(3), nodes: 3, sessions: false };
         let mut client = Client::new(options).with_balancer(Arc::clone(&balancer));
-        let (read, deadline) = (Call::Read { key: "k".into() }, Time::from_micros(1_000_000));
+        let read = Call::Read { key: "k".into() };
+        let deadline = Time::from_micros(1_000_000);
         let (node, _, until) = sent(Some(client.start(Time::ZERO, &read, deadline)));
         assert_eq!((node, until), (1, Time::from_micros(200_000)));
         let Some(Next::Wait { until }) = client.on_tick(until) else { panic!("a pause follows the timeout") };

@@ -13,7 +13,8 @@ fn invariants() -> KvInvariants<OnRaft> {
 
 #[test]
 fn exactly_the_least_recently_used_session_expires() {
-    let (mut log, open) = (invariants().log, || Command::Open.encode());
+    let mut log = invariants().log;
+    let open = || Command::Open.encode();
     let used = |id| Command::InSession { session: SessionId(id), sequence: 1, awaiting: 1, command: &[] }.encode();
     for command in [open(), open(), used(1), open()] {
         log.push(Time::from_micros(1), &Payload::Command(command));
@@ -55,9 +56,11 @@ fn the_invariants_of_the_protocol_are_checked() {
 
 #[test]
 fn responses_are_compared_with_the_committed_log() {
-    let (mut node, behind) = (leader(), recover(Recovered::default()));
+    let mut node = leader();
+    let behind = recover(Recovered::default());
     node.request(KvRequest::Command(Command::Open.encode()));
-    let (session, at) = (SessionId(2), node.now.plus_micros(1));
+    let session = SessionId(2);
+    let at = node.now.plus_micros(1);
     let mut accepts = |server, request: &KvRequest, response| {
         node.invariants.on_response(at, server, &ReceivedRequest { at, request: request.clone() }, response).is_ok()
     };
@@ -94,7 +97,9 @@ fn a_session_may_expire_during_a_request() {
 
 #[test]
 fn a_configuration_commits_only_its_own_change() {
-    let (mut log, n5, n6) = (invariants().log, NodeId(5), NodeId(6));
+    let mut log = invariants().log;
+    let n5 = NodeId(5);
+    let n6 = NodeId(6);
     let changes =
         [Change::AddLearner(n5), Change::AddLearner(n6), Change::Promote(n5), Change::Remove(n6), Change::Remove(n5)];
     log.changes = changes.map(|change| (change, Counts::default())).into();

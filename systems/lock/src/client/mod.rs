@@ -117,12 +117,15 @@ impl LockClient {
                 let used = self.known_locks.next_command(owner)?;
                 // The wait ends before the operation does, so that the client still gets the response.
                 let wait_ms = if self.options.tries { 0 } else { deadline.micros_since(now) / 1250 };
-                let (key, capacity) = (key.clone(), self.options.permits);
+                let key = key.clone();
+                let capacity = self.options.permits;
                 Ok(Stage::Acquire { used, key, permits: *permits, capacity, wait_ms })
             }
             Call::Release { key, owner, permits } => {
                 let used = self.known_locks.next_command(owner)?;
-                let (key, permits, capacity) = (key.clone(), *permits, self.options.permits);
+                let key = key.clone();
+                let permits = *permits;
+                let capacity = self.options.permits;
                 Ok(match self.has(Bug::CheckThenRelease) {
                     false => Stage::Release { used, key, permits, capacity },
                     true => Stage::CheckToRelease { used, key, permits, capacity },
@@ -140,7 +143,8 @@ impl LockClient {
     fn send(&mut self, now: Time, mut operation: Operation, node: NodeId) -> Next {
         self.last_attempt += 1;
         operation.sent_at = now;
-        let (until, request) = (operation.attempt_until(now), requests::request(&operation.stage));
+        let until = operation.attempt_until(now);
+        let request = requests::request(&operation.stage);
         let next = operation.attempts.send(node, self.last_attempt, until, request);
         self.operation = Some(operation);
         next
@@ -170,13 +174,17 @@ impl LockClient {
                     let reason = format!("not-held: {key} is not held by this session");
                     return operation.done(Outcome::Fail(reason));
                 }
-                let (used, key, permits, capacity) = (*used, key.clone(), *permits, *capacity);
+                let used = *used;
+                let key = key.clone();
+                let permits = *permits;
+                let capacity = *capacity;
                 operation.begin_stage(Stage::Release { used, key, permits, capacity });
                 let node = operation.attempts.node;
                 return self.send(now, operation, node);
             }
             (requests::Reply::Content { elements }, Stage::ReadToAdd { key, token }, Call::Add { value, .. }) => {
-                let (key, token) = (key.clone(), *token);
+                let key = key.clone();
+                let token = *token;
                 let elements = with(elements, value);
                 operation.begin_stage(Stage::WriteToAdd { key, token, elements });
                 return self.work(now, operation);

@@ -214,7 +214,8 @@ impl LockInvariants {
 pub(super) fn check_stored(log: &StoredLog<'_, LockMachine>) -> rashomon_driver::stored_data::Compared {
     let at_node = |broken: Broken| (broken.name, format!("in the log of {}: {}", log.node, broken.text));
     check_state(log.machine).map_err(at_node)?;
-    let (mut machine, mut model) = (log.machine.clone(), Model::of(log.machine));
+    let mut machine = log.machine.clone();
+    let mut model = Model::of(log.machine);
     for (index, (_, payload)) in (log.base + 1..).zip(&log.entries) {
         if let Payload::Command(bytes) = payload
             && let Ok(entry) = postcard::from_bytes(bytes)
@@ -346,7 +347,8 @@ fn check_state(machine: &LockMachine) -> Checked {
             return Err(Broken::new("holder-alive", format!("{dead} holds {key}, but has ended")));
         }
         for waiter in &lock.queue {
-            let (session, sequence) = (waiter.session, waiter.sequence);
+            let session = waiter.session;
+            let sequence = waiter.sequence;
             let outcome = machine.outcome(session, sequence);
             if !matches!(outcome, Some(LockOutput::Waiting { .. })) {
                 let text = format!(

@@ -110,7 +110,8 @@ impl Model {
             };
             (key.clone(), Lock { capacity: lock.capacity, holders, queue: lock.queue.iter().map(wait).collect() })
         });
-        let (now_us, last_token) = (machine.now_us(), machine.next_token() - 1);
+        let now_us = machine.now_us();
+        let last_token = machine.next_token() - 1;
         Self {
             now_us,
             last_token,
@@ -230,7 +231,8 @@ impl Model {
             }
             Command::Open { ttl_ms } => {
                 self.last_session += 1;
-                let (session, ttl_ms) = (SessionId(self.last_session), ttl_ms.unwrap_or(0).max(options.ttl_ms));
+                let session = SessionId(self.last_session);
+                let ttl_ms = ttl_ms.unwrap_or(0).max(options.ttl_ms);
                 self.sessions.insert(session, Session { ttl_ms, renewed_us: self.now_us, ..Session::default() });
                 Ok(LockOutput::Opened { session, ttl_ms })
             }

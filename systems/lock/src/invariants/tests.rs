@@ -83,7 +83,8 @@ fn the_model_agrees_only_with_the_correct_machine() {
         Some(Bug::KeepTimedOutWaiter),
         Some(Bug::GrantWhenWaiterLeaves),
     ] {
-        let (mut rng, mut machine) = (Rng::from_seed(1), LockMachine::new(LockOptions { bug, ..OPTIONS }));
+        let mut rng = Rng::from_seed(1);
+        let mut machine = LockMachine::new(LockOptions { bug, ..OPTIONS });
         let mut model = Model::default();
         let checked = (1..5000).try_for_each(|index| {
             if index % 100 == 0 {
@@ -103,8 +104,8 @@ fn a_stored_log_is_compared_with_the_model() {
         .map(|(by_us, command)| Payload::Command(Entry { by_us, command }.encode()));
     let server = member(Recovered::default());
     for bug in [None, Some(Bug::LeaseStartsAtKeepAlive)] {
-        let (machine, entries) =
-            (&LockMachine::new(LockOptions { bug, ..OPTIONS }), entries.iter().map(|entry| (1, entry)).collect());
+        let machine = &LockMachine::new(LockOptions { bug, ..OPTIONS });
+        let entries = entries.iter().map(|entry| (1, entry)).collect();
         let checked = check_stored(&StoredLog { machine, entries, ..server.member().unwrap().raft().stored(0) });
         assert_eq!(checked.map_err(|(_, text)| text.contains("after entry 2")), bug.map_or(Ok(()), |_| Err(true)));
     }
@@ -124,7 +125,8 @@ fn a_session_lasts_for_its_lease_unless_it_is_closed() {
 #[test]
 fn a_session_ends_after_two_leases_of_a_working_service() {
     let stays_open = |entries: u64, interval_us: u64, has_new_leaders: bool| {
-        let (mut leases, machine) = (Leases::new(100_000), machine(&[OPEN]));
+        let mut leases = Leases::new(100_000);
+        let machine = machine(&[OPEN]);
         violated((0..=entries).map(|entry| Time::from_micros(entry * interval_us)).try_for_each(|at| {
             if has_new_leaders {
                 leases.leader_begins(at);
@@ -198,7 +200,8 @@ fn responses_are_compared_with_the_committed_log() {
     assert!(acquires(1, LockOutput::Rejected(LockError::TooManyAwaited)));
     assert!(acquires(2, LockOutput::Busy) && !acquires(2, LockOutput::Waiting { session: SessionId(2), sequence: 1 }));
 
-    let (free, held) = (LockView::default(), invariants.replica.view(&key()));
+    let free = LockView::default();
+    let held = invariants.replica.view(&key());
     let reads = |key: &str, at, view: &LockView| {
         accepts(LockRequest::Query(Query::Lock { key: key.into() }), (at, at), LockOutput::Lock(view.clone()))
     };
@@ -260,10 +263,8 @@ fn a_response_of_the_resource_must_be_durable() {
         (read(Some(2)), content(), [true, true]),
         (read(Some(1)), content(), [false, true]),
     ] {
-        let (received, response) = (
-            ReceivedRequest { at: Time::ZERO, request: LockRequest::Resource(request) },
-            LockResponse::Resource(output),
-        );
+        let received = ReceivedRequest { at: Time::ZERO, request: LockRequest::Resource(request) };
+        let response = LockResponse::Resource(output);
         let accepts =
             |fencing| written(fencing, None).invariants.check_response(Time::ZERO, &received, &response).is_ok();
         assert_eq!([true, false].map(accepts), expected, "{:?}: {response:?}", received.request);

@@ -299,7 +299,8 @@ impl StateMachine for LockMachine {
     }
 
     fn difference(&self, expected: &Self) -> String {
-        let (own, expected) = (&self.state, &expected.state);
+        let own = &self.state;
+        let expected = &expected.state;
         let counters = |state: &State| {
             BTreeMap::from([
                 ("time", state.now_us),

@@ -94,7 +94,9 @@ fn granted(token: u64) -> LockOutput {
 #[test]
 fn waiting_sessions_are_granted_in_order_and_tokens_grow() {
     let mut driven = Driven::new();
-    let (a, b, c) = (driven.open(), driven.open(), driven.open());
+    let a = driven.open();
+    let b = driven.open();
+    let c = driven.open();
     assert_eq!(driven.acquire(a), granted(1));
     assert_eq!(driven.acquire(b), LockOutput::Waiting { session: b, sequence: 1 });
     assert_eq!(driven.acquire(c), LockOutput::Waiting { session: c, sequence: 1 });
@@ -109,7 +111,8 @@ fn waiting_sessions_are_granted_in_order_and_tokens_grow() {
 #[test]
 fn a_lock_is_released_as_often_as_it_was_acquired_and_a_retry_counts_once() {
     let mut driven = Driven::new();
-    let (a, b) = (driven.open(), driven.open());
+    let a = driven.open();
+    let b = driven.open();
     assert_eq!((driven.acquire(a), driven.acquire(a)), (granted(1), granted(1)));
     assert_eq!(driven.again(a, acquire(1, 1, 0)), granted(1));
     assert_eq!(driven.holders(), vec![(1, 1, 2)]);
@@ -123,7 +126,9 @@ fn a_lock_is_released_as_often_as_it_was_acquired_and_a_retry_counts_once() {
 #[test]
 fn a_session_that_is_not_renewed_expires_and_loses_its_locks() {
     let mut driven = Driven::new();
-    let (a, b, c) = (driven.open(), driven.open(), driven.open());
+    let a = driven.open();
+    let b = driven.open();
+    let c = driven.open();
     assert_eq!(driven.acquire(a), granted(1));
     driven.pass(LEASE_US / 2);
     driven.acquire(b);
@@ -143,7 +148,8 @@ fn a_session_that_is_not_renewed_expires_and_loses_its_locks() {
 #[test]
 fn an_expired_session_is_not_granted_a_lock() {
     let mut driven = Driven::new();
-    let (a, b) = (driven.open(), driven.open());
+    let a = driven.open();
+    let b = driven.open();
     driven.acquire(a);
     driven.acquire(b);
     driven.pass(LEASE_US);
@@ -154,7 +160,9 @@ fn an_expired_session_is_not_granted_a_lock() {
 #[test]
 fn an_acquire_that_times_out_leaves_the_queue() {
     let mut driven = Driven::new();
-    let (a, b, c) = (driven.open(), driven.open(), driven.open());
+    let a = driven.open();
+    let b = driven.open();
+    let c = driven.open();
     driven.acquire(a);
     driven.run_action(b, acquire(1, 1, 5_000));
     driven.acquire(c);
@@ -169,7 +177,8 @@ fn an_acquire_that_times_out_leaves_the_queue() {
 #[test]
 fn an_abandoned_acquire_leaves_the_queue() {
     let mut driven = Driven::new();
-    let (a, b) = (driven.open(), driven.open());
+    let a = driven.open();
+    let b = driven.open();
     driven.acquire(a);
     driven.acquire(b);
     let other = Action::Release { key: "other".into(), permits: 1 };
@@ -180,7 +189,9 @@ fn an_abandoned_acquire_leaves_the_queue() {
 #[test]
 fn a_semaphore_grants_its_permits_in_order() {
     let mut driven = Driven::new();
-    let (a, b, c) = (driven.open(), driven.open(), driven.open());
+    let a = driven.open();
+    let b = driven.open();
+    let c = driven.open();
     assert_eq!(driven.run_action(a, acquire(2, 3, 0)), granted(1));
     assert!(matches!(driven.run_action(b, acquire(2, 3, 10_000)), LockOutput::Waiting { .. }));
     assert!(
@@ -213,7 +224,8 @@ fn a_session_that_is_closed_frees_its_locks_and_another_can_be_opened() {
 #[test]
 fn a_snapshot_restores_the_state_and_a_torn_one_is_rejected() {
     let mut driven = Driven::new();
-    let (a, b) = (driven.open(), driven.open());
+    let a = driven.open();
+    let b = driven.open();
     driven.acquire(a);
     driven.run_action(b, acquire(1, 1, 5_000));
     let snapshot = driven.machine.snapshot();
@@ -243,7 +255,8 @@ fn an_invalid_command_changes_nothing() {
 fn planted_bugs_release_locks_of_other_sessions() {
     for (bug, a_is_over) in [(Bug::ReleaseWithoutOwnerCheck, false), (Bug::ReleaseByExpiredSession, true)] {
         let mut driven = Driven::with(Some(bug));
-        let (a, b) = (driven.open(), driven.open());
+        let a = driven.open();
+        let b = driven.open();
         if a_is_over {
             driven.pass(LEASE_US / 2);
             driven.apply(0, Command::KeepAlive { session: b });

@@ -153,7 +153,8 @@ mod tests {
 
     #[test]
     fn an_acquire_returns_when_it_is_decided() {
-        let (mut machine, mut waiting) = (machine(), Waiting::default());
+        let mut machine = machine();
+        let mut waiting = Waiting::default();
         acquire(&mut machine, 4, 2);
         waiting.wait(RequestId(7), SessionId(2), 1);
         assert_eq!(waiting.take_decided(LATER, 4, &machine), []);
@@ -172,7 +173,8 @@ mod tests {
 
     #[test]
     fn a_watch_returns_when_the_lock_changes_or_after_a_timeout() {
-        let (mut machine, mut waiting) = (machine(), Waiting::default());
+        let mut machine = machine();
+        let mut waiting = Waiting::default();
         waiting.watch(RequestId(1), key(), 0, Time::ZERO);
         assert_eq!(waiting.on_view(RequestId(1), machine.view(&key())), Some(machine.view(&key())), "news at once");
         for id in [2, 3] {

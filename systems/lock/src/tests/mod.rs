@@ -40,7 +40,8 @@ fn without_faults_all_guarantees_hold_and_all_clients_get_the_lock() {
 #[test]
 fn with_fencing_no_fault_violates_a_guarantee() {
     let faulty = |seed| {
-        let (permits, ttl_ms) = (if seed % 5 == 4 { 3 } else { 1 }, if seed % 3 == 0 { 400 } else { 1_000 });
+        let permits = if seed % 5 == 4 { 3 } else { 1 };
+        let ttl_ms = if seed % 3 == 0 { 400 } else { 1_000 };
         Setting { faults: true, careful: seed % 2 == 0, permits, ttl_ms, lasts_us: 8_000_000, ..Setting::calm(seed) }
     };
     let counts = all_sound((0..seeds(150)).map(faulty));
@@ -65,7 +66,8 @@ fn without_fencing_a_paused_client_loses_the_writes_of_others() {
 fn fit_for(bug: Bug, seed: u64) -> Setting {
     let unfenced = [Bug::NoFencing, Bug::LeaseStartsAtResponse, Bug::SlowClientClock].contains(&bug);
     let is_naive = [Bug::NoFencing, Bug::IgnoreStaleTokens, Bug::HighestTokenOnlyInMemory].contains(&bug);
-    let (fencing, careful) = (!unfenced, !is_naive && (unfenced || seed.is_multiple_of(2)));
+    let fencing = !unfenced;
+    let careful = !is_naive && (unfenced || seed.is_multiple_of(2));
     Setting {
         faults: true,
         fencing,

@@ -166,7 +166,8 @@ impl Oracle {
             return Err(format!("{owner} got {token} for {key} after {} was given out", later.token));
         }
         let until = self.leases.get(owner).copied().unwrap_or(now);
-        let (key, owner) = (key.clone(), owner.clone());
+        let key = key.clone();
+        let owner = owner.clone();
         self.holds.push(Hold {
             key,
             owner,

@@ -88,7 +88,8 @@ impl World {
             ..NetworkOptions::default()
         };
         let invariants = LockInvariants::new(MEMBERS, options);
-        let (disk, wal) = (DiskOptions::default(), WalOptions::simulated());
+        let disk = DiskOptions::default();
+        let wal = WalOptions::simulated();
         let mut cluster = Cluster::new(servers, invariants, RESOURCE.0, network, disk, wal, seed);
         cluster.nodes().for_each(|node| cluster.start(node));
         let client = |number: u64| LockClientOptions {

@@ -145,7 +145,8 @@ impl<M: StateMachine> Invariants<M> {
             for (node, paxos) in members {
                 let (first, first_applied) = *first.get_or_insert((node, paxos.applied));
                 if paxos.applied != first_applied {
-                    let (second, second_applied) = (node, paxos.applied);
+                    let second = node;
+                    let second_applied = paxos.applied;
                     return Err(Violation::Convergence { first, first_applied, second, second_applied });
                 }
                 this.check_state(node, paxos)?;
@@ -200,7 +201,8 @@ impl<M: StateMachine> Invariants<M> {
     /// For the next slot to be decided, a leader only counts acceptors that have durably accepted its proposal.
     fn check_count(&self, leader: NodeId, paxos: &Paxos<M>) -> Checked {
         let Role::Leader(role) = &paxos.role else { return Ok(()) };
-        let (slot, ballot) = (self.decided.len() as u64 + 1, role.promises.ballot);
+        let slot = self.decided.len() as u64 + 1;
+        let ballot = role.promises.ballot;
         let mut counted = role.open.get(&slot).into_iter().flat_map(|proposal| &proposal.accepted_by);
         match counted.find(|node| self.voted.get(&(**node, slot)).is_none_or(|vote| *vote < (ballot, true))) {
             Some(&node) => Err(Violation::Counted { leader, node, slot }),

@@ -133,7 +133,8 @@ fn explore(acceptors: u16, bug: Option<Bug>) -> BTreeSet<BTreeSet<u64>> {
         promise: None,
         has_accepted: false,
     };
-    let (mut visited, mut outcomes) = (BTreeSet::new(), BTreeSet::new());
+    let mut visited = BTreeSet::new();
+    let mut outcomes = BTreeSet::new();
     let mut open = vec![World { members: vec![member; acceptors.into()], resolved: None, proposed: None }];
     while let Some(world) = open.pop() {
         // It makes no difference which acceptor is which.

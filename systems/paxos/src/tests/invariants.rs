@@ -57,7 +57,8 @@ fn a_decision_with_half_of_the_votes() {
 #[test]
 fn a_later_ballot_that_proposes_another_value() {
     let mut cluster = led(3);
-    let (chosen_in, first) = (cluster.node(1).acceptor.promised(), cluster.node(1).learner.decided());
+    let chosen_in = cluster.node(1).acceptor.promised();
+    let first = cluster.node(1).learner.decided();
     for (ballot, expected) in [(chosen_in, None), (chosen_in.next(n(1)), Some("chosen-kept"))] {
         cluster.invariants.sent(n(1), &Message::Accept { ballot, first, values: vec![Value::NOOP], decided: 0 });
         assert_eq!(violation(&cluster), expected);

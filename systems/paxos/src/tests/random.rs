@@ -31,7 +31,9 @@ impl Run {
     fn new(seed: u64, bug: Option<Bug>) -> Self {
         let mut rng = Rng::stream(seed, "paxos");
         let nodes = rng.pick(&[3, 3, 5]);
-        let (threshold, trailing, chunk) = (rng.between(3, 30), rng.between(0, 10), rng.pick(&[20, 1_000]));
+        let threshold = rng.between(3, 30);
+        let trailing = rng.between(0, 10);
+        let chunk = rng.pick(&[20, 1_000]);
         let changes = rng.chance(50);
         let fast = bug.map_or(seed.is_multiple_of(2), Bug::needs_fast_paxos);
         let first_voters = if changes { 2 + rng.below(nodes - 1) } else { nodes };
@@ -46,7 +48,8 @@ impl Run {
             config.limits.snapshot_chunk_bytes = chunk;
             config.limits.open_requests = 40;
         });
-        let (cut, pending) = (BTreeSet::new(), BTreeMap::new());
+        let cut = BTreeSet::new();
+        let pending = BTreeMap::new();
         Self { cluster, rng, cut, pending, floor: 0, completed: 0, next_value: 1, changes, fast }
     }
 
@@ -59,7 +62,8 @@ impl Run {
             // Fast Paxos needs more messages.
             0..=649 => (0..if self.fast { 4 } else { 1 }).for_each(|_| self.network_acts()),
             650..=749 => {
-                let (id, writes) = (self.any_node(), 1 + self.rng.below(3));
+                let id = self.any_node();
+                let writes = 1 + self.rng.below(3);
                 self.cluster.sync(id, writes);
             }
             750..=899 => self.send_request(),
@@ -69,12 +73,14 @@ impl Run {
                 self.cluster.pass_and_tick(micros);
             }
             980..=985 => {
-                let (id, syncs) = (self.any_node(), self.rng.below(3) > 0);
+                let id = self.any_node();
+                let syncs = self.rng.below(3) > 0;
                 self.cluster.host(id).syncs = syncs;
             }
             986..=991 => self.cut_or_heal(),
             992..=993 => {
-                let (from, to) = (self.any_node(), self.any_node());
+                let from = self.any_node();
+                let to = self.any_node();
                 self.send(from, Request::TransferLeadership { to: n(to) }, None);
             }
             _ => {
@@ -120,7 +126,8 @@ impl Run {
     }
 
     fn request_change(&mut self) {
-        let (node, any) = (self.any_node(), n(self.any_node()));
+        let node = self.any_node();
+        let any = n(self.any_node());
         let Some(paxos) = &self.cluster.host(node).server else { return };
         let change = match paxos.configuration() {
             members if members.is_learner(any) => Change::Promote(any),
@@ -139,7 +146,8 @@ impl Run {
     fn cut_or_heal(&mut self) {
         self.cut.clear();
         let nodes = u16::try_from(self.cluster.hosts.len()).unwrap();
-        let (inside, one_way) = (self.rng.below(1 << nodes), self.rng.chance(25));
+        let inside = self.rng.below(1 << nodes);
+        let one_way = self.rng.chance(25);
         let side = |id: u16| inside >> (id - 1) & 1;
         let links = (1..=nodes).flat_map(|from| (1..=nodes).map(move |to| (from, to)));
         self.cut.extend(links.filter(|(from, to)| side(*from) < side(*to) || side(*from) > side(*to) && !one_way));

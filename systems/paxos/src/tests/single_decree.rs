@@ -86,7 +86,8 @@ impl World {
 /// The sets of values that can be chosen in any run.
 fn explore(bug: Option<Bug>) -> BTreeSet<BTreeSet<u64>> {
     let quorum = Quorum::of(&Configuration::new([1, 2, 3].map(n)), bug);
-    let (mut visited, mut outcomes) = (BTreeSet::new(), BTreeSet::new());
+    let mut visited = BTreeSet::new();
+    let mut outcomes = BTreeSet::new();
     let mut open = vec![World::new(bug)];
     while let Some(world) = open.pop() {
         let mut hasher = DefaultHasher::new();

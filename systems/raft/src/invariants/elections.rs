@@ -46,7 +46,8 @@ impl<M: StateMachine> Invariants<M> {
         if !raft.config.lease_reads || !raft.started {
             return Ok(());
         }
-        let (member, term) = (self.member(node), raft.hard.term);
+        let member = self.member(node);
+        let term = raft.hard.term;
         if raft.leader.is_some_and(|leader| leader != node) {
             member.heard = raft.heard_at.map(|at| (term, at));
         }

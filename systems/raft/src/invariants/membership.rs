@@ -17,7 +17,8 @@ impl<M: StateMachine> Invariants<M> {
         while since >= first {
             let (since_before, before) = raft.log.configuration_at(since - 1);
             if !is_one_change(before, after) {
-                let (before, after) = (before.clone(), after.clone());
+                let before = before.clone();
+                let after = after.clone();
                 return Err(Violation::SingleChange { node, index: since, before, after });
             }
             let term = raft.hard.term;
@@ -86,7 +87,8 @@ impl<M: StateMachine> Invariants<M> {
     pub(super) fn take_configuration(&mut self, node: NodeId, raft: &Raft<M>) -> Checked {
         let newest = raft.log.configuration().1;
         if raft.configuration != *newest {
-            let (used, newest) = (raft.configuration.clone(), newest.clone());
+            let used = raft.configuration.clone();
+            let newest = newest.clone();
             return Err(Violation::NewestConfiguration { node, used, newest });
         }
         let member = &mut self.members[usize::from(node.0) - 1];

@@ -92,7 +92,8 @@ impl<M: StateMachine> Invariants<M> {
             let member = this.member(node);
             member.start_incarnation();
             member.durable.recover(node, raft)?;
-            let (before, after) = (member.spoken_term, raft.hard.term);
+            let before = member.spoken_term;
+            let after = raft.hard.term;
             if after < before {
                 return Err(Violation::MonotonicTerm { node, before, after });
             }
@@ -184,7 +185,9 @@ impl<M: StateMachine> Invariants<M> {
 
     /// Term, commit index and applied index must only grow during an incarnation.
     fn check_progress(&mut self, node: NodeId, raft: &Raft<M>) -> Checked {
-        let (term, commit_index, applied_index) = (raft.hard.term, raft.commit_index, raft.applied_index);
+        let term = raft.hard.term;
+        let commit_index = raft.commit_index;
+        let applied_index = raft.applied_index;
         let member = self.member(node);
         if term < member.term {
             return Err(Violation::MonotonicTerm { node, before: member.term, after: term });
@@ -239,7 +242,8 @@ impl<M: StateMachine> Invariants<M> {
         if until <= member.compared {
             return Ok(());
         }
-        let (term, compared) = (raft.hard.term, member.compared);
+        let term = raft.hard.term;
+        let compared = member.compared;
         member.compared = until;
         let may_be_late = self.leaders.last_key_value().is_some_and(|(newest, _)| *newest > term);
         for index in compared + 1..=until {
@@ -265,7 +269,8 @@ impl<M: StateMachine> Invariants<M> {
         }
         let voters = raft.log.configuration().1.voters();
         let holds = |voter: &&NodeId| self.members[usize::from(voter.0) - 1].durable.log.may_hold(at);
-        let (holders, needed) = (voters.iter().filter(holds).count(), voters.len() / 2 + 1);
+        let holders = voters.iter().filter(holds).count();
+        let needed = voters.len() / 2 + 1;
         if holders < needed {
             return Err(Violation::CommitMajority { leader, term, at, holders, needed });
         }
@@ -305,7 +310,8 @@ impl<M: StateMachine> Invariants<M> {
         let voters = raft.log.configuration().1.voters();
         let voted =
             |voter: &&NodeId| **voter == leader || self.members[usize::from(voter.0) - 1].vote_in(term) == Some(leader);
-        let (votes, needed) = (voters.iter().filter(voted).count(), voters.len() / 2 + 1);
+        let votes = voters.iter().filter(voted).count();
+        let needed = voters.len() / 2 + 1;
         if votes < needed {
             return Err(Violation::ElectionMajority { leader, term, votes, needed });
         }
@@ -366,7 +372,9 @@ impl<M: StateMachine> Invariants<M> {
         let Some((first, leading)) = members.first() else { return Ok(()) };
         let first_applied = leading.applied_index;
         if let Some((second, raft)) = members.iter().find(|(_, raft)| raft.applied_index != first_applied) {
-            let (first, second, second_applied) = (*first, *second, raft.applied_index);
+            let first = *first;
+            let second = *second;
+            let second_applied = raft.applied_index;
             return Err(Violation::Convergence { first, first_applied, second, second_applied });
         }
         for (node, raft) in &members {

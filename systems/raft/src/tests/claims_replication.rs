@@ -128,7 +128,8 @@ fn a_leader_never_drops_or_overwrites_an_entry_of_its_own_log() {
 #[test]
 fn the_hint_of_a_conflict_skips_whole_terms() {
     let long = |term| [&[1; 10][..], &[term; 1_000]].concat();
-    let (mine, theirs) = (long(3), long(2));
+    let mine = long(3);
+    let theirs = long(2);
     let logs: [(u64, &[u64]); 3] = [(3, &mine), (3, &theirs), (3, &mine)];
     let mut cluster = Cluster::with_logs(&logs);
     cluster.pass(300_000);

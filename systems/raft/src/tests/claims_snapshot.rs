@@ -56,7 +56,8 @@ fn a_few_large_commands_trigger_compaction() {
     let mut cluster = Cluster::led(3, |config| config.compaction.threshold_bytes = 200);
     write_many(&mut cluster, 0..100, 9);
     for id in 1..=3 {
-        let (status, base) = (cluster.node(id).status(), cluster.node(id).log.base().index);
+        let status = cluster.node(id).status();
+        let base = cluster.node(id).log.base().index;
         assert!(status.snapshot_index > 50, "member {id} took its last snapshot at {}", status.snapshot_index);
         assert!(status.snapshot_index - base < 10, "member {id} keeps the log from {base} on");
     }
@@ -249,7 +250,8 @@ fn chunks_with_a_wrong_checksum_are_requested_again() {
 #[test]
 fn a_command_covered_by_an_installed_snapshot_has_an_unknown_outcome() {
     let mut cluster = Cluster::led(3, |_| {});
-    let (passed, later) = (cluster.write(1, 7), cluster.write(1, 8));
+    let passed = cluster.write(1, 7);
+    let later = cluster.write(1, 8);
     cluster.network.clear();
     cluster.inject(1, 2, 3, Body::Heartbeat { commit: 0, round: 1 });
     install(&mut cluster, &snapshot_of(2, 2));

@@ -38,7 +38,9 @@ fn commands_are_rejected_and_reads_served_while_leadership_is_handed_over() {
     let mut cluster = Cluster::led(3, |_| {});
     hand_over(&mut cluster, 1, 2);
     cluster.network.clear();
-    let (write, read, second) = (cluster.write(1, 7), cluster.read(1), hand_over(&mut cluster, 1, 3));
+    let write = cluster.write(1, 7);
+    let read = cluster.read(1);
+    let second = hand_over(&mut cluster, 1, 3);
     cluster.stabilize();
     assert_eq!(cluster.reply(write), Some(&Response::Rejected(Rejection::Transferring)));
     assert_eq!(cluster.reply(second), Some(&Response::Rejected(Rejection::Transferring)));
@@ -73,7 +75,8 @@ fn a_transfer_that_another_member_wins_has_failed() {
 #[test]
 fn a_transfer_to_the_leader_itself_is_done_and_one_to_a_non_member_fails() {
     let mut cluster = Cluster::led(3, |_| {});
-    let (itself, stranger) = (hand_over(&mut cluster, 1, 1), hand_over(&mut cluster, 1, 9));
+    let itself = hand_over(&mut cluster, 1, 1);
+    let stranger = hand_over(&mut cluster, 1, 9);
     assert_eq!(cluster.reply(itself), Some(&Response::Transferred));
     let reason = "n9 is not a voter of the cluster".to_owned();
     assert_eq!(cluster.reply(stranger), Some(&Response::Rejected(Rejection::TransferFailed { reason })));

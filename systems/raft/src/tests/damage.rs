@@ -71,12 +71,14 @@ fn damage(files: &mut Files, rng: &mut Rng) -> String {
             format!("{name} truncated to {length} bytes")
         }
         1 => {
-            let (length, from) = (bytes.len(), rng.below(bytes.len()));
+            let length = bytes.len();
+            let from = rng.below(bytes.len());
             bytes[from..length].fill(0);
             format!("{name} zero from byte {from} on")
         }
         2 => {
-            let (byte, bit) = (rng.below(bytes.len()), rng.below(8));
+            let byte = rng.below(bytes.len());
+            let bit = rng.below(8);
             bytes[byte] ^= 1 << bit;
             format!("bit {bit} of byte {byte} of {name} flipped")
         }
@@ -120,7 +122,9 @@ fn read_after_restart(cluster: &mut Cluster, disks: Vec<Result<Recovered, WalErr
 #[test]
 fn a_thousand_damaged_logs_lose_no_acknowledged_write_silently() {
     let mut rng = Rng::from_seed(1);
-    let (mut rejected, mut harmless, mut read) = (0, 0, 0);
+    let mut rejected = 0;
+    let mut harmless = 0;
+    let mut read = 0;
     for _ in 0..CLUSTERS {
         let (mut cluster, value, sound) = worked(&mut rng);
         let expected: Vec<Recovered> = sound.iter().map(|files| opened(files.clone()).unwrap()).collect();

@@ -150,7 +150,8 @@ impl Run {
         match self.below(1_000) {
             0..=649 => self.network_acts(),
             650..=749 => {
-                let (id, writes) = (self.any_node(), 1 + self.below(3));
+                let id = self.any_node();
+                let writes = 1 + self.below(3);
                 self.cluster.sync(id.0, writes);
             }
             750..=899 => self.send_request(),

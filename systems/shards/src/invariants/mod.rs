@@ -33,7 +33,8 @@ impl ShardInvariants {
     /// Checks the nodes of this cluster, none of which has started yet.
     #[must_use]
     pub fn new(config: &Config) -> Self {
-        let (groups, nodes) = (config.groups, config.groups.nodes);
+        let groups = config.groups;
+        let nodes = config.groups.nodes;
         let first = Directory::new(groups, config.shards);
         let of_group = |group| (group, Invariants::new(nodes, Store::new(config, &first, group)));
         Self {

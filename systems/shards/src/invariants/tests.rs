@@ -80,7 +80,8 @@ fn a_shard_is_released_before_it_is_installed() {
 fn locks_protect_their_keys_and_block_nothing_else() {
     let after = |damage: &dyn Fn(&mut Shard)| {
         let mut node = executed();
-        let (mut shard, mut store) = (shard(&node), node.server.groups[&owner()].machine().clone());
+        let mut shard = shard(&node);
+        let mut store = node.server.groups[&owner()].machine().clone();
         damage(&mut shard);
         store.apply(0, &store::Command::Install { shard: SHARD, epoch: 2, content: shard.content() }.encode());
         node.invariants.check_locks(&store);
@@ -116,7 +117,8 @@ fn a_commit_is_applied_before_it_is_acknowledged() {
 #[test]
 fn the_ring_follows_only_possible_changes() {
     use directory::Command::{Join, Leave};
-    let (mut node, [one, two, unknown]) = (start(), [1, 2, 3].map(GroupId));
+    let mut node = start();
+    let [one, two, unknown] = [1, 2, 3].map(GroupId);
     for (command, ring) in
         [(Leave(one), vec![two]), (Leave(two), vec![two]), (Join(unknown), vec![two]), (Join(one), vec![one, two])]
     {
@@ -154,7 +156,8 @@ fn shards_are_balanced_and_move_to_their_planned_group() {
 #[test]
 fn the_final_state_must_follow_from_the_log() {
     for (bank, expected) in [(None, ""), (Some(Default::default()), "same-state")] {
-        let (mut node, config) = (start(), Config { bank, ..config() });
+        let mut node = start();
+        let config = Config { bank, ..config() };
         let other = Node::start(
             N1,
             ShardNode::recover(config.clone(), Recovered::default()).unwrap(),

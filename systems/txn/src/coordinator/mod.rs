@@ -313,7 +313,8 @@ pub(super) struct Open {
 
 impl Open {
     fn new(request: RequestId, ops: Vec<Op>, shard_of: impl Fn(&Op) -> NodeId, deadline: Time) -> Self {
-        let (mut parts, mut read_at) = (BTreeMap::<NodeId, Part>::new(), Vec::new());
+        let mut parts = BTreeMap::<NodeId, Part>::new();
+        let mut read_at = Vec::new();
         for op in ops {
             let shard = shard_of(&op);
             if !op.writes() {

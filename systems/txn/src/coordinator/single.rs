@@ -154,7 +154,8 @@ impl Single {
     pub(crate) fn flush(&mut self, now: Time, outputs: &mut Vec<Output<Message, Response>>) {
         self.core.now = now;
         self.core.facts.flush();
-        let (state, records) = (&self.state, self.core.config.limits.records);
+        let state = &self.state;
+        let records = self.core.config.limits.records;
         self.core.outbox.flush(records, || encode(state), outputs);
     }
 

@@ -38,7 +38,8 @@ const READ_ONLY: Event = ShardSends(TxnMessage::Voted { txn: TXN, vote: Vote::Re
 
 /// The events happen after the coordinator n1 has asked the shard n2 for its vote.
 fn after(events: &[Event]) -> TxnInvariants {
-    let (mut invariants, now) = (TxnInvariants::default(), Time::ZERO);
+    let mut invariants = TxnInvariants::default();
+    let now = Time::ZERO;
     invariants.on_disk.insert(N2, BTreeSet::new());
     for (from, to, message) in
         [(N1, N2, TxnMessage::Execute { txn: TXN, ops: Vec::new() }), (N2, N1, executed(1)), (N1, N2, prepare())]

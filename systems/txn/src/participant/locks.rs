@@ -174,7 +174,8 @@ mod tests {
 
     #[test]
     fn read_locks_are_shared_and_a_write_lock_is_exclusive() {
-        let (mut locks, key) = (LockTable::default(), Key::from("x"));
+        let mut locks = LockTable::default();
+        let key = Key::from("x");
         assert_eq!(locks.acquire(txn(1), &key, Mode::Shared), Ok(()));
         assert_eq!(locks.acquire(txn(2), &key, Mode::Shared), Ok(()));
         assert_eq!(locks.acquire(txn(3), &key, Mode::Exclusive), Err(vec![txn(1), txn(2)]));
@@ -187,7 +188,8 @@ mod tests {
 
     #[test]
     fn a_younger_reader_waits_behind_an_older_writer_and_an_older_one_does_not() {
-        let (mut locks, key) = (LockTable::default(), Key::from("x"));
+        let mut locks = LockTable::default();
+        let key = Key::from("x");
         assert_eq!(locks.acquire(txn(3), &key, Mode::Shared), Ok(()));
         assert_eq!(locks.acquire(txn(4), &key, Mode::Exclusive), Err(vec![txn(3)]));
         assert_eq!(locks.acquire(txn(5), &key, Mode::Shared), Err(vec![]));
@@ -197,7 +199,8 @@ mod tests {
 
     #[test]
     fn an_upgrade_waits_for_other_readers_only() {
-        let (mut locks, key) = (LockTable::default(), Key::from("x"));
+        let mut locks = LockTable::default();
+        let key = Key::from("x");
         assert_eq!(locks.acquire(txn(5), &key, Mode::Shared), Ok(()));
         assert_eq!(locks.acquire(txn(1), &key, Mode::Exclusive), Err(vec![txn(5)]));
         assert_eq!(locks.acquire(txn(5), &key, Mode::Exclusive), Ok(()), "there is no cycle of waits");

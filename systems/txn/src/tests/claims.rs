@@ -223,7 +223,8 @@ fn a_client_retries_until_its_transaction_is_started_or_the_time_is_up() {
     let mut client = TxnClient::new(options);
     let call = Call::Transfer { from: "a1".into(), to: "a2".into(), amount: 1 };
     let mut next = client.start(Time::ZERO, &call, Time::from_micros(1_000));
-    let (mut now, mut contacted) = (Time::ZERO, Vec::new());
+    let mut now = Time::ZERO;
+    let mut contacted = Vec::new();
     let outcome = loop {
         match next {
             Next::Send { node, attempt, .. } => {

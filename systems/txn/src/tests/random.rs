@@ -52,7 +52,8 @@ pub(super) fn violations(world: &mut World, kind: Kind, level: Consistency) -> V
 
 fn keeps_its_promises(protocol: Protocol, isolation: Isolation, seeds: std::ops::Range<u64>) {
     let config = settings(protocol, isolation);
-    let (mut acknowledged_operations, mut count) = (0, 0);
+    let mut acknowledged_operations = 0;
+    let mut count = 0;
     for seed in seeds {
         let kind = match (seed % 3, isolation) {
             (0, _) => Kind::Lists,

@@ -63,7 +63,8 @@ impl World {
     pub(super) fn new(config: Config, workload: Workload, seed: u64) -> Self {
         let config = Config { seed, ..config };
         let nodes = (config.coordinators.len() + config.shards.len()) as u16;
-        let (network, disk) = (NetworkOptions::default(), DiskOptions::default());
+        let network = NetworkOptions::default();
+        let disk = DiskOptions::default();
         let invariants = TxnInvariants::default();
         let build = Members(config.clone());
         let mut cluster = Cluster::new(build, invariants, nodes, network, disk, WalOptions::simulated(), seed);

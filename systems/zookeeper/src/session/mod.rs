@@ -35,7 +35,8 @@ pub(super) struct SessionConfig {
 impl SessionConfig {
     /// A session with the assigned node of this config.
     pub(super) fn new(config: &ClientConfig, timeout: Duration, keepalive: KeepAlive) -> Self {
-        let (access, pause_gate) = (Arc::clone(&config.access), Arc::clone(&config.pause_gate));
+        let access = Arc::clone(&config.access);
+        let pause_gate = Arc::clone(&config.pause_gate);
         Self { server: config.nodes[config.assigned_node], timeout, keepalive, access, pause_gate }
     }
 }

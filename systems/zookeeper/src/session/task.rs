@@ -126,7 +126,8 @@ impl Task {
             Silence,
         }
         let in_background = self.session_config.keepalive == KeepAlive::Background;
-        let (ping_at, silent_at) = (link.last_sent + self.timeout / 3, link.last_heard + self.silence());
+        let ping_at = link.last_sent + self.timeout / 3;
+        let silent_at = link.last_heard + self.silence();
         let next = tokio::select! {
             // What was received while the client was paused comes before its requests.
             biased;

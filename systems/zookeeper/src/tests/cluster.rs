@@ -129,7 +129,8 @@ impl Cluster {
     }
 
     pub(super) fn config(&self, assigned_node: usize) -> ClientConfig {
-        let (settings, ttl) = (Arc::new(self.settings.clone()), Duration::from_secs(2));
+        let settings = Arc::new(self.settings.clone());
+        let ttl = Duration::from_secs(2);
         ClientConfig { settings, ttl, ..ClientConfig::new(Arc::clone(&self.nodes), assigned_node) }
     }
 

@@ -71,7 +71,8 @@ async fn each_kind_of_object_stores_its_values_and_wrong_types_change_nothing() 
         );
         assert_fail(&call_once(&mut client, Call::Generate { key: named("g") }).await, "does not support this call");
     }
-    let (mut lost, mut acknowledged) = (0, 0);
+    let mut lost = 0;
+    let mut acknowledged = 0;
     let increments: Vec<_> = (0..8)
         .map(|_| {
             let mut client = cluster.client(0, "plain");
@@ -137,7 +138,8 @@ async fn a_server_without_a_majority_closes_its_connections_and_starts_an_electi
         }
     }
     let [leader] = leaders[..] else { panic!("{leaders:?} lead") };
-    let (left, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let left = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     let mut client = cluster.client(left, "sync");
     assert_eq!(call_once(&mut client, write("r1", 1)).await, DONE);
     cluster.servers[leader].kill();

@@ -173,7 +173,8 @@ impl LockClient {
 
 impl Hold {
     fn next_call(&mut self, Shared { rng, workload, locks, last_element }: &mut Shared) -> Call {
-        let (owner, lock) = (self.owner.clone(), self.lock.clone());
+        let owner = self.owner.clone();
+        let lock = self.lock.clone();
         if rng.chance(KEEP_ALIVE_PERCENT) {
             return Call::KeepAlive { owner };
         }

@@ -7,7 +7,9 @@ use crate::locks::{fenced_lock, lock, lock_set};
 
 /// Holds `l0` twice, and `l1`.
 fn holding(is_certain: bool) -> State {
-    let (owner, lock, second_lock) = ("c".into(), "l0".into(), Some("l1".into()));
+    let owner = "c".into();
+    let lock = "l0".into();
+    let second_lock = Some("l1".into());
     State::Holds(Hold { owner, lock, permits: 1, depth: 2, second_lock, work_left: 3, is_certain })
 }
 
@@ -79,7 +81,9 @@ fn clients_use_a_set_only_while_they_hold_its_lock() {
         let mut generator = LockGenerator::new(4, workload);
         let mut held: BTreeMap<usize, BTreeMap<Key, u32>> = BTreeMap::new();
         let mut sessions: BTreeMap<usize, Value> = BTreeMap::new();
-        let (mut adds, mut deepest, mut max_locks) = (0, 0, 0);
+        let mut adds = 0;
+        let mut deepest = 0;
+        let mut max_locks = 0;
         for number in 0..20_000 {
             let client = number % 3;
             let call = generator.next_call(client, Role::Reader);
@@ -147,7 +151,8 @@ fn calls_are_repeated_after_temporary_errors() {
 
 #[test]
 fn after_an_unknown_acquire_clients_release_the_lock_or_open_a_session() {
-    let (mut released, mut reopened) = (0, 0);
+    let mut released = 0;
+    let mut reopened = 0;
     for seed in 0..200 {
         let mut generator = LockGenerator::new(seed, lock_set::WORKLOAD);
         let call = until(&mut generator, "acquire");

@@ -149,7 +149,8 @@ impl<M: Model> First<'_, '_, M> {
         };
         let mut hint = points_to(&contradiction);
         let mut violation = Violation { part, contradiction, until, stuck: None };
-        let (mut legal_before, mut broken_at) = (0, by_completion.len().saturating_sub(1));
+        let mut legal_before = 0;
+        let mut broken_at = by_completion.len().saturating_sub(1);
         for turn in 0usize.. {
             if legal_before >= broken_at {
                 violation.stuck = by_completion.get(broken_at).copied();

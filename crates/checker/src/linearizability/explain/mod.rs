@@ -26,7 +26,8 @@ pub(crate) fn witness<M: Model>(
     let is_found_by_rule = matches!(found, Suspicion::Contradiction(_));
     let first = First { model, parts, pace: &pace.half(), is_found_by_rule };
     let violation = first.find(invalid, found.clone(), is_linearizable);
-    let (part, mut stuck) = (&parts[violation.part], violation.stuck);
+    let part = &parts[violation.part];
+    let mut stuck = violation.stuck;
     let whole = &part.partition;
     let show = Show { model, whole, pace };
     let mut shown = show.violation(violation.clone());

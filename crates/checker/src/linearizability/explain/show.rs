@@ -38,7 +38,8 @@ impl<M: Model> Show<'_, '_, M> {
             let fragments = [Fragments::new(self.model, self.whole, self.pace.a_try)];
             return self.in_any_of(&fragments, &contradiction, None, std::iter::empty());
         };
-        let (beginning, known) = (then.prefix(self.whole), then.known(self.whole));
+        let beginning = then.prefix(self.whole);
+        let known = then.known(self.whole);
         // Later outcomes may prove that the kept operations don't depend on others. Otherwise only what was known at
         // that moment counts.
         let fragments = [
@@ -169,7 +170,8 @@ pub(crate) fn describe_entry<M: Model>(
     entry: &Entry<'_, M::Call, M::Return>,
 ) -> String {
     let formatter = partition.formatter;
-    let (who, from) = (formatter.process_name(entry.position), formatter.invoked(entry.position));
+    let who = formatter.process_name(entry.position);
+    let from = formatter.invoked(entry.position);
     let did = model.describe(entry.call, entry.returned);
     match entry.returned {
         Some(_) => format!("{who} {did}, from {from} to {}", formatter.completed(entry.position)),

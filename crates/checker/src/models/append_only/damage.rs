@@ -92,7 +92,8 @@ pub(crate) fn incomplete_reads(operations: &[Operation], options: &Options) -> O
         sorted.sort_unstable();
         completions.insert(key, sorted);
     }
-    let (mut incomplete, mut reads) = (0, 0);
+    let mut incomplete = 0;
+    let mut reads = 0;
     for read in operations {
         let Some((key, elements)) = read_elements(read) else { continue };
         if deadline.is_some_and(|deadline| Instant::now() > deadline) {
@@ -134,7 +135,8 @@ pub(crate) fn find_missing_element(
     let gap = witness.iter().find_map(|read| gap(operations, witness, *read))?;
     let Gap { element, proof, read } = gap;
     let key = operations[read].call.key()?;
-    let (mut last_observed, mut is_in_final_read) = (proof, false);
+    let mut last_observed = proof;
+    let mut is_in_final_read = false;
     let mut misses = Vec::new();
     for (position, operation) in
         operations.iter().enumerate().filter(|(_, operation)| operation.call.key() == Some(key))
@@ -160,7 +162,8 @@ pub(crate) fn find_missing_element(
     // One node may never catch up. The element is not lost as long as another one has it.
     let may_exist = is_in_final_read || Ends::of(operations).is_incomplete(key);
     let lost = misses.into_iter().find(|miss| times(&operations[*miss]).invoked > last).filter(|_| !may_exist);
-    let (name, verb) = (short(element), verb(operations, element, key));
+    let name = short(element);
+    let verb = verb(operations, element, key);
     Some(match lost {
         Some(missed) => {
             let known = if verb.is_empty() { "had been read" } else { "was acknowledged" };

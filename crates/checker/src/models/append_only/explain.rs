@@ -64,7 +64,8 @@ impl Explain<'_> {
 
     /// Explains an element that a read returned too early. `add` is an operation that added it later.
     fn not_added(&self, read: u32, element: &Value, add: Option<u32>) -> (Kind, String) {
-        let (did, verb) = (self.partition.did(read), self.put());
+        let did = self.partition.did(read);
+        let verb = self.put();
         match (self.claims.unwritten(element, read, verb), add) {
             (Some((kind @ Kind::ReadBeforeWrite, _)), Some(add)) => {
                 (kind, format!("{did}, with {element}, before it was {verb}: {}.", self.partition.did(add)))
@@ -77,13 +78,16 @@ impl Explain<'_> {
     fn twice(&self, read: u32, put: u32) -> (Kind, String) {
         let is_once = self.element(put).is_some_and(|element| self.claims.only_write(element, put));
         let source = if is_once { format!("it was {} once", self.put()) } else { "it has only one source".into() };
-        let (did, element) = (self.partition.did(read), self.name(put));
+        let did = self.partition.did(read);
+        let element = self.name(put);
         (Kind::Duplicate, format!("{did}, with {element} twice, but {source}: {}.", self.partition.did(put)))
     }
 
     fn apart(&self, left: u32, right: u32, left_put: u32, right_put: u32) -> (Kind, String) {
-        let (one, other) = (self.name(left_put), self.name(right_put));
-        let (left, right) = (self.partition.did(left), self.partition.did(right));
+        let one = self.name(left_put);
+        let other = self.name(right_put);
+        let left = self.partition.did(left);
+        let right = self.partition.did(right);
         // A set has no order.
         let text = if self.put() == "added" {
             format!("{left}, with {one} but without {other}. But {right}, with {other} but without {one}.")
@@ -94,7 +98,8 @@ impl Explain<'_> {
     }
 
     fn backwards(&self, earlier: u32, later: u32, put: Option<u32>, read: Option<u32>) -> (Kind, String) {
-        let (first, second) = (self.partition.did(earlier), self.partition.did(later));
+        let first = self.partition.did(earlier);
+        let second = self.partition.did(later);
         match (self.element(earlier), self.element(later)) {
             // A read missed an element whose add had completed.
             (None, Some(element)) => {

@@ -212,7 +212,8 @@ pub(super) fn fast_path(partition: &Partition<'_, Call, Returned>, shape: Shape)
             },
             _ => return FastPath::NotApplicable("an operation does not only add elements"),
         };
-        let (invoked, completed) = (entry.invoked, entry.completed);
+        let invoked = entry.invoked;
+        let completed = entry.completed;
         operations.push(AppendOnlyOperation { step, is_known: entry.returned.is_some(), invoked, completed });
     }
     match check_append_only(&operations, shape) {

@@ -296,7 +296,8 @@ impl<'a, 'b, E: Eq + Hash> VersionIncrement<'a, 'b, E> {
 
     fn backwards(&self, earlier: u32, later: u32, shape: Shape) -> AppendOnlyContradiction {
         let step = |index: u32| &self.operations[index as usize].step;
-        let (mut put, mut read) = (None, None);
+        let mut put = None;
+        let mut read = None;
         match (step(earlier), step(later)) {
             // An element that the later read returned and the earlier one did not.
             (AppendOnlyStep::Read(missed), AppendOnlyStep::Read(observed)) => {

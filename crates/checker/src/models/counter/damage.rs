@@ -87,7 +87,9 @@ impl Counter {
 /// Compares the acknowledged increments of the counter in the witness with its final reads.
 pub(crate) fn find_missing_increments(operations: &[Operation], witness: &[usize], initial: i64) -> Option<Finding> {
     let key = operations[*witness.first()?].call.key()?;
-    let (mut acknowledged, mut last_increment, mut ends) = (i128::from(initial), 0, Vec::new());
+    let mut acknowledged = i128::from(initial);
+    let mut last_increment = 0;
+    let mut ends = Vec::new();
     for operation in operations.iter().filter(|operation| operation.call.key() == Some(key)) {
         match (&operation.call, &operation.outcome) {
             (Call::Increment { by, .. } | Call::Add { value: Value::Int(by), .. }, outcome) => {

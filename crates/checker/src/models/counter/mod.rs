@@ -171,7 +171,8 @@ fn operations_of(partition: &Partition<'_, Call, Returned>) -> Option<Vec<Counte
             (false, None) => CounterStep::Add(amount(entry.call)?),
             (false, Some(sum)) => CounterStep::AddAndGet(amount(entry.call)?, sum),
         };
-        let (invoked, completed) = (entry.invoked, entry.completed);
+        let invoked = entry.invoked;
+        let completed = entry.completed;
         Some(CounterOperation { step, is_known: entry.returned.is_some(), invoked, completed })
     };
     partition.iter().map(operation).collect()
@@ -230,7 +231,8 @@ impl Dropped {
         let started_at = self.started_at.partition_point(|(invoked, _)| *invoked <= entry.completed);
         let max_counted = started_at.checked_sub(1).map_or(0, |last| self.started_at[last].1);
         let before = i128::from(sum) - i128::from(amount(entry.call)?) - self.before(entry).1;
-        let (from, to) = (i64::try_from(before).ok()?, i64::try_from(i128::from(sum) - max_counted).ok()?);
+        let from = i64::try_from(before).ok()?;
+        let to = i64::try_from(i128::from(sum) - max_counted).ok()?;
         Some(operation(entry, entry.call.clone(), Some(Returned::List(vec![from.into(), to.into()]))))
     }
 

@@ -151,7 +151,8 @@ impl<'a> Schedule<'a> {
                 next += 1;
             }
             if let Some(last) = last.filter(|last| observer.from < last.to) {
-                let (left, right) = (last.index, observer.index);
+                let left = last.index;
+                let right = observer.index;
                 return Err(self.invalid(CounterContradiction::Overlap { left, right }));
             }
             while sum < observer.from {

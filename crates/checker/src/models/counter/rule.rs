@@ -77,9 +77,10 @@ pub(super) fn check_reachable_sums(operations: &[CounterOperation], initial: i64
     let out_of_reach = |index: u32| {
         let operation = &operations[index as usize];
         let (CounterStep::Read(after) | CounterStep::AddAndGet(_, after)) = operation.step else { return None };
-        let (by, initial) = (i128::from(operation.step.by()), i128::from(initial));
-        let (certain, possible) =
-            (completion.before(operation.invoked), started_at.before(operation.completed.saturating_add(1)));
+        let by = i128::from(operation.step.by());
+        let initial = i128::from(initial);
+        let certain = completion.before(operation.invoked);
+        let possible = started_at.before(operation.completed.saturating_add(1));
         let lowest = initial + certain.up + possible.down + by.max(0);
         let highest = initial + certain.down + possible.up + by.min(0);
         (!(lowest..=highest).contains(&i128::from(after))).then_some((index, lowest, highest))

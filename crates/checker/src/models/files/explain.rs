@@ -49,7 +49,8 @@ pub(crate) fn summarize(model: Files, witness: &mut Witness, operations: &[Opera
 /// The acknowledged change after which the result of `stuck` was no longer possible, if changes take effect in the order of
 /// their invocations.
 fn missed_change(operations: &[Operation], stuck: usize) -> Option<usize> {
-    let (model, reader) = (Files { allows_dirty_reads: true }, &operations[stuck]);
+    let model = Files { allows_dirty_reads: true };
+    let reader = &operations[stuck];
     let is_earlier_change = |operation: &Operation| {
         operation.call.key() == reader.call.key()
             && operation.invoke_index < reader.invoke_index
@@ -57,7 +58,8 @@ fn missed_change(operations: &[Operation], stuck: usize) -> Option<usize> {
             && !model.is_pure(&operation.call, returned(operation))
     };
     let is_possible = |versions: &_| model.step(versions, &reader.call, returned(reader)).is_some();
-    let (mut versions, mut missed) = (model.init(), None);
+    let mut versions = model.init();
+    let mut missed = None;
     for (position, change) in operations.iter().enumerate().filter(|(_, operation)| is_earlier_change(operation)) {
         let Some(next) = model.step(&versions, &change.call, returned(change)) else { break };
         if is_possible(&next) {

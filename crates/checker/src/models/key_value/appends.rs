@@ -94,7 +94,8 @@ fn entries<'l>(lists: &'l [Operation<Call, Returned>], originals: Entries<'_, '_
 pub(super) fn fast_path(partition: &Partition<'_, Call, Returned>) -> Option<FastPath> {
     let recorded = partition.all_recorded();
     let pieces = Pieces::new(recorded.iter())?;
-    let (lists, all_lists) = (pieces.as_lists(&partition.entries)?, pieces.as_lists(recorded)?);
+    let lists = pieces.as_lists(&partition.entries)?;
+    let all_lists = pieces.as_lists(recorded)?;
     let all = entries(&all_lists, recorded);
     let whole = match partition.rest {
         Rest::LeftOut { all } => Pieces::new(all.iter()).and_then(|pieces| Some((pieces.as_lists(all)?, all))),
@@ -146,7 +147,8 @@ pub(super) fn sub_history(
     };
     let dropped: Vec<_> = dropped.iter().filter(|entry| !is_irrelevant(entry)).copied().collect();
     let pieces = Pieces::new(kept.iter().chain(&dropped))?;
-    let (kept_lists, dropped_lists) = (pieces.as_lists(&kept.entries)?, pieces.as_lists(&dropped)?);
+    let kept_lists = pieces.as_lists(&kept.entries)?;
+    let dropped_lists = pieces.as_lists(&dropped)?;
     let part = |lists, originals| Partition {
         entries: entries(lists, originals),
         formatter: kept.formatter,

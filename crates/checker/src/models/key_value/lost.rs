@@ -96,8 +96,9 @@ fn explain(
     read: &Piece<'_>,
     known: Option<&Piece<'_>>,
 ) -> Contradiction {
-    let (piece, appended, missed) =
-        (Value::from(&*append.text), partition.did(append.index), partition.did(read.index));
+    let piece = Value::from(&*append.text);
+    let appended = partition.did(append.index);
+    let missed = partition.did(read.index);
     let explanation = match known {
         None => format!("{appended}; but {missed}, without {piece}."),
         Some(known) => {
@@ -118,7 +119,8 @@ pub(super) fn sub_history(
 ) -> Option<SubHistory<Call, Returned>> {
     let Pieces { mut reads, appends, replacements } = Pieces::new(kept);
     sort_by_completion(&mut reads);
-    let (first, last) = (reads.first()?, reads.last()?);
+    let first = reads.first()?;
+    let last = reads.last()?;
     let appended = appends.iter().map(|append| append.invoked).min()?;
     let before = if first.completed < appended { &*first.text } else { "" };
     let misses = |read: &Piece<'_>| {
@@ -143,7 +145,9 @@ pub(super) fn sub_history(
             Call::Read { .. } => entry.returned.map(|_| Returned::Value(Value::Nil)),
             _ => entry.returned.cloned(),
         };
-        let (call, invoked, completed) = (entry.call.clone(), entry.invoked, entry.completed);
+        let call = entry.call.clone();
+        let invoked = entry.invoked;
+        let completed = entry.completed;
         Some(Operation { process: 0, call, returned, invoked, completed })
     };
     Some(SubHistory::Weakened(kept.iter().map(without).collect()))

@@ -144,7 +144,9 @@ impl Model for KeyValue {
                 }
                 _ => return FastPath::NotApplicable("an operation is not a map operation"),
             };
-            let (is_known, invoked, completed) = (entry.returned.is_some(), entry.invoked, entry.completed);
+            let is_known = entry.returned.is_some();
+            let invoked = entry.invoked;
+            let completed = entry.completed;
             operations.push(RegisterOperation { step, is_known, invoked, completed });
         }
         match check_register(&operations, 0) {

@@ -201,7 +201,8 @@ impl Describer<'_> {
     }
 
     fn not_in_turn(&self, stuck: u32, acquires: (usize, usize), releases: (usize, usize)) -> (Kind, String) {
-        let (did, completion) = (self.partition.did(stuck), self.partition.completion(stuck));
+        let did = self.partition.did(stuck);
+        let completion = self.partition.completion(stuck);
         if acquires.0 > releases.1 + 1 {
             let text = format!(
                 "{did} by {completion}. By then it was acquired {} times since it was last certainly free, but at most {} \

@@ -58,7 +58,8 @@ struct Open {
 
 impl<O> Holds<'_, O> {
     fn find(&mut self, owner: u32) -> Result<(), Failed> {
-        let (operations, owners) = (self.operations, self.owners);
+        let operations = self.operations;
+        let owners = self.owners;
         let mut acquires = Spares::new(owners.unknown_acquires(owner));
         let mut releases = Spares::new(owners.unknown_releases(owner));
         let mut open = Open { count: 0, first_member: self.members.len() as u32 };

@@ -88,7 +88,8 @@ impl<O> Row<'_, O> {
         let end = self.operations[stuck as usize].completed;
         let started_at = &self.operations[..self.started_at];
         let mut first = 0;
-        let (mut held, mut latest_end) = (0i64, 0);
+        let mut held = 0i64;
+        let mut latest_end = 0;
         for (index, operation) in started_at.iter().enumerate() {
             if held == 0 && latest_end < operation.invoked {
                 first = index;

@@ -113,7 +113,8 @@ fn is_sound(rules: LockRules, own: &[Own]) -> bool {
     let has = |is_kept: bool, is_acquire: bool| {
         own.iter().any(|it| !it.is_known && it.is_kept == is_kept && (it.change > 0) == is_acquire)
     };
-    let (loses_release, loses_acquire) = (has(false, false), has(false, true));
+    let loses_release = has(false, false);
+    let loses_acquire = has(false, true);
     match rules {
         _ if loses_release => false,
         LockRules::Exclusive { holds_max: 1, .. } if has(true, false) => !loses_acquire && drops_holds(&known),
@@ -129,7 +130,8 @@ fn is_sound(rules: LockRules, own: &[Own]) -> bool {
 /// they don't depend on acquires with unknown outcome.
 fn holds_less(known: &[&Own]) -> bool {
     // If `all` would be negative, an acquire with unknown outcome must have taken effect.
-    let (mut all, mut kept) = (0, 0);
+    let mut all = 0;
+    let mut kept = 0;
     known.iter().all(|operation| {
         all = (all + operation.change).max(0);
         kept += if operation.is_kept { operation.change } else { 0 };

@@ -32,7 +32,8 @@ struct Permits<'a, O> {
 
 impl<O> Permits<'_, O> {
     fn find(&mut self, owner: u32) -> Result<(), Failed> {
-        let (operations, owners) = (self.operations, self.owners);
+        let operations = self.operations;
+        let owners = self.owners;
         self.ends_are_certain = owners.unknown_acquires(owner).is_empty()
             && owners
                 .known(owner)
@@ -56,7 +57,8 @@ impl<O> Permits<'_, O> {
                     self.hold(owner, acquire, Some(*index), left);
                     break;
                 };
-                let (acquire, permits) = (*acquire, left.min(*rest));
+                let acquire = *acquire;
+                let permits = left.min(*rest);
                 left -= permits;
                 *rest -= permits;
                 if *rest == 0 {

@@ -39,7 +39,8 @@ impl Item {
 
     /// Enqueues the value as late and dequeues it as early as its operations allow.
     pub(super) fn shortest_stay(&self) -> Stay {
-        let (from, until) = (self.put_end.min(self.taken_start), self.taken_start);
+        let from = self.put_end.min(self.taken_start);
+        let until = self.taken_start;
         Stay { put: self.put, taken: self.taken, from, until }
     }
 }
@@ -84,7 +85,8 @@ pub(super) fn items<V: Copy + Eq + Hash>(operations: &[QueueOperation<V>]) -> Re
                 }
                 let enqueue = item.put;
                 if item.taken != NONE {
-                    let (first, second) = (item.taken, dequeue);
+                    let first = item.taken;
+                    let second = dequeue;
                     return Err(QueueResult::Invalid(QueueContradiction::DequeuedTwice { enqueue, first, second }));
                 }
                 if operation.completed < item.put_start {
@@ -160,7 +162,8 @@ fn order_empty_dequeues<V>(
             let values = covering(&there, operation.invoked, operation.completed);
             return Err(QueueResult::Invalid(QueueContradiction::NotEmpty { dequeue: *dequeue, values }));
         }
-        let (start, end) = (point, point);
+        let start = point;
+        let end = point;
         items.push(Item {
             put: NONE,
             taken: *dequeue,
@@ -208,9 +211,14 @@ fn sort(items: &[Item]) -> Vec<u32> {
         order.sort_unstable_by_key(|index| key(&items[*index as usize]));
         order
     };
-    let (by_put_end, by_taken_end) = (by(|item| item.put_end), by(|item| item.taken_end));
-    let (by_put_start, by_taken_start) = (by(|item| item.put_start), by(|item| item.taken_start));
-    let (mut put_end, mut taken_end, mut put_start, mut taken_start) = (0, 0, 0, 0);
+    let by_put_end = by(|item| item.put_end);
+    let by_taken_end = by(|item| item.taken_end);
+    let by_put_start = by(|item| item.put_start);
+    let by_taken_start = by(|item| item.taken_start);
+    let mut put_end = 0;
+    let mut taken_end = 0;
+    let mut put_start = 0;
+    let mut taken_start = 0;
     let mut is_done = vec![false; items.len()];
     // An item is ready when two conditions are met.
     let mut conditions_met = vec![0u8; items.len()];
@@ -225,7 +233,8 @@ fn sort(items: &[Item]) -> Vec<u32> {
         let Some(first_taken) = by_taken_end.get(taken_end) else {
             return sorted;
         };
-        let (first_put, first_taken) = (items[*first_put as usize].put_end, items[*first_taken as usize].taken_end);
+        let first_put = items[*first_put as usize].put_end;
+        let first_taken = items[*first_taken as usize].taken_end;
         let mut meet = |index: u32| {
             conditions_met[index as usize] += 1;
             if conditions_met[index as usize] == 2 {

@@ -14,7 +14,8 @@ pub(crate) fn operations_of<'p, C, R, V>(
     step: impl Fn(&Entry<'p, C, R>) -> Option<QueueStep<&'p V>>,
 ) -> Option<Vec<QueueOperation<&'p V>>> {
     let operation = |entry: &Entry<'p, C, R>| {
-        let (invoked, completed) = (entry.invoked, entry.completed);
+        let invoked = entry.invoked;
+        let completed = entry.completed;
         Some(QueueOperation { step: step(entry)?, is_known: entry.returned.is_some(), invoked, completed })
     };
     partition.iter().map(operation).collect()

@@ -93,7 +93,8 @@ fn nest(items: &[Item]) -> Result<Vec<Stay>, Vec<Item>> {
         }
         let end = capacity.first(start, 0).unwrap_or(events.len() - 1);
         while let Some(index) = by_put_start.next_if(|index| items[*index as usize].put_start <= *from) {
-            let (own, last) = (ends[index as usize].0, timeline.until(items[index as usize].taken_end));
+            let own = ends[index as usize].0;
+            let last = timeline.until(items[index as usize].taken_end);
             bottoms.add(own, own + 1, last as i32);
         }
         let Some(bottom) = bottoms.first(start, end as i32 + 1).filter(|own| *own < end) else {
@@ -123,7 +124,8 @@ fn crossing(items: &[Item]) -> Option<QueueContradiction> {
     for index in by_put_start {
         let above = &items[index];
         while let Some(event) = put.next_if(|event| event.0 < above.put_start) {
-            let (own, item) = (ends[event.2 as usize].1, &items[event.2 as usize]);
+            let own = ends[event.2 as usize].1;
+            let item = &items[event.2 as usize];
             below.add(own, own + 1, (events.len() - timeline.until(item.taken_end)) as i32);
         }
         let (start, end) = ends[index];
@@ -217,7 +219,8 @@ impl Heights {
         if width == 1 {
             return Some(first);
         }
-        let (half, min) = (width / 2, min - self.added[node]);
+        let half = width / 2;
+        let min = min - self.added[node];
         self.first_below(2 * node, first, half, start, min)
             .or_else(|| self.first_below(2 * node + 1, first + half, half, start, min))
     }

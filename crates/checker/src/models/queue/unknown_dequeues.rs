@@ -29,7 +29,8 @@ pub(super) fn check_with_unknown_dequeues<V: Copy + Eq + Hash>(
 
 /// The operations with their original indices. Each unknown dequeue returns its value at the end of time, or is left out.
 fn complete_dequeues<V: Copy + Eq + Hash>(operations: &[QueueOperation<V>]) -> (Vec<u32>, Vec<QueueOperation<V>>) {
-    let (mut missing, mut returned) = (Vec::new(), FxHashSet::default());
+    let mut missing = Vec::new();
+    let mut returned = FxHashSet::default();
     for operation in operations.iter().filter(|operation| operation.is_known) {
         match operation.step {
             QueueStep::Enqueue(value) => missing.push((operation.completed, value)),

@@ -34,7 +34,8 @@ struct OldValue<'a> {
 impl<'a> OldValue<'a> {
     fn of(operations: &'a [Operation], read: usize, initial: &'a Value) -> Option<Self> {
         let Call::Read { key } = &operations[read].call else { return None };
-        let (old, observed) = (observed_value(&operations[read])?, times(&operations[read]));
+        let old = observed_value(&operations[read])?;
+        let observed = times(&operations[read]);
         let is_same =
             |operation: &Operation| operation.call.key() == Some(key) && !matches!(operation.outcome, Outcome::Fail(_));
         let same = (0..operations.len()).filter(|position| is_same(&operations[*position])).collect();
@@ -125,7 +126,8 @@ impl<'a> OldValue<'a> {
                 missing: Some(Missing { status: ChangeStatus::Lost, observed: last, missed: self.read }),
             };
         }
-        let (new, age) = (self.left(first), age(self.operations, first, self.read));
+        let new = self.left(first);
+        let age = age(self.operations, first, self.read);
         let status = if self.has_newer_later(first) { ChangeStatus::Behind } else { ChangeStatus::Unknown };
         Finding {
             kind: Kind::StaleRead,
@@ -197,7 +199,10 @@ impl<'a> OldValue<'a> {
             if !self.is_present_at_end() && !self.is_present_since(self.times(lost).completed.max(swapped.completed)) {
                 return None;
             }
-            let (new, key, from, old) = (self.left(lost), self.key, short(from), short(self.old));
+            let new = self.left(lost);
+            let key = self.key;
+            let from = short(from);
+            let old = short(self.old);
             Some(Finding {
                 kind: Kind::LostUpdate,
                 summary: format!(
@@ -216,7 +221,8 @@ impl<'a> OldValue<'a> {
                 && observed_value(&self.operations[*position]).is_some_and(|value| value != self.old)
         };
         let before = observed_value(&self.operations[witness.iter().copied().find(is_other)?])?;
-        let (new, old) = (short(before), short(self.old));
+        let new = short(before);
+        let old = short(self.old);
         Some(Finding {
             kind: Kind::StaleRead,
             summary: format!(

@@ -81,7 +81,8 @@ impl Explain<'_> {
 
     /// Explains an observed value whose earlier writes were left out, because they had been replaced.
     fn overwritten(&self, observer: u32) -> (Kind, String) {
-        let (value, did) = (self.found(observer), self.whole(observer));
+        let value = self.found(observer);
+        let did = self.whole(observer);
         match self.last_change(value, &[observer], observer) {
             Some(change) => {
                 let kind = if self.is_read(observer) { Kind::StaleRead } else { Kind::OrderViolation };
@@ -107,7 +108,8 @@ impl Explain<'_> {
 
     fn no_write_between(&self, value: &Value, (after, before): (u32, u32), except: Option<u32>) -> bool {
         let position = |index: u32| self.claims.position(index);
-        let (after, before) = (Some(position(after)), Some(position(before)));
+        let after = Some(position(after));
+        let before = Some(position(before));
         self.claims.no_write(value, ClaimScope { except: except.map(position), after, before })
     }
 
@@ -143,7 +145,8 @@ impl Explain<'_> {
     }
 
     fn backwards(&self, earlier: u32, later: u32, producers: &[u32]) -> (Kind, String) {
-        let (old, new) = (self.left_behind(earlier), self.left_behind(later));
+        let old = self.left_behind(earlier);
+        let new = self.left_behind(later);
         if producers.last() == Some(&earlier) && producers.len() == 1 || old == new {
             return match self.claims.unwritten(self.found(later), later, "written") {
                 Some((Kind::ReadBeforeWrite, _))
@@ -180,7 +183,8 @@ impl Explain<'_> {
             }
             _ => (left_completed, right_invoked, right_completed, left_invoked),
         };
-        let (old, new) = (self.left_behind(stale), self.left_behind(new_completed));
+        let old = self.left_behind(stale);
+        let new = self.left_behind(new_completed);
         let text = match old_completed {
             None => format!(
                 "{}, but {old} was the initial value, and {new} had replaced it by then: {}.",

@@ -135,7 +135,8 @@ impl<V> Blocks<'_, V> {
 
     /// Finds out why the two blocks must each come before the other, with as few values as possible.
     fn small_crossing(&self, left: ValueId, right: ValueId, search: &mut Search) -> Option<RegisterContradiction> {
-        let (left, right) = (self.spans(left), self.spans(right));
+        let left = self.spans(left);
+        let right = self.spans(right);
         for spread in 0..left.len() + right.len() {
             for left_spread in 0..=spread.min(left.len() - 1) {
                 let right_spread = spread - left_spread;

@@ -103,7 +103,8 @@ pub(super) fn element_contradiction<'a>(
 impl Element {
     /// All operations that change or observe the element, ordered by invocation.
     fn steps(&self, reads: &[u32]) -> impl Iterator<Item = (u32, ElementStep)> {
-        let (mut own, mut observed_by) = (self.own.iter().copied().peekable(), self.observed_by.iter().peekable());
+        let mut own = self.own.iter().copied().peekable();
+        let mut observed_by = self.observed_by.iter().peekable();
         let mut reads = reads.iter().copied().peekable();
         std::iter::from_fn(move || {
             if let Some(own) = own.next_if(|(index, _)| reads.peek().is_none_or(|read| index < read)) {
@@ -143,7 +144,8 @@ impl Element {
             .steps(reads)
             .map(|(index, step)| {
                 let entry = &partition.entries[index as usize];
-                let (invoked, completed) = (entry.invoked, entry.completed);
+                let invoked = entry.invoked;
+                let completed = entry.completed;
                 (index, ElementOperation { step, is_known: entry.returned.is_some(), invoked, completed })
             })
             .unzip();

@@ -134,7 +134,8 @@ impl Model for Set {
             if *only.get_or_insert(value) != value {
                 return whole(partition);
             }
-            let (invoked, completed) = (entry.invoked, entry.completed);
+            let invoked = entry.invoked;
+            let completed = entry.completed;
             operations.push(ElementOperation { step, is_known: entry.returned.is_some(), invoked, completed });
         }
         match check_element(&operations) {
@@ -259,7 +260,9 @@ fn project(
             }),
             (_, None) => None,
         };
-        let (call, invoked, completed) = (entry.call.clone(), entry.invoked, entry.completed);
+        let call = entry.call.clone();
+        let invoked = entry.invoked;
+        let completed = entry.completed;
         Some(crate::operation::Operation { process: 0, call, returned, invoked, completed })
     });
     SubHistory::Weakened(operations.collect())

@@ -258,7 +258,8 @@ fn smallest_contradiction(operations: &[ElementOperation], stuck: Stuck) -> Elem
 /// Why these operations contradict each other whatever the others did, if they do. The indices must be sorted.
 fn without_others(operations: &[ElementOperation], kept: &[u32]) -> Option<Stuck> {
     let mut next = kept.iter().peekable();
-    let (mut dropped_changes, mut kept_changes) = (Vec::new(), Vec::new());
+    let mut dropped_changes = Vec::new();
+    let mut kept_changes = Vec::new();
     for (index, operation) in (0..).zip(operations) {
         let is_kept = next.next_if(|kept| **kept == index).is_some();
         match operation.step.made() {

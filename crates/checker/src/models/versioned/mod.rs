@@ -296,7 +296,8 @@ struct VersionedResult<'a> {
 
 fn versioned(returned: &Returned) -> Option<VersionedResult<'_>> {
     let Returned::Versioned { version, returned } = returned else { return None };
-    let (mut known, mut returned) = (Known::All, &**returned);
+    let mut known = Known::All;
+    let mut returned = &**returned;
     while let Returned::Versioned { returned: inner, .. } = returned {
         known = if known == Known::All { Known::NotTheVersions } else { Known::Little };
         returned = inner;
@@ -335,7 +336,8 @@ fn operation_of<'a>(entry: &Entry<'a, Call, Returned>) -> Option<VersionedOperat
         (Call::Cas { from, to, .. }, Some(Returned::Swapped) | None) => RegisterStep::Cas(from, to),
         _ => return None,
     };
-    let (invoked, completed) = (entry.invoked, entry.completed);
+    let invoked = entry.invoked;
+    let completed = entry.completed;
     Some(VersionedOperation { step, version, is_known: entry.returned.is_some(), invoked, completed })
 }
 

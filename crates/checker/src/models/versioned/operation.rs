@@ -36,7 +36,8 @@ pub enum VersionIncrement {
 pub type VersionsResult = FastPath<VersionsViolation>;
 
 pub(super) fn counter_operation<V>(operation: &VersionedOperation<V>, step: CounterStep) -> CounterOperation {
-    let (invoked, completed) = (operation.invoked, operation.completed);
+    let invoked = operation.invoked;
+    let completed = operation.completed;
     CounterOperation { step, is_known: operation.is_known, invoked, completed }
 }
 

@@ -130,7 +130,8 @@ impl<'a, V: Copy + Eq + Hash> Slots<'a, V> {
                 Some(_) => return Err(VersionsResult::NotApplicable("several operations may have written a version")),
             };
             if let Some((_, other)) = self.claimed.insert(index, (version, observer)) {
-                let (left, right) = (other, observer);
+                let left = other;
+                let right = observer;
                 return Err(self.invalid(VersionsContradiction::TwoVersions { write: index, left, right }));
             }
             if let Some(slot) = self.slots.get_mut(&version) {

@@ -36,7 +36,8 @@ pub(crate) fn check_etcd<'a>(
 }
 
 fn check<'a>(run: &mut Run<'a>, exchanges: &'a [Exchange]) -> Result<Inconclusive, Halt> {
-    let (mut requests, mut watches) = (Vec::new(), Vec::new());
+    let mut requests = Vec::new();
+    let mut watches = Vec::new();
     for (position, exchange) in (0..).zip(exchanges.iter().take(run.operations.len())) {
         match exchange {
             // The revisions of these two requests are not linearizable.
@@ -76,7 +77,8 @@ fn check_real_time(run: &mut Run<'_>, requests: &[Completed<'_>]) -> Result<(), 
         while let Some((_, revision, position)) = ends.next_if(|(end, ..)| *end < invoked) {
             newest = newest.max((revision, position));
         }
-        let ((before, earlier), revision) = (newest, request.response.revision);
+        let (before, earlier) = newest;
+        let revision = request.response.revision;
         if revision < before || revision == before && request.is_write() {
             let verb = if request.is_write() { "created" } else { "returned" };
             let description = format!(

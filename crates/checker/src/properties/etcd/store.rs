@@ -101,7 +101,9 @@ impl<'a> Store<'a> {
             match step.r#type {
                 StepType::Range => result.map_or(Ok(()), |result| self.compare(position, &step.range, result))?,
                 StepType::Put => {
-                    let (key, value, lease) = (step.put.key.as_str(), &step.put.value, step.put.lease);
+                    let key = step.put.key.as_str();
+                    let value = &step.put.value;
+                    let lease = step.put.lease;
                     let version = self.keys.get(key).map_or(1, |stored| stored.version + 1);
                     let before = self
                         .keys

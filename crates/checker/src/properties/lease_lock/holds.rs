@@ -68,7 +68,8 @@ pub(super) fn find(
     for step in steps {
         run.step()?;
         let operation = run.operation(step.position);
-        let (invoked, completed) = (operation.invoke_index, operation.complete_index.unwrap_or(u64::MAX));
+        let invoked = operation.invoke_index;
+        let completed = operation.complete_index.unwrap_or(u64::MAX);
         match (step.is_acquire, step.is_ok) {
             (true, Some(false)) => {}
             (true, None) => changes.push((invoked, Change::AcquireInvoked, *step)),
@@ -146,7 +147,8 @@ impl Account<'_> {
         acquired: u32,
         owed: u32,
     ) -> Result<(), Halt> {
-        let (before, after) = (self.counted(self.min()), self.counted(acquired.saturating_sub(owed)));
+        let before = self.counted(self.min());
+        let after = self.counted(acquired.saturating_sub(owed));
         if before != after {
             self.close(run, now_ns, step.session, if step.is_acquire { NONE } else { step.position })?;
             self.since_ns = now_ns;
@@ -190,7 +192,8 @@ impl Account<'_> {
     /// Ends the current hold at this time, or at the end of the lease if that is earlier.
     fn close(&mut self, run: &mut Run<'_>, to_ns: u64, session: usize, release: u32) -> Result<(), Halt> {
         let permits = self.counted(self.min());
-        let (from_ns, acquire) = (self.since_ns, self.acquire);
+        let from_ns = self.since_ns;
+        let acquire = self.acquire;
         let release = if to_ns <= self.lease.until_ns { release } else { NONE };
         let to_ns = to_ns.min(self.lease.until_ns);
         if permits > 0 && from_ns < to_ns {

@@ -47,7 +47,8 @@ pub(super) fn check(run: &mut Run<'_>, ttl_ns: u64, permits: u32) -> Result<Inco
     // The sort is stable, so the steps of one owner stay in the order of their invocations.
     steps.sort_by_key(|step| (step.lock, step.session));
     run.objects(steps.last().map_or(0, |step| step.lock + 1));
-    let (mut held, mut lengths_ns) = (Vec::new(), Vec::new());
+    let mut held = Vec::new();
+    let mut lengths_ns = Vec::new();
     for of_lock in steps.chunk_by(|one, other| one.lock == other.lock) {
         for of_owner in of_lock.chunk_by(|one, other| one.session == other.session) {
             holds::find(run, of_owner, sessions.lease(of_owner[0].session), rules, &mut held)?;
@@ -95,7 +96,8 @@ fn steps<'a>(run: &mut Run<'a>, sessions: &mut Sessions<'a>) -> Result<Vec<Step<
             });
         }
         let token = token.filter(|token| *token != NO_HOLD);
-        let (lock, session) = (locks.number(run, key)?, sessions.number(run, owner)?);
+        let lock = locks.number(run, key)?;
+        let session = sessions.number(run, owner)?;
         run.push(&mut steps, Step { position, key, lock, session, permits, is_acquire, is_ok, token })?;
     }
     Ok(steps)

@@ -57,7 +57,8 @@ impl Tokens {
     fn result(&mut self, run: &mut Run<'_>, index: u32, step: &Step<'_>, token: u64) {
         if let Some(floor) = self.floors[index as usize].filter(|floor| floor.token > token) {
             run.violation(AnomalyKind::TokenFell, Some(step.key), &[floor.position, step.position], |describer| {
-                let (earlier, later) = (describer.whole(floor.position), describer.whole(step.position));
+                let earlier = describer.whole(floor.position);
+                let later = describer.whole(step.position);
                 format!("{earlier}; then {later}: the token fell.")
             });
         }
@@ -70,7 +71,8 @@ impl Tokens {
 /// Reports that two holds have the same token.
 pub(super) fn report_reused(run: &mut Run<'_>, other: u32, step: &Step<'_>) {
     run.violation(AnomalyKind::TokenReused, Some(step.key), &[other, step.position], |describer| {
-        let (one, other) = (describer.whole(other), describer.whole(step.position));
+        let one = describer.whole(other);
+        let other = describer.whole(step.position);
         format!("{one}; and {other}: the same token was given to two holds.")
     });
 }
@@ -78,7 +80,8 @@ pub(super) fn report_reused(run: &mut Run<'_>, other: u32, step: &Step<'_>) {
 /// Reports that one hold has two tokens.
 pub(super) fn report_changed(run: &mut Run<'_>, other: u32, step: &Step<'_>) {
     run.violation(AnomalyKind::TokenChanged, Some(step.key), &[other, step.position], |describer| {
-        let (one, other) = (describer.whole(other), describer.whole(step.position));
+        let one = describer.whole(other);
+        let other = describer.whole(step.position);
         format!("{one}, and did not release it; then {other}: the same hold has another token.")
     });
 }

@@ -107,7 +107,8 @@ impl Consumer<'_> {
 
 impl<'a> Consumers<'_, 'a> {
     fn transaction(&mut self, run: &mut Run<'a>, consumer: &mut Consumer<'a>, steps: &[u32]) -> Result<(), Halt> {
-        let (records, first) = (self.records, run.operation(steps[0]));
+        let records = self.records;
+        let first = run.operation(steps[0]);
         let rebalanced: ByLog<()> =
             first.log_details().rebalanced.iter().filter_map(|key| Some((records.log(key)?, ()))).collect();
         for log in rebalanced.keys() {
@@ -230,9 +231,11 @@ impl Progress {
 /// Reports the first record of a consumer that started at the beginning, if the log has an earlier record.
 fn check_first<'a>(run: &mut Run<'a>, records: &Records<'a>, first: Report) {
     let Some(skipped) = records.before(first) else { return };
-    let (key, evidence) = (records.key(first.entry), records.evidence(run, &[first, skipped]));
+    let key = records.key(first.entry);
+    let evidence = records.evidence(run, &[first, skipped]);
     run.violation(AnomalyKind::PollSkip, Some(key), &evidence, |describer| {
-        let (poll, proof) = (records.describe(describer, first), records.describe(describer, skipped));
+        let poll = records.describe(describer, first);
+        let proof = records.describe(describer, skipped);
         format!(
             "A consumer started at the beginning of {key} and skipped offset {}: {poll}; but {proof}.",
             skipped.offset
@@ -247,7 +250,8 @@ fn compare<'a>(run: &mut Run<'a>, records: &Records<'a>, earlier: Report, later:
         return;
     }
     let reports: Vec<Report> = [earlier, later].into_iter().chain(skipped).collect();
-    let (key, evidence) = (records.key(later.entry), records.evidence(run, &reports));
+    let key = records.key(later.entry);
+    let evidence = records.evidence(run, &reports);
     let explain = |describer| {
         let polls = format!("{}; then {}", records.describe(describer, earlier), records.describe(describer, later));
         match skipped {

@@ -50,7 +50,8 @@ pub(super) fn check<'a>(run: &mut Run<'a>, records: &Records<'a>) -> Result<(), 
     let components = Components::of(&graph);
     for cycle in components.cycles(run, &graph, |_| true)? {
         run.violation(AnomalyKind::CyclicRead, None, &operations(&cycle), |describer| {
-            let (count, steps) = (cycle.len(), describe(describer, records, &cycle));
+            let count = cycle.len();
+            let steps = describe(describer, records, &cycle);
             format!("{count} transactions polled each other's records, so one record was not committed yet: {steps}.")
         });
     }
@@ -72,7 +73,8 @@ fn add_polls<'a>(run: &mut Run<'a>, records: &Records<'a>, graph: &mut Graph) ->
         for poll in records.polled(run, run.order[index]) {
             run.step()?;
             let Some(send) = records.entry(poll.entry).only_send() else { continue };
-            let (writer, reader) = (records.transaction(send), records.transaction(poll.operation));
+            let writer = records.transaction(send);
+            let reader = records.transaction(poll.operation);
             if writer == reader {
                 let key = Some(records.key(poll.entry));
                 run.violation(AnomalyKind::PrecommittedRead, key, &[send, poll.operation], |describer| {
@@ -94,7 +96,8 @@ fn add_offsets<'a>(run: &mut Run<'a>, records: &Records<'a>, graph: &mut Graph) 
     for later in records.sorted.iter().filter_map(as_send) {
         run.step()?;
         let Some(earlier) = last.replace(later) else { continue };
-        let (from, to) = (records.transaction(earlier.operation), records.transaction(later.operation));
+        let from = records.transaction(earlier.operation);
+        let to = records.transaction(later.operation);
         if from != to && records.key(earlier.entry) == records.key(later.entry) && earlier.offset < later.offset {
             run.hold(EDGE_BYTES)?;
             graph.add_edge(from.into(), to.into(), Dependency::Follows { earlier, later });

@@ -23,7 +23,8 @@ struct Missing {
 
 /// Reports missing records. Returns a doubt if it is unknown whether some of them are lost.
 pub(super) fn check<'a>(run: &mut Run<'a>, records: &Records<'a>, progress: &[Progress]) -> Result<Inconclusive, Halt> {
-    let (mut first_overdue, mut overdue) = (None, 0_u64);
+    let mut first_overdue = None;
+    let mut overdue = 0_u64;
     for index in 0..run.order.len() {
         run.step()?;
         let send = run.order[index];
@@ -42,7 +43,8 @@ pub(super) fn check<'a>(run: &mut Run<'a>, records: &Records<'a>, progress: &[Pr
         let is_later = |poll: &u32| committed_by < run.operation(*poll).invoke_index;
         // A transaction with an unknown outcome may have committed before a final poll, or only during or after it.
         let may_be_torn = |poll: u32| {
-            let (send, poll) = (run.operation(send), run.operation(poll));
+            let send = run.operation(send);
+            let poll = run.operation(poll);
             !is_ok(send) && poll.is_final && send.invoke_index < poll.invoke_index
         };
         let is_overdue = progress.last_poll.as_ref().is_some_and(is_later)
@@ -78,7 +80,8 @@ pub(super) fn check<'a>(run: &mut Run<'a>, records: &Records<'a>, progress: &[Pr
 
 /// The next record with a known offset that the transaction of `run.order[index]` sent to the log of `entry`.
 fn successor<'a>(run: &mut Run<'a>, records: &Records<'a>, index: usize, entry: u32) -> Result<Option<Report>, Halt> {
-    let (transaction, log) = (records.transaction(run.order[index]), records.entry(entry).log);
+    let transaction = records.transaction(run.order[index]);
+    let log = records.entry(entry).log;
     for next in index + 1..run.order.len() {
         run.step()?;
         let send = run.order[next];
@@ -98,7 +101,8 @@ fn successor<'a>(run: &mut Run<'a>, records: &Records<'a>, index: usize, entry: 
 
 impl Missing {
     fn of<'a>(run: &Run<'a>, records: &Records<'a>, send: u32, entry: u32) -> Option<Self> {
-        let (offset, value) = (run.operation(send).sent_offset(), records.entry(entry));
+        let offset = run.operation(send).sent_offset();
+        let value = records.entry(entry);
         let poll = offset.and_then(|offset| records.slot(entry, offset)?.poll);
         let is_missing = match offset {
             // A value that was polled at another offset is duplicated, not lost.
@@ -140,7 +144,8 @@ impl Missing {
             None => (AnomalyKind::Partial, "No poll"),
         };
         run.violation(kind, Some(records.key(self.entry)), &evidence, |describer| {
-            let (sent, polled) = (self.describe(describer, records), describe_poll(describer));
+            let sent = self.describe(describer, records);
+            let polled = describe_poll(describer);
             let order = self.successor.map_or_else(String::new, |successor| {
                 format!(" A later record of the same transaction is at offset {}.", successor.offset)
             });

@@ -58,7 +58,8 @@ fn count_operations(run: &mut Run<'_>) -> Result<bool, Halt> {
     for name in ["attempt", "acknowledged", "committed", "committed-polled", "offset", "poll", "record"] {
         run.count(name, 0);
     }
-    let (mut first_acknowledged, mut is_polled_later) = (u64::MAX, false);
+    let mut first_acknowledged = u64::MAX;
+    let mut is_polled_later = false;
     for index in 0..run.order.len() {
         run.step()?;
         let position = run.order[index];

@@ -8,9 +8,11 @@ pub(super) fn check<'a>(run: &mut Run<'a>, records: &Records<'a>) -> Result<(), 
     for at_offset in records.sorted.chunk_by(|one, other| records.location(*one) == records.location(*other)) {
         run.step()?;
         if let [one, other, ..] = *at_offset {
-            let (key, evidence) = (records.key(one.entry), records.evidence(run, &[one, other]));
+            let key = records.key(one.entry);
+            let evidence = records.evidence(run, &[one, other]);
             run.violation(AnomalyKind::InconsistentOffset, Some(key), &evidence, |describer| {
-                let (first, second) = (records.describe(describer, one), records.describe(describer, other));
+                let first = records.describe(describer, one);
+                let second = records.describe(describer, other);
                 format!("Offset {} of {key} has two values: {first}; but {second}.", one.offset)
             });
         }
@@ -29,11 +31,13 @@ fn check_duplicates<'a>(run: &mut Run<'a>, records: &Records<'a>, entry: &Entry<
         return;
     };
     if offsets > sends {
-        let (key, mut evidence) = (records.key(one.entry), records.evidence(run, &[one, other]));
+        let key = records.key(one.entry);
+        let mut evidence = records.evidence(run, &[one, other]);
         evidence.push(send);
         run.violation(AnomalyKind::Duplicated, Some(key), &evidence, |describer| {
             let sends = if sends == 1 { "1 send".into() } else { format!("{sends} sends") };
-            let (first, second) = (records.describe(describer, one), records.describe(describer, other));
+            let first = records.describe(describer, one);
+            let second = records.describe(describer, other);
             format!("{value} is at {offsets} offsets of {key}, but only {sends} can have added it: {first}; {second}.")
         });
     }
@@ -47,7 +51,8 @@ fn check_origin<'a>(run: &mut Run<'a>, records: &Records<'a>, entry: &Entry<'a>)
         return;
     }
     let key = records.key(poll.entry);
-    let (value, reader) = (entry.value.clone(), poll.operation as usize);
+    let value = entry.value.clone();
+    let reader = poll.operation as usize;
     match entry.first_failed_send.filter(is_in_time) {
         Some(failed) => {
             let claims = vec![Claim::FailedWrite { key: key.clone(), value, writer: failed as usize, reader }];
@@ -93,12 +98,14 @@ pub(super) fn check_send_order<'a>(run: &mut Run<'a>, records: &Records<'a>) -> 
         if later.offset <= earlier.offset && (is_internal || is_ok(run.operation(earlier_send))) {
             let evidence = [records.evidence(run, &[earlier, later]), vec![earlier_send, send]].concat();
             run.violation(AnomalyKind::NonmonotonicSend, key, &evidence, |describer| {
-                let (first, second) = (describe(describer, earlier_send, earlier), describe(describer, send, later));
+                let first = describe(describer, earlier_send, earlier);
+                let second = describe(describer, send, later);
                 format!("A later record did not get a higher offset: {first}; then {second}.")
             });
         } else if is_internal && let Some(other) = records.between(earlier, later) {
             run.remark(AnomalyKind::SendSkip, key, &[earlier_send, send, other.operation], |describer| {
-                let (first, second) = (describe(describer, earlier_send, earlier), describe(describer, send, later));
+                let first = describe(describer, earlier_send, earlier);
+                let second = describe(describer, send, later);
                 format!(
                     "{first}; then {second}. Another record is between them: {}.",
                     records.describe(describer, other)

@@ -280,8 +280,10 @@ impl<'a> Records<'a> {
 
     /// "process 3 polled 7 from offset 2 of x, from 1.204 s to 1.210 s". Leaves out the other records of a poll.
     pub(super) fn describe(&self, describer: Describer<'_>, report: Report) -> String {
-        let (value, key) = (self.entry(report.entry).value, self.key(report.entry));
-        let (process, offset) = (describer.process(report.operation), report.offset);
+        let value = self.entry(report.entry).value;
+        let key = self.key(report.entry);
+        let process = describer.process(report.operation);
+        let offset = report.offset;
         let did = match describer.operations[report.operation as usize].call {
             Call::Send { .. } => format!("{process} sent {value} to offset {offset} of {key}"),
             _ => format!("{process} polled {value} from offset {offset} of {key}"),

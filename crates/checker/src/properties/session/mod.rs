@@ -66,7 +66,8 @@ pub(super) fn check(run: &mut Run<'_>) -> Result<Inconclusive, Halt> {
         }
         for access in accesses(operation, position)? {
             run.step()?;
-            let (key, is_write) = (access.key(), access.is_write());
+            let key = access.key();
+            let is_write = access.is_write();
             run.count(if is_write { "write" } else { "read" }, 1);
             let Some(object) = versions.object(key) else { continue };
             let Some(version) = versions.version(object, &access) else {
@@ -114,7 +115,8 @@ fn check_guarantee(run: &mut Run<'_>, guarantee: AnomalyKind, key: &Key, past: O
         return;
     }
     run.violation(guarantee, Some(key), &[past.position, now.position], |describer| {
-        let (earlier, later) = (describer.whole(past.position), describer.whole(now.position));
+        let earlier = describer.whole(past.position);
+        let later = describer.whole(now.position);
         let violation = match (past.version, guarantee) {
             (Version::Number(_), _) => format!("version {} of {key} after version {}", now.version, past.version),
             (Version::Unobserved, AnomalyKind::ReadYourWrites) => "without what the process had put there".to_owned(),

@@ -37,7 +37,8 @@ pub(super) fn fixed_edges(problem: &Problem, level: Level, nodes: Nodes) -> (Vec
     }
     let mut spans: Vec<(Node, Span)> =
         problem.ids().map(|id| (id.0, Span::new(&problem.transactions[id.index()]))).collect();
-    let (end, begin) = (|node| nodes.commit(TxnId(node)), |node| nodes.begin(TxnId(node)));
+    let end = |node| nodes.commit(TxnId(node));
+    let begin = |node| nodes.begin(TxnId(node));
     let mut points = 0;
     if level.given == Order::Realtime {
         let first = nodes.count();

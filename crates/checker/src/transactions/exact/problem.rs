@@ -229,7 +229,8 @@ impl Problem {
 
     /// A key that both transactions write.
     pub(super) fn common_key(&self, one: TxnId, other: TxnId) -> Option<KeyId> {
-        let (mut one, mut other) = (self.writes_of(one).iter().peekable(), self.writes_of(other).iter().peekable());
+        let mut one = self.writes_of(one).iter().peekable();
+        let mut other = self.writes_of(other).iter().peekable();
         while let (Some(a), Some(b)) = (one.peek(), other.peek()) {
             match a.key.cmp(&b.key) {
                 std::cmp::Ordering::Equal => return Some(a.key),

@@ -80,7 +80,8 @@ impl<'a> Scan<'a> {
     /// The transactions that wrote a key after the version that a read returned, latest first. The scan must be at the
     /// read.
     pub(super) fn since<'s>(&'s self, read: &Read) -> impl Iterator<Item = TxnId> + use<'s, 'a> {
-        let (observed, mut at) = (read.version, self.newest[read.key.index()]);
+        let observed = read.version;
+        let mut at = self.newest[read.key.index()];
         std::iter::from_fn(move || {
             let writer = self.problem.writer(at).filter(|_| at != observed)?;
             at = self.before[at.0 as usize];

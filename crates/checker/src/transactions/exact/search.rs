@@ -64,7 +64,8 @@ impl Search<'_> {
     fn run(&mut self, watch: &mut Watch) -> Result<Option<ClauseId>, Stopped> {
         /// The number of contradictions after which the search restarts. It keeps what it learned.
         const RESTART_AFTER: u32 = 200;
-        let (mut contradictions, mut restart_after) = (0, RESTART_AFTER);
+        let mut contradictions = 0;
+        let mut restart_after = RESTART_AFTER;
         let problem = self.problem;
         let mut paths = Paths::new(problem, self.level, self.nodes);
         let mut scan = Scan::new(problem, self.level, self.nodes);

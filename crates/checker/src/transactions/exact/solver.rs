@@ -282,7 +282,8 @@ impl Solver {
             self.activity.iter_mut().for_each(|activity| *activity *= 1e-100);
             self.step *= 1e-100;
         }
-        let (first, rest) = (statements[0], &statements[1..]);
+        let first = statements[0];
+        let rest = &statements[1..];
         let back = rest.iter().map(|statement| self.level_of(*statement)).max().unwrap_or(0);
         self.take_back(back);
         let id = self.store(Clause { statements, evidence: Evidence::Derived(from) });

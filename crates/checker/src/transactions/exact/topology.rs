@@ -138,7 +138,8 @@ impl Topology {
     /// Adds an edge and moves nodes so that the order respects it. If there is a path back, adds nothing and returns
     /// the path.
     pub(super) fn add(&mut self, edge: Edge, watch: &mut Watch) -> Result<Result<(), Vec<Edge>>, Stopped> {
-        let (lowest, highest) = (self.position(edge.to), self.position(edge.from));
+        let lowest = self.position(edge.to);
+        let highest = self.position(edge.from);
         if lowest < highest {
             if let Some(path) = self.path(edge.to, edge.from, watch)? {
                 return Ok(Err(path));

@@ -32,7 +32,8 @@ impl<'a> Paths<'a> {
             }
         }
         let nowhere = Edge { from: 0, to: 0, link: Link::Assumed };
-        let (reached, onward) = (vec![0; problem.transactions.len()], vec![nowhere; problem.transactions.len()]);
+        let reached = vec![0; problem.transactions.len()];
+        let onward = vec![nowhere; problem.transactions.len()];
         Self { problem, level, nodes, reached, onward, search: 0, queue: Vec::new(), updating_readers }
     }
 
@@ -48,7 +49,8 @@ impl<'a> Paths<'a> {
         /// The maximum number of transactions to return. The next scan finds what is left.
         const MAX_RETURNED: usize = 8;
         let problem = self.problem;
-        let (reader, to) = (read.reader, self.nodes.begin(read.reader));
+        let reader = read.reader;
+        let to = self.nodes.begin(read.reader);
         let nodes = self.nodes;
         let direct = move |other: TxnId, link| (other, vec![Edge { from: nodes.commit(other), to, link }]);
         let earlier = |other| Some(direct(other, Link::Assumed));
@@ -141,7 +143,8 @@ impl<'a> Paths<'a> {
     /// Collects the edges that make other transactions visible to this one. At some levels, only the micro-operations
     /// of the reader before the index `before` count.
     fn edges_to(&self, scan: &Scan<'_>, topology: &Topology, id: TxnId, before: u32, edges: &mut Vec<Edge>) {
-        let (problem, to): (_, Node) = (self.problem, id.0);
+        let problem = self.problem;
+        let to: Node = id.0;
         let is_partial = self.level.visible == Visible::DependenciesBefore;
         if !is_partial || before == u32::MAX {
             let fixed = topology.fixed_earlier(to).iter();

@@ -99,7 +99,8 @@ impl Edges {
             return;
         }
         let mut both = earlier.iter().filter(|one| later.binary_search(one).is_ok());
-        let (only, another) = (both.next().copied(), both.next());
+        let only = both.next().copied();
+        let another = both.next();
         // If two transactions are in both lists, each has a real path back to itself through the other one.
         let only = only.filter(|_| another.is_none());
         let point = self.point();

@@ -61,7 +61,8 @@ impl Timed<'_> {
             let writer = self.facts.effective_writer(value)?;
             blocks.iter().find(|block| block.members.contains(&writer))
         };
-        let (older, newer) = (for_value(older)?, for_value(newer)?);
+        let older = for_value(older)?;
+        let newer = for_value(newer)?;
         older.precedes(newer).then_some((older.completion?.1, newer.started_at.1))
     }
 

@@ -34,7 +34,9 @@ pub(super) fn are_out_of_bounds(history: History<'_, '_>, is_eventual: bool, clo
     history.iter().any(|reader| {
         observed(reader).any(|(key, observed)| {
             let is_exact = is_eventual && reader.is_final;
-            let (mut certain, mut lowest, mut highest) = (0, 0, 0);
+            let mut certain = 0;
+            let mut lowest = 0;
+            let mut highest = 0;
             let mut sums = HashSet::from([0]);
             for (addition, by) in clock.each(counters.get(key).into_iter().flatten()) {
                 let is_before = completion_index(addition) < reader.invoke_index && (is_exact || !is_eventual);
@@ -137,7 +139,8 @@ pub(super) fn bank_is_wrong(history: History<'_, '_>, rules: &BankRules, clock: 
             Value::Int(balance) => Some(i128::from(*balance)),
             Value::Nil | Value::Text(_) | Value::Json(_) => None,
         });
-        let (numbers, count): (Vec<i128>, usize) = (numbers.collect(), reads(operation).count());
+        let numbers: Vec<i128> = numbers.collect();
+        let count: usize = reads(operation).count();
         let sum: i128 = numbers.iter().sum();
         let shown: HashSet<&Key> = reads(operation).map(|(key, _)| key).collect();
         let (accounts, total) = banks.entry(operation.call.key().map_or("", Key::as_str)).or_insert_with(|| {

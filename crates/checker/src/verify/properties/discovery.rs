@@ -48,7 +48,8 @@ pub(super) fn has_wrong_list(history: History<'_, '_>, ttl: Duration, delta: Dur
     instances.into_iter().any(|((key, id), own)| {
         let calls =
             |names: &[&str]| own.iter().copied().filter(|one| names.contains(&one.call.f())).collect::<Vec<_>>();
-        let (registers, deregisters) = (calls(&["register"]), calls(&["deregister"]));
+        let registers = calls(&["register"]);
+        let deregisters = calls(&["deregister"]);
         let renewals = calls(&["register", "heartbeat"]);
         let acknowledged: Vec<_> = renewals.iter().copied().filter(|renewal| returned(renewal).is_some()).collect();
         let removals: Vec<_> = deregisters.iter().map(|deregister| (start(deregister), i128::MAX)).collect();

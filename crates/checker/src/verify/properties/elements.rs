@@ -49,7 +49,8 @@ pub(super) fn are_lost(history: History<'_, '_>, linearizable: bool, clock: &Clo
         }
     }
     for operation in clock.each(history) {
-        let (invoked, completed) = (operation.invoke_index, completion_index(operation));
+        let invoked = operation.invoke_index;
+        let completed = completion_index(operation);
         let shows = match (&operation.call, returned(operation)) {
             (Call::Add { key, value } | Call::Append { key, value }, _) => {
                 let added = elements.entry((key, value)).or_insert(never);
@@ -82,7 +83,8 @@ pub(super) fn are_lost(history: History<'_, '_>, linearizable: bool, clock: &Clo
     }
     clock.each(elements).any(|((key, element), added)| {
         let reads = reads.get(key).map_or(&[][..], Vec::as_slice);
-        let (mut first_observed, mut last_observed) = (u64::MAX, 0);
+        let mut first_observed = u64::MAX;
+        let mut last_observed = 0;
         for read in clock.each(reads).filter(|read| read.sees(element) == Some(true)) {
             first_observed = first_observed.min(read.completed);
             last_observed = last_observed.max(read.completed);

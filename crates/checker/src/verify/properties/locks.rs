@@ -94,11 +94,15 @@ fn holds_wrongly(steps: &[&Operation], until: u64, limit: i64, changes: &mut Vec
     }
     events.sort_by_key(|(index, ..)| *index);
     // What it acquired and did not release, what releases without a response may have taken, and what it holds at most.
-    let (mut acquired, mut owed, mut max) = (0, 0, 0);
+    let mut acquired = 0;
+    let mut owed = 0;
+    let mut max = 0;
     // An owner holds a lock once, however often it acquired it.
     let counted = |permits: i64| permits.clamp(0, if limit == 1 { 1 } else { i64::MAX });
     // The acquire that began the current hold, the last one that certainly began a hold, and the highest token.
-    let (mut first, mut fresh, mut highest) = (None, None, None);
+    let mut first = None;
+    let mut fresh = None;
+    let mut highest = None;
     for (_, is_over, step) in events {
         let (is_acquire, permits) = match step.call {
             Call::Acquire { permits, .. } => (true, i64::from(permits)),

@@ -69,7 +69,8 @@ fn loses_values(queue: History<'_, '_>, exactly_once: bool, clock: &Clock) -> bo
         };
         queue.iter().filter(is_one).map(|operation| operation.invoke_index).collect::<Vec<u64>>()
     };
-    let (dequeues, drains) = (unknown(false), unknown(true));
+    let dequeues = unknown(false);
+    let drains = unknown(true);
     let mut missing = 0;
     clock.each(acknowledged).any(|(empty, value)| {
         match out.get_mut(value) {

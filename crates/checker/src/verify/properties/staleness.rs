@@ -70,7 +70,8 @@ fn returns_old_values(
     is_late: impl Fn(Completion, &Operation) -> bool,
     clock: &Clock,
 ) -> bool {
-    let (mut times, mut observed) = (HashMap::new(), HashMap::new());
+    let mut times = HashMap::new();
+    let mut observed = HashMap::new();
     for (operation, access) in clock.each(own) {
         match access {
             Access::Write(value) => *times.entry(*value).or_insert(0) += 1,

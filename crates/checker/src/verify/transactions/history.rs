@@ -98,7 +98,9 @@ pub(super) struct Transactions<'a> {
 
 impl<'a> Transactions<'a> {
     pub(super) fn new(operations: &'a [Operation], initial: &'a Value, clock: &Clock) -> Result<Self, Verification> {
-        let (writers, longest, assumed) = (HashMap::new(), HashMap::new(), HashMap::new());
+        let writers = HashMap::new();
+        let longest = HashMap::new();
+        let assumed = HashMap::new();
         let mut history = Self { all: Vec::new(), initial, writers, longest, assumed };
         for (position, operation) in operations.iter().enumerate() {
             clock.tick()?;

@@ -51,7 +51,8 @@ impl<'a> Transactions<'a> {
             return self.sees_newest(order, &index, level, clock);
         }
         index.iter_mut().filter(|index| **index == usize::MAX).for_each(|index| *index = 0);
-        let (process, readers) = (self.processes(level), self.readers(visible));
+        let process = self.processes(level);
+        let readers = self.readers(visible);
         let ordered = Ordered { history: self, visible, index, writers, process, readers };
         for &reader in &commits {
             self.reads_are_possible(reader, level)?;

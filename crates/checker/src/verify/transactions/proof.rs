@@ -91,7 +91,8 @@ impl Transactions<'_> {
     /// Whether a path makes its first transaction visible to a read of the last one.
     fn makes_visible(&self, path: &[ProofLink], index: usize, key: &rashomon_history::Key, level: Consistency) -> bool {
         let [.., last] = path else { return false };
-        let (reader, is_one) = (last.later.position, path.len() == 1);
+        let reader = last.later.position;
+        let is_one = path.len() == 1;
         let wrote_same =
             |link: &ProofLink| self.all[link.earlier.position].common_key(&self.all[link.later.position]).is_some();
         let depends = |link: &ProofLink| match &link.because {
@@ -129,8 +130,10 @@ impl Transactions<'_> {
 
     /// Whether a link is a fact, or is marked as an assumption.
     fn holds(&self, link: &ProofLink, level: Consistency) -> Result<bool, Verification> {
-        let (from, to) = (link.earlier.position, link.later.position);
-        let (earlier, later) = (self.get(from)?, self.get(to)?);
+        let from = link.earlier.position;
+        let to = link.later.position;
+        let earlier = self.get(from)?;
+        let later = self.get(to)?;
         let reads =
             |reader: usize, key, source| self.external(reader).any(|read| read.key == key && read.source == source);
         let has_snapshots = level.implies(Consistency::Prefix) && !level.implies(Consistency::Serializable);

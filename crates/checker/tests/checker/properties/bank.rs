@@ -86,7 +86,8 @@ fn anomalies(history: &[Operation], rules: &BankRules) -> ([u64; 5], usize) {
     };
     let accounts: Vec<String> =
         given.unwrap_or_else(|| first.iter().map(|(key, _)| key).chain(&optional).cloned().collect());
-    let (mut found, mut totals) = ([0; 5], Vec::new());
+    let mut found = [0; 5];
+    let mut totals = Vec::new();
     for read in reads {
         let entries = shown(read).unwrap_or_default();
         let keys: Vec<&String> = entries.iter().map(|(key, _)| key).collect();

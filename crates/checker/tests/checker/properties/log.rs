@@ -117,7 +117,8 @@ fn anomalies(history: &[Operation], log: &str) -> BTreeMap<&'static str, u64> {
     for process in 0..3 {
         let mut own: Vec<&Operation> = history.iter().filter(|operation| operation.process.0 == process).collect();
         own.sort_by_key(|operation| operation.invoke_index);
-        let (mut last, mut is_at_beginning): (Option<u64>, bool) = (None, false);
+        let mut last: Option<u64> = None;
+        let mut is_at_beginning: bool = false;
         for operation in own {
             match (&operation.call, &operation.outcome) {
                 (Call::Assign { keys }, Outcome::Ok(_)) => (last, is_at_beginning) = (None, keys[0].as_str() == log),
@@ -142,11 +143,13 @@ fn anomalies(history: &[Operation], log: &str) -> BTreeMap<&'static str, u64> {
 #[test]
 fn anomalies_of_logs_match_their_definitions() {
     let mut source = Source::new(31);
-    let (mut tally, mut observed) = (Tally::default(), BTreeMap::new());
+    let mut tally = Tally::default();
+    let mut observed = BTreeMap::new();
     for _ in 0..50_000 {
         let history = random(&mut source);
         let report = check(&Property::Log, &history);
-        let (left, right) = (anomalies(&history, "a"), anomalies(&history, "b"));
+        let left = anomalies(&history, "a");
+        let right = anomalies(&history, "b");
         let total_of = |name: &str| left.get(name).unwrap_or(&0) + right.get(name).unwrap_or(&0);
         let names =
             ["inconsistent-offset", "duplicated", "aborted-read", "unexpected", "nonmonotonic-poll", "poll-skip"];

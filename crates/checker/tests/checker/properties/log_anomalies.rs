@@ -10,7 +10,8 @@ use super::histories::check;
 /// Checks lines such as `0 ok txn [[:send :a [0 1]]]`. Each is a completion that directly follows its invocation,
 /// unless the process has a line `0 invoke txn ...`.
 fn report(lines: &[&str]) -> PropertyReport {
-    let (mut text, mut open) = (String::new(), BTreeSet::new());
+    let mut text = String::new();
+    let mut open = BTreeSet::new();
     for line in lines {
         let [process, kind, f, rest] = line.splitn(4, ' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
         let event = |kind: &str| format!("{{:process {process} :type :{kind} :f :{f} :value {rest}}}\n");
@@ -46,7 +47,8 @@ const SUBSCRIBE: &str = "1 ok subscribe [:a]";
 
 #[test]
 fn offsets_of_unknown_sends_count_once_the_transaction_is_known_to_have_committed() {
-    let (unknown, other) = ("1 info txn [[:send :a [0 1]] [:send :b 2]]", "2 ok send [[:send :a [0 3]]]");
+    let unknown = "1 info txn [[:send :a [0 1]] [:send :b 2]]";
+    let other = "2 ok send [[:send :a [0 3]]]";
     expect("valid", &[unknown, other, "3 ok poll [[:poll {:a [[0 3]]}]]"]);
     let poll = "3 ok poll [[:poll {:a [[0 3]] :b [[4 2]]}]]";
     expect("invalid (unseen) inconsistent-offset", &[unknown, other, poll]);
@@ -94,7 +96,8 @@ fn a_missing_tail_is_lost_after_a_final_poll_and_unknown_after_others() {
 
 #[test]
 fn a_transaction_is_torn_if_one_record_is_polled_and_another_is_passed() {
-    let (unknown, later) = ("0 info txn [[:send :a [0 1]] [:send :b [0 2]]]", "1 ok send [[:send :b [1 3]]]");
+    let unknown = "0 info txn [[:send :a [0 1]] [:send :b [0 2]]]";
+    let later = "1 ok send [[:send :b [1 3]]]";
     expect("valid", &[unknown, later, "2 ok poll [[:poll {:b [[1 3]]}]]"]);
     let torn = [unknown, later, "2 ok poll [[:poll {:a [[0 1]] :b [[1 3]]}]]"];
     expect("invalid partial", &torn);
@@ -110,8 +113,10 @@ fn a_transaction_is_torn_if_one_record_is_polled_and_another_is_passed() {
 
 #[test]
 fn final_polls_prove_nothing_if_their_consumer_gave_up() {
-    let (part, empty) = ("1 ok poll [[:poll {:a [[0 10]]}]] :final? true", "1 ok poll [[:poll {}]] :final? true");
-    let (failed, unknown) = ("1 fail poll [[:poll]] :final? true", "1 info poll [[:poll]] :final? true");
+    let part = "1 ok poll [[:poll {:a [[0 10]]}]] :final? true";
+    let empty = "1 ok poll [[:poll {}]] :final? true";
+    let failed = "1 fail poll [[:poll]] :final? true";
+    let unknown = "1 info poll [[:poll]] :final? true";
     for last in [failed, unknown] {
         expect("unknown (unseen)", &[SEND, SEEK, part, last]);
         expect("invalid lost", &[SEND, SEEK, part, empty, "1 ok assign [:b]", last]);
@@ -122,7 +127,8 @@ fn final_polls_prove_nothing_if_their_consumer_gave_up() {
 
 #[test]
 fn a_record_without_an_offset_lies_before_the_later_records_of_its_transaction() {
-    let (unknown, second) = ("0 info txn [[:send :a 1] [:send :a 2]]", "1 ok poll [[:poll {:a [[1 2]]}]]");
+    let unknown = "0 info txn [[:send :a 1] [:send :a 2]]";
+    let second = "1 ok poll [[:poll {:a [[1 2]]}]]";
     expect("invalid partial", &[unknown, SEEK, second]);
     expect("invalid lost", &["0 ok txn [[:send :a 1] [:send :a [1 2]]]", SEEK, second]);
     expect("valid (unseen)", &[unknown, SEEK, "1 ok poll [[:poll {:a [[0 1]]}]]"]);
@@ -133,7 +139,8 @@ fn a_record_without_an_offset_lies_before_the_later_records_of_its_transaction()
 
 #[test]
 fn a_final_poll_that_returns_a_part_of_an_unknown_transaction_is_not_valid() {
-    let (unknown, seek) = ("0 info txn [[:send :a 1] [:send :b 2]]", "1 ok assign [:a :b] :seek-to-beginning? true");
+    let unknown = "0 info txn [[:send :a 1] [:send :b 2]]";
+    let seek = "1 ok assign [:a :b] :seek-to-beginning? true";
     let part = "1 ok poll [[:poll {:a [[0 1]]}]] :final? true";
     // The transaction may have committed during the poll.
     expect("unknown (unseen)", &[unknown, seek, part]);
@@ -153,20 +160,23 @@ fn a_consumer_that_seeks_to_the_beginning_gets_the_first_record() {
 #[test]
 fn no_poll_returns_a_record_before_its_transaction_commits() {
     expect("invalid precommitted-read", &["0 ok txn [[:send :a [0 1]] [:poll {:a [[0 1]]}]]"]);
-    let (one, other) = ("1 invoke txn [[:send :a 1] [:poll]]", "2 invoke txn [[:send :b 2] [:poll]]");
+    let one = "1 invoke txn [[:send :a 1] [:poll]]";
+    let other = "2 invoke txn [[:send :b 2] [:poll]]";
     let first = "1 ok txn [[:send :a [0 1]] [:poll {:b [[0 2]]}]]";
     expect("invalid cyclic-read", &[one, other, first, "2 ok txn [[:send :b [0 2]] [:poll {:a [[0 1]]}]]"]);
     expect("invalid cyclic-read", &[one, other, first, "2 info txn [[:send :b 2] [:poll {:a [[0 1]]}]]"]);
     expect("valid (unseen)", &[one, other, first, "2 ok txn [[:send :b [0 2]] [:poll {}]]"]);
     // Process 1 can't commit before 2 is sent, but its record was polled earlier.
-    let (poll, send) = ("3 ok poll [[:poll {:a [[0 1]]}]]", "2 ok send [[:send :b [0 2]]]");
+    let poll = "3 ok poll [[:poll {:a [[0 1]]}]]";
+    let send = "2 ok send [[:send :b [0 2]]]";
     expect("invalid precommitted-read", &[one, poll, send, first]);
     expect("valid", &[one, send, poll, first]);
 }
 
 #[test]
 fn transactions_may_interleave_their_records() {
-    let (one, other) = ("1 invoke txn [[:send :a 1] [:send :b 1]]", "2 ok txn [[:send :a [1 2]] [:send :b [0 2]]]");
+    let one = "1 invoke txn [[:send :a 1] [:send :b 1]]";
+    let other = "2 ok txn [[:send :a [1 2]] [:send :b [0 2]]]";
     expect("valid (unseen) (write-cycle)", &[one, other, "1 ok txn [[:send :a [0 1]] [:send :b [1 1]]]"]);
     let lines = ["1 invoke txn [[:send :a 1] [:send :a 3]]", "2 ok send [[:send :a [1 2]]]"];
     let around = "1 ok txn [[:send :a [0 1]] [:send :a [2 3]]]";

@@ -16,7 +16,8 @@ fn parse(text: &str) -> Vec<Operation> {
 #[test]
 fn a_correct_log_is_never_invalid() {
     let mut source = Source::new(5);
-    let (mut tally, mut allowed) = (Tally::default(), BTreeSet::new());
+    let mut tally = Tally::default();
+    let mut allowed = BTreeSet::new();
     for run in 0..600 {
         let final_polls = run % 2 == 0;
         let text = simulate(&mut source, None, final_polls);

@@ -73,7 +73,8 @@ struct Service<'s> {
 
 /// The history of a random run in EDN. With `final_polls`, a new consumer reads everything at the end.
 pub(super) fn simulate(source: &mut Source, bug: Option<Bug>, final_polls: bool) -> String {
-    let (subscribe_percent, max_steps) = (*source.pick(&[0, 0, 50, 100]), *source.pick(&[1, 4, 4, 4]));
+    let subscribe_percent = *source.pick(&[0, 0, 50, 100]);
+    let max_steps = *source.pick(&[1, 4, 4, 4]);
     let mut service = Service {
         source,
         bug,
@@ -135,7 +136,8 @@ impl Service<'_> {
     }
 
     fn assign(&mut self, client: &mut Client, subscribes: bool) {
-        let (logs, seeks) = (self.some_logs(), !subscribes && self.source.percent(20));
+        let logs = self.some_logs();
+        let seeks = !subscribes && self.source.percent(20);
         let f = if subscribes { "subscribe" } else { "assign" };
         let value = format!("{logs:?} :seek-to-beginning? {seeks}");
         self.event(client, "invoke", f, &value);

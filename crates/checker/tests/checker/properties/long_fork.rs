@@ -20,7 +20,8 @@ fn random(source: &mut Source) -> Vec<Operation> {
     for (index, key) in KEYS.iter().enumerate() {
         let (invoked, completed) = interval(source, 10);
         let invoked = if is_wrong { invoked } else { 0 };
-        let (key, value) = (Key::from(*key), Value::from(1));
+        let key = Key::from(*key);
+        let value = Value::from(1);
         let call = match source.percent(50) {
             true => Call::Txn { ops: vec![MicroOp::Write { key, value }] },
             false => Call::Write { key, value },
@@ -96,7 +97,8 @@ fn is_fork(left: &[(&str, bool)], right: &[(&str, bool)]) -> bool {
 #[test]
 fn reads_are_compared_with_all_others() {
     let mut source = Source::new(32);
-    let (mut tally, mut forks) = (Tally::default(), 0);
+    let mut tally = Tally::default();
+    let mut forks = 0;
     for _ in 0..50_000 {
         let history = random(&mut source);
         let report = check(&Property::LongFork, &history);
@@ -110,7 +112,8 @@ fn reads_are_compared_with_all_others() {
         let has_fork = reads.iter().any(|left| reads.iter().any(|right| is_fork(left, right)));
         assert_eq!(count(&report, "long-fork") > 0, has_fork, "{history:#?}");
         forks += usize::from(has_fork);
-        let (mut aborted, mut unexpected) = (0, 0);
+        let mut aborted = 0;
+        let mut unexpected = 0;
         for read in &history {
             for (key, _) in read_value(read).unwrap_or_default().iter().filter(|(_, is_written)| *is_written) {
                 let in_time = |failed: bool| {

@@ -56,7 +56,8 @@ fn numbers_are_compared_with_all_earlier_ones() {
     for round in 0..50_000 {
         let history = random(&mut source);
         let values = round % 2 == 0;
-        let (mut down, mut compared) = (0, false);
+        let mut down = 0;
+        let mut compared = false;
         for later in &history {
             for (what, number) in reported(later, values) {
                 let earlier = history

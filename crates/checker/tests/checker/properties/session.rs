@@ -111,11 +111,14 @@ fn key_of(operation: &Operation) -> &str {
 #[test]
 fn guarantees_on_lists_are_compared_pair_by_pair() {
     let mut source = Source::new(27);
-    let (mut tally, mut observed) = (Tally::default(), [0; 4]);
+    let mut tally = Tally::default();
+    let mut observed = [0; 4];
     for _ in 0..50_000 {
         let history = list(&mut source);
         let report = check(&Property::Session, &history);
-        let (mut wanted, mut compared, mut without_order) = ([0; 4], false, false);
+        let mut wanted = [0; 4];
+        let mut compared = false;
+        let mut without_order = false;
         for key in ["a", "b"] {
             let own: Vec<&Operation> = history.iter().filter(|operation| key_of(operation) == key).collect();
             let is_list = |operation: &&Operation| {
@@ -217,7 +220,8 @@ fn registers(source: &mut Source) -> Vec<(Operation, Option<(bool, u64)>)> {
 #[test]
 fn guarantees_on_registers_are_compared_by_versions() {
     let mut source = Source::new(28);
-    let (mut tally, mut observed) = (Tally::default(), [0; 4]);
+    let mut tally = Tally::default();
+    let mut observed = [0; 4];
     for _ in 0..50_000 {
         let history = registers(&mut source);
         let operations: Vec<Operation> = history.iter().map(|(operation, _)| operation.clone()).collect();
@@ -233,7 +237,8 @@ fn guarantees_on_registers_are_compared_by_versions() {
             let access = (*access)?;
             (is_reported(operation) || access.1 > 0 && reported.contains(&access.1)).then_some(access)
         };
-        let (mut wanted, mut compared) = ([0; 4], false);
+        let mut wanted = [0; 4];
+        let mut compared = false;
         for later in &history {
             let Some(now) = known(later) else { continue };
             let mut guarantees = [false; 4];

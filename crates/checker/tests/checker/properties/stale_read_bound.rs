@@ -92,7 +92,8 @@ fn reads_of_registers_are_compared_with_every_write() {
         let history = registers(&mut source);
         let delta = *source.pick(&[0, 0, 3, 8]);
         let report = check(&Property::StaleReadBound { delta: Duration::from_millis(delta) }, &history);
-        let (mut stale, mut decided) = (0, 0);
+        let mut stale = 0;
+        let mut decided = 0;
         for name in ["x", "y"] {
             let register: Vec<&Operation> = history
                 .iter()
@@ -161,7 +162,8 @@ fn reads_of_lists_are_compared_with_every_append() {
         let history = lists(&mut source);
         let delta = *source.pick(&[0, 0, 3, 8]);
         let report = check(&Property::StaleReadBound { delta: Duration::from_millis(delta) }, &history);
-        let (mut stale, mut decided) = (0, 0);
+        let mut stale = 0;
+        let mut decided = 0;
         for element in 0..3 {
             let element = Value::from(element);
             let reads = || history.iter().filter_map(|read| Some((read, list(read)?)));

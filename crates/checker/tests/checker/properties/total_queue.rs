@@ -153,7 +153,9 @@ fn min_lost<'a>(
 #[test]
 fn a_value_is_lost_if_no_dequeue_can_have_taken_it() {
     let mut source = Source::new(24);
-    let (mut tally, mut lost, mut hidden) = (Tally::default(), 0, 0);
+    let mut tally = Tally::default();
+    let mut lost = 0;
+    let mut hidden = 0;
     for round in 0..50_000 {
         let history = random(&mut source);
         let queue = |name: &str| -> Vec<&Operation> {

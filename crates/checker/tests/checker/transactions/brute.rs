@@ -141,7 +141,8 @@ fn edges(transactions: &[Small]) -> BTreeSet<Edge> {
     let mut edges = BTreeSet::new();
     for from in &effective {
         for to in &effective {
-            let (one, other) = (&transactions[*from], &transactions[*to]);
+            let one = &transactions[*from];
+            let other = &transactions[*to];
             if from == to {
                 continue;
             }

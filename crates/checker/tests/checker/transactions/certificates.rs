@@ -174,7 +174,8 @@ fn recorded(transactions: &[Small]) -> Vec<Operation> {
 fn repeated_elements_and_initial_values_have_evidence_at_every_level() {
     let committed = |transactions: &[&[MicroOp]]| {
         let small = |(position, micro_ops): (usize, &&[MicroOp])| {
-            let (process, invoked) = (position as u64, 2 * position as u64);
+            let process = position as u64;
+            let invoked = 2 * position as u64;
             let outcome = TransactionOutcome::Committed;
             let transaction = Transaction { process, outcome, invoked, completed: invoked + 1, position };
             Small { transaction, micro_ops: micro_ops.to_vec() }

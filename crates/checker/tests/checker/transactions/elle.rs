@@ -104,7 +104,9 @@ fn expectation_of(case: &Json) -> Expectation {
 fn elles_own_cases_have_its_verdicts_or_a_known_difference() {
     let Some(cases) = external_data("elle/conformance.jsonl") else { return };
     let text = fs::read_to_string(cases).expect("a readable file");
-    let (mut same, mut different, mut wrong) = (0, 0, Vec::new());
+    let mut same = 0;
+    let mut different = 0;
+    let mut wrong = Vec::new();
     for line in text.lines() {
         let case: Json = serde_json::from_str(line).expect("JSON");
         let name = case["name"].as_str().expect("a name");

@@ -88,7 +88,8 @@ fn a_stale_register_is_reported_with_the_evidence_for_its_version_order() {
 #[test]
 fn appends_of_one_transaction_keep_their_order() {
     let turned = [json!([["append", "x", 1], ["append", "x", 2]]), json!([["r", "x", [2, 1]]])];
-    let (kind, explanation) = (AnomalyKind::IncompatibleOrder, "the other way round");
+    let kind = AnomalyKind::IncompatibleOrder;
+    let explanation = "the other way round";
     let report_of = |reads: &[Json]| report(reads, Consistency::ReadCommitted);
     let report = report_of(&turned);
     assert!(report.anomalies.iter().any(|found| found.kind == kind && found.explanation.contains(explanation)));

@@ -27,7 +27,8 @@ fn report(transactions: &[Small], consistency: Consistency) -> TransactionReport
 /// Compares verdicts with brute force on random histories, after `change` was applied to them.
 fn compare(seed: u64, rounds: usize, workload: Workload, change: fn(&mut [Small])) {
     let mut source = Source::new(seed);
-    let (mut legal, mut illegal) = (0, 0);
+    let mut legal = 0;
+    let mut illegal = 0;
     for round in 0..rounds {
         let mut transactions = history(&mut source, workload, 4);
         change(&mut transactions);
@@ -65,7 +66,8 @@ fn verdicts_for_repeated_values_agree_with_brute_force() {
 #[test]
 fn real_time_verdicts_for_single_registers_agree_with_brute_force() {
     let mut source = Source::new(5);
-    let (mut legal, mut illegal) = (0, 0);
+    let mut legal = 0;
+    let mut illegal = 0;
     while legal + illegal < 200_000 {
         let mut transactions = history(&mut source, Workload::Registers, 4);
         for small in &mut transactions {

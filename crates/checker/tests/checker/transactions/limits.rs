@@ -67,7 +67,8 @@ fn chaos(length: usize, keys: usize) -> TransactionHistory {
     let mut lists: Vec<Vec<Value>> = vec![Vec::new(); keys];
     for position in 0..length {
         history.begin(committed(position)).expect("a sound transaction");
-        let (one, other) = (source.below(keys as u64) as usize, source.below(keys as u64) as usize);
+        let one = source.below(keys as u64) as usize;
+        let other = source.below(keys as u64) as usize;
         let age = if source.percent(50) { source.below(lists[one].len() as u64 + 1) as usize } else { 0 };
         history.read_list(&names[one], &lists[one][..lists[one].len() - age]).expect("a list");
         let value = Value::from(position as i64);

@@ -140,7 +140,8 @@ pub(crate) fn forks(source: &mut Source) -> Vec<Small> {
     for position in 0..5 {
         let invoked = source.below(8);
         let completed = invoked + source.below(4);
-        let (process, outcome) = (source.below(3), TransactionOutcome::Committed);
+        let process = source.below(3);
+        let outcome = TransactionOutcome::Committed;
         let mut micro_ops = Vec::new();
         for (key, elements) in lists.iter().enumerate() {
             let name = Key::from(["x", "y"][key]);

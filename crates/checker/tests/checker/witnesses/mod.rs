@@ -32,7 +32,9 @@ fn witness<M: HistoryModel>(model: &M, history: &[Operation]) -> Witness {
 }
 
 fn checked(operation: &Operation) -> Checked<Call, Returned> {
-    let (process, call, invoked) = (operation.process.0, operation.call.clone(), operation.invoke_index);
+    let process = operation.process.0;
+    let call = operation.call.clone();
+    let invoked = operation.invoke_index;
     match (&operation.outcome, operation.complete_index) {
         (Outcome::Ok(returned), Some(completed)) => Checked::new(process, call, returned.clone(), invoked, completed),
         _ => Checked::unknown(process, call, invoked),

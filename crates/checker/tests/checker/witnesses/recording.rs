@@ -23,7 +23,8 @@ impl Recording {
 
     pub(super) fn ok(&mut self, call: Call, returned: Returned) {
         let at = self.tick * STEP;
-        let (invoked, completed) = (at - self.source.below(2 * STEP), at + self.source.below(2 * STEP));
+        let invoked = at - self.source.below(2 * STEP);
+        let completed = at + self.source.below(2 * STEP);
         self.operations.push(operation(self.tick % PROCESSES, call, Outcome::Ok(returned), invoked, completed));
         self.tick += 1;
     }

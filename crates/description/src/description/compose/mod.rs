@@ -127,7 +127,8 @@ impl ComposeFile {
         let project = Project { name, folder: &folder, root };
         let definitions = read_services(&project, options);
 
-        let (mut notices, settings) = (document.notices.take(), document.variables.borrow().settings());
+        let mut notices = document.notices.take();
+        let settings = document.variables.borrow().settings();
         let extra = path.with_extension(format!("override.{}", path.extension().unwrap_or_default().display()));
         notices.extend(extra.exists().then(|| format!("{}: ignored", extra.display())));
         let ignored_keys = project.root.unread();
@@ -183,7 +184,8 @@ fn read_variables(folder: &Path, mut variables: Variables) -> Result<Variables, 
 fn read_services(project: &Project<'_>, options: &BTreeMap<String, ServiceOptions>) -> Vec<Definition> {
     let Project { root, .. } = project;
     let profiles = root.document.variables.borrow().values.get("COMPOSE_PROFILES").cloned().unwrap_or_default();
-    let (services, mut waiting) = (root.get("services").entries(), Vec::new());
+    let services = root.get("services").entries();
+    let mut waiting = Vec::new();
     let is_defined = |name: &String| services.iter().any(|(defined, _)| defined == name);
     for name in options.keys().filter(|name| !is_defined(name)) {
         root.get("services").error(format!("the description has [services.{name}], but there is no such service"));
@@ -323,7 +325,8 @@ impl Description {
         let clients = options.clients.unwrap_or(has_port || is_only_kind);
         let port = if has_port || clients { Some(self.port) } else { own.ports.first().copied() };
         let ServiceOptions { ready, leader, .. } = options;
-        let (name, nodes) = (role_name(&own.service.name), Some(own.replicas));
+        let name = role_name(&own.service.name);
+        let nodes = Some(own.replicas);
         Role { name, nodes, port: options.port.or(port).or(Some(0)), ready, leader, clients }
     }
 

@@ -96,7 +96,8 @@ impl Project<'_> {
     }
 
     fn image(&self, name: &str, entry: &Entry<'_>, options: &ServiceOptions) -> String {
-        let (image, build) = (entry.get("image"), entry.get("build"));
+        let image = entry.get("image");
+        let build = entry.get("build");
         let template = match (&options.image, image.template()) {
             (Some(other), _) => other.clone(),
             (None, Some(template)) if is_host_path(&template) => {
@@ -122,7 +123,8 @@ impl Project<'_> {
     }
 
     fn environment(&self, entry: &Entry<'_>) -> BTreeMap<String, String> {
-        let (variables, mut texts) = (&entry.document.variables, BTreeMap::new());
+        let variables = &entry.document.variables;
+        let mut texts = BTreeMap::new();
         for file in entry.get("env_file").items() {
             let path = self.path(&file.short_or("path").string().unwrap_or_default());
             if file.long("required").string().as_deref() == Some("false") && !path.exists() {
@@ -167,7 +169,8 @@ impl Project<'_> {
                 }
             };
             let target = Path::new("/").join(target).components().collect::<PathBuf>().display().to_string();
-            let (path, mode) = (self.path(&source), if is_read_only { ":ro" } else { "" });
+            let path = self.path(&source);
+            let mode = if is_read_only { ":ro" } else { "" };
             let is_bind = kind == "bind" || source.starts_with(['.', '/', '~']);
             let mount = if kind == "tmpfs" {
                 definition.process.tmpfs.push(literal(&target));
@@ -226,7 +229,8 @@ fn check_name(name: &str, entry: &Entry<'_>) {
 
 /// The TCP port in the container: 80 of `127.0.0.1:8000-8002:80/tcp`.
 fn port(entry: &Entry<'_>) -> Option<u16> {
-    let (text, protocol) = (entry.short_or("target").string().unwrap_or_default(), entry.long("protocol").string());
+    let text = entry.short_or("target").string().unwrap_or_default();
+    let protocol = entry.long("protocol").string();
     let (ports, protocol) = text.split_once('/').unwrap_or((&text, protocol.as_deref().unwrap_or("tcp")));
     let port = ports.rsplit(':').next()?.split('-').next()?.parse();
     port.map_err(|_| entry.error(format!("{text:?} is not a port")))

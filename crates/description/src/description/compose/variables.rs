@@ -160,7 +160,8 @@ impl Variables {
 
     /// Splits a command into the templates of its words. A variable that is not exactly one word is filled in first.
     pub(super) fn split(&mut self, text: &Text) -> Result<Vec<String>, &'static str> {
-        let (mut fixed, mut in_words) = (Vec::new(), Vec::new());
+        let mut fixed = Vec::new();
+        let mut in_words = Vec::new();
         let line = self.render(&text.0, str::to_owned, |used, index| {
             let value = self.value(used);
             let is_word = !value.is_empty() && !value.contains(|c: char| c.is_whitespace() || "'\"\\".contains(c));
@@ -249,7 +250,8 @@ fn env_value(text: &str) -> Option<(String, &str)> {
         let (line, rest) = text.split_at(text.find('\n').unwrap_or(text.len()));
         return Some((line.split(" #").next()?.trim().into(), rest));
     };
-    let (mut value, mut chars) = (String::new(), text[1..].chars());
+    let mut value = String::new();
+    let mut chars = text[1..].chars();
     loop {
         match (chars.next()?, quote) {
             (end, _) if end == quote => return Some((value, chars.as_str())),

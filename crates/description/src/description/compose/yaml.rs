@@ -27,7 +27,8 @@ pub(super) struct Entry<'a> {
 
 impl Document {
     pub(super) fn parse(text: &str, variables: Variables) -> Result<Self, yaml_serde::Error> {
-        let (mut root, mut before) = (yaml_serde::from_str::<Value>(text)?, Value::Null);
+        let mut root = yaml_serde::from_str::<Value>(text)?;
+        let mut before = Value::Null;
         // A merged mapping may have a merge key itself.
         while root != before {
             before = root.clone();

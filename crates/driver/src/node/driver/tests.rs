@@ -78,7 +78,8 @@ struct Rig {
 
 fn rig() -> Rig {
     let (sender, receiver) = mpsc::unbounded_channel();
-    let (notes, inputs) = (Notes::default(), Rc::default());
+    let notes = Notes::default();
+    let inputs = Rc::default();
     let scripted_server = ScriptedServer { inputs: Rc::clone(&inputs), ..ScriptedServer::default() };
     let driver = Driver::new(scripted_server, notes.clone(), receiver, Instant::now());
     Rig { driver, sender: RequestSender::new(sender), notes, inputs }

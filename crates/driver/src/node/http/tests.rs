@@ -195,7 +195,8 @@ async fn a_body_may_be_chunked_and_has_a_size_limit() {
 #[tokio::test]
 async fn waiting_clients_get_an_unknown_outcome_when_the_node_stops() {
     let rig = rig().await;
-    let (mut waiting, mut idle) = (rig.connect().await, rig.connect().await);
+    let mut waiting = rig.connect().await;
+    let mut idle = rig.connect().await;
     waiting.write_all(&post("wait")).await.unwrap();
     idle.write_all(&post("one")).await.unwrap();
     assert!(response(&mut idle).await.is_some());
@@ -215,7 +216,8 @@ async fn waiting_clients_get_an_unknown_outcome_when_the_node_stops() {
 #[tokio::test]
 async fn a_waiting_client_does_not_delay_others() {
     let rig = rig().await;
-    let (mut slow, mut quick) = (rig.connect().await, rig.connect().await);
+    let mut slow = rig.connect().await;
+    let mut quick = rig.connect().await;
     slow.write_all(&post("wait")).await.unwrap();
     rig.wait_for_status(|status| status.commit_index == 1).await;
     quick.write_all(&post("go on")).await.unwrap();

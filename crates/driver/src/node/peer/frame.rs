@@ -104,7 +104,8 @@ mod tests {
     fn frames_survive_a_round_trip_with_any_fragmentation() {
         let bytes = encoded(&["one", "", "three"]);
         for cut in 0..=bytes.len() {
-            let (mut buffer, mut tagger) = (BytesMut::new(), tagger());
+            let mut buffer = BytesMut::new();
+            let mut tagger = tagger();
             let mut texts: Vec<String> = Vec::new();
             for part in [&bytes[..cut], &bytes[cut..]] {
                 buffer.extend_from_slice(part);
@@ -131,7 +132,8 @@ mod tests {
         let bytes = encoded(&["one", "two"]);
         let (first, second) = bytes.split_at(bytes.len() / 2);
         assert_eq!(decoded(second.into()), Err(FrameError::Tag));
-        let (mut buffer, mut tagger) = (BytesMut::from(&[first, first].concat()[..]), tagger());
+        let mut buffer = BytesMut::from(&[first, first].concat()[..]);
+        let mut tagger = tagger();
         assert_eq!(decode(&mut buffer, &mut tagger, MAX_FRAME_BYTES), Ok(Some("one".to_owned())));
         assert_eq!(decode::<String>(&mut buffer, &mut tagger, MAX_FRAME_BYTES), Err(FrameError::Tag));
     }

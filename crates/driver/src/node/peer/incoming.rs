@@ -56,8 +56,10 @@ async fn accept_all(listener: TcpListener, membership: Arc<Membership>, deliver:
         while connections.try_join_next().is_some() {}
         match accepted {
             Ok((stream, address)) if connections.len() < MAX_CONNECTIONS => {
-                let (membership, deliver) = (Arc::clone(&membership), Arc::clone(&deliver));
-                let (callers, (handle, handed)) = (Arc::clone(&callers), tokio::sync::oneshot::channel());
+                let membership = Arc::clone(&membership);
+                let deliver = Arc::clone(&deliver);
+                let callers = Arc::clone(&callers);
+                let (handle, handed) = tokio::sync::oneshot::channel();
                 let task = async move {
                     let Ok(own) = handed.await else { return };
                     serve(stream, address, &membership, &deliver, &callers, own).await;

@@ -116,7 +116,8 @@ mod tests {
     #[test]
     fn a_tag_depends_on_key_purpose_position_and_content() {
         let key = PeerKey::from_secret(b"0123456789abcdef").ok();
-        let (one, two) = ([1; 16], [2; 16]);
+        let one = [1; 16];
+        let two = [2; 16];
         let purposes = [Purpose::Hello, Purpose::Reply(one), Purpose::Reply(two), Purpose::Messages(one, two)];
         let mut tags = Vec::new();
         for (key, purpose) in purposes.into_iter().flat_map(|purpose| [(key, purpose), (None, purpose)]) {

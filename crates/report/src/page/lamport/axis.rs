@@ -100,7 +100,8 @@ fn gap_px(gap_seconds: f64, scale: f64, spacing: Spacing) -> f64 {
 
 /// The pixels per second for which all gaps together have this length, if their limits allow it.
 fn scale(gaps_seconds: &[f64], length_px: f64, spacing: Spacing) -> f64 {
-    let (mut low, mut high) = (1.0_f64, 1e12_f64);
+    let mut low = 1.0_f64;
+    let mut high = 1e12_f64;
     for _ in 0..80 {
         let middle = (low * high).sqrt();
         let length: f64 = gaps_seconds.iter().map(|gap| gap_px(*gap, middle, spacing)).sum();

@@ -45,7 +45,8 @@ struct Diagram<'a> {
 
 impl Diagram<'_> {
     fn figure(&self) -> Markup {
-        let (width, height) = (px(self.layout.width), px(self.layout.height()));
+        let width = px(self.layout.width);
+        let height = px(self.layout.height());
         html! {
             figure.lamport {
                 div.scroll tabindex="0" role="group" aria-label="Diagram of the messages; scrolls both ways" {

@@ -64,7 +64,8 @@ impl Arrow {
 
     /// Whether the arrow crosses an area.
     fn crosses(self, area: Area) -> bool {
-        let (top, bottom) = (self.from.1.min(self.to.1), self.from.1.max(self.to.1));
+        let top = self.from.1.min(self.to.1);
+        let bottom = self.from.1.max(self.to.1);
         if bottom < area.y || top > area.y + area.height {
             return false;
         }
@@ -72,11 +73,13 @@ impl Arrow {
             let part = ((x - self.from.0) / (self.to.0 - self.from.0)).clamp(0.0, 1.0);
             self.at(part).1
         };
-        let (left, right) = (self.from.0.min(self.to.0), self.from.0.max(self.to.0));
+        let left = self.from.0.min(self.to.0);
+        let right = self.from.0.max(self.to.0);
         if right < area.x || left > area.x + area.width {
             return false;
         }
-        let (one, other) = (height_at(area.x), height_at(area.x + area.width));
+        let one = height_at(area.x);
+        let other = height_at(area.x + area.width);
         one.min(other) <= area.y + area.height && one.max(other) >= area.y
     }
 }
@@ -94,7 +97,8 @@ impl<'a> Layout<'a> {
         let begin = if left_out > 0 { messages.first().map_or(Time(0), |message| message.sent) } else { Time(0) };
         let spans = lamport.spans.iter().filter(|span| is_lane(span.lane) && span.to.is_none_or(|to| to >= begin));
         let marks = lamport.marks.iter().filter(|mark| mark.lane.is_none_or(is_lane) && mark.at >= begin);
-        let (spans, marks): (Vec<&Span>, Vec<&Mark>) = (spans.collect(), marks.collect());
+        let spans: Vec<&Span> = spans.collect();
+        let marks: Vec<&Mark> = marks.collect();
         let times = times(&messages, &spans, &marks, begin);
         times.last()?;
         let concerns_all = marks.iter().any(|mark| mark.lane.is_none());
@@ -182,7 +186,8 @@ impl<'a> Layout<'a> {
 
     fn place_span(&self, span: &'a Span, occupied: &mut Occupied) -> Labeled<'a, Span> {
         let (from, to) = self.extent(span);
-        let (begin, middle) = (from + 9.0, (from + to) / 2.0 + 4.0);
+        let begin = from + 9.0;
+        let middle = (from + to) / 2.0 + 4.0;
         let baselines = match span.kind {
             SpanKind::Operation(_) => [middle, begin, to],
             SpanKind::Leads | SpanKind::Down | SpanKind::Paused => [begin, begin + LINE_PX, middle],

@@ -28,7 +28,8 @@ fn mark(lane: Option<usize>, at_us: u64, kind: MarkKind, label: &str) -> Mark {
 }
 
 fn span(lane: usize, from_us: u64, to_us: Option<u64>, kind: SpanKind, label: &str) -> Span {
-    let (from, to) = (Time(from_us * US), to_us.map(|to| Time(to * US)));
+    let from = Time(from_us * US);
+    let to = to_us.map(|to| Time(to * US));
     Span { lane, from, to, kind, label: label.into(), detail: String::new() }
 }
 

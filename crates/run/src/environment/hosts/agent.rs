@@ -55,7 +55,8 @@ impl Agent {
         let agent = Self { input: client.stdin.take().map(Arc::new), client, lines };
         thread::Builder::new().spawn(move || forward_lines(output, &sender))?;
         // Because of the braces, the shell reads all of the script before the script reads requests.
-        let (lease_s, script) = (LEASE.as_secs(), include_str!("agent.sh"));
+        let lease_s = LEASE.as_secs();
+        let script = include_str!("agent.sh");
         agent.request(&format!("{{\nlease_s={lease_s}\n{script}\n{server_script}\nserve\nexit\n}}"), START_DEADLINE)?;
         let input = agent.input.as_ref().map(Arc::downgrade).unwrap_or_default();
         thread::Builder::new().spawn(move || send_heartbeats(&input))?;

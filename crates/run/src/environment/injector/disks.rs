@@ -103,7 +103,9 @@ impl Faults {
         Damage { kind, files }: &Damage,
     ) -> Result<String, InjectError> {
         self.down.extend(nodes);
-        let (sandbox, mut chosen, mut descriptions) = (self.sandbox.clone(), Vec::new(), Vec::new());
+        let sandbox = self.sandbox.clone();
+        let mut chosen = Vec::new();
+        let mut descriptions = Vec::new();
         if *kind != DamageKind::Outdated {
             sandbox.at_once(nodes.clone(), Node::kill)?;
         }

@@ -82,18 +82,23 @@ impl LiveCheck {
     pub(super) fn start(run: &Run<'_>, folder: &RunFolder) -> Result<Self> {
         let file = File::create_new(folder.path().join(VerdictSoFar::FILE))
             .context("creating the file for the verdict so far")?;
-        let (ended, (valid_so_far, valid_until)) = (Stop::default(), watch::channel(Time::ZERO));
+        let ended = Stop::default();
+        let (valid_so_far, valid_until) = watch::channel(Time::ZERO);
         let lines = RecordedLines::new(folder, run.workload.recorder());
         let writer_ended = ended.clone();
         let source = Source::recorded(folder.history(), Tail::new(lines, move || writer_ended.is_requested()));
-        let (workload, guarantees, folder) = (run.plan.workload, run.plan.guarantees(), folder.clone());
-        let (violated, stop, progress) = (run.violated.clone(), run.stop.clone(), run.progress.clone());
+        let workload = run.plan.workload;
+        let guarantees = run.plan.guarantees();
+        let folder = folder.clone();
+        let violated = run.violated.clone();
+        let stop = run.stop.clone();
+        let progress = run.progress.clone();
         let clients = Arc::clone(&run.workload);
         let check = move || {
             // A model of the user would start its program for each check.
             let checks = if workload.runs_programs() { Vec::new() } else { workload.all_checks(&guarantees) };
-            let (mut check, mut excerpt) =
-                (StreamCheck::new(checks, Limits::default(), folder.path()), Excerpt::default());
+            let mut check = StreamCheck::new(checks, Limits::default(), folder.path());
+            let mut excerpt = Excerpt::default();
             let mut reported = None;
             let mut report = |check: &StreamCheck| {
                 let so_far = VerdictSoFar::of(check, clients.counts.read());

@@ -59,12 +59,15 @@ impl Monitor {
 
     pub(super) async fn watch(&self, run: &Run<'_>, inspection: &Inspection) -> Infallible {
         loop {
-            let (files, time, valid_until) =
-                (Arc::clone(&self.files), run.workload.recorder().now(), self.check.valid_until());
+            let files = Arc::clone(&self.files);
+            let time = run.workload.recorder().now();
+            let valid_until = self.check.valid_until();
             let nodes = || NodeId::all(run.plan.nodes).filter_map(|node| run.cluster.node(node));
             let processes = Vec::from_iter(nodes().map(|node| (node.id(), node.processes())));
             let logs = Vec::from_iter(NodeId::all(run.plan.nodes).map(|node| (node, run.cluster.tolerated_log(node))));
-            let (violated, stop, progress) = (run.violated.clone(), run.stop.clone(), run.progress.clone());
+            let violated = run.violated.clone();
+            let stop = run.stop.clone();
+            let progress = run.progress.clone();
             let maintain = move || {
                 let (resources, rotation) = &mut *files.lock().unwrap_or_else(PoisonError::into_inner);
                 resources.measure(time, &processes);

@@ -105,7 +105,8 @@ impl Rotation {
     }
 
     fn add_archive(&mut self, path: &Path) {
-        let (time, path) = (self.recorder.now(), archive(path));
+        let time = self.recorder.now();
+        let path = archive(path);
         self.archives.push_back((path.clone(), time, used_bytes(&path)));
     }
 
@@ -133,7 +134,9 @@ impl Rotation {
     }
 
     pub(super) fn remark(&self) -> Option<Remark> {
-        let (files, time, budget) = (counted(self.removed_files, "old file"), self.removed_until, bytes(self.budget?));
+        let files = counted(self.removed_files, "old file");
+        let time = self.removed_until;
+        let budget = bytes(self.budget?);
         let text = format!(
             "Because of the budget of {budget}, Rashomon removed {files} with history and logs from before {time}. That part had been checked, \
              and was valid. Later files are kept even if they exceed it. The verdict and the statistics cover the whole run."
@@ -163,7 +166,8 @@ impl Log {
             return Ok(false);
         }
         file.seek(SeekFrom::Start(self.start))?;
-        let (mut copy, mut rest_of_line) = (no_links::create(part)?, Vec::new());
+        let mut copy = no_links::create(part)?;
+        let mut rest_of_line = Vec::new();
         io::copy(&mut (&file).take(size - self.start - kept_bytes), &mut copy)?;
         BufReader::new((&file).take(MAX_LINE_BYTES)).read_until(b'\n', &mut rest_of_line)?;
         copy.write_all(&rest_of_line)?;

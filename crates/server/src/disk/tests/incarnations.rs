@@ -162,7 +162,8 @@ impl Node {
     fn compare(&mut self, recovered: &Recovered) -> Result<(), String> {
         let known = (self.reported..=self.writes.len()).find(|&count| after(&self.writes[..count]) == *recovered);
         let Some(count) = known else {
-            let (reported, started) = (self.reported, self.writes.len());
+            let reported = self.reported;
+            let started = self.writes.len();
             let numbers = |held: &Recovered| {
                 let number = |record: &Bytes| String::from_utf8_lossy(record).split(':').next().map(str::to_owned);
                 held.snapshot.iter().chain(&held.records).filter_map(number).collect::<Vec<_>>()

@@ -97,7 +97,8 @@ fn a_log_without_syncs_survives_a_crash_of_the_process() {
 #[test]
 fn a_failed_sync_ends_the_log_and_keeps_durable_writes() {
     let mut rng = Rng::from_seed(1);
-    let (mut spared, mut lost) = (0, 0);
+    let mut spared = 0;
+    let mut lost = 0;
     for _ in 0..200 {
         let disk = SimDisk::new();
         let (mut wal, _) = disk.open(options(4096)).unwrap();
@@ -158,13 +159,15 @@ fn a_full_disk_keeps_what_fits_and_opens_again() {
 #[test]
 fn a_flipped_bit_is_detected_or_harmless() {
     let mut rng = Rng::from_seed(1);
-    let (mut rejected, mut harmless) = (0, 0);
+    let mut rejected = 0;
+    let mut harmless = 0;
     for round in 0..2000 {
         let disk = SimDisk::new();
         let (mut wal, _) = disk.open(options(700)).unwrap();
         let mut writes: Vec<Write> = (0..10).map(|number| append(&format!("{number}{}", "x".repeat(50)))).collect();
         if round % 3 == 0 {
-            let (snapshot, tail) = (Bytes::from("s".repeat(100)), vec![Bytes::from("tail")]);
+            let snapshot = Bytes::from("s".repeat(100));
+            let tail = vec![Bytes::from("tail")];
             writes.insert(rng.below(10), Write::Checkpoint { snapshot, tail });
         }
         write(&mut wal, &writes);

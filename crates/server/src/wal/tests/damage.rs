@@ -47,7 +47,8 @@ fn a_flipped_bit_anywhere_loses_no_acknowledged_record() {
     let folder = tempfile::tempdir().unwrap();
     small_log(&folder.path().join("sound"));
     let intact = folder.path().join("sound");
-    let (mut rejected, mut harmless) = (0, 0);
+    let mut rejected = 0;
+    let mut harmless = 0;
     for name in names(&intact).into_iter().filter(|name| name != "LOCK") {
         let bytes = fs::read(intact.join(&name)).unwrap();
         for position in 0..bytes.len() {

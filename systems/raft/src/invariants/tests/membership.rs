@@ -26,7 +26,8 @@ fn configure(raft: &mut Raft<Register>, voters: &[u16]) {
 fn two_changes_in_one_step() {
     let mut cluster = led();
     after(&mut cluster, 1, |raft| configure(raft, &[1]));
-    let (before, after) = (Configuration::new([1, 2, 3].map(n)), Configuration::new([n(1)]));
+    let before = Configuration::new([1, 2, 3].map(n));
+    let after = Configuration::new([n(1)]);
     assert_eq!(violation(&mut cluster), Violation::SingleChange { node: n(1), index: 2, before, after });
 }
 
@@ -45,7 +46,8 @@ fn a_change_before_anything_of_the_term_is_committed() {
 fn a_member_that_does_not_use_its_newest_configuration() {
     let mut cluster = led();
     after(&mut cluster, 1, |raft| configure(raft, &[1, 2]));
-    let (used, newest) = (Configuration::new([1, 2, 3].map(n)), Configuration::new([1, 2].map(n)));
+    let used = Configuration::new([1, 2, 3].map(n));
+    let newest = Configuration::new([1, 2].map(n));
     assert_eq!(violation(&mut cluster), Violation::NewestConfiguration { node: n(1), used, newest });
 }
 
@@ -125,7 +127,8 @@ fn a_member_that_becomes_electable_by_its_own_configuration() {
             raft.log.push(Entry { term: 2, payload: Payload::Configuration(raft.configuration.clone()) });
         }
     });
-    let (votes, configuration) = (vec![n(3)], Configuration::new([n(3)]));
+    let votes = vec![n(3)];
+    let configuration = Configuration::new([n(3)]);
     assert_eq!(violation(&mut cluster), Violation::Electable { node: n(3), votes, configuration, missing: at(1, 2) });
     invariants(&mut cluster).crashed(n(3));
     assert_eq!(invariants(&mut cluster).check_rivals(n(1), at(1, 2)), Ok(()), "a crashed member can't be elected");

@@ -410,8 +410,10 @@ fn elections_that_fail_are_explained_by_their_votes() {
 
 #[test]
 fn each_rule_of_stored_logs_is_checked() {
-    let (empty, voters) = (Register::default(), [1, 2].map(n));
-    let (first, second) = (entry(1, 1).payload, entry(1, 2).payload);
+    let empty = Register::default();
+    let voters = [1, 2].map(n);
+    let first = entry(1, 1).payload;
+    let second = entry(1, 2).payload;
     let log = |node| StoredLog {
         node: n(node),
         machine: &empty,

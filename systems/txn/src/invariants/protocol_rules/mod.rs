@@ -142,7 +142,8 @@ impl ProtocolRules {
     }
 
     fn check_message(&mut self, now: Time, from: NodeId, to: NodeId, message: &TxnMessage) -> Checked {
-        let (txn, is_of_coordinator) = (message.txn(), self.config.is_coordinator(from));
+        let txn = message.txn();
+        let is_of_coordinator = self.config.is_coordinator(from);
         let broken = |rule, what: &str| Err((rule, format!("transaction {txn}: {from} {what}")));
         self.epoch = self.epoch.max(txn.0.epoch);
         if let TxnMessage::PreCommit { at, .. } | TxnMessage::Decide { decision: Decision::Commit { at }, .. } = message
