@@ -74,11 +74,6 @@ impl RunFolder {
         Ok(Self { path })
     }
 
-    /// The newest run in `OUT`, if there is one.
-    pub fn latest(out: &Path) -> Option<Self> {
-        Some(Self { path: out.join("latest").canonicalize().ok()? })
-    }
-
     /// Creates a new folder beside that of another run, or beside its plan: `<run>-<what>`.
     pub fn create_next_to(run: &Path, what: &str) -> Result<Self> {
         let run = run.canonicalize().with_context(|| format!("finding {}", run.display()))?;
