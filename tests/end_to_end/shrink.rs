@@ -3,14 +3,13 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use rashomon_testing::shifted_seed;
 use serde_json::{Value, json};
 
 use crate::rashomon::{CommandOutput, Run, can_build_sandboxes, can_install, has, read_json, run_rashomon, violation};
 
 /// Shrinking ends when nothing more can be removed. The time budget must not end it before, however busy the machine is.
 const AMPLE_TIME: &str = "1h";
-/// In virtual time, a seed gives another run on another machine. So no single seed is sure to fail.
-const FIRST_FAILURE: &str = "--simulate --seed 1 --count 20 --threads 1";
 
 /// The first failing run of a swarm of short runs of Raft with this bug, and the folder of the shrunk run.
 fn shrunk(bug: &str) -> (Run, CommandOutput, PathBuf) {
@@ -181,7 +180,7 @@ fn a_write_that_redis_loses_in_virtual_time_shrinks_to_a_few_operations_and_is_b
         return;
     }
     let load = "--workload set --nemesis kill --rate 20 --time-limit 4s";
-    let run = Run::of(&format!("redis --set appendonly=no {load} {FIRST_FAILURE}"));
+    let run = first_failure(&format!("redis --set appendonly=no {load}"));
     let (output, folder) = shrink_in_virtual_time(&run, &[]);
     expect_small(&run, &output, &folder);
     assert_eq!(length(&read_json(&folder.join("plan.json"))["schedule"]), 1, "{output}");
@@ -193,6 +192,11 @@ fn a_write_that_redis_loses_in_virtual_time_shrinks_to_a_few_operations_and_is_b
     let last = verdict["bisection"]["points"].as_array().unwrap().last().unwrap();
     assert_eq!((&last["failed"], &last["runs"]), (&json!(4), &json!(4)), "{verdict}");
     assert!(fs::read_to_string(folder.join("report.html")).unwrap().contains("When did it go wrong?"));
+}
+
+/// In virtual time, a seed gives another run on another machine. So no single seed is sure to fail.
+fn first_failure(options: &str) -> Run {
+    Run::of(&format!("{options} --simulate --seed {} --count 20 --threads 1", shifted_seed(1)))
 }
 
 /// Shrinks a run in virtual time until nothing more can be removed. Returns the output and the folder of the shrunk run.
@@ -210,7 +214,7 @@ fn a_race_that_needs_no_faults_shrinks_to_none_in_virtual_time() {
     if cfg!(target_arch = "x86_64") && has(&["go"]) {
         // At this rate, requests overlap all the time. At a low one, only a fault may bring them together.
         let load = "--nodes 2 --clients 5 --rate 300 --time-limit 3s --nemesis pause,clock";
-        let run = Run::of(&format!("examples/go/kv.toml --set bug=lost-updates {load} {FIRST_FAILURE}"));
+        let run = first_failure(&format!("examples/go/kv.toml --set bug=lost-updates {load}"));
         assert!(length(&run.plan()["schedule"]) > 0);
         let (output, folder) = shrink_in_virtual_time(&run, &[]);
         let plan = read_json(&folder.join("plan.json"));
@@ -224,7 +228,7 @@ fn a_crash_does_not_shrink_to_another_crash() {
         return;
     }
     let load = "--nodes 2 --clients 2 --rate 40 --time-limit 1s --nemesis none";
-    let run = Run::of(&format!("tests/end_to_end/two_crashes.toml {load} {FIRST_FAILURE}"));
+    let run = first_failure(&format!("tests/end_to_end/two_crashes.toml {load}"));
     let unknown =
         run_rashomon(&["shrink", run.folder().to_str().unwrap(), "--allow-commands", "--signature", "by zero"]);
     unknown.expect_error(254, &["must match exactly one failure", "the index is full"]);
