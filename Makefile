@@ -114,7 +114,7 @@ lint:
 	$(CARGO) clippy --no-default-features -- -D warnings
 	$(CARGO) clippy --no-default-features --features cli -- -D warnings
 	cp Cargo.lock examples/strategy/
-	$(CARGO) clippy --manifest-path examples/strategy/Cargo.toml --target-dir target --tests -- -D warnings
+	$(CARGO) clippy --manifest-path examples/strategy/Cargo.toml --target-dir $(or $(CARGO_TARGET_DIR),target) --tests -- -D warnings
 	RUSTDOCFLAGS='-D warnings' $(CARGO) doc --workspace --no-deps
 
 # Licenses, sources and duplicates of the dependencies.
