@@ -16,7 +16,7 @@ use super::CheckArgs;
 use super::growing::{self, Growing};
 use super::result::require_evidence;
 use rashomon_run::Progress;
-use rashomon_run::process::interrupt::on_interrupt;
+use rashomon_run::process::interrupt::on_interrupt_do;
 
 /// The format and the model are detected from this much of a history.
 const HEAD_BYTES: u64 = 4 << 20;
@@ -66,7 +66,7 @@ impl Reader<'_> {
         let path = self.path;
         let is_pipe = path == Path::new("-") || path.exists() && !path.is_file() && !path.is_dir();
         if is_pipe || args.follow {
-            let interrupted = (!is_pipe).then(on_interrupt).transpose()?;
+            let interrupted = (!is_pipe).then(|| on_interrupt_do(|| {})).transpose()?;
             return self.read_growing(
                 Growing::open(path, interrupted, args.memory_budget as u64 / 4 + 2 * HEAD_BYTES)
                     .with_context(|| path.display().to_string())?,
