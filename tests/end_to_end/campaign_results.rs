@@ -54,7 +54,7 @@ fn a_huge_count_runs_until_the_time_budget_ends_and_is_not_green() {
 fn a_run_that_fails_is_killed_or_hangs_is_an_error() {
     for (limit, build, message) in [
         ("10m", "echo compiling >&2; false", "echo compiling &gt;&amp;2; false"),
-        ("10m", "grep -q run-for-parent /proc/$PPID/cmdline && kill -9 $PPID", "the run was killed by signal 9"),
+        ("10m", "grep -q run-plan /proc/$PPID/cmdline && kill -9 $PPID", "the run was killed by signal 9"),
         ("500ms", "while kill -0 $PPID; do sleep 0.1; done", "longer than the run-timeout"),
     ] {
         let campaign = Campaign::new(&format!("run-timeout = '{limit}'\n{DESCRIBED}"));
@@ -119,10 +119,7 @@ fn the_files_are_written_after_signals() {
         let campaign = Campaign::new(&format!("{INVALID}{DESCRIBED}"));
         let stop = if is_stuck { "kill -STOP $PPID;" } else { "" };
         let wait = "while kill -0 $PPID; do sleep 0.1; done";
-        describe(
-            &campaign,
-            &format!("grep -q run-for-parent /proc/$PPID/cmdline || exit 0; {stop} touch building; {wait}"),
-        );
+        describe(&campaign, &format!("grep -q run-plan /proc/$PPID/cmdline || exit 0; {stop} touch building; {wait}"));
         let Background(child) = &mut Background::start(&mut campaign.command(&[]));
         wait_until("the second run starts", || campaign.path().join("building").exists());
         // CI servers send another signal later.

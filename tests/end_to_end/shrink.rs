@@ -28,6 +28,10 @@ fn run_and_shrink(system: &str, arguments: &[&str]) -> (Run, CommandOutput, Path
     (run, output, folder)
 }
 
+fn main_signature(verdict: &Value) -> &str {
+    verdict["failures"][0]["signature"].as_str().unwrap()
+}
+
 fn length(value: &Value) -> usize {
     value.as_array().map_or(0, Vec::len)
 }
@@ -46,7 +50,8 @@ fn expect_small(run: &Run, output: &CommandOutput, folder: &Path) {
     let (clients, operations) = size(&read_json(&folder.join("plan.json")));
     assert!(clients <= 3 && operations <= 12, "{}", output.stdout);
     let verdict = read_json(&folder.join("verdict.json"));
-    assert_eq!(violation(&verdict), violation(&run.verdict()), "the same violation: {}", output.stdout);
+    let failures = verdict["failures"].as_array().unwrap();
+    assert!(failures.iter().any(|failure| failure["signature"] == main_signature(&run.verdict())), "{output}");
     let report = fs::read_to_string(folder.join("report.html")).unwrap();
     assert!(report.contains("id=\"messages\""), "the report draws the messages: {}", output.stdout);
     assert!(output.stdout.contains("rashomon replay"), "{}", output.stdout);
@@ -58,6 +63,7 @@ fn failures_shrink_to_three_clients_and_twelve_operations_with_the_same_violatio
     for bug in ["RR-01", "RL-12", "RC-01", "RS-02"] {
         let (run, output, folder) = shrunk(bug);
         expect_small(&run, &output, &folder);
+        assert_eq!(main_signature(&read_json(&folder.join("verdict.json"))), main_signature(&run.verdict()));
     }
 }
 
@@ -158,7 +164,7 @@ fn a_real_run_is_shrunk_and_also_fails_in_the_simulation() {
     let simulated = output.stdout.lines().find_map(|line| line.strip_prefix("simulated   rashomon test "));
     let simulated = Run::new(&simulated.unwrap_or_else(|| panic!("{}", output.stderr)).split(' ').collect::<Vec<_>>());
     simulated.expect_verdict("invalid", 1);
-    assert_eq!(violation(&simulated.verdict()), violation(&run.verdict()));
+    assert_eq!(main_signature(&simulated.verdict()), main_signature(&run.verdict()));
 }
 
 #[test]

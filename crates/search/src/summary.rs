@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use crate::coverage::Coverage;
 use crate::{Finding, KnownFindings, Occurrences, RunRecord, RunStatus};
 
-/// A kind of fault that was chosen at random can't act on the system if this many had no effect. Fewer may be bad luck.
-const CONCLUSIVE_FAULTS: u64 = 8;
+/// A kind of fault that was chosen at random can't act on the system if it had no effect in this many runs. Fewer may be bad luck.
+const CONCLUSIVE_RUNS: u64 = 4;
 
 /// The sum of many runs. It does not depend on their order, and does not grow with their number.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -37,6 +37,8 @@ pub struct SeriesSummary {
     checked: BTreeMap<String, (u64, usize)>,
     /// The checks that had no result in invalid runs, with the number of those runs.
     undecided: BTreeMap<String, u64>,
+    /// By kind of fault: the number of runs that injected it.
+    runs_with_injection: BTreeMap<String, u64>,
     lost_writes: Option<LostWrites>,
     has_uncounted_losses: bool,
     errors: Occurrences,
@@ -142,6 +144,7 @@ impl SeriesSummary {
             sum.injected += counts.injected;
             sum.confirmed += counts.confirmed;
             sum.failed += counts.failed;
+            *self.runs_with_injection.entry(kind.clone()).or_default() += 1;
         }
     }
 
@@ -218,9 +221,10 @@ impl SeriesSummary {
     }
 
     fn must_take_effect(&self, kind: &String) -> bool {
+        let runs = self.runs_with_injection.get(kind).copied().unwrap_or(0);
         // Nodes need not talk to each other.
         let may_be_harmless = kind == FaultKind::Partition.name();
-        self.requested_faults.contains(kind) || (!may_be_harmless && self.injected(kind) >= CONCLUSIVE_FAULTS)
+        self.requested_faults.contains(kind) || (!may_be_harmless && runs >= CONCLUSIVE_RUNS)
     }
 
     fn injected(&self, kind: &str) -> u64 {

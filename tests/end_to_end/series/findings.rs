@@ -2,14 +2,17 @@
 
 use std::fs;
 
+use rashomon_testing::shifted_seed;
+
 use super::{GO, INVALID, PYTHON, Project, SERVER, signatures};
 use crate::browser::Browser;
 
 /// The chance that these runs miss one of the rarer bugs is 1 in 35,000.
-const SEEDS: &str = "--seed 1 --count 50";
+const RUNS: u64 = 50;
 
 fn three_bugs_give_three_findings(project: &Project, [frequent, rare]: [&str; 2]) {
-    let output = project.run(&format!("{SERVER} {SEEDS} --keep-going --out all"));
+    let seeds = format!("--seed {} --count {RUNS}", shifted_seed(1));
+    let output = project.run(&format!("{SERVER} {seeds} --keep-going --out all"));
     output.expect_printed(1, &["3 findings in 50 runs", frequent, rare]);
     assert!(output.stdout.lines().count() <= 45, "it fits on a screen: {output}");
     let summary = project.summary("all");
@@ -21,12 +24,12 @@ fn three_bugs_give_three_findings(project: &Project, [frequent, rare]: [&str; 2]
     assert!(fs::read_dir(project.path("all/sets-set")).unwrap().count() < 35, "only some runs keep their files");
 
     project.mark_known(&found);
-    let output = project.run(&format!("{SERVER} {SEEDS} --known known.toml --out known"));
+    let output = project.run(&format!("{SERVER} {seeds} --known known.toml --out known"));
     output.expect_printed(0, &["no new finding in 50 runs; 3 known findings set aside", "https://example.com/7"]);
     let junit = project.read("known", "junit.xml");
     assert_eq!((junit.matches("<skipped ").count(), junit.matches("<failure ").count()), (3, 0), "{junit}");
 
-    let output = project.run(&format!("{SERVER} {SEEDS} --known known.toml --set bugs=4 --out fourth"));
+    let output = project.run(&format!("{SERVER} {seeds} --known known.toml --set bugs=4 --out fourth"));
     output.expect_printed(1, &["failed: 1 finding in"]);
     assert!(signatures(&project.summary("fourth")["findings"])[0].contains("evict"), "{output}");
 }

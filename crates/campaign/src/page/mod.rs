@@ -62,7 +62,7 @@ impl Page<'_> {
                 @if self.only().is_none() { (self.settings()) }
                 (self.earlier_findings())
                 (self.known_findings())
-                (self.trends())
+                @if self.only().is_none() || self.history.campaigns.len() > 1 { (self.trends()) }
                 (self.without_verdict())
                 (self.unknown())
                 (self.coverage())

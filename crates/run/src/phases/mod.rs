@@ -38,7 +38,7 @@ pub use log_times::Logs;
 use long::Monitor;
 pub use long::VerdictSoFar;
 pub(crate) use observations::Observations;
-pub use observations::ObservedRun;
+pub(crate) use observations::ObservedRun;
 pub use progress::Progress;
 use server_checks::Inspection;
 use watch_nodes::Watch;

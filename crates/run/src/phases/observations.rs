@@ -44,15 +44,15 @@ pub(crate) struct Observations {
 }
 
 /// A run of real servers, with its verdict.
-pub struct ObservedRun {
+pub(crate) struct ObservedRun {
     /// The plan, the history, and what was observed at the servers.
-    pub run: FinishedRun,
+    pub(crate) run: FinishedRun,
     /// The contents of `verdict.json`.
-    pub verdict: VerdictFile,
+    pub(crate) verdict: VerdictFile,
     /// Details of the environment, for the report.
     pub(crate) rows: Vec<(String, String)>,
     /// When the nodes wrote which part of their logs.
-    pub logs: Logs,
+    pub(crate) logs: Logs,
     /// In virtual time: the programs that were executed.
     pub(crate) programs: Vec<PathBuf>,
 }

@@ -38,7 +38,7 @@ fn the_verdict_follows_from_the_results_of_the_runs() {
 
 #[test]
 fn a_kind_of_fault_must_take_effect_if_it_was_requested_or_tried_often() {
-    let power = |confirmed, injected| sum(&[with_faults(run(1, RunStatus::Valid), "power", confirmed, injected)]);
+    let power = |confirmed, runs| sum(&vec![with_faults(run(1, RunStatus::Valid), "power", confirmed, 1); runs]);
     assert_eq!(power(1, 20).verdict(), Verdict::Valid);
     assert_eq!(power(0, 20).verdict(), Verdict::Unknown);
     assert_eq!(power(0, 1).not_tested(), ["no power fault took effect (0 of 1)"]);
