@@ -80,7 +80,11 @@ pub(crate) fn run(args: &TestArgs) -> Result<ExitCode, Failure> {
     let duration = args.duration.map(|Length(ms)| Duration::from_millis(ms));
     let count = if duration.is_some() { args.count } else { args.count.or(Some(1)) };
     let swarm = SwarmSource { options, count, duration, keep_going: args.run.keep_going };
-    campaign::run_source(&Source::Swarm(&swarm), args.series.options(args.seed, args.threads, &output)?, &output)
+    campaign::run_source(
+        &Source::Swarm(&swarm),
+        args.series.for_swarm().options(args.seed, args.threads, &output)?,
+        &output,
+    )
 }
 
 impl TestArgs {

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use crate::campaigns::Campaign;
 use crate::process::{Background, interrupt_twice, wait_until};
-use crate::rashomon::{Finish, rashomon};
+use crate::rashomon::{Finish, rashomon, read_json};
 use crate::shards::merge;
 
 /// A block with short runs that are valid.
@@ -101,6 +101,11 @@ fn a_violation_that_was_saved_just_before_a_kill_is_not_run_again_and_latest_fol
     let campaign = Campaign::new(INVALID);
     campaign.run(&[], 1);
     let folder = campaign.file("").canonicalize().unwrap();
+    // As if real servers had made the run: theirs may not repeat.
+    let run = folder.join(campaign.summary()["findings"][0]["smallest"]["folder"].as_str().unwrap());
+    let mut verdict = read_json(&run.join("verdict.json"));
+    verdict["replay"] = serde_json::json!({ "hash": "1" });
+    fs::write(run.join("verdict.json"), verdict.to_string()).unwrap();
     fs::remove_file(folder.join("summary.json")).unwrap();
     fs::write(folder.join("runs.jsonl"), "").unwrap();
     fs::create_dir(campaign.path().join("other")).unwrap();

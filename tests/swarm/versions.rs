@@ -73,6 +73,7 @@ fn the_version_changes_with_every_file_that_is_run_and_with_no_other() {
     let first = version_in(folder.path());
     assert_eq!(version_in(project().path()), first, "on another machine");
     IGNORED.iter().for_each(|file| write(folder.path(), file, "[[runs]]"));
+    write(folder.path(), "kv/known.toml", "[[known]]");
     assert_eq!(version_in(folder.path()), first, "after a build and a campaign");
     for file in COVERED {
         write(folder.path(), file, "second");

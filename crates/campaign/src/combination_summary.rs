@@ -71,7 +71,8 @@ impl CombinationSummary {
     ) -> Self {
         let known = &plan.known;
         let series = series(combination, records, known, stopped);
-        let outcome = outcome(combination, &series);
+        let is_expected = |run: &CampaignRun| run.outcome == RunStatus::Invalid && !is_other_failure(run, combination);
+        let outcome = outcome(combination, &series, records.of(combination).any(is_expected));
         let failure = first_failure(combination, records, known, outcome);
         let unexpected = series.findings.iter().filter(|finding| finding.known.is_none());
         let occurrences = unexpected.filter_map(|finding| history.first_seen(&combination.id, &finding.signature));
@@ -141,7 +142,10 @@ impl CombinationSummary {
             if self.faults.is_empty() { "none".into() } else { Vec::from_iter(faults).join(", ") + " took effect" };
         let mut rows = vec![("operations", format!("{ok} ok, {fail} fail, {info} info")), ("faults", faults)];
         for (name, Occurrences { runs, seed, text }) in &self.failed_guards {
-            rows.push(("not met", format!("{name}, in {} (seed {seed}: {text})", counted(*runs as usize, "run"))));
+            rows.push((
+                "not met",
+                format!("the condition {name:?}, in {} (seed {seed}: {text})", counted(*runs as usize, "run")),
+            ));
         }
         // Nobody relies on a failed series to be complete, and it may have ended early.
         if self.outcome != Outcome::Violation && !self.never_seen.is_empty() {
@@ -178,12 +182,12 @@ fn series(
 }
 
 /// Compares the verdict of the series with the expected one.
-fn outcome(combination: &Combination, series: &SeriesSummary) -> Outcome {
+fn outcome(combination: &Combination, series: &SeriesSummary, has_expected_violation: bool) -> Outcome {
     let runs = &series.runs;
     match (combination.expect, series.verdict()) {
         (Expectation::Valid, Verdict::Invalid) => Outcome::Violation,
         _ if !runs.is_complete() => Outcome::Error,
-        (Expectation::Invalid | Expectation::Any, _) if runs.invalid > 0 => Outcome::Passed,
+        (Expectation::Invalid | Expectation::Any, _) if has_expected_violation => Outcome::Passed,
         // What this shard lacks may be in another one.
         _ if combination.in_other_shards > 0 && runs.unknown == 0 => Outcome::Passed,
         (_, Verdict::Unknown) => Outcome::Unknown,
@@ -206,15 +210,19 @@ fn first_failure<'a>(
     error.or(violation).or(with(RunStatus::Unknown).next()).or(idle)
 }
 
-/// The status of a run for its combination. A crash, or a cluster that never comes back, does not pass as the violation that is
-/// expected, unless it is known or a bug was planted.
+/// The status of a run for its combination.
 fn counted_as(run: &CampaignRun, combination: &Combination, known: &KnownFindings) -> RunStatus {
-    let is_other_failure = match run.kind.as_deref().and_then(KnownKind::named) {
+    if is_other_failure(run, combination) && known.fails(run) { RunStatus::Error } else { run.outcome }
+}
+
+/// A crash, or a cluster that never comes back, does not pass as the violation that is expected, unless a bug was planted.
+fn is_other_failure(run: &CampaignRun, combination: &Combination) -> bool {
+    match run.kind.as_deref().and_then(KnownKind::named) {
+        _ if combination.has_option("bug") => false,
         Some(KnownKind::Crash) => combination.expect != Expectation::Valid,
         Some(KnownKind::NoRecovery) => combination.expect == Expectation::Invalid,
         _ => false,
-    };
-    if is_other_failure && !combination.has_option("bug") && known.fails(run) { RunStatus::Error } else { run.outcome }
+    }
 }
 
 fn explanation(
@@ -240,7 +248,7 @@ fn explanation(
 fn explain_missing(combination: &Combination, missing: u64, stopped: Option<Stopped>) -> String {
     let count = combination.count;
     match stopped {
-        Some(reason) if combination.is_timed => format!("the runs did not fill the time of --for: {reason}"),
+        Some(reason) if combination.is_timed => format!("it ended before its time was up: {reason}"),
         Some(Stopped::MissingResults) => format!("the results of {missing} of {count} runs are missing"),
         Some(reason) => format!("{missing} of {count} runs did not finish: {reason}"),
         None => format!("{missing} of {count} runs did not finish"),

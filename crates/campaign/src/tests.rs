@@ -6,7 +6,7 @@ use crate::{
 };
 use rashomon_report::LostWrites;
 use rashomon_report::statistics::OutcomeCounts;
-use rashomon_search::{KnownFindings, RunRecord};
+use rashomon_search::{KnownFinding, KnownFindings, RunRecord};
 
 /// A campaign with one combination and three seeds.
 fn plan(expect: Expectation) -> CampaignPlan {
@@ -108,6 +108,17 @@ fn a_crash_does_not_pass_as_an_expected_violation() {
         Summary::new(&plan, &records, &FailureHistory::default(), None).outcome
     });
     assert_eq!(outcomes, [Outcome::Violation, Outcome::Error, Outcome::Error]);
+}
+
+#[test]
+fn a_known_crash_is_not_the_expected_violation_either() {
+    let mut plan = plan(Expectation::Invalid);
+    plan.known.0.push(KnownFinding { signature: "crash".into(), link: "7".into() });
+    let mut records = Records::default();
+    for seed in 7..10 {
+        records.add(changed(record(&plan, seed, RunStatus::Invalid, ""), |run| run.kind = Some("crash".into())));
+    }
+    assert_eq!(Summary::new(&plan, &records, &FailureHistory::default(), None).outcome, Outcome::UnexpectedPass);
 }
 
 #[test]

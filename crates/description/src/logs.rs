@@ -54,6 +54,20 @@ pub fn default_patterns() -> Vec<String> {
 /// # Errors
 /// The file can't be read.
 pub fn scan(log: &Path, size: u64, skipped: &[Range<u64>], patterns: &[String]) -> io::Result<Vec<LogMatch>> {
+    scan_with(log, size, skipped, patterns, |_| false)
+}
+
+/// Like [`scan`]. A repeated line also counts if `is_new_error` says so: errors with the same first line may differ in their frames.
+///
+/// # Errors
+/// The file can't be read.
+pub fn scan_with(
+    log: &Path,
+    size: u64,
+    skipped: &[Range<u64>],
+    patterns: &[String],
+    mut is_new_error: impl FnMut(&LogMatch) -> bool,
+) -> io::Result<Vec<LogMatch>> {
     let mut log = BufReader::new(File::open(log)?.take(size));
     let mut matches = Vec::new();
     let mut bytes = Vec::new();
@@ -72,9 +86,10 @@ pub fn scan(log: &Path, size: u64, skipped: &[Range<u64>], patterns: &[String]) 
             })
         {
             let text = shortened(masked(text.trim_end()), 500);
-            let is_repeated = |earlier: &LogMatch| words(&earlier.text).eq(words(&text));
-            if matches.len() < REPEATED_MATCHES_MAX || !matches.iter().any(is_repeated) {
-                matches.push(LogMatch { line, offset: at, text });
+            let found = LogMatch { line, offset: at, text };
+            let is_repeated = |earlier: &LogMatch| words(&earlier.text).eq(words(&found.text));
+            if is_new_error(&found) || matches.len() < REPEATED_MATCHES_MAX || !matches.iter().any(is_repeated) {
+                matches.push(found);
             }
         }
         if !bytes.ends_with(b"\n") {

@@ -23,6 +23,7 @@ pub mod detect;
 mod finding;
 mod kept_files;
 mod known;
+mod obscured;
 mod occurrences;
 mod random_plan;
 mod rate;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use rashomon_plan::Plan;
 use rashomon_report::describe::clip;
 use rashomon_report::statistics::{FaultCounts, OutcomeCounts};
-use rashomon_report::{Failure, Gap, Guard, LostWrites, Verdict, checked_guarantees};
+use rashomon_report::{Failure, Gap, Guard, KnownKind, LostWrites, Verdict, checked_guarantees};
 use rashomon_run::{Capabilities, CheckedRun, RunError, RunOutcome};
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +14,8 @@ use crate::EndedRun;
 
 /// The maximum length of the reason for an error, in characters. It may quote logs.
 const MAX_ERROR_CHARS: usize = 2000;
+/// The checks for these levels explain one anomaly, and don't look for other kinds.
+const ONE_WITNESS: [&str; 2] = ["linearizable", "sequential"];
 
 /// A run that has ended: one line of `runs.jsonl`. `docs/reference/campaign-results.md` describes the file.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
@@ -32,6 +34,12 @@ pub struct RunRecord {
     /// Those whose check had no result.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub undecided: Vec<String>,
+    /// The consistency levels whose check has ended at its first anomaly.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub partly_checked: Vec<String>,
+    /// Whether a server has crashed, or the cluster has not recovered.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_outage: bool,
     /// The kind of the first violation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
@@ -124,6 +132,9 @@ impl RunRecord {
             (Verdict::Unknown, None) => RunStatus::Unknown,
         };
         let undecided = verdict.checkers.iter().filter(|checker| checker.verdict == Verdict::Unknown);
+        let violated = verdict.checkers.iter().filter(|checker| checker.verdict == Verdict::Invalid);
+        let violated_levels = violated.filter_map(|checker| checker.consistency.clone());
+        let mut kinds = verdict.anomalies.iter().filter_map(|anomaly| anomaly.known_kind());
         let repetition = verdict.replay.as_ref().filter(|replay| replay.other_hash.is_some());
         let complete_folder = run.folder.as_ref().filter(|_| run.file_error.is_none());
         Self {
@@ -134,6 +145,8 @@ impl RunRecord {
             checked: checked_guarantees(&verdict.checkers),
             undecided: undecided.map(|checker| checker.consistency.as_ref().unwrap_or(&checker.name).clone()).collect(),
             kind: verdict.anomalies.first().map(|anomaly| anomaly.kind.clone()),
+            partly_checked: violated_levels.filter(|level| ONE_WITNESS.contains(&level.as_str())).collect(),
+            has_outage: kinds.any(|kind| matches!(kind, KnownKind::Crash | KnownKind::NoRecovery)),
             failures: verdict.failures.clone(),
             settings: BTreeSet::new(),
             repeats_exactly: repetition.map(|replay| replay.is_exact()),

@@ -11,6 +11,7 @@ use rashomon_report::{LostWrites, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::coverage::Coverage;
+use crate::obscured::Obscured;
 use crate::{Finding, KnownFindings, Occurrences, RunRecord, RunStatus};
 
 /// A kind of fault that was chosen at random can't act on the system if it had no effect in this many runs. Fewer may be bad luck.
@@ -44,6 +45,7 @@ pub struct SeriesSummary {
     errors: Occurrences,
     unknown: Occurrences,
     idle: Occurrences,
+    obscured: Obscured,
     pub(crate) coverage: Coverage,
 }
 
@@ -120,6 +122,7 @@ impl SeriesSummary {
 
     fn add_invalid(&mut self, run: &RunRecord) {
         self.runs.invalid += 1;
+        self.obscured.add(run);
         self.has_uncounted_losses |= run.lost_writes.is_none();
         for name in &run.undecided {
             *self.undecided.entry(name.clone()).or_default() += 1;
@@ -204,6 +207,9 @@ impl SeriesSummary {
         if self.coverage.unchecked_histories() + runs.idle == runs.finished() {
             return Some("no history was checked, because each run stopped at a violation inside of a server".into());
         }
+        if let Some(reason) = self.obscured.unknown_reason(runs.valid > 0) {
+            return Some(reason);
+        }
         if let Some(name) = self.undecided.keys().find(|name| !self.checked.contains_key(*name)) {
             return Some(format!("the check {name} had no result in any run, because each run failed in another way"));
         }
@@ -244,6 +250,9 @@ impl SeriesSummary {
                 "the check {name} had no result in {} with another failure",
                 counted(*runs as usize, "run")
             ));
+        }
+        if self.findings.iter().any(|finding| finding.known.is_some()) {
+            gaps.extend(self.obscured.gaps());
         }
         gaps.extend(self.coverage.gaps());
         gaps

@@ -80,7 +80,11 @@ impl Swarm {
         }
         let seed = self.seeds.next()?;
         Some(match random_plan(&self.options, seed) {
-            Ok(plan) => Ok((plan, self.request(seed))),
+            Ok(mut plan) => {
+                // A long run ends at its first violation, and can't tell whether that is known.
+                plan.long_run.keep_going |= plan.is_long() && !self.known.0.is_empty();
+                Ok((plan, self.request(seed)))
+            }
             Err(error) => {
                 let error = RunError { reason: error.to_string(), folder: None };
                 Err(Box::new(self.add(RunRecord::of_error(seed, self.options.command(seed), &error))))

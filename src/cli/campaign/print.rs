@@ -5,6 +5,7 @@ use std::path::Path;
 use rashomon_campaign::{
     CampaignFinding, CampaignPlan, Combination, CombinationSummary, Expectation, Outcome, Stopped, Summary, elapsed,
 };
+use rashomon_plan::quote;
 use rashomon_report::describe::{clip, counted};
 use rashomon_report::{printable, printable_lines, wrap};
 use rashomon_run::results::read_verdict;
@@ -87,6 +88,9 @@ pub(super) fn summary(summary: &Summary, folder: &Path, output: &Output) {
             outln!("--keep-going continues after a finding, and --known FILE sets findings aside")
         }
         Some(stopped) if stopped.is_resumable() => outln!("run the same command again to continue"),
+        _ if summary.findings.iter().any(CampaignFinding::fails) => {
+            outln!("--known FILE sets findings aside: the report has the lines for that file")
+        }
         Some(_) | None => {}
     }
     if let Some(shard) = summary.shard {
@@ -156,10 +160,14 @@ fn print_details(finding: &CampaignFinding, folder: &Path) {
     let run = &finding.smallest;
     row("", &finding.description);
     row("  found in", &format!("{} of {} ({})", finding.frequency(), finding.system, finding.status()));
-    row("  in common", &finding.in_common());
+    row("  all had", &finding.in_common());
     unwrapped_row("  smallest", &run.command);
     if let Some(relative) = &run.folder {
-        unwrapped_row("", &folder.join(relative).display().to_string());
+        let mut shrink = format!("rashomon shrink {}", quote(&folder.join(relative).to_string_lossy()));
+        if run.failures.first().is_some_and(|main| main.signature != finding.signature) {
+            shrink += &format!(" --signature {}", quote(finding.signature.as_str()));
+        }
+        unwrapped_row("", &shrink);
     }
     if run.repeats_exactly == Some(false) {
         row("", "NOT exactly reproducible: a second run had another hash");

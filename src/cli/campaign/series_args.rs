@@ -10,7 +10,7 @@ use rashomon_search::KnownFindings;
 
 use crate::cli::{Failure, Output};
 
-#[derive(Args, Default, PartialEq)]
+#[derive(Args, Clone, Default, PartialEq)]
 #[command(next_help_heading = "Many runs")]
 pub(crate) struct SeriesArgs {
     #[command(flatten)]
@@ -18,7 +18,7 @@ pub(crate) struct SeriesArgs {
     /// Start again instead of continuing an interrupted series
     #[arg(long, conflicts_with = "store")]
     restart: bool,
-    /// Run only part I of N equal parts, such as 2/5 [default: as the variables of Slurm, Kubernetes or the CI server say]
+    /// Run only part I of N equal parts, such as 2/5 [default: with a campaign file or --store, as the variables of Slurm, Kubernetes or the CI server say]
     #[arg(long, value_name = "I/N")]
     shard: Option<Shard>,
     /// Run everything, whatever the variables of Slurm, Kubernetes or the CI server say
@@ -32,7 +32,7 @@ pub(crate) struct SeriesArgs {
     tested_version: Option<String>,
 }
 
-#[derive(Args, Default, PartialEq)]
+#[derive(Args, Clone, Default, PartialEq)]
 pub(super) struct FindingArgs {
     /// TOML file with findings that neither end the search nor change the exit code (docs/guides/findings.md)
     #[arg(long, value_name = "FILE")]
@@ -58,6 +58,11 @@ impl SeriesArgs {
             tested_version: self.tested_version.clone(),
             threads: threads.map(usize::from),
         })
+    }
+
+    /// Parallel jobs of a pipeline often run different tests, and nothing merges them. So a swarm is only split on request.
+    pub(crate) fn for_swarm(&self) -> Self {
+        Self { no_shard: self.no_shard || self.store.is_none(), ..self.clone() }
     }
 
     fn shard(&self) -> Result<Option<Shard>> {

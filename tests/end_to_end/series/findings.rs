@@ -49,6 +49,26 @@ fn three_bugs_in_go_give_three_findings() {
 }
 
 #[test]
+fn a_frequent_panic_hides_neither_a_similar_one_nor_a_deadlock() {
+    let Some(project) = Project::with_server("python3", PYTHON) else { return };
+    let add = r#"
+def add(key, element):
+    global writes
+    writes += 1
+    sets.setdefault(key, []).append(element)
+    for function in ["metrics"] * 30 + ["commit"] if writes == 1 else []:
+        print(f"panic: nil\n\ngoroutine 8 [running]:\nmain.{function}()\n\t/kv.go:31 +0x1d\n", flush=True)
+    if writes == 5:
+        __import__("time").sleep(3600)
+
+class Handler"#;
+    project.write("server.py", &include_str!("server.py").replace("class Handler", add));
+    project.mark_known(&["crash: panic: nil at main.metrics".into()]);
+    let output = project.run(&format!("{SERVER} --known known.toml"));
+    output.expect_printed(1, &["2 findings", "nil at main.commit", "liveness: no recovery", "--signature"]);
+}
+
+#[test]
 fn a_known_finding_that_prevents_all_other_checks_is_no_pass() {
     let project = Project::new();
     project.run(&format!("{INVALID} --seed 1 --count 3 --keep-going")).expect_printed(1, &["3 invalid"]);

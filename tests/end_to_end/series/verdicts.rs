@@ -1,7 +1,7 @@
 //! A series only passes if that means something.
 
 use super::{Project, SERVER, VALID};
-use crate::rashomon::{Run, can_install, has, has_fuse};
+use crate::rashomon::{Finish, Run, can_install, has, has_fuse};
 
 #[test]
 fn runs_that_are_mostly_idle_are_unknown_with_and_without_a_file() {
@@ -15,7 +15,7 @@ fn runs_that_are_mostly_idle_are_unknown_with_and_without_a_file() {
     );
     for command in ["campaign few.toml", "test redis --simulate --count 3 --time-limit 2s --rate 5 --nemesis none"] {
         let texts =
-            ["too little happened in 3 of 3 runs", "enough operations succeeded, in 3 runs", "were not injected"];
+            ["too little happened in 3 of 3 runs", "enough operations succeeded\", in 3 runs", "were not injected"];
         project.run(command).expect_printed(2, &texts);
     }
 }
@@ -50,4 +50,20 @@ fn a_timed_swarm_passes_when_the_time_of_all_shards_is_up() {
         .expect_error(2, &["shard 2 of 2: its results are missing"]);
     project.run(&format!("{VALID} --seed 1 --for 2s --shard 2/2 --out second")).expect_code(0);
     project.run("campaign merge first second").expect_code(0);
+}
+
+#[test]
+fn a_parallel_job_makes_all_runs_of_its_swarm() {
+    let project = Project::new();
+    let mut command = project.command(&format!("{VALID} --seed 1 --count 4"));
+    command.envs([("CIRCLE_NODE_INDEX", "1"), ("CIRCLE_NODE_TOTAL", "2")]);
+    command.finish().expect_printed(0, &["of 4 runs"]);
+}
+
+#[test]
+fn a_failed_build_does_not_leave_an_earlier_pass_as_the_latest_result() {
+    let Some(project) = Project::with_server("sh", "build = 'false'\ncommand = ['true']") else { return };
+    project.run(&format!("{VALID} --seed 1 --count 2")).expect_code(0);
+    project.run(&format!("{SERVER} --count 2")).expect_code(255);
+    assert!(!project.path("results/latest").exists());
 }

@@ -93,7 +93,7 @@ impl Page<'_> {
                 @if finding.known.is_none() {
                     details {
                         summary { "Mark it as known" }
-                        p { "Add these lines and a link to the campaign file, or to a file for " code { "--known" } "." }
+                        p { "Fill in the link to its ticket. Then add these lines to the campaign file, or to a file for " code { "--known" } "." }
                         pre { (finding.known_block()) }
                     }
                 }

@@ -147,8 +147,9 @@ fn is_code(path: &Path) -> bool {
     if !path.is_file() {
         false
     } else if name.ends_with(".toml") {
-        // A change of a campaign file keeps the finished runs.
-        !String::from_utf8_lossy(&beginning(path, SCRIPT_BYTES)).contains("[[runs]]")
+        // A change of a campaign file or of the known findings keeps the finished runs.
+        let text = String::from_utf8_lossy(&beginning(path, SCRIPT_BYTES)).into_owned();
+        !text.contains("[[runs]]") && !text.contains("[[known]]")
     } else if name.ends_with(".json") {
         ["package", "config", "settings"].iter().any(|part| name.contains(part))
     } else {

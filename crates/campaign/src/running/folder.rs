@@ -149,6 +149,8 @@ fn unrecorded_violations(campaign: &Path, plan: &CampaignPlan, records: &Records
             }
             if let Ok(verdict) = read_verdict(&folder.path())
                 && verdict.verdict == Verdict::Invalid
+                // The simulation finds it again for certain, and then its record is complete.
+                && (!combination.is_simulated() || verdict.replay.is_some())
             {
                 let mut record = RunRecord::of_checked(seed, &CheckedRun::of_verdict(verdict));
                 record.folder = Some(folder.path());

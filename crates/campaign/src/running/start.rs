@@ -42,7 +42,7 @@ impl Campaign {
 
         let mut content = source.read(seed).map_err(Input)?;
         if let Source::Swarm(swarm) = source {
-            prepare(swarm, seed, children).map_err(Internal)?;
+            prepare(swarm, seed, children).inspect_err(|_| forget_latest(source, &options)).map_err(Internal)?;
         }
         set_versions(&mut content, options.tested_version.as_deref(), children).map_err(Internal)?;
         let mut plan = new_plan(source, &options, &content, seed);
@@ -127,6 +127,17 @@ fn choose_seed(options: &CampaignOptions, earlier: Option<&CampaignPlan>) -> Res
         None => seed_of_group().context(
             "all shards need the same seed: use --seed with a number that all of them know, such as that of the pipeline, or --store",
         ),
+    }
+}
+
+/// After a failed build, the summary of the last swarm must not look like that of this one.
+fn forget_latest(source: &Source<'_>, options: &CampaignOptions) {
+    let out = &options.results.out;
+    for link in [out.join("latest"), campaigns_folder(out, &source.name()).join("latest")] {
+        if link.is_symlink() {
+            // The exit code shows the failure in any case.
+            let _ = std::fs::remove_file(link);
+        }
     }
 }
 

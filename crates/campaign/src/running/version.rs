@@ -47,6 +47,10 @@ pub(super) fn set_versions(content: &mut Content, tested_version: Option<&str>, 
             }
         };
         versions.insert(key, combination.version.clone());
+        // The options only have the name of this file, but runs with other faults are other runs.
+        if let Some(schedule) = &content.options[&combination.id].faults.schedule_file {
+            combination.version += &format!(", schedule {:08x}", file_checksum(schedule));
+        }
     }
     Ok(())
 }

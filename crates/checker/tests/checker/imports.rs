@@ -6,6 +6,8 @@ use std::path::Path;
 /// The top-level modules. Each may import only those before it.
 const MODULES: &[&str] = &[
     "options",
+    "budget",
+    "minimize",
     "operation",
     "report",
     "model",

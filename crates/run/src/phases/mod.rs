@@ -166,14 +166,8 @@ pub(crate) async fn observe(
     let is_disk_full = server_checks::is_disk_full(folder, &exits, harness_error.as_ref());
     let log_check = server_checks::check_logs(plan, folder, &logs, &cluster);
     let server_checks = [
-        server_checks::check_crashes_and_recovery(
-            plan,
-            &exits,
-            not_recovered.as_ref(),
-            log_check.as_ref(),
-            is_interrupted,
-        )
-        .filter(|_| !is_disk_full),
+        server_checks::check_crashes_and_recovery(plan, &exits, not_recovered.as_ref(), is_interrupted)
+            .filter(|_| !is_disk_full),
         log_check,
         violation.as_ref().map(CheckResult::of_violation),
         server_checks::check_stored_data(plan, folder, &statuses, &damaged),

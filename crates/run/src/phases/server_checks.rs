@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use nix::sys::statvfs::statvfs;
 use rashomon_core::{NodeId, Time};
-use rashomon_description::logs::scan;
+use rashomon_description::logs::scan_with;
 use rashomon_history::{HistoryError, shortened};
 use rashomon_plan::{CheckResult, NodeStatus, Plan, StoppedNode, Violation};
 use rashomon_report::KnownKind;
@@ -52,7 +52,6 @@ pub(super) fn check_crashes_and_recovery(
     plan: &Plan,
     exits: &[UnexpectedExit],
     not_recovered: Option<&NotRecovered>,
-    log_check: Option<&CheckResult>,
     is_interrupted: bool,
 ) -> Option<CheckResult> {
     // What has stopped this run may also have asked the servers to exit.
@@ -76,16 +75,12 @@ pub(super) fn check_crashes_and_recovery(
         if plan.system.info().has_custom_clients { " If the system needs more time, increase ready_s." } else { "" };
     let explanation =
         format!("This is a violation of liveness: {}.{setting}", not_recovered.to_string().trim_end_matches('.'));
-    let result = CheckResult::of_findings(
+    CheckResult::of_findings(
         "liveness",
         "a read and a write after all faults",
         KnownKind::NO_RECOVERY,
         vec![(summary, explanation)],
-    )?;
-    Some(match log_check.and_then(signatures::logged_panic) {
-        Some(panic) => result.with_signatures([panic]),
-        None => result,
-    })
+    )
 }
 
 /// What to do if the node may be a job that has finished, and not a server.
@@ -135,7 +130,9 @@ pub(super) fn check_logs(
     let mut all_signatures = Vec::new();
     for node in NodeId::all(plan.layout().servers) {
         let log = folder.nodes().join(node.to_string()).join("node.log");
-        let matches = scan(&log, logs.size(node), &cluster.tolerated_log(node), patterns).unwrap_or_default();
+        let is_new_error = signatures::new_traces(&log);
+        let matches =
+            scan_with(&log, logs.size(node), &cluster.tolerated_log(node), patterns, is_new_error).unwrap_or_default();
         let crashes: Vec<_> = exits.iter().filter(|exit| exit.node == node).map(|exit| &exit.crash).collect();
         all_signatures.extend(signatures::of_log_matches(&log, &matches, &crashes));
         for found in matches {

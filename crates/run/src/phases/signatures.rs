@@ -1,5 +1,6 @@
 //! The signatures of crashes and of errors in logs. One bug gets one signature, however many checks notice it.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
@@ -7,11 +8,12 @@ use std::path::Path;
 use rashomon_command::masked;
 use rashomon_crash::{Crash, LoggedError};
 use rashomon_description::logs::LogMatch;
-use rashomon_plan::CheckResult;
 use rashomon_report::{KnownKind, Signature};
 
 /// How much is read after an error in a log, to find its frames.
 const MAX_TRACE_BYTES: u64 = 32 << 10;
+/// How many errors of one log are compared by their frames. Later ones are only compared by their first line.
+const MAX_COMPARED_TRACES: usize = 1000;
 
 pub(super) fn of_crash(cause: &str) -> Signature {
     Signature::new(format!("{}: {cause}", KnownKind::CRASH))
@@ -37,11 +39,20 @@ pub(super) fn of_log_matches(log: &Path, matches: &[LogMatch], crashes: &[&Crash
     signatures
 }
 
-/// The first panic in the logs. A server that has lost a thread to it may still run, but not work.
-pub(super) fn logged_panic(log_check: &CheckResult) -> Option<Signature> {
-    let prefix = of_crash("panic");
-    let mut signatures = log_check.failures.iter().map(|failure| &failure.signature);
-    signatures.find(|signature| signature.as_str().starts_with(prefix.as_str())).cloned()
+/// A function that accepts the first match with each stack trace.
+pub(super) fn new_traces(log: &Path) -> impl FnMut(&LogMatch) -> bool {
+    let mut causes = BTreeSet::new();
+    let mut compared = 0;
+    move |found| {
+        compared += 1;
+        if compared > MAX_COMPARED_TRACES {
+            return false;
+        }
+        match LoggedError::at_start_of(&read_from(log, found.offset).unwrap_or_default()) {
+            LoggedError::Trace { cause, .. } => causes.insert(cause),
+            LoggedError::Message(_) => false,
+        }
+    }
 }
 
 fn read_from(log: &Path, offset: u64) -> io::Result<String> {

@@ -1,4 +1,4 @@
-use rashomon_report::{Failure, Gap, GapScope, Signature};
+use rashomon_report::{Failure, Gap, GapScope, Guard, Signature};
 
 use super::*;
 use crate::KnownFinding;
@@ -84,4 +84,25 @@ fn a_gap_stays_until_a_run_that_could_have_it_does_not() {
         ["no volume (in 1 run)", "the leader was never killed"]
     );
     assert_eq!(sum([&first, &kill()]).not_tested(), ["no volume (in 1 run)"]);
+}
+
+#[test]
+fn a_known_failure_only_excuses_the_guards_that_it_explains() {
+    let without = |name: &str, has_outage| {
+        let guard = Guard { name: name.into(), held: false, detail: String::new(), is_coverage: false };
+        RunRecord { failed_guards: vec![guard], has_outage, ..failing(1, &["crash: known"]) }
+    };
+    let beside_valid = |invalid| sum(&[invalid, run(2, RunStatus::Valid)]).verdict();
+    assert_eq!(beside_valid(without("all final reads succeeded", true)), Verdict::Valid);
+    assert_eq!(sum(&[without("all final reads succeeded", true)]).verdict(), Verdict::Unknown, "no run met it");
+    assert_eq!(beside_valid(without("no server ended by itself", false)), Verdict::Unknown);
+    assert_eq!(beside_valid(without("the run was not interrupted", true)), Verdict::Unknown);
+}
+
+#[test]
+fn a_known_anomaly_in_every_history_may_hide_others() {
+    let partial = RunRecord { partly_checked: vec!["linearizable".into()], ..failing(1, &["crash: known"]) };
+    assert_eq!(sum([&partial]).verdict(), Verdict::Unknown);
+    let gaps = sum(&[partial, run(2, RunStatus::Valid)]).not_tested();
+    assert_eq!(gaps, ["the check linearizable ended at its first anomaly in 1 invalid run"]);
 }
