@@ -101,10 +101,10 @@ fn merged_shards_have_the_same_summary_as_one_undisturbed_campaign() {
 fn a_shard_does_not_say_that_a_failure_is_new() {
     let campaign = Campaign::new("[[runs]]\nsystem = 'raft'\nsimulate = true\nbug = 'RC-03'\ncount = 2");
     let output = campaign.run(&["--seed", "1", "--shard", "1/2"], 1);
-    assert!(!output.stdout.contains("for the first time"), "{}", output.stdout);
+    assert!(!output.stdout.contains("(new)"), "{}", output.stdout);
     let [text, page] = ["summary.md", "report.html"].map(|name| campaign.read(name));
-    assert!(text.contains("### Violations") && !text.contains("(new)"), "{text}");
-    assert!(page.contains("failure in this shard") && !page.contains("New failures"), "{page}");
+    assert!(text.contains("### Findings") && !text.contains("(new)"), "{text}");
+    assert!(page.contains(">Findings<") && !page.contains("New findings"), "{page}");
 }
 
 /// The time when each run was recorded.

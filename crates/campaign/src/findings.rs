@@ -25,6 +25,8 @@ pub struct CampaignFinding {
     pub is_expected: bool,
     /// The first campaign that found it in the last of these combinations. `None` if that is this campaign.
     pub seen_since: Option<Occurrence>,
+    /// Whether this campaign is the first one. Always false in a shard, which can't know it.
+    pub is_new: bool,
 }
 
 impl CampaignFinding {
@@ -47,7 +49,8 @@ impl CampaignFinding {
             (Some(link), _) => format!("known: {link}"),
             _ if self.is_expected => "expected".into(),
             (None, Some(first)) => format!("seen since {}, version {}", first.started_at, first.version),
-            (None, None) => "new".into(),
+            (None, None) if self.is_new => "new".into(),
+            (None, None) => "in this shard".into(),
         }
     }
 
@@ -66,6 +69,7 @@ impl CampaignFinding {
         self.combinations.extend(other.combinations);
         self.of_runs += other.of_runs;
         // It is news if a finding spreads to another combination.
+        self.is_new |= other.is_new;
         self.seen_since = self.seen_since.take().and(other.seen_since);
     }
 }
@@ -95,6 +99,7 @@ pub(crate) fn findings(
                 combinations: vec![combination.id.clone()],
                 of_runs: summary.finished_runs(),
                 is_expected: combination.expect != Expectation::Valid,
+                is_new: first_seen.is_some_and(|first| first.started_at == started_at),
                 seen_since: first_seen.filter(|first| first.started_at != started_at).cloned(),
             };
             match all.iter_mut().find(|other| other.is_same(&found)) {

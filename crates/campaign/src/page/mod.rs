@@ -48,8 +48,9 @@ pub fn page(summary: &Summary, records: &Records, history: &FailureHistory) -> S
         tested.map(|(name, summary)| Tested { name, summary, trend: Trend::of(history, &summary.combination.id) });
     let page = Page { summary, records, history, tested: tested.collect() };
     let title = format!("{}: campaign {}", summary.outcome.title().to_uppercase(), summary.name);
-    let scripts = [include_str!("../../assets/combinations.js")];
-    document(&title, include_str!("../../assets/campaign.css"), &scripts, &page.body())
+    // A swarm has no table of combinations.
+    let scripts: &[&str] = if page.only().is_some() { &[] } else { &[include_str!("../../assets/combinations.js")] };
+    document(&title, include_str!("../../assets/campaign.css"), scripts, &page.body())
 }
 
 impl Page<'_> {

@@ -247,7 +247,7 @@ mod tests {
             operations: calls.iter().map(|&(client, at_ms)| call(client, at_ms)).collect(),
             final_reads: readers.iter().map(|&node| FinalRead { node, call: Call::Read { key: "a".into() } }).collect(),
         };
-        Plan { script: Some(script), ..options.plan(1).unwrap() }
+        Plan { clients: client_nodes.len() as u16, script: Some(script), ..options.plan(1).unwrap() }
     }
 
     #[test]
