@@ -58,7 +58,7 @@ pub(crate) fn stop_on_interrupt() -> Result<Stop> {
     Ok(stop)
 }
 
-/// Returns a flag that the first SIGINT or SIGTERM sets. The second signal ends the process within [`WRITE_RESULTS`].
+/// Returns a flag that the first SIGINT or SIGTERM sets. The second signal ends the process within two seconds.
 /// The first signal also calls `act`.
 ///
 /// # Errors
