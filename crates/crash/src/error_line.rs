@@ -12,6 +12,8 @@ const MAX_DISTANCE: usize = 8;
 
 static FATAL: LazyLock<Regex> = LazyLock::new(|| regex(r"(?i)\b(fatal|panic|assert|critical|bug\b)"));
 static ERROR: LazyLock<Regex> = LazyLock::new(|| regex(r"(?i)error|exception|fail|corrupt|cannot|can't"));
+/// The level of a line decides, whatever its message says.
+static ERROR_LEVEL: LazyLock<Regex> = LazyLock::new(|| regex(r#"\bERROR\b|level"?[=:] ?"?error|^error:"#));
 static ROUTINE: LazyLock<Regex> = LazyLock::new(|| {
     regex(r"(?i)\b(info|debug|trace|notice|warn|warning|listening|serving|starting|started|ready)\b|HTTP/1|^---")
 });
@@ -44,7 +46,8 @@ pub(crate) fn last_error(lines: &[String], start: usize, exit: Exit) -> Option<u
         // Functions such as `log.Fatal` and `sys.exit` print their message without any mark.
         let may_be_error = index == last || ERROR.is_match(line);
         let was_survived = || lines.iter().filter(|other| letters(other).eq(letters(line))).count() > 1;
-        may_be_error && !ROUTINE.is_match(line) && letters(line).next().is_some() && !was_survived()
+        let is_routine = ROUTINE.is_match(line) && !ERROR_LEVEL.is_match(line);
+        may_be_error && !is_routine && letters(line).next().is_some() && !was_survived()
     })
 }
 
