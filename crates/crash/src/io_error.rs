@@ -31,6 +31,13 @@ pub fn mentions_io_error(text: &str) -> bool {
     IO_ERRORS.iter().any(|error| text.contains(error))
 }
 
+/// Whether the text says that a time limit was reached.
+#[must_use]
+pub fn mentions_timeout(text: &str) -> bool {
+    let text = text.to_lowercase();
+    ["timeout", "time-out", "timed out"].iter().any(|error| text.contains(error))
+}
+
 /// Whether the text says that the other side has closed a connection.
 #[must_use]
 pub fn mentions_closed_connection(text: &str) -> bool {

@@ -18,6 +18,6 @@ mod trace;
 
 pub use crash::Crash;
 pub use exit::Exit;
-pub use io_error::{mentions_closed_connection, mentions_io_error};
+pub use io_error::{mentions_closed_connection, mentions_io_error, mentions_timeout};
 pub use logged_error::LoggedError;
 pub use normalize::normalize;

@@ -77,6 +77,7 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
         guards.extend(a_write_succeeded(operations).map(coverage));
     }
     guards.push(no_unexpected_exits(run));
+    guards.extend(responded_after_disk_faults(run));
     guards.push(recovered(run));
     guards.extend(damaged_nodes_recovered(run).map(coverage));
     if let Some(Divergence::Possible(reason)) = &run.final_state.divergence {
@@ -232,6 +233,19 @@ fn no_unexpected_exits(run: &FinishedRun) -> Guard {
         None => "all kept running".into(),
     };
     guard("no server ended by itself", exits.is_empty(), detail)
+}
+
+/// A hang is no violation, because a server may stop its work by design. But only our restart has ended it.
+fn responded_after_disk_faults(run: &FinishedRun) -> Option<Guard> {
+    const NAME: &str = "the servers responded after disk faults";
+    let first = |kind: NodeEventKind| run.exits_and_restarts.iter().find(|event| event.kind == kind);
+    if let Some(hang) = first(NodeEventKind::RestartAfterHang) {
+        return Some(guard(NAME, false, hang.to_string()));
+    }
+    // Like a fault without effect, it is no failure if another fault has shown how the servers react.
+    let has_other_result = first(NodeEventKind::ForcedRestart).or(first(NodeEventKind::ExcusedExit)).is_some();
+    let unclear = first(NodeEventKind::UnclearRestart).filter(|_| !has_other_result)?;
+    Some(coverage(guard(NAME, false, unclear.to_string())))
 }
 
 /// A node may refuse to work with a damaged file. But then nothing is known about its data.

@@ -149,6 +149,7 @@ fn of_nodes(run: &FinishedRun) -> Vec<Gap> {
     for (kind, text) in [
         (NodeEventKind::ExcusedExit, "whether the excused exits also had other causes"),
         (NodeEventKind::ForcedRestart, "whether servers recover from disk faults without a restart"),
+        (NodeEventKind::UnclearRestart, "why a server did not respond at the end of a disk fault"),
     ] {
         if run.exits_and_restarts.iter().any(|event| event.kind == kind) {
             gaps.push(Gap::new(AnyRun, text));

@@ -5,7 +5,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use rashomon_core::NodeId;
-use rashomon_history::Call;
+use rashomon_crash::mentions_timeout;
+use rashomon_history::{Call, ErrorCode, Outcome};
 use rashomon_nemesis::{Confirmation, Effect, FaultKind, Targets};
 use rashomon_plan::Plan;
 
@@ -28,7 +29,11 @@ pub(crate) struct NodeTraffic {
     /// The latest invocation among the operations that succeeded on the node.
     pub(crate) last_success: Option<Instant>,
     /// The first request of its clients since the last success.
-    waiting_since: Option<Instant>,
+    pub(crate) waiting_since: Option<Instant>,
+    /// When the node itself last responded, with a result or an error.
+    pub(crate) responded_at: Option<Instant>,
+    /// The first request of its clients since the last response of any kind.
+    pub(crate) silent_since: Option<Instant>,
     /// The first write of its clients since the last successful one.
     write_waiting_since: Option<Instant>,
     /// When an operation of its clients first succeeded after the last fault.
@@ -49,6 +54,13 @@ fn may_be_local(call: &Call) -> bool {
     matches!(call, OpenSession { .. } | KeepAlive { .. } | Release { .. } | Assign { .. } | Poll { .. })
 }
 
+/// Whether a server has sent a result or an error.
+fn is_response(outcome: &Outcome) -> bool {
+    // Client libraries and proxies have time limits of their own, and no error code for them.
+    let is_late = outcome.reason().is_some_and(mentions_timeout);
+    !is_late && !matches!(outcome.error_code(), Some(ErrorCode::Timeout | ErrorCode::NotSent | ErrorCode::Unsupported))
+}
+
 impl Traffic {
     /// Records a request of a client that is assigned to this node. Returns the time of the invocation.
     pub(crate) fn invoke(&self, assigned: &str, call: &Call) -> Instant {
@@ -57,11 +69,21 @@ impl Traffic {
             let mut nodes = self.lock();
             let node = nodes.entry(assigned.into()).or_default();
             node.waiting_since.get_or_insert(now);
+            node.silent_since.get_or_insert(now);
             if call.is_write() {
                 node.write_waiting_since.get_or_insert(now);
             }
         }
         now
+    }
+
+    /// Records the end of any operation.
+    pub(crate) fn complete(&self, assigned: &str, responder: &str, call: &Call, outcome: &Outcome) {
+        if is_response(outcome) && !may_be_local(call) {
+            let mut nodes = self.lock();
+            nodes.entry(responder.into()).or_default().responded_at = Some(Instant::now());
+            nodes.entry(assigned.into()).or_default().silent_since = None;
+        }
     }
 
     /// Records a successful operation.

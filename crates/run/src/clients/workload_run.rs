@@ -292,6 +292,7 @@ impl WorkloadRun {
         self.recorder.invoke(*process, Some(&assigned), is_final, call).context("recording the history")?;
         let invoked_at = self.traffic.invoke(&assigned, call);
         let (outcome, node) = client.call(call, deadline).await;
+        self.traffic.complete(&assigned, &node, call, &outcome);
         if matches!(outcome, Outcome::Ok(_)) {
             self.traffic.succeed(&assigned, &node, call, invoked_at);
         }

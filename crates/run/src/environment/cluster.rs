@@ -18,7 +18,7 @@ use rashomon_sandbox::{Excuses, Inside, NetNamespace, Node, Sandbox, UnexpectedE
 use super::administrator::Administrator;
 use super::exits::Exits;
 use super::hosts::{HostDrivers, HostsInjector, access, connect};
-use super::injector::SandboxInjector;
+use super::injector::{HangCheck, SandboxInjector};
 use super::setup::{CHECK_EVERY, prepare_faults, read_version, run_setup, start_nodes};
 
 pub(crate) struct RunningCluster {
@@ -111,7 +111,12 @@ impl RunningCluster {
     }
 
     /// The fault injector for the nodes and the clients.
-    pub(crate) fn injector(&self, plan: &Plan, clients: ClientPauses) -> Result<Arc<dyn FaultInjector>> {
+    pub(crate) fn injector(
+        &self,
+        plan: &Plan,
+        clients: ClientPauses,
+        hang_check: HangCheck,
+    ) -> Result<Arc<dyn FaultInjector>> {
         Ok(match &self.servers {
             Servers::Started { sandbox, hosts, injector, .. } => {
                 ensure!(
@@ -124,7 +129,14 @@ impl RunningCluster {
                 let membership =
                     plan.system.abilities().membership.map(|members| members.connect(&self.nodes.addresses));
                 let membership = membership.transpose().map_err(|error| system_error(&error))?;
-                let new = SandboxInjector::new(Arc::clone(sandbox), plan.seed, clients, membership, administrator);
+                let new = SandboxInjector::new(
+                    Arc::clone(sandbox),
+                    plan.seed,
+                    clients,
+                    membership,
+                    administrator,
+                    Some(hang_check),
+                );
                 injector.get_or_init(|| Arc::new(new)).clone()
             }
             Servers::Foreign(drivers) => Arc::new(HostsInjector { drivers: drivers.clone(), clients }),

@@ -9,4 +9,5 @@ mod injector;
 mod setup;
 
 pub(crate) use cluster::RunningCluster;
+pub(crate) use injector::HangCheck;
 pub use injector::SandboxInjector;

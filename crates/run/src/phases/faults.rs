@@ -30,7 +30,7 @@ impl Run<'_> {
         let Self { plan, cluster, nodes, workload, stop, progress, .. } = self;
         let _following = progress.follow(workload);
         let pauses = ClientPauses::default();
-        let injector = cluster.injector(plan, pauses.clone())?;
+        let injector = cluster.injector(plan, pauses.clone(), self.hang_check())?;
         let servers = plan.layout().servers;
         let working = &WorkingNodes::new(self);
         let observed_plan = Plan::clone(plan);

@@ -20,6 +20,7 @@ mod overload;
 mod progress;
 mod recovery;
 mod replicas;
+mod responses;
 mod server_checks;
 mod set_up;
 mod signatures;

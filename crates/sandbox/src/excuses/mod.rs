@@ -3,7 +3,7 @@
 mod cause;
 mod timeline;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::ops::Range;
 use std::path::PathBuf;
@@ -80,6 +80,16 @@ impl Excuses {
     /// Finds the cause of an exit that has just happened; `None` for a crash.
     pub(crate) fn find(&self, exit: &ExitFacts) -> Option<Excuse> {
         self.lock().timeline.excuse(exit, Instant::now())
+    }
+
+    /// Whether an active cause may block requests for as long as it lasts. The disks of `repaired` don't count.
+    #[must_use]
+    pub fn may_block_requests(&self, repaired: &BTreeSet<NodeId>) -> bool {
+        self.lock().timeline.active_causes().any(|(cause, node)| match cause {
+            Cause::FailingDisk => !repaired.contains(node),
+            Cause::SlowDisk | Cause::Starved | Cause::WrongClock => false,
+            _ => true,
+        })
     }
 
     pub(crate) fn has_direct_cause(&self, node: NodeId) -> bool {

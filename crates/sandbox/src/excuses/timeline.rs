@@ -104,6 +104,10 @@ impl Timeline {
         }
     }
 
+    pub(super) fn active_causes(&self) -> impl Iterator<Item = &(Cause, NodeId)> {
+        self.causes.iter().filter(|(_, phase)| **phase == Phase::Active).map(|(key, _)| key)
+    }
+
     /// The causes for which any server on this node may now exit and log errors.
     pub(super) fn direct_causes(&self, node: NodeId) -> impl Iterator<Item = &Cause> {
         self.causes.iter().filter_map(move |((cause, target), phase)| {

@@ -93,6 +93,11 @@ impl Node {
         self.shared.lock().affected_requests_before = affected;
     }
 
+    /// Whether the current failure of its disk has affected a request.
+    pub fn has_disk_errors(&self) -> bool {
+        self.shared.has_disk_errors()
+    }
+
     /// Whether the node needs a restart after an excused exit.
     pub fn has_failed(&self) -> bool {
         self.shared.lock().has_failed
@@ -194,16 +199,20 @@ impl Shared {
 
     /// The facts of an exit after which the node can't go on.
     fn facts_of_node(&self, status: ExitStatus) -> ExitFacts {
-        let affected = self.affected_requests();
         ExitFacts {
             node: self.node,
             age: Duration::MAX,
             has_served: true,
             is_trap: is_trap(status),
-            has_disk_errors: affected > self.lock().affected_requests_before,
+            has_disk_errors: self.has_disk_errors(),
             has_io_error: false,
             replacement: None,
         }
+    }
+
+    fn has_disk_errors(&self) -> bool {
+        let affected = self.affected_requests();
+        affected > self.lock().affected_requests_before
     }
 
     fn affected_requests(&self) -> u64 {

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
+use crate::faults::expect_valid;
 use crate::rashomon::{Finish, Run, can_install, has, has_fuse, rashomon, split};
 use crate::real_systems::unpacked;
 
@@ -164,6 +165,23 @@ fn the_restart_after_a_disk_fault_is_listed() {
         expect_no_crash(&run);
         expect_listed(&run, "although it was still running");
         assert!(run.verdict()["not_tested"].to_string().contains("without a restart"));
+    }
+}
+
+#[test]
+fn a_server_that_hangs_after_a_disk_fault_is_not_valid() {
+    for environment in ENVIRONMENTS.iter().filter(|_| has(&[PYTHON]) && has_fuse()) {
+        let project = Project::new(&format!("nodes = 1\nready_s = 15\n{}", process("hangs")));
+        let run = project.with_fault(FULL_DISK, environment);
+        run.expect_verdict("unknown", 2);
+        assert!(run.verdict()["guards"].to_string().contains("no response within ready_s"), "{}", run.output);
+    }
+}
+
+#[test]
+fn a_server_may_wait_until_its_disk_has_space() {
+    for environment in ENVIRONMENTS.iter().filter(|_| has(&[PYTHON]) && has_fuse()) {
+        expect_valid(&Project::plain("waits-for-space", "").with_fault(FULL_DISK, environment));
     }
 }
 

@@ -35,7 +35,13 @@ def add(key, element):
             file.write(json.dumps([key, element]) + "\n")
     except OSError as error:
         print("can't save:", error, flush=True)
-        is_stuck = True
+        if BEHAVIOR == "hangs":
+            time.sleep(1000)
+        if BEHAVIOR == "waits-for-space":
+            time.sleep(0.5)
+            add(key, element)
+        else:
+            is_stuck = True
 
 
 def etcd_members():

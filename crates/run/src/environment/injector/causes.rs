@@ -6,7 +6,7 @@ use rashomon_core::{NodeEventKind, NodeId};
 use rashomon_nemesis::FaultCommand;
 use rashomon_sandbox::{Cause, SandboxError};
 
-use super::Faults;
+use super::{Faults, Responsiveness};
 
 impl Faults {
     /// Each of these commands replaces the one before it, so the cause ends on all other nodes.
@@ -39,10 +39,10 @@ impl Faults {
     }
 
     /// Kills a node to end a disk fault. If it was still running, the verdict must say that it did not recover on its own.
-    pub(super) fn kill_for_recovery(&mut self, id: NodeId) -> Result<(), SandboxError> {
+    pub(super) fn kill_for_recovery(&mut self, id: NodeId, state: Responsiveness) -> Result<(), SandboxError> {
         let node = self.sandbox.node(id)?;
         if node.is_running() && !node.has_failed() {
-            self.killed_for_recovery.insert(id);
+            self.killed_for_recovery.insert(id, state);
         }
         node.kill().map(drop)
     }
@@ -50,16 +50,21 @@ impl Faults {
     /// Starts a node again, and records that for the verdict.
     pub(super) fn restart(&mut self, id: NodeId, description: &str) -> Result<(), SandboxError> {
         self.sandbox.node(id)?.start()?;
-        let excuses = self.sandbox.excuses();
-        if self.killed_for_recovery.remove(&id) {
-            excuses.record(
-                NodeEventKind::ForcedRestart,
-                id,
-                "killed and restarted after a disk fault, although it was still running",
-            );
-        } else {
-            excuses.record(NodeEventKind::Restart, id, description);
-        }
+        let (kind, description) = match self.killed_for_recovery.remove(&id) {
+            None => (NodeEventKind::Restart, description),
+            Some(Responsiveness::NoHang) => {
+                (NodeEventKind::ForcedRestart, "killed and restarted after a disk fault, although it was still running")
+            }
+            Some(Responsiveness::Hang) => (
+                NodeEventKind::RestartAfterHang,
+                "killed and restarted after a disk fault: no response within ready_s, although its disk worked again",
+            ),
+            Some(Responsiveness::Unclear) => (
+                NodeEventKind::UnclearRestart,
+                "killed and restarted after a disk fault: no response, but another fault or exit may be the reason",
+            ),
+        };
+        self.sandbox.excuses().record(kind, id, description);
         Ok(())
     }
 }

@@ -10,7 +10,7 @@ use rashomon_nemesis::faults::disk::{Damage, DamageKind, DiskState};
 use rashomon_nemesis::{InjectError, NoEffect};
 use rashomon_sandbox::{Cause, Node, NodeDisk, Sandbox, SandboxError};
 
-use super::{Faults, SandboxInjector};
+use super::{Faults, Responsiveness, SandboxInjector};
 use crate::environment::damage::choose;
 
 /// How much older the copy of an outdated file is.
@@ -76,16 +76,21 @@ impl Faults {
         Ok(losses.join("; "))
     }
 
-    /// A server whose disk has failed is killed before the disk works again: it may be about to exit, or half dead.
+    /// A server whose disk has failed is killed at the end of the fault: it may be about to exit, or half dead.
     pub(super) fn disturb_disks(&mut self, disks: &BTreeMap<NodeId, DiskState>) -> Result<(), InjectError> {
+        let is_ending = |id: &NodeId| {
+            self.expected_exits.contains(&(*id, Cause::FailingDisk)) && !disks.get(id).copied().is_some_and(is_failing)
+        };
+        let ending: BTreeSet<NodeId> = self.sandbox.nodes().filter(is_ending).collect();
+        let silent = self.find_hangs(&ending)?;
         for id in Vec::from_iter(self.sandbox.nodes()) {
             let DiskState { slow_sync_us, sync_error, sync_error_once, full, io_error } =
                 disks.get(&id).copied().unwrap_or_default();
-            let fails = sync_error || sync_error_once || full || io_error;
+            let fails = disks.get(&id).copied().is_some_and(is_failing);
             let was_failing = self.expected_exits.contains(&(id, Cause::FailingDisk));
-            let ends = was_failing && !fails;
+            let ends = ending.contains(&id);
             if ends {
-                self.kill_for_recovery(id)?;
+                self.kill_for_recovery(id, silent.get(&id).copied().unwrap_or(Responsiveness::NoHang))?;
             } else if fails && !was_failing {
                 self.sandbox.node(id)?.forget_disk_errors();
             }
@@ -156,7 +161,7 @@ impl Faults {
                 self.expected_exits.iter().all(|reason| reason.0 != id || reason.1 == Cause::DamagedFile);
             if (all || node.has_failed()) && has_no_other_reason {
                 self.refusals.extend(node.has_failed().then_some(id));
-                self.kill_for_recovery(id)?;
+                self.kill_for_recovery(id, Responsiveness::NoHang)?;
                 self.repair(id)?;
                 self.restore(id, "restarted after it had exited with a damaged file")?;
             }
@@ -180,6 +185,10 @@ impl Faults {
         }
         Ok(())
     }
+}
+
+fn is_failing(disk: DiskState) -> bool {
+    disk.sync_error || disk.sync_error_once || disk.full || disk.io_error
 }
 
 /// The writes that the disk of a node has ever received.
