@@ -13,6 +13,7 @@ use rashomon_disk::{Disk, Failures, OutsideWrites};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::origin::Origin;
 use crate::{WallClock, sys};
 
 const MAX_RESPONSE_BYTES: usize = 1 << 16;
@@ -102,7 +103,9 @@ pub struct Exit {
     pub accepting_parent: Option<String>,
     /// Whether its program has called `accept`, on any kind of socket.
     pub has_accepted: bool,
-    /// How long it has existed, in virtual time.
+    /// Its program, and that of its parent.
+    pub origin: Origin,
+    /// The time since it was created or last loaded a program.
     pub age: Duration,
 }
 

@@ -23,6 +23,7 @@ mod control;
 mod engine;
 mod isolation;
 mod options;
+mod origin;
 mod report;
 mod sys;
 mod trace;
@@ -32,6 +33,7 @@ pub use control::{Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, H
 pub use engine::supervise;
 pub use isolation::{Core, PrivateFiles};
 pub use options::{Branch, Options};
+pub use origin::Origin;
 pub use report::{Ending, Message, Report, SupervisorError};
 pub use trace::{RunHash, Trace};
 pub use wall_clock::WallClock;

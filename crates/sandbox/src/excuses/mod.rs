@@ -8,7 +8,7 @@ use std::fs;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use rashomon_core::{NodeEventKind, NodeId};
 
@@ -90,6 +90,11 @@ impl Excuses {
             Cause::SlowDisk | Cause::Starved | Cause::WrongClock => false,
             _ => true,
         })
+    }
+
+    /// The time since the node first became ready after its last start; zero before that.
+    pub(crate) fn since_first_ready(&self, node: NodeId) -> Duration {
+        self.lock().timeline.first_ready_at.get(&node).map_or(Duration::ZERO, Instant::elapsed)
     }
 
     pub(crate) fn has_direct_cause(&self, node: NodeId) -> bool {

@@ -64,6 +64,8 @@ pub(super) struct Timeline {
     causes: BTreeMap<(Cause, NodeId), Phase>,
     /// By node with a health probe: since when it is ready.
     ready_since: BTreeMap<NodeId, Option<Instant>>,
+    /// By node: when it first was ready after its latest start.
+    pub(super) first_ready_at: BTreeMap<NodeId, Instant>,
     /// By node: whether its latest start is over.
     has_started: BTreeMap<NodeId, bool>,
 }
@@ -72,6 +74,7 @@ impl Timeline {
     pub(super) fn set(&mut self, node: NodeId, cause: Cause, is_active: bool, now: Instant) {
         if cause == Cause::Down {
             self.has_started.insert(node, false);
+            self.first_ready_at.remove(&node);
             self.ready_since.entry(node).and_modify(|since| *since = None);
         }
         // The setup itself waits until the cluster is ready.
@@ -88,6 +91,9 @@ impl Timeline {
         let is_down = self.causes.get(&(Cause::Down, node)) == Some(&Phase::Active);
         let since = self.ready_since.entry(node).or_default();
         *since = (is_ready && !is_down).then_some(since.unwrap_or(now));
+        if since.is_some() {
+            self.first_ready_at.entry(node).or_insert(now);
+        }
         let has_started = self.has_started.entry(node).or_default();
         *has_started |= since.is_some_and(|since| now - since >= START_MARGIN);
 

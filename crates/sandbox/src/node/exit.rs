@@ -23,6 +23,7 @@ use rashomon_core::{NodeEventKind, NodeId};
 use rashomon_crash::{Crash, mentions_closed_connection, mentions_io_error};
 use rashomon_supervisor::Exit;
 
+use super::background::BackgroundProcess;
 use super::{Node, NodeCommand, NodeDisk, Shared, last_lines, read_end, start_mark};
 use crate::excuses::{ExitFacts, Replacement};
 use crate::{Cause, is_out_of_space};
@@ -123,17 +124,28 @@ impl Shared {
         // If our init does not restart its child, it logs the reason and fails itself.
         let is_below_init = command.has_init && exit.parent == first.as_raw();
         let is_restarted = is_below_init && rule.is_some();
-        let is_worker = !is_fatal && !is_below_init && self.is_failed_worker(exit);
+        let is_wrapper = self.lock().server_failed_at.is_some_and(|at| at.elapsed() < exit.age.min(WRAPPER_DELAY));
+        let may_be_worker = !is_fatal && !is_below_init;
+        let background = if may_be_worker && !is_wrapper && !is_retired(status) {
+            BackgroundProcess::of(exit, self.excuses.since_first_ready(self.node))
+        } else {
+            BackgroundProcess::Helper
+        };
+        let is_worker = background == BackgroundProcess::Worker || (may_be_worker && self.is_failed_worker(exit));
+        let replacement = Replacement {
+            grace: rule.map_or(RestartRule::DEFAULT_GRACE, |rule| rule.grace),
+            has_declared_reason: rule.is_some_and(|rule| !rule.log_texts.is_empty()),
+        };
         if !is_fatal && !is_restarted && !is_worker {
-            self.record_helper(&exit.name, status);
+            if background == BackgroundProcess::PossibleWorker {
+                self.record_possible_worker(exit, replacement);
+            } else {
+                self.record_helper(&exit.name, status);
+            }
             return false;
         }
 
-        let replacement = match rule {
-            Some(rule) => Some(Replacement { grace: rule.grace, has_declared_reason: !rule.log_texts.is_empty() }),
-            None => is_worker.then_some(Replacement { grace: RestartRule::DEFAULT_GRACE, has_declared_reason: false }),
-        };
-        let is_wrapper = self.lock().server_failed_at.is_some_and(|at| at.elapsed() < exit.age.min(WRAPPER_DELAY));
+        let replacement = (rule.is_some() || is_worker).then_some(replacement);
         let has_served = was_server || is_worker || is_wrapper || exit.has_accepted;
         if has_served {
             self.lock().server_failed_at = Some(Instant::now());
@@ -169,12 +181,7 @@ impl Shared {
             return false;
         }
         if exit.has_accepted {
-            // Masters retire their workers with all kinds of signals, but SIGKILL is their last resort.
-            let is_retired = match status.code() {
-                Some(code) => matches!(code - SIGNAL_BASE, SIGHUP | SIGINT | SIGTERM),
-                None => status.signal() != Some(SIGKILL),
-            };
-            return !is_retired;
+            return !is_retired(status);
         }
         // The master may accept the connections itself, and hand them over.
         exit.accepting_parent.as_ref() == Some(&exit.name)
@@ -185,6 +192,17 @@ impl Shared {
 
     fn logged_cause(&self, status: ExitStatus) -> String {
         Crash::find(&self.log_of_incarnation(), status.into()).cause
+    }
+
+    /// Any cause that would excuse a worker is enough to list the process as a helper.
+    fn record_possible_worker(&self, exit: &Exit, replacement: Replacement) {
+        let status = ExitStatus::from_raw(exit.status);
+        let facts = ExitFacts { age: exit.age, replacement: Some(replacement), ..self.facts_of_node(status) };
+        if self.excuses.find(&facts).is_some() {
+            return self.record_helper(&exit.name, status);
+        }
+        let description = format!("process {} ended ({status}): it may be a worker that has crashed", exit.name);
+        self.excuses.record(NodeEventKind::UnclearExit, self.node, &description);
     }
 
     fn record_helper(&self, name: &str, status: ExitStatus) {
@@ -264,6 +282,7 @@ impl Shared {
 
     fn report(&self, process: Option<&str>, status: ExitStatus) {
         let is_machine_full = is_out_of_space(&self.folder) || is_out_of_space(&env::temp_dir());
+        self.lock().server_failed_at = Some(Instant::now());
         let incarnation = self.lock().number;
         let log = self.log_path();
         let last_lines = last_lines(&log);
@@ -273,6 +292,14 @@ impl Shared {
             UnexpectedExit { node: self.node, incarnation, process, status, crash, log, last_lines, is_machine_full };
         // If there is no receiver any more, the run is over.
         let _ = self.exits.send(exit);
+    }
+}
+
+/// Masters retire their workers with all kinds of signals, but SIGKILL is their last resort.
+fn is_retired(status: ExitStatus) -> bool {
+    match status.code() {
+        Some(code) => matches!(code - SIGNAL_BASE, SIGHUP | SIGINT | SIGTERM),
+        None => status.signal() != Some(SIGKILL),
     }
 }
 

@@ -10,7 +10,8 @@ use std::time::{Duration, Instant};
 use nix::unistd::Pid;
 use rashomon_supervisor::Exit;
 
-use super::tracer::{Event, Tracer, name_and_parent};
+use super::process_table::ThreadStatus;
+use super::tracer::{Event, Tracer};
 use super::{NodeCommand, NodeDisk, Shared};
 use crate::listening::{Listeners, listeners};
 
@@ -115,7 +116,7 @@ impl KnownListeners<'_> {
         let mut known = self.lock();
         exit.has_accepted |= known.accepting.remove(&process);
         if known.accepting.contains(&parent) {
-            exit.accepting_parent = name_and_parent(parent).map(|(name, _)| name);
+            exit.accepting_parent = ThreadStatus::read(parent).map(|parent| parent.name);
         }
         if known.of_client_port.contains(&process) {
             known.of_client_port.clear();

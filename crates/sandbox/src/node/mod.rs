@@ -1,8 +1,10 @@
 //! One node: the processes in a network namespace, their log and their data.
 
+mod background;
 mod disk;
 mod exit;
 mod follow;
+mod process_table;
 mod tracer;
 
 use std::collections::BTreeSet;
@@ -69,7 +71,7 @@ struct Incarnation {
     /// Processes of all starts that failed, but are not known to be the server.
     failed_helpers: BTreeSet<String>,
     has_failed: bool,
-    /// When a process that had served connections last failed.
+    /// When a process that had served connections last failed, or any process crashed.
     server_failed_at: Option<Instant>,
     /// The requests that faults had affected when the disk began to fail.
     affected_requests_before: u64,

@@ -1,13 +1,11 @@
 //! Follows all processes of a node with ptrace(2).
 //!
 //! Only the parent of a process learns how it ended, and wrappers and supervisors don't pass that on. A tracer learns it, too, and
-//! needs no rights. A process only stops briefly for signals, forks, new programs, opened files, and if wanted for `sync` and `syncfs`.
+//! needs no rights. A process only stops briefly for signals, forks, new programs, opened files, `accept`, and if wanted for `sync` and `syncfs`.
 
-use std::collections::BTreeMap;
+use std::io;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
-use std::time::Instant;
-use std::{fs, io};
 
 use nix::errno::Errno;
 use nix::libc::{self, c_int, c_long};
@@ -15,6 +13,8 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rashomon_command::{CallFilter, FileAccess, note_access, note_unobserved};
 use rashomon_supervisor::{Control, Exit};
+
+use super::process_table::{ProcessTable, ThreadStatus};
 
 /// The processes that the calling thread has started. All calls must come from that thread, and it must start no others.
 pub(super) struct Tracer {
@@ -34,7 +34,7 @@ pub(super) enum Event {
     Opens(FileAccess),
     /// It has created another process; only in real time.
     Forked,
-    /// It has ended. In real time, nothing is known about its sockets, and only a failure has a name and a parent.
+    /// It has ended. In real time, its ports are not known, and only a failure has a name and a parent.
     Exited(Exit),
 }
 
@@ -45,6 +45,8 @@ const OPTIONS: c_int = libc::PTRACE_O_TRACEFORK
     | libc::PTRACE_O_TRACESECCOMP;
 /// FUSE does not see these calls.
 const SYNC_CALLS: [c_long; 2] = [libc::SYS_sync, libc::SYS_syncfs];
+/// Polls would miss a worker that fails soon after its start.
+const ACCEPT_CALLS: [c_long; 2] = [libc::SYS_accept, libc::SYS_accept4];
 /// Processes and threads, but only children and tracees of this thread.
 const OWN: c_int = libc::__WALL | libc::__WNOTHREAD;
 
@@ -60,7 +62,11 @@ impl Tracer {
         }
         if wants_trace {
             let mut traced = command()?;
-            let filter = CallFilter::new(libc::SECCOMP_RET_TRACE, if reports_syncs { &SYNC_CALLS } else { &[] });
+            let mut calls = ACCEPT_CALLS.to_vec();
+            if reports_syncs {
+                calls.extend(SYNC_CALLS);
+            }
+            let filter = CallFilter::new(libc::SECCOMP_RET_TRACE, &calls);
             // SAFETY: between fork and exec, the closure only makes system calls, and neither locks nor allocates.
             #[expect(unsafe_code, reason = "a child asks to be traced between fork and exec")]
             unsafe {
@@ -91,28 +97,22 @@ impl Tracer {
             let _ = wait(self.first, 0);
             return;
         }
+        let mut table = ProcessTable::default();
+        table.add(self.first);
         if self.is_tracing {
+            table.note_program(self.first);
             note_program(self.first);
             report(Event::Executed(self.first));
         }
-        // Each new thread stops once before it runs.
-        let mut started_at = BTreeMap::from([(self.first, Instant::now())]);
         while let Some((process, is_failure)) = peek() {
-            let age = started_at.entry(process).or_insert_with(Instant::now).elapsed();
-            // Both disappear when the process is reaped.
-            let identity = if is_failure { name_and_parent(process) } else { Some((String::new(), 0)) };
+            // Each new thread stops once before it runs.
+            table.add(process);
+            // It disappears when the process is reaped.
+            let identity = if is_failure { ThreadStatus::read(process) } else { None };
             let Ok(Some(status)) = wait(process, libc::WNOHANG) else { continue };
             if !libc::WIFSTOPPED(status) {
-                started_at.remove(&process);
-                if let Some((name, parent)) = identity {
-                    report(Event::Exited(Exit {
-                        process: process.as_raw(),
-                        status,
-                        name,
-                        parent,
-                        age,
-                        ..Exit::default()
-                    }));
+                if let Some(exit) = table.remove(process, status, identity) {
+                    report(Event::Exited(exit));
                 }
                 continue;
             }
@@ -122,17 +122,23 @@ impl Tracer {
                 // A pause: the thread stays stopped until SIGCONT.
                 libc::PTRACE_EVENT_STOP if signal != libc::SIGTRAP => (libc::PTRACE_LISTEN, 0),
                 libc::PTRACE_EVENT_EXEC => {
+                    table.note_program(process);
                     note_program(process);
                     report(Event::Executed(process));
                     (libc::PTRACE_CONT, 0)
                 }
                 libc::PTRACE_EVENT_FORK | libc::PTRACE_EVENT_VFORK => {
+                    // The parent may accept a connection or load a program before its child first stops.
+                    if let Some(child) = new_child(process) {
+                        table.add(child);
+                    }
                     report(Event::Forked);
                     (libc::PTRACE_CONT, 0)
                 }
                 libc::PTRACE_EVENT_SECCOMP => {
                     match current_call(process) {
                         Some((number, _)) if SYNC_CALLS.contains(&number) => report(Event::SyncsAll),
+                        Some((number, _)) if ACCEPT_CALLS.contains(&number) => table.note_accept(process),
                         Some((number, arguments)) => {
                             if let Some(access) = FileAccess::of_call(process, number, arguments) {
                                 report(Event::Opens(access.clone()));
@@ -178,13 +184,15 @@ fn seize(process: Pid) -> nix::Result<()> {
     ptrace(libc::PTRACE_SEIZE as _, process, OPTIONS)
 }
 
-/// The name and the parent of a process; `None` for a thread, whose process is reported separately.
-pub(super) fn name_and_parent(process: Pid) -> Option<(String, i32)> {
-    let status = fs::read(format!("/proc/{process}/status")).unwrap_or_default();
-    let status = String::from_utf8_lossy(&status);
-    let field = |name| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
-    let parent = field("PPid:").and_then(|parent| parent.parse().ok()).unwrap_or_default();
-    (field("Tgid:") == field("Pid:")).then(|| (field("Name:").unwrap_or_default().to_owned(), parent))
+/// The process that a stopped thread has just created; `None` if the thread was killed.
+fn new_child(thread: Pid) -> Option<Pid> {
+    const PTRACE_GETEVENTMSG: c_long = 0x4201;
+    let mut child: libc::c_ulong = 0;
+    let thread = c_long::from(thread.as_raw());
+    // SAFETY: the kernel writes one `c_ulong`.
+    #[expect(unsafe_code, reason = "the request writes to memory")]
+    let result = unsafe { libc::syscall(libc::SYS_ptrace, PTRACE_GETEVENTMSG, thread, 0 as c_long, &raw mut child) };
+    i32::try_from(child).ok().filter(|_| result == 0).map(Pid::from_raw)
 }
 
 // The wrappers of nix fail on real-time signals, which glibc and Go send to their own threads.

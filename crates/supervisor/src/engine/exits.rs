@@ -112,6 +112,7 @@ impl Supervisor {
             parent: process.parent.as_raw(),
             accepting_parent: accepting_parent.map(|parent| parent.name.clone()),
             has_accepted: process.has_accepted,
+            origin: process.origin,
             age: Duration::from_micros(self.clock.now().micros_since(process.started_at)),
         };
         self.exits.entry(process.ancestor).or_default().push_back(exit);

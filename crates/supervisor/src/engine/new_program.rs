@@ -75,6 +75,8 @@ impl Supervisor {
             process.name = procfs::thread_name(id);
             process.ports.clear();
             process.has_accepted = false;
+            process.origin.note_program(id.as_raw());
+            process.started_at = self.clock.now();
         }
     }
 

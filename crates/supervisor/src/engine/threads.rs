@@ -12,8 +12,8 @@ use rashomon_core::Time;
 use super::Supervisor;
 use super::calls::{Call, Wait, errno_of};
 use super::stops::Watch;
-use crate::HostId;
 use crate::sys::Tracee;
+use crate::{HostId, Origin};
 
 /// A process has the id of its first thread.
 pub(super) struct Process {
@@ -29,6 +29,8 @@ pub(super) struct Process {
     pub(super) ports: BTreeSet<u16>,
     /// Whether its program has called `accept`.
     pub(super) has_accepted: bool,
+    pub(super) origin: Origin,
+    /// When it was created or last loaded a program.
     pub(super) started_at: Time,
     /// The signals that it reads from a signalfd, one bit each.
     pub(super) signalfd_mask: u64,
@@ -67,6 +69,7 @@ impl Process {
             vfork_parent: None,
             ports: BTreeSet::new(),
             has_accepted: false,
+            origin: Origin::default(),
             started_at: Time::ZERO,
             signalfd_mask: 0,
             is_stopped: false,
@@ -107,6 +110,7 @@ impl Supervisor {
                 ancestor: if parent_process == self.first { id } else { inherited.ancestor },
                 vfork_parent: is_vfork.then_some(parent),
                 ports: inherited.ports.clone(),
+                origin: inherited.origin.of_child(inherited.has_accepted && parent_process != self.first),
                 started_at: self.clock.now(),
                 signalfd_mask: inherited.signalfd_mask,
                 ..Process::new(id, parent_process)?

@@ -159,6 +159,32 @@ fn a_worker_that_fails_behind_a_master_has_crashed_but_a_helper_has_not() {
 }
 
 #[test]
+fn a_worker_that_fails_just_after_its_start_has_crashed() {
+    for environment in ENVIRONMENTS.iter().filter(|_| has(&[PYTHON])) {
+        expect_crash(&Project::plain("young-worker-crashes", "").without_faults(environment));
+    }
+}
+
+#[test]
+fn a_worker_that_fails_without_a_socket_or_a_stack_trace_is_noticed() {
+    for environment in ENVIRONMENTS.iter().filter(|_| has(&[PYTHON])) {
+        expect_crash(&Project::plain("background-of-master", "").without_faults(environment));
+        let run = Project::plain("background-of-server", "").without_faults(environment);
+        run.expect_verdict("unknown", 2);
+        expect_listed(&run, "it may be a worker");
+    }
+}
+
+#[test]
+fn the_commands_of_a_start_script_may_fail() {
+    let script = format!("ls missing; (sleep 4; exit 1) & (sleep 4; exec ls missing) & {PYTHON} $0 correct");
+    let project = Project::new(&format!("nodes = 1\ncommand = ['sh', '-c', '{script}', './server.py']"));
+    for environment in ENVIRONMENTS.iter().filter(|_| has(&[PYTHON])) {
+        expect_no_crash(&project.without_faults(environment));
+    }
+}
+
+#[test]
 fn the_restart_after_a_disk_fault_is_listed() {
     if has(&[PYTHON]) && has_fuse() {
         let run = Project::plain("correct", "").with_fault(FULL_DISK, "");

@@ -22,6 +22,11 @@ def add(key, element):
     adds += 1
     if BEHAVIOR in ("crashes", "worker-crashes") and is_time_to_crash():
         sys.exit("lost the quorum: No space left on device")
+    if BEHAVIOR == "young-worker-crashes":
+        # The master replaces each worker after one write.
+        os._exit(1 if os.path.getsize("workers") == 20 else 0)
+    if is_time_to_crash() and BEHAVIOR.startswith("background-"):
+        open("poison", "w").close()
     if BEHAVIOR == "forks-helpers" and adds % 20 == 1 and os.fork() == 0:
         # It has inherited the listening socket.
         time.sleep(1.2)
@@ -86,8 +91,19 @@ def watch_dependency():
 
 def replace_workers():
     """Only returns in a worker."""
+    open("workers", "w").close()
     while os.fork() != 0:
         os.wait()
+        with open("workers", "a") as file:
+            file.write(".")
+
+
+def work_in_background():
+    """Has no socket, and fails silently."""
+    while not os.path.exists("poison"):
+        time.sleep(0.1)
+    time.sleep(2)
+    os._exit(1)
 
 
 if BEHAVIOR == "depends":
@@ -97,7 +113,9 @@ if not os.path.exists("sets"):
     open("identity", "w").write("intact")
 if os.path.getsize("sets") == 0 or not os.path.exists("identity"):
     sys.exit("a file is corrupt")
+if BEHAVIOR.startswith("background-") and os.fork() == 0:
+    work_in_background()
 server = HTTPServer(("", 8000), Handler)
-if BEHAVIOR == "worker-crashes":
+if BEHAVIOR in ("worker-crashes", "young-worker-crashes", "background-of-master"):
     replace_workers()
 server.serve_forever()

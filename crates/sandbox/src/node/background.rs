@@ -1,0 +1,47 @@
+//! Whether a failed process that has accepted no connections was a worker or a helper.
+//!
+//! There are two signs of a worker: it runs the program of its master, and it was started with the server and stayed.
+
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use rashomon_supervisor::Exit;
+
+/// A process that still runs this long after its node became ready is no step of the start.
+const MIN_STAY: Duration = Duration::from_secs(2);
+/// A master may open its port this long before it starts its workers.
+const MAX_START_DELAY: Duration = Duration::from_secs(1);
+/// Scripts use the exit status of these programs as a condition.
+const SCRIPT_TOOLS: [&str; 10] = ["ash", "bash", "busybox", "coreutils", "dash", "grep", "ksh", "sh", "timeout", "zsh"];
+/// A child exits with one of these if it can't load a program.
+const EXEC_FAILURES: [i32; 3] = [126, 127, 255];
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum BackgroundProcess {
+    Helper,
+    PossibleWorker,
+    Worker,
+}
+
+impl BackgroundProcess {
+    /// `since_ready` is the time since the node first became ready after its last start.
+    pub(super) fn of(exit: &Exit, since_ready: Duration) -> Self {
+        let origin = &exit.origin;
+        let Some(code) = ExitStatus::from_raw(exit.status).code() else { return Self::Helper };
+        if origin.follows_accept || SCRIPT_TOOLS.contains(&origin.executable.as_str()) {
+            return Self::Helper;
+        }
+        let has_stayed = since_ready.min(exit.age) >= MIN_STAY && exit.age + MAX_START_DELAY >= since_ready;
+        let is_exec_failure = exit.age < MIN_STAY && EXEC_FAILURES.contains(&code);
+        let is_like_master = origin.executable == origin.parent_executable && !is_exec_failure;
+        // A master that serves clients itself may end its children with 1 by design, as PostgreSQL does.
+        if has_stayed && is_like_master && exit.accepting_parent.is_none() {
+            Self::Worker
+        } else if has_stayed || is_like_master {
+            Self::PossibleWorker
+        } else {
+            Self::Helper
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! What the tracer knows about the living processes of a node. In virtual time, the supervisor knows the same.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::time::Instant;
+
+use nix::unistd::Pid;
+use rashomon_supervisor::{Exit, Origin};
+
+#[derive(Default)]
+pub(super) struct ProcessTable {
+    /// By thread: its process.
+    threads: BTreeMap<Pid, Pid>,
+    processes: BTreeMap<Pid, Process>,
+}
+
+struct Process {
+    /// When it was created or last loaded a program.
+    started_at: Instant,
+    has_accepted: bool,
+    origin: Origin,
+}
+
+/// Fields of `/proc/THREAD/status`.
+pub(super) struct ThreadStatus {
+    pub(super) name: String,
+    process: Pid,
+    parent: Pid,
+}
+
+impl ThreadStatus {
+    /// `None` if the thread was reaped.
+    pub(super) fn read(thread: Pid) -> Option<Self> {
+        let status = fs::read(format!("/proc/{thread}/status")).ok()?;
+        let status = String::from_utf8_lossy(&status);
+        let field = |name: &str| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
+        let id = |name: &str| field(name)?.parse().ok().map(Pid::from_raw);
+        Some(Self { name: field("Name:")?.to_owned(), process: id("Tgid:")?, parent: id("PPid:")? })
+    }
+}
+
+impl ProcessTable {
+    /// Adds a thread or a process, unless it is known.
+    pub(super) fn add(&mut self, thread: Pid) {
+        if self.threads.contains_key(&thread) {
+            return;
+        }
+        let Some(status) = ThreadStatus::read(thread) else { return };
+        self.threads.insert(thread, status.process);
+        if status.process == thread {
+            let parent = self.processes.get(&status.parent);
+            let origin = parent.map(|parent| parent.origin.of_child(parent.has_accepted)).unwrap_or_default();
+            self.processes.insert(thread, Process { started_at: Instant::now(), has_accepted: false, origin });
+        }
+    }
+
+    pub(super) fn note_program(&mut self, id: Pid) {
+        if let Some(process) = self.processes.get_mut(&id) {
+            process.started_at = Instant::now();
+            process.has_accepted = false;
+            process.origin.note_program(id.as_raw());
+        }
+    }
+
+    pub(super) fn note_accept(&mut self, thread: Pid) {
+        if let Some(process) = self.threads.get(&thread).and_then(|id| self.processes.get_mut(id)) {
+            process.has_accepted = true;
+        }
+    }
+
+    /// Removes a thread that has ended with this status of waitpid(2). Returns an exit if that is the end of its process.
+    pub(super) fn remove(&mut self, thread: Pid, status: i32, identity: Option<ThreadStatus>) -> Option<Exit> {
+        self.threads.remove(&thread);
+        let Process { started_at, has_accepted, origin } = self.processes.remove(&thread)?;
+        let age = started_at.elapsed();
+        let mut exit = Exit { process: thread.as_raw(), status, has_accepted, origin, age, ..Exit::default() };
+        if let Some(ThreadStatus { name, parent, .. }) = identity {
+            exit.name = name;
+            exit.parent = parent.as_raw();
+            if self.processes.get(&parent).is_some_and(|parent| parent.has_accepted) {
+                exit.accepting_parent = ThreadStatus::read(parent).map(|parent| parent.name);
+            }
+        }
+        Some(exit)
+    }
+}
