@@ -50,6 +50,8 @@ pub struct FinishedRun {
     pub exits_and_restarts: Vec<NodeEvent>,
     /// Processes that failed, but are not known to be servers.
     pub failed_helpers: Vec<String>,
+    /// The nodes that no client was known to use, directly or through another node, when faults hit nodes.
+    pub idle_nodes: Vec<NodeId>,
     /// For each node that clients use, if the faults need disks.
     pub missed_files: Vec<MissedFiles>,
     /// The nodes in whose name operations succeeded while they were paused or dead.
@@ -106,6 +108,7 @@ impl FinishedRun {
             unexpected_exits: Vec::new(),
             exits_and_restarts: Vec::new(),
             failed_helpers: Vec::new(),
+            idle_nodes: Vec::new(),
             missed_files: Vec::new(),
             bypassed_nodes: Vec::new(),
             damaged_nodes: Vec::new(),

@@ -1,11 +1,13 @@
 """`fault_targets.py KIND [ARGUMENT]` is one service of a system that stores sets."""
 
+import contextlib
 import json
 import mmap
 import os
 import socket
 import socketserver
 import sys
+import threading
 import time
 
 KIND, ARGUMENT = (sys.argv + [""])[1:3]
@@ -52,6 +54,15 @@ class Handler(socketserver.StreamRequestHandler):
             self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(text), text))
 
 
+def poll(host):
+    while True:
+        with contextlib.suppress(OSError):
+            request(host)
+        time.sleep(0.1)
+
+
+if KIND == "console":
+    threading.Thread(target=poll, args=[ARGUMENT]).start()
 if KIND == "slow-restart" and os.path.exists("requests.log"):
     time.sleep(3)
 if KIND in ("never-syncs", "untidy"):

@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::faults::{expect_valid, scheduled};
-use crate::rashomon::{Run, has, has_fuse};
+use crate::rashomon::{Run, has, has_fuse, split};
 
 const SERVER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/end_to_end/verdicts/fault_targets.py");
 const DESCRIPTION: &str = r#"
@@ -18,10 +18,15 @@ http = { read = "GET /{{ key }}", add = "POST /{{ key }}" }
 
 /// Runs one node for each of these arguments of the server, in real and in virtual time. Clients use the first node.
 fn runs(services: &[&str], faults: &[(f32, f32, &str, &str)]) -> Vec<Run> {
+    runs_with(services, "", |options| scheduled(options, faults))
+}
+
+/// The same with further fields of the description. `test` gets the first arguments of the command.
+fn runs_with(services: &[&str], fields: &str, test: impl Fn(&str) -> Run) -> Vec<Run> {
     if !has(&["/usr/bin/python3"]) {
         return Vec::new();
     }
-    let mut parts = vec![format!("nodes = {}{DESCRIPTION}", services.len())];
+    let mut parts = vec![format!("nodes = {}{DESCRIPTION}{fields}", services.len())];
     for (index, arguments) in services.iter().enumerate() {
         let command = Vec::from_iter(["/usr/bin/python3", "-S", SERVER].into_iter().chain(arguments.split(' ')));
         let role = ["front", "back", "other"][index];
@@ -38,7 +43,7 @@ fn runs(services: &[&str], faults: &[(f32, f32, &str, &str)]) -> Vec<Run> {
             // An existing folder would be read-only. The server creates it in its private /tmp.
             fs::remove_dir(&outside).unwrap();
         }
-        scheduled(&format!("{} {option}", file.display()), faults)
+        test(&format!("{} {option}", file.display()))
     };
     std::iter::once("").chain(cfg!(target_arch = "x86_64").then_some("--simulate")).map(run).collect()
 }
@@ -56,6 +61,20 @@ fn a_fault_counts_for_a_backend_but_not_for_an_idle_service() {
         expect_confirmed(&run, "kill", 0);
         expect_confirmed(&run, "pause", 1);
         assert!(run.read("verdict.json").contains("no client uses n3"), "{}", run.output);
+    }
+}
+
+#[test]
+fn kills_of_a_console_do_not_count_although_another_fault_does() {
+    // All faults hit the console, but no option names it.
+    let leader = "leader = ['echo', 'n2']";
+    let faults =
+        "--nemesis kill,partition --fault-target leader --fault-duration 1s --fault-gap 2s --time-limit 10s --seed 1";
+    let test = |options: &str| Run::new(&split(&format!("{options} {faults}")));
+    for run in runs_with(&["store", "console n1"], leader, test) {
+        run.expect_verdict("unknown", 2);
+        expect_confirmed(&run, "kill", 0);
+        assert!(run.verdict()["guards"].to_string().contains("no client uses n2"), "{}", run.output);
     }
 }
 

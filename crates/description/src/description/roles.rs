@@ -67,6 +67,14 @@ impl Description {
             || !own_processes.any(|role| *role == one.name || *role == other.name)
     }
 
+    /// Whether some nodes may be consoles or exporters. A role that only runs the processes of all nodes is none.
+    pub(crate) fn may_include_tools(&self) -> bool {
+        let has_own_process =
+            |role: &Role| self.processes.iter().any(|process| process.role.as_ref() == Some(&role.name));
+        let may_be_tool = |role: &Role| !role.clients && (role.port == Some(0) || has_own_process(role));
+        self.composed.is_some() || self.roles.iter().any(may_be_tool)
+    }
+
     /// The nodes of the roles that have a number.
     fn fixed_nodes(&self) -> u16 {
         self.roles.iter().filter_map(|role| role.nodes).fold(0, u16::saturating_add)

@@ -230,7 +230,7 @@ impl System for DescribedSystem {
             },
             client_source: if *protocol == Protocol::Process { ClientSource::Namespace } else { ClientSource::Address },
             nodes_need_peers: true,
-            may_include_tools: self.description.composed.is_some(),
+            may_include_tools: self.description.may_include_tools(),
             may_hide_responder: *protocol != Protocol::Http,
             supports_access: !has_custom_clients,
         }

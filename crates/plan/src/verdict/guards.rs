@@ -54,10 +54,10 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
     for kind in plan.nemesis.iter().filter(|kind| needs_all_kinds || has_failed(**kind)) {
         guards.extend(took_effect(plan, *kind, faults));
     }
-    if is_random && plan.faults.schedule_file.is_some() {
-        // The user has chosen these faults, so one of another kind does not make up for them.
-        let has_halted = |kind| faults.iter().any(|fault| fault.known_kind() == Some(kind) && fault.has_halted_nodes());
-        for kind in plan.nemesis.iter().filter(|kind| has_halted(**kind) && !has_failed(**kind)) {
+    if is_random {
+        let must_count =
+            |kind| faults.iter().any(|fault| fault.known_kind() == Some(kind) && needs_own_guard(run, fault));
+        for kind in plan.nemesis.iter().filter(|kind| must_count(**kind) && !has_failed(**kind)) {
             guards.extend(took_effect(plan, *kind, faults).map(coverage));
         }
     }
@@ -85,6 +85,15 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
     }
     guards.push(final_reads_succeeded(run));
     guards
+}
+
+/// Whether a fault of another kind does not make up for this one: the user has chosen it, or it has only halted idle nodes.
+fn needs_own_guard(run: &FinishedRun, fault: &FaultInterval) -> bool {
+    let is_chosen = run.plan.faults.schedule_file.is_some() && fault.has_halted_nodes();
+    let halts = fault.has_halted_nodes() || matches!(fault.known_kind(), Some(FaultKind::Stop | FaultKind::Wipe));
+    let is_idle = |name: &String| run.idle_nodes.iter().any(|node| node.to_string() == *name);
+    let targets = &fault.targets.nodes;
+    is_chosen || (halts && !targets.is_empty() && targets.iter().all(is_idle))
 }
 
 pub(super) fn guard(name: &str, held: bool, detail: impl Into<String>) -> Guard {

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 use jiff::Timestamp;
-use rashomon_core::Time;
+use rashomon_core::{NodeId, Time};
 use rashomon_history::{History, HistoryError, read_history};
 use rashomon_plan::{CheckResult, DamagedNode, FinalState, FinishedRun, MissedFiles, Plan};
 use rashomon_report::{Leadership, NodeEvent, Remark, VerdictFile};
@@ -34,6 +34,7 @@ pub(crate) struct Observations {
     pub(super) unexpected_exits: Vec<String>,
     pub(super) exits_and_restarts: Vec<NodeEvent>,
     pub(super) failed_helpers: Vec<String>,
+    pub(super) idle_nodes: Vec<NodeId>,
     pub(super) missed_files: Vec<MissedFiles>,
     pub(super) bypassed_nodes: Vec<String>,
     pub(super) damaged_nodes: Vec<DamagedNode>,
@@ -91,6 +92,7 @@ impl Observations {
             unexpected_exits: self.unexpected_exits,
             exits_and_restarts: self.exits_and_restarts,
             failed_helpers: self.failed_helpers,
+            idle_nodes: self.idle_nodes,
             missed_files: self.missed_files,
             bypassed_nodes: self.bypassed_nodes,
             damaged_nodes: self.damaged_nodes,
