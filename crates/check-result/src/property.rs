@@ -74,7 +74,7 @@ fn missing_of_property(anomaly: &PropertyAnomaly, operations: &[Operation]) -> O
     let status = match anomaly.kind {
         AnomalyKind::Lost => MissingStatus::Lost,
         AnomalyKind::Stale => MissingStatus::Behind,
-        AnomalyKind::Dubious => MissingStatus::Unknown,
+        AnomalyKind::Dubious | AnomalyKind::NotReplicated => MissingStatus::Unknown,
         _ => return None,
     };
     let [observed, .., missed] = &anomaly.operations[..] else { return None };

@@ -19,9 +19,14 @@ pub fn counted(number: usize, noun: &str) -> String {
     }
 }
 
-/// Formats a duration with three significant digits: `3.41 ms`, `352 ms`, `1.20 s`. Below 1 ms two decimals are shown.
+/// Formats a duration with three significant digits: `3.41 ms`, `352 ms`, `1.20 s`. Below 1 ms two decimals are shown,
+/// and nanoseconds if these would be 0.
 #[must_use]
 pub fn duration(nanoseconds: u64) -> String {
+    const ROUNDED_TO_ZERO_NS: u64 = 5000;
+    if (1..=ROUNDED_TO_ZERO_NS).contains(&nanoseconds) {
+        return format!("{} ns", count(nanoseconds));
+    }
     let seconds = Time(nanoseconds).as_secs_f64();
     // 999.6 ms would be shown as 1000 ms.
     let (amount, unit) = if seconds < 0.9995 { (seconds * 1e3, "ms") } else { (seconds, "s") };
@@ -50,5 +55,10 @@ mod tests {
         let shown = [50_000, 3_414_000, 34_140_000, 351_900_000, 999_600_000, 1_204_000_000, 61_250_000_000];
         let expected = ["0.05 ms", "3.41 ms", "34.1 ms", "352 ms", "1.00 s", "1.20 s", "61.2 s"];
         assert_eq!(shown.map(duration), expected);
+    }
+
+    #[test]
+    fn a_short_duration_is_not_shown_as_zero() {
+        assert_eq!([60, 5_000, 5_001].map(duration), ["60 ns", "5,000 ns", "0.01 ms"]);
     }
 }

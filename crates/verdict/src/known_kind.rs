@@ -65,8 +65,9 @@ impl KnownKind {
 /// Whether a server that forgets its newest writes can cause an anomaly of this kind. It can't invent or repeat a value, or
 /// break the isolation of concurrent transactions.
 pub(crate) fn can_follow_from_loss(name: &str) -> bool {
-    const UNDONE_CHANGES: [&str; 12] = [
+    const UNDONE_CHANGES: [&str; 13] = [
         "missing change",
+        "not-replicated",
         "lost update",
         "lost-update",
         "order violation",

@@ -1,11 +1,8 @@
 //! Maelstrom's workloads, and the checks that decide them.
 
-use std::cmp::Reverse;
-use std::collections::BTreeSet;
-
-use rashomon_history::{Call, Operation, Returned, Value};
+use rashomon_history::Call;
 use rashomon_workloads::{
-    Check, Checked, Generator, LOG, Model, Parameters, REGISTER, RequestedConsistency, Role, Workload, WorkloadRef,
+    Check, Generator, LOG, Model, Parameters, REGISTER, RequestedConsistency, Role, Workload, WorkloadRef,
 };
 
 use crate::generators::{CallGenerator, echo};
@@ -77,11 +74,7 @@ impl Workload for Kind {
             // It needs no model: see `results`.
             Self::Echo => Vec::new(),
             Self::UniqueIds => vec![Check::property(Model::UniqueIds, guarantees)],
-            Self::Broadcast | Self::Set => vec![Check::by_function(guarantees, |parameters, operations, options| {
-                let operations = with_worst_final_read(operations);
-                let checked = Model::SetFull.check(parameters, &operations, options)?;
-                Ok(Checked { operations: checked.operations.or(Some(operations)), ..checked })
-            })],
+            Self::Broadcast | Self::Set => vec![Check::property(Model::SetFull, guarantees)],
             Self::GrowingCounter | Self::Counter => vec![Check::property(Model::EventualCounter, guarantees)],
             Self::ListAppend => vec![Check::consistency(Model::ListAppend, guarantees)],
             Self::RwRegister => vec![Check::consistency(Model::RwRegister, guarantees)],
@@ -110,21 +103,4 @@ impl Workload for Kind {
             _ => None,
         }
     }
-}
-
-/// Of the final reads, keeps only the one with the fewest acknowledged elements. They overlap, so `set-full` could take an element
-/// that one node never gets for one that is on its way.
-fn with_worst_final_read(operations: &[Operation]) -> Vec<Operation> {
-    let acknowledged = BTreeSet::from_iter(operations.iter().filter_map(|operation| match &operation.call {
-        Call::Add { value, .. } => operation.outcome.returned().and(Some(value)),
-        _ => None,
-    }));
-    let (final_reads, others): (Vec<_>, Vec<_>) = operations.iter().partition(|operation| operation.is_final);
-    let ranked = final_reads.into_iter().filter_map(|read| {
-        let Some(Returned::List(elements)) = read.outcome.returned() else { return None };
-        let found: BTreeSet<&Value> = elements.iter().filter(|element| acknowledged.contains(element)).collect();
-        // A longer list has duplicates, or elements that nobody has added.
-        Some(((found.len(), Reverse(elements.len())), read))
-    });
-    others.into_iter().chain(ranked.min_by_key(|(rank, _)| *rank).map(|(_, read)| read)).cloned().collect()
 }

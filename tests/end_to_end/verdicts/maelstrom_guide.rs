@@ -53,7 +53,7 @@ fn a_node_gets_requests_after_its_restart() {
 fn clients_write_after_a_partition_also_if_its_option_has_a_long_dash() {
     if can_run() {
         let run = maelstrom(NODE, "-w broadcast --node-count 2 --rate 30 --time-limit 10 \u{2013}-nemesis partition");
-        run.output.expect_printed(1, &["lost"]);
+        run.output.expect_printed(1, &["not-replicated"]);
     }
 }
 

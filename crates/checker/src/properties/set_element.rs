@@ -1,6 +1,7 @@
 //! Elements of lists and sets: when they were known to exist, and which reads returned or missed them.
 
 use rashomon_history::{Call, Key, Operation, Outcome, Value};
+use rustc_hash::FxHashSet;
 
 use super::run::{Halt, Numbers, Run};
 use crate::recorded::access::completed;
@@ -37,6 +38,10 @@ pub(super) struct Element<'a> {
     pub(super) missed: u32,
     /// The last completion of such a read. Set only if a read returned the element later than that or at the same time.
     pub(super) missed_completed: u64,
+    /// A final read that returned it.
+    pub(super) final_observed: u32,
+    /// A final read that lacks it, although another one returned it; see [`SetElements::find_final_misses`].
+    pub(super) final_missed: u32,
     object: u32,
 }
 
@@ -100,6 +105,8 @@ impl<'a> SetElements<'a> {
                 acknowledged_appends: 0,
                 missed: NONE,
                 missed_completed: 0,
+                final_observed: NONE,
+                final_missed: NONE,
                 object: object as u32,
             };
             run.push(&mut self.elements, unknown)?;
@@ -280,6 +287,33 @@ impl<'a> SetElements<'a> {
         Ok(())
     }
 
+    /// Finds the elements that one final read returned, and that the last final read of a node lacks. If the history
+    /// names no nodes, only a miss after all reads that returned the element shows that.
+    pub(super) fn find_final_misses(&mut self, run: &mut Run<'a>) -> Result<(), Halt> {
+        let returned = self.numbers_where(|element| element.final_observed != NONE);
+        for number in &returned {
+            let element = &mut self.elements[*number as usize];
+            if element.is_lost(run) && run.operation(element.missed).is_final {
+                element.final_missed = element.missed;
+            }
+        }
+        let mut replicas = FxHashSet::default();
+        let mut last_reads = Vec::new();
+        for (index, observation) in self.observations.iter().enumerate().rev() {
+            let read = run.operation(observation.position);
+            let is_whole = matches!(observation.shows, Evidence::All { .. });
+            if read.is_final && is_whole && read.node.is_some() && replicas.insert((observation.object, &read.node)) {
+                last_reads.push(index as u32);
+            }
+        }
+        self.close(run, &returned, &last_reads, |run, element, read| {
+            if completed(run.operation(element.known)) < run.operation(read).invoke_index {
+                element.final_missed = read;
+            }
+            true
+        })
+    }
+
     fn numbers_where(&self, is_wanted: impl Fn(&Element<'_>) -> bool) -> Vec<u32> {
         (0..self.elements.len() as u32).filter(|number| is_wanted(&self.elements[*number as usize])).collect()
     }
@@ -346,6 +380,9 @@ impl Element<'_> {
             self.first_observed = position;
         }
         self.last_observed = position;
+        if run.operation(position).is_final {
+            self.final_observed = position;
+        }
         self.observer_completed = self.observer_completed.max(completed_at);
         self.is_known_by(run, position);
     }

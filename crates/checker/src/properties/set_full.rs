@@ -3,6 +3,7 @@
 //! An element is *known* from the time at which its add was acknowledged or a read that returned it completed,
 //! whichever came first. A read that was invoked later and does not return the element *missed* it. Then the element is
 //!
+//! - **not replicated** if one final read returned it, but it is missing from the last final read of a node; or else
 //! - **stable** if it was read and never missed, or if all reads that missed it completed before the invocation of a
 //!   read that returned it: then it is also **stale**;
 //! - **lost** if a read missed it that was invoked after all reads that returned it, if any, had completed;
@@ -20,8 +21,9 @@ use crate::recorded::describe::Describer;
 use crate::report::{AnomalyKind, Claim, Damage, UnknownReason};
 
 pub(super) fn check(run: &mut Run<'_>, linearizable: bool) -> Result<Inconclusive, Halt> {
-    const KINDS: [AnomalyKind; 6] = [
+    const KINDS: [AnomalyKind; 7] = [
         AnomalyKind::Lost,
+        AnomalyKind::NotReplicated,
         AnomalyKind::Stale,
         AnomalyKind::Dubious,
         AnomalyKind::Duplicated,
@@ -44,6 +46,7 @@ pub(super) fn check(run: &mut Run<'_>, linearizable: bool) -> Result<Inconclusiv
     sets.find_misses(run)?;
     sets.find_last_miss_completions(run)?;
     sets.find_losses(run)?;
+    sets.find_final_misses(run)?;
     let mut stable_after = Vec::new();
     let mut lost_after = Vec::new();
     let mut lost = 0;
@@ -64,6 +67,7 @@ pub(super) fn check(run: &mut Run<'_>, linearizable: bool) -> Result<Inconclusiv
                 }
             }
             ElementStatus::Dubious => report_missed(run, element, AnomalyKind::Dubious, linearizable),
+            ElementStatus::NotReplicated => report_not_replicated(run, element),
             ElementStatus::Lost { after_ns } => {
                 lost += u64::from(element.is_acknowledged);
                 run.push(&mut lost_after, after_ns)?;
@@ -122,6 +126,7 @@ enum ElementStatus {
         after_ns: u64,
     },
     Dubious,
+    NotReplicated,
     /// Returned by no read that was invoked more than this time after the element was known.
     Lost {
         after_ns: u64,
@@ -134,7 +139,9 @@ impl Element<'_> {
             return ElementStatus::Unknown;
         }
         let after_ns = |position: u32| if position == NONE { 0 } else { self.age_ns(run, position) };
-        if self.is_lost(run) {
+        if self.final_missed != NONE {
+            ElementStatus::NotReplicated
+        } else if self.is_lost(run) {
             ElementStatus::Lost { after_ns: after_ns(self.last_observed) }
         } else if self.last_observed == NONE {
             ElementStatus::NeverRead
@@ -189,6 +196,18 @@ fn report_missed(run: &mut Run<'_>, element: &Element<'_>, kind: AnomalyKind, li
     } else {
         run.remark(kind, key, &[known, missed, last_observed], explain);
     }
+}
+
+fn report_not_replicated(run: &mut Run<'_>, element: &Element<'_>) {
+    let Element { known, final_missed, final_observed, .. } = *element;
+    let key = run.operation(known).call.key();
+    let [lacking_node, other_node] = [final_missed, final_observed]
+        .map(|read| run.operation(read).node.as_deref().map_or(String::new(), |node| format!(" at {node}")));
+    run.violation(AnomalyKind::NotReplicated, key, &[known, final_missed], |describer| {
+        let miss = describe_miss(describer, &Element { missed: final_missed, ..*element });
+        let other = describer.whole(final_observed);
+        format!("{miss}. That was a final read{lacking_node}. Another one{other_node} returned the element: {other}.")
+    });
 }
 
 fn report_lost(run: &mut Run<'_>, element: &Element<'_>) {

@@ -37,8 +37,7 @@ pub(crate) fn lost_elements(operations: &[Operation], options: &Options) -> Opti
     } else {
         Cow::Owned(operations.iter().filter(is_left).map(redundant_add_as_contains).collect())
     };
-    let equal = with_equal_ends(&left);
-    lost(&Property::SetFull { linearizable: false }, equal.as_deref().unwrap_or(&left), options)
+    lost(&Property::SetFull { linearizable: false }, &left, options)
 }
 
 /// Whether an add returned `false`. It has not added its element, but found it.
@@ -55,28 +54,6 @@ fn redundant_add_as_contains(operation: &Operation) -> Operation {
         },
         _ => operation.clone(),
     }
-}
-
-/// Lets the final reads of each object return all elements that any of them returned. One node may never catch up, but an
-/// element that another node has is not lost. `None` if the final reads agree.
-fn with_equal_ends(operations: &[Operation]) -> Option<Vec<Operation>> {
-    let mut ends: FxHashMap<&Key, FxHashSet<&Value>> = FxHashMap::default();
-    let at_end = || operations.iter().filter(|operation| operation.is_final).filter_map(read_elements);
-    at_end().for_each(|(key, elements)| ends.entry(key).or_default().extend(elements));
-    if at_end().all(|(key, elements)| elements.len() >= ends[key].len()) {
-        return None;
-    }
-    let equal = |operation: &Operation| {
-        let end = read_elements(operation).filter(|_| operation.is_final).map(|(key, _)| &ends[key]);
-        match end {
-            Some(end) => {
-                let outcome = Outcome::Ok(Returned::List(end.iter().copied().cloned().collect()));
-                Operation { outcome, ..operation.clone() }
-            }
-            None => operation.clone(),
-        }
-    };
-    Some(operations.iter().map(equal).collect())
 }
 
 /// The result of a successful read of a set or a list.

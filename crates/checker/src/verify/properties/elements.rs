@@ -12,6 +12,8 @@ struct Read<'a> {
     invoked: u64,
     completed: u64,
     shows: Evidence<'a>,
+    is_final: bool,
+    node: Option<&'a str>,
 }
 
 enum Evidence<'a> {
@@ -36,7 +38,7 @@ struct Added {
     acknowledged: u64,
 }
 
-/// Whether an element is lost, or was returned by one read more often than it can be there, or before any attempt to
+/// Whether an element is lost or not replicated, or was returned by one read more often than it can be there, or before any attempt to
 /// add it. If the set must be linearizable, also whether a read missed an element that was acknowledged or read before.
 pub(super) fn are_lost(history: History<'_, '_>, linearizable: bool, clock: &Clock) -> bool {
     let mut reads: HashMap<&Key, Vec<Read<'_>>> = HashMap::new();
@@ -78,7 +80,8 @@ pub(super) fn are_lost(history: History<'_, '_>, linearizable: bool, clock: &Clo
             _ => continue,
         };
         if let Some(key) = operation.call.key() {
-            reads.entry(key).or_default().push(Read { invoked, completed, shows });
+            let node = operation.node.as_deref();
+            reads.entry(key).or_default().push(Read { invoked, completed, shows, is_final: operation.is_final, node });
         }
     }
     clock.each(elements).any(|((key, element), added)| {
@@ -92,6 +95,21 @@ pub(super) fn are_lost(history: History<'_, '_>, linearizable: bool, clock: &Clo
         let known = first_observed.min(added.acknowledged);
         let must_be_there = if linearizable { known } else { known.max(last_observed) };
         let is_missed = |read: &Read<'_>| read.invoked > must_be_there && read.sees(element) == Some(false);
-        first_observed < u64::MAX && added.invoked > first_observed || reads.iter().any(is_missed)
+        first_observed < u64::MAX && added.invoked > first_observed
+            || reads.iter().any(is_missed)
+            || is_only_at_some_nodes(reads, element, known)
     })
+}
+
+/// Whether a final read has the element, but the last one of a node lacks it although it was invoked after `known`.
+fn is_only_at_some_nodes(reads: &[Read<'_>], element: &Value, known: u64) -> bool {
+    let mut is_returned = false;
+    let mut last_by_node = HashMap::new();
+    for read in reads.iter().filter(|read| read.is_final) {
+        is_returned |= read.sees(element) == Some(true);
+        if let (Some(node), Evidence::All(_)) = (read.node, &read.shows) {
+            last_by_node.insert(node, read);
+        }
+    }
+    is_returned && last_by_node.values().any(|read| read.invoked > known && read.sees(element) == Some(false))
 }

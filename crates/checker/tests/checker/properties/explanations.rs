@@ -46,6 +46,29 @@ fn a_lost_element_is_reported_with_the_read_that_missed_it() {
 }
 
 #[test]
+fn an_element_is_only_lost_if_no_final_read_has_it() {
+    // The results of two final reads, their nodes, and the numbers of lost and of not replicated elements.
+    for (reads, nodes, expected) in [
+        ([read(&[7, 8]), read(&[7])], [Some("n1"), Some("n2")], [0, 1]),
+        ([read(&[7]), read(&[7, 8])], [Some("n1"), Some("n2")], [0, 1]),
+        ([read(&[7]), read(&[])], [Some("n1"), Some("n2")], [1, 1]),
+        ([read(&[7]), read(&[7, 8])], [Some("n1"), Some("n1")], [0, 0]),
+        ([read(&[7, 8]), read(&[7])], [None, None], [0, 1]),
+        ([read(&[7]), read(&[7, 8])], [None, None], [0, 0]),
+    ] {
+        let mut history = in_turn(&[[add(7), add(8)], reads].concat());
+        for (read, node) in history[2..].iter_mut().zip(nodes) {
+            read.is_final = true;
+            read.node = node.map(Into::into);
+        }
+        let report = check(&Property::SetFull { linearizable: false }, &history);
+        assert_eq!([count(&report, "lost"), count(&report, "not-replicated")], expected, "{report:?}");
+        assert_eq!(report.verdict.is_valid(), expected == [0, 0]);
+        assert_eq!(report.damage.is_some_and(|damage| damage.is_loss()), expected[0] > 0);
+    }
+}
+
+#[test]
 fn a_stale_element_is_allowed_unless_the_set_must_be_linearizable() {
     let history = in_turn(&[add(7), read(&[]), read(&[7])]);
     let report = check(&Property::SetFull { linearizable: false }, &history);
