@@ -2,19 +2,24 @@
 //!
 //! minijinja compares any two values, so `result >= 0` and `result != 0` would be true for every object. It has no hook for
 //! operators, so the text is changed: `a < b` becomes `a + 0 < 0 + b`, and `a != b` becomes `a != (b) | typed_like(a)`.
+//! `==`, `in` and `not in` have such filters, too.
 
 use minijinja::value::ValueKind;
 use minijinja::{Environment, Error, ErrorKind, Value};
 
 const TYPED_LIKE: &str = "typed_like";
 const QUOTED_LIKE: &str = "quoted_like";
+const ITEMS_TYPED_LIKE: &str = "items_typed_like";
+const ITEMS_SHAPED_LIKE: &str = "items_shaped_like";
 /// The tokens that end an operand of a comparison.
-const SEPARATORS: [&str; 18] =
-    ["and", "or", "not", "in", "if", "else", ",", ":", "=", "==", "!=", "<", "<=", ">", ">=", ")", "]", "}"];
+const SEPARATORS: [&str; 19] =
+    ["and", "or", "not", "in", "not in", "if", "else", ",", ":", "=", "==", "!=", "<", "<=", ">", ">=", ")", "]", "}"];
 
 pub(crate) fn add_filters(environment: &mut Environment<'_>) {
     environment.add_filter(TYPED_LIKE, typed_like);
     environment.add_filter(QUOTED_LIKE, quoted_like);
+    environment.add_filter(ITEMS_TYPED_LIKE, items_typed_like);
+    environment.add_filter(ITEMS_SHAPED_LIKE, items_shaped_like);
 }
 
 /// For `!=`: both sides have the same type, or one is null.
@@ -37,6 +42,47 @@ fn quoted_like(right: Value, left: &Value) -> Result<Value, Error> {
     if is_quoted(left, &right) || is_quoted(&right, left) { Err(mismatch(left, &right)) } else { Ok(right) }
 }
 
+/// For `not in`: as for `!=`, but one item of the same type is enough.
+fn items_typed_like(container: Value, left: &Value) -> Result<Value, Error> {
+    let items = unequal_items(&container, left)?;
+    let is_comparable = |item: &Value| typed_like(item.clone(), left).is_ok();
+    match items.first() {
+        Some(item) if !items.iter().any(is_comparable) => Err(mismatch(left, item)),
+        _ => items_shaped_like(container, left),
+    }
+}
+
+/// For `in`: as for `==`. It is also a mistake to look for an id in a list of objects.
+fn items_shaped_like(container: Value, left: &Value) -> Result<Value, Error> {
+    let items = unequal_items(&container, left)?;
+    let is_id = matches!(left.kind(), ValueKind::Number | ValueKind::String);
+    let has_only_collections = items.iter().all(is_collection);
+    for item in items {
+        if is_id && has_only_collections {
+            return Err(mismatch(left, &item));
+        }
+        quoted_like(item, left)?;
+    }
+    Ok(container)
+}
+
+/// The items of a list or the keys of an object, without null. None if `left` is one of them.
+fn unequal_items(container: &Value, left: &Value) -> Result<Vec<Value>, Error> {
+    if left.is_undefined() || container.is_undefined() {
+        return Err(ErrorKind::UndefinedError.into());
+    }
+    if !is_collection(container) {
+        // A text is searched for the text of `left`, as in `404 in error`.
+        return if is_collection(left) { Err(mismatch(left, container)) } else { Ok(Vec::new()) };
+    }
+    let items: Vec<Value> = container.try_iter()?.filter(|item| !item.is_none()).collect();
+    Ok(if items.contains(left) { Vec::new() } else { items })
+}
+
+fn is_collection(value: &Value) -> bool {
+    matches!(value.kind(), ValueKind::Seq | ValueKind::Map | ValueKind::Iterable)
+}
+
 fn mismatch(left: &Value, right: &Value) -> Error {
     let detail = format!(
         "a {} is never equal to a {}: select a field, convert with `| int`, or test the type, as in `is number`",
@@ -51,7 +97,7 @@ fn mismatch(left: &Value, right: &Value) -> Error {
 struct Operand {
     /// Its offset in the new text.
     start: usize,
-    /// After `==` and `!=`: the filter that it must pass, with the left side as its argument.
+    /// After `==`, `!=`, `in` and `not in`: the filter that it must pass, with the left side as its argument.
     filter: Option<String>,
 }
 
@@ -73,7 +119,7 @@ pub(crate) fn with_type_checks(expression: &str) -> String {
     let mut outer_operands = Vec::new();
     let mut rest = expression;
     while !rest.is_empty() {
-        let (token, after) = rest.split_at(token_length(rest));
+        let (token, after) = split_token(rest);
         rest = after;
         // In `is not none`, the word belongs to the test.
         let is_separator = SEPARATORS.contains(&token) && !output.trim_end().ends_with(" is");
@@ -95,12 +141,24 @@ pub(crate) fn with_type_checks(expression: &str) -> String {
         match token {
             "!=" => operand.filter = Some(format!("{TYPED_LIKE}({left})")),
             "==" => operand.filter = Some(format!("{QUOTED_LIKE}({left})")),
+            "not in" => operand.filter = Some(format!("{ITEMS_TYPED_LIKE}({left})")),
+            "in" => operand.filter = Some(format!("{ITEMS_SHAPED_LIKE}({left})")),
             ")" | "]" | "}" => operand = outer_operands.pop().unwrap_or_default(),
             _ => {}
         }
     }
     operand.end(&mut output);
     output
+}
+
+/// The first token, and the text after it. `not in` is one token.
+fn split_token(text: &str) -> (&str, &str) {
+    let (token, after) = text.split_at(token_length(text));
+    let following = after.trim_start();
+    match following.split_at(token_length(following)) {
+        ("in", rest) if token == "not" => ("not in", rest),
+        _ => (token, after),
+    }
 }
 
 /// The bytes of the first token: a quoted text, a name with its fields, an operator, or any other character.
