@@ -8,6 +8,7 @@ mod final_reads;
 mod generator;
 mod invariant;
 mod model;
+mod model_mistakes;
 mod program;
 mod scalars;
 mod steps;

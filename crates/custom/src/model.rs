@@ -10,14 +10,14 @@ use rashomon_checker::models::HistoryModel;
 use rashomon_checker::{Model, ObjectKey, Options, Verdict, Witness};
 use rashomon_history::{Call, Operation, Outcome, Returned};
 
+use crate::model_mistakes::{Violation, may_have_written};
 use crate::program::{Launcher, Program, ProgramError, quoted};
 use crate::steps::{Step, Steps, TextId};
 
 /// Repeating the steps may take this fraction of the time budget in addition: 1/3.
 const REPEAT_FRACTION: u32 = 3;
-/// A model that has rejected nothing gets this many operations in this many states.
+/// A model that has rejected nothing gets this many operations in other states.
 const SAMPLED_OPERATIONS: usize = 500;
-const SAMPLED_STATES: usize = 20;
 /// What would help if a budget runs out.
 const HELP: [&str; 4] = [
     "fewer operations on each key (operations_per_key)",
@@ -56,10 +56,11 @@ pub fn check_with_program(
     if let Some(error) = model.error.get() {
         return Err(error.clone().into());
     }
+    let respects_real_time = matches!(checked.result, ModelReport::Linearizability(_));
     if let ModelReport::Linearizability(report) | ModelReport::Sequential(report) = &mut checked.result {
         match &mut report.verdict {
             Verdict::Valid { .. } => {}
-            Verdict::Invalid(witness) => model.look_for_mistakes(witness, operations)?,
+            Verdict::Invalid(witness) => model.look_for_mistakes(witness, operations, respects_real_time)?,
             Verdict::Unknown { help, .. } => *help = HELP.map(Into::into).into(),
         }
     }
@@ -103,26 +104,24 @@ impl ProgramModel {
         self.steps().step(state, call, returned).map_err(|error| self.error.set(error)).ok()
     }
 
-    /// The common mistakes of models: a read loses the state, or an operation with an unknown outcome can't take effect.
-    fn look_for_mistakes(&self, witness: &mut Witness, operations: &[Operation]) -> Result<(), ProgramError> {
+    /// The common mistakes of models: an operation loses the state, or an operation with an unknown outcome can't take effect.
+    fn look_for_mistakes(
+        &self,
+        witness: &mut Witness,
+        operations: &[Operation],
+        respects_real_time: bool,
+    ) -> Result<(), ProgramError> {
         if !self.reads_are_pure && !self.steps().has_choice() {
             self.steps().check_that_reads_return_state()?;
             witness.explanation += " If the system is correct, check the model: in it, a read changes the state. It must return the \
                                     state that it gets, and only operations that change nothing may be marked as reads.";
         }
-        let objects =
-            BTreeSet::from_iter(witness.operations.iter().map(|it| self.object(&operations[it.position].call)));
-        let unknown = operations.iter().filter(|it| matches!(it.outcome, Outcome::Info(_))).map(|it| &it.call);
-        let unknown = unknown.filter(|call| !call.only_reads() && objects.contains(&self.object(call)));
-        for f in BTreeSet::from_iter(unknown.map(Call::f)) {
-            if self.steps().ignores_unknown(f)? {
-                witness.explanation += &format!(
-                    " If the system is correct, check the model: in it, a {f} with an unknown outcome never changes the state. It \
-                     must return the state that follows if the operation takes effect."
-                );
-            }
-        }
-        Ok(())
+        let shown = Vec::from_iter(witness.operations.iter().map(|it| &operations[it.position]));
+        let objects = BTreeSet::from_iter(shown.iter().map(|it| self.object(&it.call)));
+        let end = shown.iter().filter_map(|it| it.complete_index).max().filter(|_| respects_real_time);
+        let in_time = operations.iter().filter(|it| end.is_none_or(|end| it.invoke_index <= end));
+        let writes = in_time.filter(|it| may_have_written(it) && objects.contains(&self.object(&it.call))).collect();
+        Violation { witness, history: operations, writes }.check_model(&mut self.steps())
     }
 
     /// Whether the model rejects any result: in the search, or in another of the states that it has reached.
@@ -130,12 +129,10 @@ impl ProgramModel {
         if self.steps().has_rejection() {
             return true;
         }
-        let states = self.steps().reached();
-        let states =
-            Vec::from_iter(states.iter().step_by(states.len().div_ceil(SAMPLED_STATES).max(1)).chain(states.last()));
+        let states = self.steps().sampled_states();
         let is_rejected = |operation: &Operation| match &operation.outcome {
             Outcome::Ok(returned) => {
-                states.iter().any(|state| self.step(&vec![**state], &operation.call, Some(returned)).is_none())
+                states.iter().any(|state| self.step(&vec![*state], &operation.call, Some(returned)).is_none())
             }
             Outcome::Fail(_) | Outcome::Info(_) => false,
         };

@@ -15,6 +15,8 @@ const INIT: &str = r#"{"type":"init"}"#;
 const STEP_BYTES: usize = 150;
 /// How many steps of an operation are tried with an unknown outcome.
 const UNKNOWN_SAMPLES: usize = 50;
+/// In about this many states the model gets operations that the search has not tried.
+const SAMPLED_STATES: usize = 20;
 
 /// The number of a state or an operation in [`Steps`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -33,6 +35,17 @@ pub(crate) struct Step {
     pub(crate) states: Vec<TextId>,
     /// Why it is not legal.
     pub(crate) rejection: Option<String>,
+}
+
+/// What a legal step has done to the state.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Effect {
+    /// The next state is null, which is not an initial state. In most languages, that is a missing `return`.
+    Null,
+    Unchanged,
+    /// It has led back to an initial state.
+    Reset,
+    Stored,
 }
 
 pub(crate) struct Steps {
@@ -123,8 +136,8 @@ impl Steps {
         Err(self.program.error(format!("is not deterministic: it returned the states [{first}], and later [{second}]")))
     }
 
-    /// Sends steps of the operation `f` that changed the state again, with an unknown outcome. Returns whether none of them changes
-    /// the state then. It is an error if the model rejects one: that would turn timeouts into violations.
+    /// Sends steps of the operation `f` that changed the state again, with an unknown outcome. Returns whether one of them keeps or
+    /// loses the state then. It is an error if the model rejects one: that would turn timeouts into violations.
     pub(crate) fn ignores_unknown(&mut self, f: &str) -> Result<bool, ProgramError> {
         let changes = self.cache.iter().filter(|((state, _), step)| step.states.iter().any(|next| next != state));
         let mut changes = Vec::from_iter(changes.map(|(key, _)| *key));
@@ -133,11 +146,11 @@ impl Steps {
             let mut fields: Map<String, Json> = serde_json::from_str(&self.texts[operation.0]).ok()?;
             let is_selected = fields["f"] == f;
             fields.extend(unknown_outcome());
-            is_selected.then_some((state, fields))
+            is_selected.then_some((state, operation, fields))
         };
         let samples = Vec::from_iter(changes.into_iter().filter_map(as_unknown).take(UNKNOWN_SAMPLES));
-        let mut ignores = true;
-        for (state, fields) in samples {
+        let mut ignores = false;
+        for (state, operation, fields) in samples {
             let key = (state, self.intern(fields.into()));
             let next = self.request(&self.line(key))?.states;
             if next.is_empty() {
@@ -145,7 +158,9 @@ impl Steps {
                                it must return the state that follows if the operation takes effect";
                 return Err(self.program.error(problem.into()));
             }
-            ignores &= next == [state];
+            let is_skipped = next.iter().all(|next| *next == state || self.is_null(*next));
+            ignores |= is_skipped
+                && self.cache[&(state, operation)].states.iter().any(|known| *known != state && !next.contains(known));
         }
         Ok(ignores)
     }
@@ -167,9 +182,40 @@ impl Steps {
         Err(self.program.error(format!("returns no state after the read {f}: it must return the state that it gets")))
     }
 
-    /// All states so far.
-    pub(crate) fn reached(&self) -> BTreeSet<TextId> {
-        self.cache.values().flat_map(|step| &step.states).chain(&self.initial).copied().collect()
+    /// What the operations with this name have done so far.
+    pub(crate) fn effects(&self, f: &str) -> BTreeSet<Effect> {
+        let succeeded = self.succeeded.iter().filter(|(call, _)| call.f() == f).flat_map(|(_, ids)| ids.values());
+        let unknown = self.unknown.iter().filter(|(call, _)| call.f() == f).map(|(_, id)| id);
+        let operations = BTreeSet::from_iter(succeeded.chain(unknown));
+        let steps = self.cache.iter().filter(|((_, operation), _)| operations.contains(operation));
+        steps.flat_map(|((state, _), step)| step.states.iter().map(|next| self.effect(*state, *next))).collect()
+    }
+
+    fn effect(&self, state: TextId, next: TextId) -> Effect {
+        let is_initial = self.initial.contains(&next);
+        if self.is_null(next) && !is_initial {
+            Effect::Null
+        } else if next == state {
+            Effect::Unchanged
+        } else if is_initial {
+            Effect::Reset
+        } else {
+            Effect::Stored
+        }
+    }
+
+    fn is_null(&self, state: TextId) -> bool {
+        &*self.texts[state.0] == "null"
+    }
+
+    /// Some of the states so far, with the first and the last one.
+    pub(crate) fn sampled_states(&self) -> Vec<TextId> {
+        let all = BTreeSet::from_iter(self.cache.values().flat_map(|step| &step.states).chain(&self.initial).copied());
+        all.iter().step_by(all.len().div_ceil(SAMPLED_STATES).max(1)).chain(all.last()).copied().collect()
+    }
+
+    pub(crate) fn error(&mut self, problem: String) -> ProgramError {
+        self.program.error(problem)
     }
 
     /// Whether some step has had several possible results.

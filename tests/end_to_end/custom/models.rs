@@ -84,12 +84,47 @@ fn operations_of_jepsen_with_any_name_reach_the_model() {
 fn a_model_that_mishandles_unknown_outcomes_is_noticed() {
     let history = ["set 1 true", "set 2 ?", "get null 2"];
     assert_eq!(check(SET_AND_GET, &history)["verdict"], "valid");
-    for (mistake, verdict, reason) in [
-        ("raise rashomon.Illegal()", "unknown", "rejects an operation with an unknown outcome"),
-        ("return state", "invalid", "check the model: in it, a set with an unknown outcome never changes the state"),
+    for (mistake, reason) in [
+        ("raise rashomon.Illegal()", "rejects an operation with an unknown outcome"),
+        ("return state", "did not apply a set with an unknown outcome"),
+        ("return None", "did not apply a set with an unknown outcome"),
     ] {
-        let result = check(&format!("if op.f == 'set' and not op.result: {mistake}\n{SET_AND_GET}"), &history);
-        assert!(result["verdict"] == verdict && result["reason"].as_str().unwrap().contains(reason), "{result}");
+        let body = format!("if op.outcome == 'info': {mistake}\n{SET_AND_GET}");
+        expect_unknown(&check(&body, &history), reason);
+        expect_unknown(&check(&body, &["set 2 ?", "get null 2", "set 1 true"]), reason);
+        assert_eq!(check(&body, &history[1..])["verdict"], "unknown");
+        // This timeout is too late to explain the violation.
+        assert_eq!(check(&body, &["set 1 true", "get null 0", "set 0 ?"])["verdict"], "invalid");
+    }
+}
+
+#[track_caller]
+fn expect_unknown(result: &Value, reason: &str) {
+    assert!(result["verdict"] == "unknown" && result["reason"].to_string().contains(reason), "{result}");
+}
+
+#[test]
+fn a_model_that_forgets_a_write_gives_unknown() {
+    // The package can't notice these, so they stand for programs in any language.
+    for state in ["None", "state", "0"] {
+        let body = format!("if op.f in ('put', 'increment'): return {state}\n{SET_AND_GET}");
+        expect_unknown(&check(&body, &["set 1 null", "put 2 null", "get null 2"]), "no state after the write put");
+        expect_unknown(&check(&body, &["increment null null", "get null 1"]), "no state after the write increment");
+    }
+}
+
+#[test]
+fn writes_that_rightly_store_nothing_hide_no_violation() {
+    let body = format!(
+        "if op.f == 'delete': return None\nif op.f == 'release': return 0\nif op.f == 'compact': return state\n{SET_AND_GET}"
+    );
+    for history in [
+        ["set 1 null", "delete null null", "delete null ?", "get null 1"],
+        ["set 1 null", "release 1 null", "release 1 ?", "get null 1"],
+        ["set 1 null", "compact null null", "compact null ?", "get null 0"],
+    ] {
+        let result = check(&body, &history);
+        assert_eq!(result["verdict"], "invalid", "{result}");
     }
 }
 
