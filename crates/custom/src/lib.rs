@@ -4,9 +4,11 @@
 //! is not deterministic makes the verdict `unknown`.
 
 mod definition;
+mod fields;
 mod final_reads;
 mod generator;
 mod invariant;
+mod listing;
 mod model;
 mod model_mistakes;
 mod program;
@@ -20,7 +22,7 @@ pub use definition::{Keys, OperationDefinition, RandomValue, ValueDefinition, Wo
 pub use invariant::InvariantProgram;
 pub use model::check_with_program;
 pub use program::Launcher;
-pub use unread_writes::unread_writes;
+pub use unread_writes::{UnreadWrites, unread_writes};
 pub use workload::CustomWorkload;
 
 /// The name and the content of each file of the Python package `rashomon`. Programs can import it without installing it.

@@ -10,7 +10,8 @@ use rashomon_checker::models::HistoryModel;
 use rashomon_checker::{Model, ObjectKey, Options, Verdict, Witness};
 use rashomon_history::{Call, Operation, Outcome, Returned};
 
-use crate::model_mistakes::{Violation, may_have_written};
+use crate::fields::may_have_written;
+use crate::model_mistakes::Violation;
 use crate::program::{Launcher, Program, ProgramError, quoted};
 use crate::steps::{Step, Steps, TextId};
 

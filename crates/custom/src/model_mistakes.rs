@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use rashomon_checker::Witness;
 use rashomon_history::{Operation, Outcome};
 
+use crate::fields::may_have_written;
 use crate::program::ProgramError;
 use crate::scalars::scalars;
 use crate::steps::{Effect, Steps};
@@ -103,10 +104,6 @@ impl Violation<'_> {
     fn error(&self, steps: &mut Steps, problem: &str) -> ProgramError {
         steps.error(format!("{problem}. That may be why it rejects the history ({})", self.witness.summary))
     }
-}
-
-pub(crate) fn may_have_written(operation: &Operation) -> bool {
-    !operation.call.only_reads() && !matches!(operation.outcome, Outcome::Fail(_))
 }
 
 fn arguments(operation: &Operation) -> Vec<String> {

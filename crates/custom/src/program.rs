@@ -40,6 +40,12 @@ pub(crate) struct ProgramError {
     pub(crate) is_late: bool,
 }
 
+impl ProgramError {
+    pub(crate) fn without_request(self) -> Self {
+        Self { request: String::new(), ..self }
+    }
+}
+
 /// It is killed when this is dropped, together with everything that it started.
 pub(crate) struct Program {
     /// Such as "the model `./model.py`".

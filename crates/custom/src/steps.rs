@@ -214,8 +214,9 @@ impl Steps {
         all.iter().step_by(all.len().div_ceil(SAMPLED_STATES).max(1)).chain(all.last()).copied().collect()
     }
 
+    /// An error that is about no single request.
     pub(crate) fn error(&mut self, problem: String) -> ProgramError {
-        self.program.error(problem)
+        self.program.error(problem).without_request()
     }
 
     /// Whether some step has had several possible results.

@@ -1,32 +1,16 @@
 //! Finds the acknowledged writes of a custom workload that no final read can have observed.
 //!
 //! A key may contain many objects, such as the orders of a shop. The history shows how they are named: a *lookup* is a type of read
-//! with an argument whose values come from one field of a write. A write was read if a final lookup names it, or if another final read
-//! depends on the state of its key.
+//! with an argument whose values come from one field of a write. A write was read if a final lookup names it, if a final list contains it,
+//! or if another final read depends on the state of its key.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_history::Operation;
 
-use crate::scalars::scalars;
-
-/// Fewer common values of two fields may be constants.
-const MIN_COMMON_VALUES: usize = 3;
-
-/// The name of an operation, and a path in its value or its result.
-type Field<'a> = (&'a str, String);
-/// A key, and a number or a text as JSON.
-type Identifier<'a> = (&'a str, String);
-
-/// The values of one field.
-#[derive(Default)]
-struct FieldValues<'a> {
-    all: BTreeSet<Identifier<'a>>,
-    in_final_reads: BTreeSet<Identifier<'a>>,
-    /// With repetitions.
-    count: usize,
-}
+use crate::fields::{Field, Identifier, MIN_COMMON_VALUES, identifiers, key_of, values_by_field};
+use crate::listing::{ListStatus, Listings};
 
 struct Lookup<'a> {
     /// The field of the write that names the object.
@@ -35,39 +19,60 @@ struct Lookup<'a> {
 }
 
 /// The successful writes whose loss the final reads would not show.
-#[must_use]
-pub fn unread_writes(operations: &[Operation]) -> Vec<&Operation> {
-    let succeeded = operations.iter().filter(|operation| operation.outcome.returned().is_some());
-    let (reads, mut writes): (Vec<&Operation>, Vec<&Operation>) = succeeded.partition(|it| it.call.only_reads());
-    let lookups = find_lookups(&reads, &writes);
-    let varying = names_with_different_results(&reads);
-    let mut read_keys = BTreeSet::new();
-    let mut fully_read_keys = BTreeSet::new();
-    for read in reads.iter().filter(|read| read.is_final) {
-        read_keys.insert(key_of(read));
-        if varying.contains(read.call.f()) && !lookups.contains_key(read.call.f()) {
-            fully_read_keys.insert(key_of(read));
-        }
-    }
-    writes.retain(|write| {
-        let key = key_of(write);
-        !fully_read_keys.contains(key) && (!read_keys.contains(key) || lacks_final_lookup(write, &lookups))
-    });
-    writes
+#[derive(Default)]
+pub struct UnreadWrites<'a> {
+    /// Those that needed a final read.
+    pub missed: Vec<&'a Operation>,
+    /// Those that no final list contains, but that other writes may have replaced or removed.
+    pub maybe_replaced: Vec<&'a Operation>,
 }
 
-/// Whether a lookup could name the write, but none did at the end.
-fn lacks_final_lookup<'a>(write: &'a Operation, lookups: &BTreeMap<&str, Lookup<'a>>) -> bool {
+/// Compares the writes of a history with its final reads.
+#[must_use]
+pub fn unread_writes(operations: &[Operation]) -> UnreadWrites<'_> {
+    let succeeded = operations.iter().filter(|operation| operation.outcome.returned().is_some());
+    let (reads, writes): (Vec<&Operation>, Vec<&Operation>) = succeeded.partition(|it| it.call.only_reads());
+    let lookups = find_lookups(&reads, &writes);
+    let listings = Listings::find(&reads, operations);
+    let varying = names_with_different_results(&reads);
+    let mut read_keys = BTreeSet::new();
+    let mut listed_keys = BTreeSet::new();
+    let mut fully_read_keys = BTreeSet::new();
+    for read in reads.iter().filter(|read| read.is_final) {
+        let f = read.call.f();
+        read_keys.insert(key_of(read));
+        if varying.contains(f) && !lookups.contains_key(f) {
+            let keys = if listings.has_read(f) { &mut listed_keys } else { &mut fully_read_keys };
+            keys.insert(key_of(read));
+        }
+    }
+    let mut unread = UnreadWrites::default();
+    for write in writes.into_iter().filter(|write| !fully_read_keys.contains(key_of(write))) {
+        let key = key_of(write);
+        match (has_final_lookup(write, &lookups), listings.status(write)) {
+            (Some(true), _) | (_, ListStatus::Listed) => {}
+            (_, ListStatus::Missing) => unread.missed.push(write),
+            (Some(false), _) if !listed_keys.contains(key) => unread.missed.push(write),
+            _ if !read_keys.contains(key) => unread.missed.push(write),
+            (_, ListStatus::MaybeReplaced) => unread.maybe_replaced.push(write),
+            (_, ListStatus::NotExpected) => {}
+        }
+    }
+    unread
+}
+
+/// `None` if no lookup can name the write.
+fn has_final_lookup<'a>(write: &'a Operation, lookups: &BTreeMap<&str, Lookup<'a>>) -> Option<bool> {
     let mut can_be_named = false;
     for (field, identifier) in identifiers(write) {
         for lookup in lookups.values().filter(|lookup| lookup.source == field) {
             if lookup.in_final_reads.contains(&identifier) {
-                return false;
+                return Some(true);
             }
             can_be_named = true;
         }
     }
-    can_be_named
+    can_be_named.then_some(false)
 }
 
 /// By the name of the read.
@@ -91,37 +96,8 @@ fn find_lookups<'a>(reads: &[&'a Operation], writes: &[&'a Operation]) -> BTreeM
     // The best fit for each read comes last, and replaces the others.
     candidates.sort_by_key(|(fit, ..)| *fit);
     let mut lookups: BTreeMap<_, _> = candidates.into_iter().map(|(_, name, lookup)| (name, lookup)).collect();
-    // Values that mostly repeat are slots, amounts or options. They don't name one write.
-    lookups.retain(|_, lookup| {
-        let values = &sources[&lookup.source];
-        values.all.len() * 2 > values.count
-    });
+    lookups.retain(|_, lookup| sources[&lookup.source].are_ids());
     lookups
-}
-
-fn values_by_field<'a>(operations: &[&'a Operation]) -> BTreeMap<Field<'a>, FieldValues<'a>> {
-    let mut fields: BTreeMap<Field<'a>, FieldValues<'a>> = BTreeMap::new();
-    for operation in operations {
-        for (field, identifier) in identifiers(operation) {
-            let values = fields.entry(field).or_default();
-            if operation.is_final {
-                values.in_final_reads.insert(identifier.clone());
-            }
-            values.all.insert(identifier);
-            values.count += 1;
-        }
-    }
-    fields
-}
-
-/// What may name an object: the arguments, and the result of a write.
-fn identifiers(operation: &Operation) -> Vec<(Field<'_>, Identifier<'_>)> {
-    let mut parts = vec![("value", operation.call.json_fields()["value"].take())];
-    if !operation.call.only_reads() {
-        parts.push(("result", operation.outcome.json_fields()["result"].take()));
-    }
-    let all = parts.iter().flat_map(|(root, json)| scalars(root, json));
-    all.map(|(path, scalar)| ((operation.call.f(), path), (key_of(operation), scalar.to_string()))).collect()
 }
 
 /// A read that always returns the same, such as a ping, shows no write.
@@ -136,10 +112,6 @@ fn names_with_different_results<'a>(reads: &[&'a Operation]) -> BTreeSet<&'a str
     names
 }
 
-fn key_of(operation: &Operation) -> &str {
-    operation.call.key().map_or("", |key| key.as_str())
-}
-
 #[cfg(test)]
 mod tests {
     use rashomon_history::{Call, Outcome, ProcessId, Returned};
@@ -149,7 +121,7 @@ mod tests {
 
     /// All reads are final.
     fn operation(f: &str, key: &str, value: Json, result: Json) -> Operation {
-        let is_read = f != "put";
+        let is_read = !matches!(f, "put" | "remove");
         let outcome = Outcome::Ok(Returned::from_json(result));
         Operation {
             is_final: is_read,
@@ -157,23 +129,60 @@ mod tests {
         }
     }
 
+    /// The numbers of missed and of maybe replaced writes, with these final lists.
+    fn unread_with(writes: &[Operation], lists: &[Json]) -> [usize; 2] {
+        let mut history = writes.to_vec();
+        history.push(operation("list", "empty", Json::Null, json!([])));
+        history.extend(lists.iter().map(|list| operation("list", "a", Json::Null, list.clone())));
+        let unread = unread_writes(&history);
+        [unread.missed.len(), unread.maybe_replaced.len()]
+    }
+
+    #[test]
+    fn a_list_only_covers_the_writes_that_it_contains() {
+        let sent = Vec::from_iter((0..8).map(|id| operation("put", "a", json!({"id": id, "size": 1}), json!(true))));
+        let returned = Vec::from_iter((0..8).map(|id| operation("put", "a", Json::Null, json!(id))));
+        for page in
+            [json!([5, 6, 7]), json!({"body": [{"id": 5}, {"id": 6}, {"id": 7}]}), json!({"5": 1, "6": 1, "7": 1})]
+        {
+            let pages = [page, json!([0, 1, 2, 3, 4])];
+            for writes in [&sent, &returned] {
+                assert_eq!(unread_with(writes, &pages[..1]), [5, 0], "{pages:?}");
+                assert_eq!(unread_with(writes, &pages), [0, 0], "{pages:?}");
+            }
+        }
+        let counters = [json!([0, 0, 1]), json!([1, 3, 4])];
+        assert_eq!(unread_with(&sent, &counters), [0, 0]);
+    }
+
+    #[test]
+    fn a_list_may_lack_what_was_rejected_removed_or_replaced() {
+        let list = [json!([17, 18, 19])];
+        let mut writes = Vec::from_iter((10..20).map(|id| operation("put", "a", json!(id), json!(id >= 15))));
+        assert_eq!(unread_with(&writes, &list), [2, 0]);
+        writes.push(operation("remove", "a", json!(15), Json::Null));
+        assert_eq!(unread_with(&writes, &list), [0, 1]);
+        let put = |id: i32| operation("put", "a", json!({"slot": id % 3, "id": id}), Json::Null);
+        assert_eq!(unread_with(&Vec::from_iter((10..20).map(put)), &list), [0, 7]);
+    }
+
     #[test]
     fn a_slot_is_not_taken_for_a_unique_value_with_the_same_numbers() {
         let put = |value: i32| operation("put", "a", json!({"slot": value % 5, "value": value}), Json::Null);
         let mut history = Vec::from_iter((0..20).map(put));
         history.extend((0..5).map(|slot| operation("get", "a", json!(slot), json!(15 + slot))));
-        assert_eq!(unread_writes(&history).len(), 0);
+        assert_eq!(unread_writes(&history).missed.len(), 0);
     }
 
     #[test]
     fn a_write_needs_a_final_read_of_its_object_or_of_its_whole_key() {
         let mut history = Vec::from_iter((0..10).map(|id| operation("put", "a", json!({"shop": "s"}), json!(id))));
         history.push(operation("list", "b", Json::Null, json!([])));
-        assert_eq!(unread_writes(&history).len(), 10);
+        assert_eq!(unread_writes(&history).missed.len(), 10);
         history.push(operation("ping", "a", Json::Null, json!("pong")));
         history.extend((6..10).map(|id| operation("get", "a", json!({"shop": "s", "id": id}), json!(id))));
-        assert_eq!(unread_writes(&history).len(), 6);
+        assert_eq!(unread_writes(&history).missed.len(), 6);
         history.push(operation("list", "a", Json::Null, json!([1, 2])));
-        assert_eq!(unread_writes(&history).len(), 0);
+        assert_eq!(unread_writes(&history).missed.len(), 0);
     }
 }

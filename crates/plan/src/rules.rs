@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use rashomon_history::Operation;
-use rashomon_verdict::Guard;
+use rashomon_verdict::{Gap, Guard};
 
 use crate::{CheckResult, ClientConfig, Future, Plan, SystemError};
 
@@ -24,6 +24,11 @@ pub trait Rules {
 
     /// What must have occurred, in addition to the guards of every run.
     fn guards(&self, plan: &Plan, operations: &[Operation]) -> Vec<Guard>;
+
+    /// What the rules could not test in this history.
+    fn gaps(&self, _plan: &Plan, _operations: &[Operation]) -> Vec<Gap> {
+        Vec::new()
+    }
 }
 
 /// An invariant that is checked after the final reads.

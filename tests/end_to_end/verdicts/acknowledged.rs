@@ -96,6 +96,24 @@ fn a_generator_must_read_all_objects_at_the_end() {
 }
 
 #[test]
+fn a_final_list_must_have_all_its_pages() {
+    if !has(&["python3"]) {
+        return;
+    }
+    for (page, code, text) in [("[:]", 0, "were read at the end"), ("[:10]", 2, "were not, such as `order")] {
+        let in_server = format!("200, sorted(stored.values()){page}");
+        let in_model = format!("orders{page}");
+        let find_lists_orders = [
+            ("200 if self.path in stored else 404, stored.get(self.path)", in_server.as_str()),
+            ("op.value if op.value in orders else None", in_model.as_str()),
+            (r#""find", "", self.orders[-1]"#, r#""find", "", None"#),
+            ("order) for order in self.orders]", "None)]"),
+        ];
+        expect(&Shop::new(&[PROGRAM, GENERATOR], &find_lists_orders).run(""), code, text);
+    }
+}
+
+#[test]
 fn only_io_errors_of_a_client_are_unknown_outcomes() {
     if !has(&["python3"]) {
         return;

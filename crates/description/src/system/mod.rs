@@ -23,7 +23,7 @@ use rashomon_plan::{
     LockSettings, Plan, Rules, Setting, SettingKind, Settings, Setup, SetupCommand, Sizes, StartTask, System,
     SystemError, SystemInfo, parse_duration, quote, version_in,
 };
-use rashomon_verdict::{Guard, Remark, VerdictFile};
+use rashomon_verdict::{Gap, Guard, Remark, VerdictFile};
 use rashomon_workloads::{DISCOVERY, Parameters, WorkloadRef};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -372,6 +372,10 @@ impl Rules for DescribedSystem {
             guards.extend(self.description.all_writes_were_read(workload, operations));
         }
         guards
+    }
+
+    fn gaps(&self, plan: &Plan, operations: &[Operation]) -> Vec<Gap> {
+        Vec::from_iter(self.description.unlisted_writes(plan.workload.name(), operations))
     }
 }
 

@@ -124,6 +124,9 @@ fn of_clients(run: &FinishedRun) -> Vec<Gap> {
         let text = format!("the loss of any of {writes}, unless an invariant notices it: the workload has no model");
         gaps.push(Gap::named(AllRuns, "no model", text));
     }
+    if let Some(rules) = plan.system.abilities().rules {
+        gaps.extend(rules.gaps(plan, run.operations()));
+    }
     if !plan.workload.has_leases() && run.streamed.is_none() {
         let stopped = nodes_that_stopped_writing(operations);
         gaps.extend(stopped.into_iter().map(|text| Gap::named(AllRuns, "nodes that stopped writing", text)));
