@@ -12,7 +12,6 @@ use std::process::ExitCode;
 use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use rashomon_campaign::{Campaign, CampaignError, CampaignOptions, FinishedCampaign, Source, print_version};
-use rashomon_run::process::ChildRuns;
 
 use crate::BuiltInSystems;
 use crate::cli::output::OutputArgs;
@@ -88,9 +87,8 @@ pub(crate) fn run(args: &CampaignArgs) -> Result<ExitCode, Failure> {
 
 /// Runs a campaign with or without a file, and prints its progress and its summary.
 pub(super) fn run_source(source: &Source<'_>, options: CampaignOptions, output: &Output) -> Result<ExitCode, Failure> {
-    let children = ChildRuns::new().map_err(Failure::Internal)?;
     let has_store = options.store.is_some();
-    let campaign = Campaign::new(source, options, &children)?;
+    let campaign = Campaign::new(source, options)?;
     let finished = if output.quiet { campaign.run(&mut ()) } else { campaign.run(&mut ProgressLine::new(has_store)) };
     let ends_at_finding = matches!(source, Source::Swarm(swarm) if !swarm.keep_going);
     conclude(finished?, output, ends_at_finding)

@@ -1,10 +1,31 @@
-//! The summary on disk is true after `kill -9` and on a full disk.
+//! Ctrl-C ends a build. The summary on disk is true after `kill -9` and on a full disk.
 
 use std::process::Command;
 
-use super::{INVALID, Project, VALID, signatures};
+use nix::sys::signal::{Signal, kill};
+
+use super::{INVALID, Project, SERVER, VALID, signatures};
 use crate::campaigns::kill_after;
+use crate::process::{Background, pid, wait_until};
 use crate::rashomon::{BINARY, Finish, has, read_json};
+
+#[test]
+fn the_first_signal_ends_the_build_of_a_swarm() {
+    let start = "build = 'echo $$ > build.pid; exec sleep 600'\ncommand = ['true']";
+    let Some(project) = Project::with_server("sh", start) else { return };
+    let mut swarm = Background::start(&mut project.command(&format!("{SERVER} --count 2")));
+    let is_building = || {
+        let build = std::fs::read_to_string(project.path("build.pid")).unwrap_or_default();
+        let command = std::fs::read(format!("/proc/{}/cmdline", build.trim())).unwrap_or_default();
+        command.starts_with(b"sleep")
+    };
+    wait_until("the build runs", is_building);
+    // It has the same handler as SIGINT, which the background jobs of a shell ignore.
+    kill(pid(&swarm.0), Signal::SIGTERM).unwrap();
+    wait_until("the swarm has ended", || swarm.0.try_wait().unwrap().is_some());
+    assert!(!swarm.0.wait().unwrap().success());
+    wait_until("the build has ended", || !is_building());
+}
 
 #[test]
 fn a_killed_swarm_is_not_green_and_the_same_command_continues_it() {

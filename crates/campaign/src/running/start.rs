@@ -29,11 +29,20 @@ pub fn random_seed() -> u64 {
 
 impl Campaign {
     /// Continues the last campaign of this source if it was interrupted, and else begins a new one. This builds the systems to find
-    /// their versions. The campaign ends early when `children` are stopped.
+    /// their versions. From then on, SIGINT and SIGTERM stop the campaign instead of ending this process.
     ///
     /// # Errors
     /// The source has mistakes, or the store belongs to another campaign.
-    pub fn new(source: &Source<'_>, options: CampaignOptions, children: &ChildRuns) -> Result<Self, CampaignError> {
+    pub fn new(source: &Source<'_>, options: CampaignOptions) -> Result<Self, CampaignError> {
+        Self::begin_or_join(source, options, None)
+    }
+
+    /// `children` are those of an earlier attempt, which already listen for signals.
+    fn begin_or_join(
+        source: &Source<'_>,
+        options: CampaignOptions,
+        children: Option<ChildRuns>,
+    ) -> Result<Self, CampaignError> {
         let store = options.store.as_deref().map(Store::create).transpose().map_err(Input)?;
         let shared = store.as_ref().map(Store::plan).transpose().map_err(Input)?.flatten();
         let mut last = interrupted(source, &options);
@@ -43,9 +52,11 @@ impl Campaign {
         let mut content = source.read(seed).map_err(Input)?;
         forget_latest(source, &options);
         if let Source::Swarm(swarm) = source {
-            prepare(swarm, seed, children).map_err(Internal)?;
+            prepare(swarm, seed).map_err(Internal)?;
         }
-        set_versions(&mut content, options.tested_version.as_deref(), children).map_err(Internal)?;
+        // Signals are only caught after the build of a swarm, so that they end a build that hangs.
+        let children = children.map_or_else(ChildRuns::new, Ok).map_err(Internal)?;
+        set_versions(&mut content, options.tested_version.as_deref(), &children).map_err(Internal)?;
         let mut plan = new_plan(source, &options, &content, seed);
         if let Source::Swarm(_) = source {
             // After a change, none of its runs would count, but their time would.
@@ -68,17 +79,10 @@ impl Campaign {
             }
             if shared.is_none() && !store.begin(&plan).map_err(Internal)? {
                 // Another machine was faster, so this one joins its campaign.
-                return Self::new(source, options, children);
+                return Self::begin_or_join(source, options, Some(children));
             }
         }
-        Ok(Self {
-            plan,
-            content,
-            options,
-            children: children.clone(),
-            continued: last.map(|(folder, _)| folder),
-            store,
-        })
+        Ok(Self { plan, content, options, children, continued: last.map(|(folder, _)| folder), store })
     }
 
     /// The runs that this machine would make. Starts no program, and writes no file.
@@ -160,7 +164,7 @@ fn seed_of_group() -> Option<u64> {
 
 /// Builds the system, and reports what this machine lacks before anything runs. In a campaign with a file, each run does that itself,
 /// so that one broken system does not stop the others.
-fn prepare(swarm: &SwarmSource, first_seed: u64, children: &ChildRuns) -> Result<()> {
+fn prepare(swarm: &SwarmSource, first_seed: u64) -> Result<()> {
     let seeds = (0..swarm.count.unwrap_or(u64::MAX).min(PREVIEWED_PLANS)).map(|number| first_seed.wrapping_add(number));
     let mut plans = seeds.filter_map(|seed| random_plan(&swarm.options, seed).ok());
     // Disks that can lose data need the most from the machine.
@@ -168,5 +172,5 @@ fn prepare(swarm: &SwarmSource, first_seed: u64, children: &ChildRuns) -> Result
         Some(plan) => plan,
         None => random_plan(&swarm.options, first_seed)?,
     };
-    backend(plan.environment, children).prepare(&plan)
+    backend(plan.environment, &ChildRuns::default()).prepare(&plan)
 }
