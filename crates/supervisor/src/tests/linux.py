@@ -279,6 +279,20 @@ def check_asynchronous_writes_complete():
         assert struct.unpack("Q8xq8x", event) == (7, 4) and os.eventfd_read(done) == 1 and file.read() == b"\0\0data"
 
 
+def check_preadv2_and_pwritev2_use_their_offsets():
+    current_offset = -1
+    with open("/proc/meminfo", "rb", buffering=0) as file:
+        part = bytearray(3)
+        for offset, expected, position in [(3, b"Tot", 0), (current_offset, b"Mem", 3), (1, b"emT", 3)]:
+            os.preadv(file.fileno(), [part], offset, os.RWF_HIPRI)
+            assert (part, file.tell()) == (expected, position)
+    for flags in (os.RWF_HIPRI, os.RWF_DSYNC):
+        with tempfile.TemporaryFile(buffering=0) as file:
+            os.pwritev(file.fileno(), [b"cd"], 2, flags)
+            os.pwritev(file.fileno(), [b"ab"], current_offset, flags)
+            assert (os.pread(file.fileno(), 9, 0), file.tell()) == (b"abcd", 2)
+
+
 def check_all_local_addresses_can_be_looked_up():
     for flags in (0, socket.AI_PASSIVE):
         assert socket.getaddrinfo(None, 80, flags=flags)

@@ -14,6 +14,9 @@ use super::{Action, Call, File, Handled, Ptr, Supervisor};
 use crate::engine::memory::MAX_BYTES;
 use crate::engine::network::{Received, SocketId};
 
+/// With the offset -1, preadv2(2) uses and advances the offset of the file.
+const CURRENT_OFFSET: u64 = u64::MAX;
+
 impl Supervisor {
     pub(super) fn read(&mut self, call: &mut Call, fd: RawFd, start: Ptr<u8>, len: usize) -> Handled {
         self.read_any(call, fd, Layout::Buffer { start, len }, None)
@@ -38,8 +41,16 @@ impl Supervisor {
         self.read_any(call, fd, Layout::Vector { parts, count }, Some(offset))
     }
 
-    pub(super) fn preadv2(&mut self, call: &mut Call, fd: RawFd, parts: Ptr<iovec>, count: usize) -> Handled {
-        self.read_any(call, fd, Layout::Vector { parts, count }, None)
+    pub(super) fn preadv2(
+        &mut self,
+        call: &mut Call,
+        fd: RawFd,
+        parts: Ptr<iovec>,
+        count: usize,
+        offset: u64,
+    ) -> Handled {
+        let offset = (offset != CURRENT_OFFSET).then_some(offset);
+        self.read_any(call, fd, Layout::Vector { parts, count }, offset)
     }
 
     pub(super) fn recvfrom(
