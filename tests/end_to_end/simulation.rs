@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use crate::rashomon::{Run, split};
+use crate::rashomon::{Run, read_json, split};
 
 fn simulate(arguments: &str) -> Run {
     Run::of(&format!("raft --simulate {arguments}"))
@@ -44,6 +44,9 @@ fn a_swarm_counts_its_runs_and_lists_the_faults_that_took_effect() {
     let text = &run.output.stdout;
     assert_eq!(run.output.code, Some(0), "{text}");
     assert!(text.contains(" valid, 0 invalid, ") && text.contains(" unknown of 200 runs"), "{text}");
+    // A few runs are unknown, because their faults leave no server that can respond.
+    let summary = read_json(&run.folder().join("summary.json"));
+    assert!(summary["combinations"][0]["runs"]["valid"].as_u64() >= Some(195), "{text}");
     for kind in ["partition", "kill", "pause", "power", "packet", "disk", "clock", "membership"] {
         let faults = row(text, "faults");
         assert!(faults.contains(&format!("{kind} ")) && !faults.contains(&format!("{kind} 0 ")), "{faults}");

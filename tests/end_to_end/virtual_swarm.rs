@@ -3,6 +3,8 @@
 use std::fs;
 use std::process::Command;
 
+use rashomon_testing::shifted_seed;
+
 use crate::rashomon::{BINARY, Run, can_install, has, has_fuse, read_json, split};
 
 /// Short and cheap runs.
@@ -74,7 +76,9 @@ fn without_fuse_the_error_names_the_other_faults() {
             BINARY,
             "test",
         ]);
-        let run = Run::by(command, &split("redis --simulate --seed 1 --count 50"));
+        // It is enough that one of these plans has a fault of the disk.
+        let swarm = format!("redis --simulate --seed {} --count 50", shifted_seed(1));
+        let run = Run::by(command, &split(&swarm));
         run.output.expect_error(255, &["chmod 666 /dev/fuse", "--nemesis kill,pause,packet,clock,starve"]);
     }
 }

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use rashomon_testing::shifted_seed;
 use serde_json::{Value, json};
 
 use super::{PYTHON, Project, SERVER, signatures};
+
+const RUNS: u64 = 20;
 
 /// The verdict and the signatures by seed.
 type Results = BTreeMap<u64, (String, Vec<String>)>;
@@ -30,16 +33,16 @@ fn essence(summary: &Value) -> Value {
 }
 
 /// `block` has the same options as the command `test`.
-fn compare_four_ways(project: &Project, test: &str, block: &str) {
+fn compare_four_ways(project: &Project, first_seed: u64, test: &str, block: &str) {
     let mut alone = Results::new();
-    for seed in 41..61 {
+    for seed in first_seed..first_seed + RUNS {
         let output = project.run(&format!("{test} --seed {seed} --json"));
         let verdict: Value = serde_json::from_str(&output.stdout).unwrap_or_else(|_| panic!("{output}"));
         alone.insert(seed, (verdict["verdict"].as_str().unwrap().into(), signatures(&verdict["failures"])));
     }
-    let swarm = format!("{test} --seed 41 --count 20 --keep-going");
+    let swarm = format!("{test} --seed {first_seed} --count {RUNS} --keep-going");
     project.run(&format!("{swarm} --out swarm")).expect_code(1);
-    project.write("nightly.toml", &format!("[[runs]]\nsimulate = true\nseed = 41\ncount = 20\n{block}"));
+    project.write("nightly.toml", &format!("[[runs]]\nsimulate = true\nseed = {first_seed}\ncount = {RUNS}\n{block}"));
     project.run("campaign nightly.toml --out campaign").expect_code(1);
     project.run(&format!("{swarm} --shard 1/2 --out first"));
     project.run(&format!("{swarm} --shard 2/2 --out second"));
@@ -52,12 +55,18 @@ fn compare_four_ways(project: &Project, test: &str, block: &str) {
 
 #[test]
 fn in_the_simulation() {
-    compare_four_ways(&Project::new(), "test raft --simulate --bug RD-01", "system = 'raft'\nbug = 'RD-01'");
+    // In the simulation, a seed gives the same run on every machine.
+    compare_four_ways(&Project::new(), 41, "test raft --simulate --bug RD-01", "system = 'raft'\nbug = 'RD-01'");
 }
 
 #[test]
 fn in_virtual_time() {
     if let Some(project) = Project::with_server("python3", PYTHON) {
-        compare_four_ways(&project, SERVER, "system = './sets.toml'\nnemesis = 'none'\ntime-limit = '2s'\nclients = 2");
+        compare_four_ways(
+            &project,
+            shifted_seed(41),
+            SERVER,
+            "system = './sets.toml'\nnemesis = 'none'\ntime-limit = '2s'\nclients = 2",
+        );
     }
 }
