@@ -131,3 +131,20 @@ fn compressed_histories_can_be_checked_and_compared() {
         assert_eq!(output.code, run.output.code, "{arguments:?}: {output}");
     }
 }
+
+#[test]
+fn repeated_and_shrunk_runs_of_a_campaign_are_removed_but_copies_are_kept() {
+    let run = Run::of("raft --simulate --seed 1 --time-limit 1s");
+    let results = tempfile::tempdir().unwrap();
+    let runs = results.path().join("campaigns/nightly/20200101T000000Z/runs/raft");
+    let names = ["1", "1.2", "1-shrunk", "1-shrunk.2", "1-backup"];
+    for name in names {
+        fs::create_dir_all(runs.join(name)).unwrap();
+        for file in ["plan.json", "verdict.json"] {
+            fs::copy(run.folder().join(file), runs.join(name).join(file)).unwrap();
+        }
+    }
+    run_rashomon(&["clean", results.path().to_str().unwrap(), "--keep", "0s", "--failed"]).expect_code(0);
+    let kept = Vec::from_iter(names.into_iter().filter(|name| runs.join(name).exists()));
+    assert_eq!(kept, ["1-backup"]);
+}

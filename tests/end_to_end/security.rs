@@ -237,6 +237,20 @@ fn secrets_are_masked_if_a_server_does_not_start() {
 }
 
 #[test]
+fn a_swarm_warns_about_a_file_in_which_it_cannot_mask_secrets() {
+    if !can_build_sandboxes() {
+        return;
+    }
+    let project = Project::new("command = ['sh', './nest.sh']");
+    // Not even root can open a file whose path is longer than 4,096 bytes.
+    let nest =
+        "name=$(printf %0250d 0); for level in $(seq 17); do : > $name.txt; mkdir $name; cd -P $name; done; exit 1";
+    project.write("nest.sh", nest);
+    let output = project.run("test ./kv.toml --nemesis none --count 2");
+    output.expect_error(2, &["can't mask secrets in ", "check the file before you share it"]);
+}
+
+#[test]
 fn a_build_has_a_deadline() {
     let project = Project::new("command = ['x']\nbuild = 'sleep 600'\nbuild_s = 1");
     project.run("test ./kv.toml").expect_error(255, &["still running after 1 s", "build_s"]);

@@ -7,4 +7,5 @@ mod random_plans;
 mod scripts;
 mod seeds;
 mod simulation;
+mod tries;
 mod virtual_time;

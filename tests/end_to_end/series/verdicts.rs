@@ -1,6 +1,6 @@
 //! A series only passes if that means something.
 
-use super::{Project, SERVER, VALID};
+use super::{INVALID, Project, SERVER, VALID};
 use crate::rashomon::{Finish, Run, can_install, has, has_fuse};
 
 #[test]
@@ -66,4 +66,14 @@ fn a_failed_build_does_not_leave_an_earlier_pass_as_the_latest_result() {
     project.run(&format!("{VALID} --seed 1 --count 2")).expect_code(0);
     project.run(&format!("{SERVER} --count 2")).expect_code(255);
     assert!(!project.path("results/latest").exists());
+}
+
+#[test]
+fn a_swarm_prints_the_proof_also_if_its_last_run_fails() {
+    // This shard has one run.
+    let swarm = format!("{INVALID} --seed 1 --count 2 --shard 1/2");
+    Project::new().run(&swarm).expect_printed(1, &["of 1 run", "The first one, seed", "INVALID"]);
+    let output = Project::new().run(&format!("{swarm} --keep-going"));
+    output.expect_code(1);
+    assert!(!output.stdout.contains("The first one"), "{output}");
 }
