@@ -11,6 +11,7 @@
 mod crash;
 mod error_line;
 mod exit;
+mod forking_server;
 mod io_error;
 mod logged_error;
 mod normalize;
@@ -18,6 +19,7 @@ mod trace;
 
 pub use crash::Crash;
 pub use exit::Exit;
+pub use forking_server::last_exception_of_forking_server;
 pub use io_error::{mentions_closed_connection, mentions_io_error, mentions_timeout};
 pub use logged_error::LoggedError;
 pub use normalize::normalize;

@@ -20,7 +20,7 @@ use nix::libc::{SIGABRT, SIGBUS, SIGFPE, SIGHUP, SIGILL, SIGINT, SIGKILL, SIGSEG
 use nix::unistd::Pid;
 use rashomon_command::RestartRule;
 use rashomon_core::{NodeEventKind, NodeId};
-use rashomon_crash::{Crash, mentions_closed_connection, mentions_io_error};
+use rashomon_crash::{Crash, last_exception_of_forking_server, mentions_closed_connection, mentions_io_error};
 use rashomon_supervisor::Exit;
 
 use super::background::BackgroundProcess;
@@ -177,7 +177,7 @@ impl Shared {
     fn is_failed_worker(&self, exit: &Exit) -> bool {
         let status = ExitStatus::from_raw(exit.status);
         // A child for one connection inherits the listener. It may fail because our client has given up.
-        if exit.accepting_parent.is_some() && mentions_closed_connection(&self.logged_cause(status)) {
+        if exit.accepting_parent.is_some() && self.has_lost_its_client(status) {
             return false;
         }
         if exit.has_accepted {
@@ -188,6 +188,13 @@ impl Shared {
             && exit.age >= MIN_WORKER_AGE
             && status.code().is_some()
             && Crash::find(&self.log_of_incarnation(), status.into()).has_trace
+    }
+
+    fn has_lost_its_client(&self, status: ExitStatus) -> bool {
+        match last_exception_of_forking_server(&self.log_of_incarnation()) {
+            Some(exception) if status.code() == Some(1) => mentions_closed_connection(exception),
+            _ => mentions_closed_connection(&self.logged_cause(status)),
+        }
     }
 
     fn logged_cause(&self, status: ExitStatus) -> String {

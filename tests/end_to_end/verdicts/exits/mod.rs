@@ -185,6 +185,15 @@ fn the_commands_of_a_start_script_may_fail() {
 }
 
 #[test]
+fn the_process_of_a_connection_may_fail_when_its_client_is_gone() {
+    for environment in ENVIRONMENTS.iter().filter(|_| has(&[PYTHON])) {
+        let run = Project::plain("forks-for-connections", "").without_faults(environment);
+        expect_no_crash(&run);
+        assert!(run.read("nodes/n1/node.log").contains("BrokenPipeError"), "{}", run.output);
+    }
+}
+
+#[test]
 fn the_restart_after_a_disk_fault_is_listed() {
     if has(&[PYTHON]) && has_fuse() {
         let run = Project::plain("correct", "").with_fault(FULL_DISK, "");

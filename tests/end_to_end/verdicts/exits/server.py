@@ -3,6 +3,7 @@
 import json
 import os
 import socket
+import socketserver
 import sys
 import time
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -64,6 +65,9 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self):
         element = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        if BEHAVIOR == "forks-for-connections" and adds >= 15:
+            # The response fails, as if the client had given up.
+            self.connection.shutdown(socket.SHUT_WR)
         if not is_stuck:
             add(self.path, element)
         self.respond(None)
@@ -115,6 +119,11 @@ if os.path.getsize("sets") == 0 or not os.path.exists("identity"):
     sys.exit("a file is corrupt")
 if BEHAVIOR.startswith("background-") and os.fork() == 0:
     work_in_background()
+if BEHAVIOR == "forks-for-connections":
+    Handler.protocol_version = "HTTP/1.1"
+    # With a timeout, a child waits in the same system call as a worker.
+    Handler.timeout = 60
+    socketserver.ForkingTCPServer(("", 8000), Handler).serve_forever()
 server = HTTPServer(("", 8000), Handler)
 if BEHAVIOR in ("worker-crashes", "young-worker-crashes", "background-of-master"):
     replace_workers()
