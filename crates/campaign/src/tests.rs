@@ -218,6 +218,24 @@ fn a_violation_of_an_earlier_version_counts_when_that_version_comes_back() {
 }
 
 #[test]
+fn a_file_that_keeps_changing_does_not_hide_an_earlier_violation() {
+    let plan = plan(Expectation::Valid);
+    let records = |status, content| {
+        let mut records = Records::default();
+        for seed in 7..10 {
+            let mut run = record(&plan, seed, status, "");
+            run.loaded.files.insert("./state".into(), content);
+            records.add(run);
+        }
+        records
+    };
+    let mut history = FailureHistory::default();
+    history.add(&plan, &records(RunStatus::Invalid, FileContent::Changing));
+    let retry = records(RunStatus::Valid, FileContent::Checksum(1));
+    assert_eq!(Summary::new(&plan, &retry, &history, None).outcome, Outcome::Violation);
+}
+
+#[test]
 fn a_cluster_that_does_not_recover_is_not_the_expected_violation() {
     let plan = plan(Expectation::Invalid);
     let mut records = Records::default();

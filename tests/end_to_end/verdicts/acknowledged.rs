@@ -122,11 +122,33 @@ fn only_io_errors_of_a_client_are_unknown_outcomes() {
         ("assert False, f'order {call.value} is missing'", 1, "assertion in order: order _ is missing"),
         ("{}['connection']", 2, "error in the client program: KeyError"),
         ("raise SystemExit(3)", 2, "error in the client program"),
+        // A response that is cut off, and one that is no JSON.
+        ("import json; json.loads('[1, nu')", 0, "JSONDecodeError"),
+        ("import json; json.loads('nonsense')", 2, "error in the client program: JSONDecodeError"),
         // This class is not an `OSError`.
         ("import http.client; raise http.client.BadStatusLine('HT')", 0, "BadStatusLine"),
     ] {
         let statement = format!("if call.value in ('o3', 'o7'): {statement}");
         expect(&Shop::new(&[PROGRAM, TABLE], &[(IN_CLIENT, &statement)]).run(""), code, text);
+    }
+}
+
+#[test]
+fn an_old_key_is_not_blocked_if_only_the_arguments_of_new_writes_are_wrong() {
+    if !has(&["python3"]) {
+        return;
+    }
+    // Without a status, only a repetition of an old write shows that the key works.
+    for error in ["HTTP 404", "no such object"] {
+        let reject = format!("if call.value.startswith('wrong'): raise rashomon.Info('{error}')");
+        let replacements = [
+            ("class Orders:", "class Orders:\n    prefix = 'o'"),
+            ("o{len(", "{self.prefix}{len("),
+            ("def final_reads(self):", "def final_reads(self):\n        self.prefix = 'wrong'"),
+            (IN_CLIENT, reject.as_str()),
+        ];
+        let shop = Shop::new(&["ready_s = 15", PROGRAM, GENERATOR], &replacements);
+        expect(&shop.run(""), 0, "writes to 1 old key after the recovery");
     }
 }
 

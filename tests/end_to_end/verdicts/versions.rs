@@ -158,6 +158,24 @@ fn shards_may_load_other_files_but_not_other_contents() {
 }
 
 #[test]
+fn background_jobs_of_a_setup_command_interrupt_none_of_its_calls() {
+    if !has(&["python3"]) {
+        return;
+    }
+    // A pattern matches nothing if SIGCHLD interrupts the call that opens its folder.
+    let script = r#"
+        for job in $(seq 10 49); do sleep 0.$job & done
+        for round in $(seq 5000); do set -- "${0%/*}"/*.toml; [ -e "$1" ] || exit 1; done
+    "#;
+    let campaign = project("", CORRECT);
+    write(&campaign, "test/jobs", script);
+    write(&campaign, "test/kv.toml", &DESCRIPTION.replace("setup = [", "setup = [{ command = ['sh', './jobs'] }, "));
+    let run = Run::of(&format!("{}/test/kv.toml --nemesis none --time-limit 1s --rate 20", campaign.path().display()));
+    // A failed setup gives 255. The run may be too short to be valid.
+    assert!(matches!(run.output.code, Some(0 | 2)), "{}", run.output);
+}
+
+#[test]
 fn a_change_between_two_runs_is_an_error() {
     if !can_simulate() {
         return;
