@@ -2,13 +2,13 @@
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::fd::AsFd;
-use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command, Stdio};
+use std::process::{ChildStderr, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use rashomon_command::{Guard, masked, spawn_observed};
+use rashomon_command::{Guard, ObservedChild, masked};
 use rashomon_history::{check_numbers, shortened};
 use serde::de::DeserializeOwned;
 
@@ -50,7 +50,7 @@ impl ProgramError {
 pub(crate) struct Program {
     /// Such as "the model `./model.py`".
     name: String,
-    child: Child,
+    child: ObservedChild,
     guard: Guard,
     stdin: ChildStdin,
     stdout: ChildStdout,
@@ -79,7 +79,7 @@ impl Program {
     fn spawn(name: String, mut command: Command) -> io::Result<Self> {
         let guard = Guard::new(&mut command)?;
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = spawn_observed(|| command.spawn())?;
+        let mut child = ObservedChild::spawn(command)?;
         let (Some(stdin), Some(stdout), Some(stderr)) = (child.stdin.take(), child.stdout.take(), child.stderr.take())
         else {
             return Err(ErrorKind::BrokenPipe.into());

@@ -11,6 +11,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
+use rashomon_command::ObservedChild;
 use rashomon_core::NodeId;
 use rashomon_supervisor::Control;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -147,13 +148,17 @@ impl Sandbox {
     }
 
     /// Starts an additional process on a node's host. The caller must wait for it. Its output is appended to `log`.
-    pub fn spawn_on_host(&self, node: NodeId, command: &NodeCommand, log: &Path) -> Result<Child, SandboxError> {
+    pub fn spawn_on_host(
+        &self,
+        node: NodeId,
+        command: &NodeCommand,
+        log: &Path,
+    ) -> Result<ObservedChild, SandboxError> {
         let file = OpenOptions::new().create(true).append(true).open(log);
         let file = file.map_err(SandboxError::io(format!("write {}", log.display())))?;
         let doing = format!("start `{command}` beside {node}");
         let process = self.node(node)?.process(command, &file);
-        rashomon_command::note_unobserved();
-        process.and_then(|mut process| process.spawn()).map_err(SandboxError::io(doing))
+        process.and_then(ObservedChild::spawn).map_err(SandboxError::io(doing))
     }
 
     /// Whether the processes of all nodes are traced. Otherwise a crash below a wrapper or a supervisor goes unnoticed.

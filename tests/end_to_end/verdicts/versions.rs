@@ -19,7 +19,7 @@ nodes = 1
 port = 8000
 ready_s = 60
 command = ["sh", "./start", "./kv.py"]
-setup = [{ command = ["cat", "../etc/schema"] }]
+setup = [{ command = ["sh", "./migrate"] }]
 http = { read = "GET /{{ key }}", write = "PUT /{{ key }}" }
 "#;
 const RUNS: &str =
@@ -39,6 +39,7 @@ fn project(options: &str, store: &str) -> Campaign {
     let campaign = Campaign::new(&format!("{RUNS}{options}"));
     write(&campaign, "test/kv.toml", DESCRIPTION);
     write(&campaign, "test/start", "cat ${0%/*}/../conf.d/*.conf; exec python3 -S $1");
+    write(&campaign, "test/migrate", "cat ${0%/*}/../etc/schema");
     write(&campaign, "conf.d/first.conf", "");
     write(&campaign, "test/kv.py", include_str!("versions.py"));
     write(&campaign, "lib/store.py", store);
@@ -272,4 +273,37 @@ fn a_kill_during_the_build_leaves_no_earlier_result_as_the_latest() {
     write(&campaign, "test/kv.toml", &format!("build = '{build}'{DESCRIPTION}"));
     kill_after(&mut campaign.command(&[]), || campaign.path().join("test/building").exists());
     assert!(!campaign.file("junit.xml").exists());
+}
+
+#[test]
+fn signals_do_not_interrupt_an_observed_client_that_opens_files() {
+    // The handler lacks `SA_RESTART`, like that of a shell for its jobs, and ctypes does not repeat an interrupted call.
+    const CLIENT: &str = "
+import ctypes, os, signal, rashomon
+signal.signal(signal.SIGALRM, lambda *_: None)
+libc = ctypes.CDLL(None)
+
+@rashomon.operation('read', 'write')
+def register(call):
+    signal.setitimer(signal.ITIMER_REAL, 0.0001, 0.002)
+    files = [libc.open(__file__.encode(), os.O_RDONLY) for _ in range(20)]
+    signal.setitimer(signal.ITIMER_REAL, 0)
+    assert -1 not in files, 'open was interrupted'
+    for file in files:
+        os.close(file)
+    return rashomon.http('GET' if call.f == 'read' else 'PUT', f'/{call.key}', call.value)[1]
+
+rashomon.main()";
+    if !has(&["python3"]) {
+        return;
+    }
+    let campaign = project("", CORRECT);
+    let description = DESCRIPTION.replace(r#""http""#, "'process'\nclient = ['python3', './client.py']");
+    write(&campaign, "test/kv.toml", &description.replace("http =", "#"));
+    write(&campaign, "test/client.py", CLIENT);
+    let options = "--nemesis none --time-limit 2s --rate 30 --clients 1 --operation-deadline 20s";
+    let run = Run::of(&format!("{}/test/kv.toml {options}", campaign.path().display()));
+    assert!(run.verdict()["statistics"]["operations"]["ok"].as_u64() > Some(0), "{}", run.output);
+    assert!(!run.history().contains("open was interrupted"), "{}", run.output);
+    assert!(run.plan()["loaded"]["files"]["./client.py"].is_string());
 }

@@ -61,7 +61,6 @@ impl FileAccess {
                 let flags = read_memory(thread, third, WORD_BYTES)?;
                 (first as c_int, second, u64::from_ne_bytes(flags.try_into().ok()?) as c_int)
             }
-            libc::SYS_execve => (libc::AT_FDCWD, first, libc::O_RDONLY),
             libc::SYS_renameat2 | RENAMEAT => (third as c_int, fourth, REPLACES),
             #[cfg(target_arch = "x86_64")]
             libc::SYS_open => (libc::AT_FDCWD, first, second as c_int),

@@ -3,7 +3,7 @@
 use std::mem::offset_of;
 
 use nix::errno::Errno;
-use nix::libc::{self, BPF_ABS, BPF_JEQ, BPF_JMP, BPF_LD, BPF_RET, BPF_W, c_long, c_ulong, seccomp_data, sock_filter};
+use nix::libc::{self, BPF_ABS, BPF_JEQ, BPF_JMP, BPF_LD, BPF_RET, BPF_W, c_long, seccomp_data, sock_filter};
 
 use super::access::FILE_CALLS;
 
@@ -11,12 +11,11 @@ use super::access::FILE_CALLS;
 const ARCHITECTURE: u32 = if cfg!(target_arch = "x86_64") { 0xc000_003e } else { 0xc000_00b7 };
 
 /// Selects the calls that open or replace a file. All others run at full speed.
-pub struct CallFilter(Vec<sock_filter>);
+pub(super) struct CallFilter(Vec<sock_filter>);
 
 impl CallFilter {
-    /// A filter with an action such as `SECCOMP_RET_TRACE`, which also applies to `further_calls`.
-    #[must_use]
-    pub fn new(action: u32, further_calls: &[c_long]) -> Self {
+    /// A filter that stops a thread for its tracer, also at `further_calls`.
+    pub(super) fn new(further_calls: &[c_long]) -> Self {
         let instruction = |code: u32, k, jt, jf| sock_filter { code: code as u16, jt, jf, k };
         let load = |offset: usize| instruction(BPF_LD | BPF_W | BPF_ABS, offset as u32, 0, 0);
         let skip = |value, if_equal, otherwise| instruction(BPF_JMP | BPF_JEQ, value, if_equal, otherwise);
@@ -24,24 +23,24 @@ impl CallFilter {
         let mut filter = vec![load(offset_of!(seccomp_data, arch)), skip(ARCHITECTURE, 1, 0), allow];
         filter.push(load(offset_of!(seccomp_data, nr)));
         for call in FILE_CALLS.iter().chain(further_calls) {
-            filter.extend([skip(*call as u32, 0, 1), instruction(BPF_RET, action, 0, 0)]);
+            filter.extend([skip(*call as u32, 0, 1), instruction(BPF_RET, libc::SECCOMP_RET_TRACE, 0, 0)]);
         }
         filter.push(allow);
         Self(filter)
     }
 
-    /// Applies it to this thread and to all that the thread starts, and returns the result of seccomp(2). It does not allocate.
+    /// Applies it to this thread and to all that the thread starts. It does not allocate.
     ///
     /// # Errors
-    /// The kernel lacks one of the flags, or the thread has neither `CAP_SYS_ADMIN` nor `no_new_privs`.
-    pub fn install(&self, flags: c_ulong) -> nix::Result<c_long> {
+    /// The thread has neither `CAP_SYS_ADMIN` nor `no_new_privs`.
+    pub(super) fn install(&self) -> nix::Result<()> {
         let program = libc::sock_fprog { len: self.0.len() as u16, filter: self.0.as_ptr().cast_mut() };
         // Some kernels would otherwise turn on a slow mitigation of Spectre.
-        let flags = flags | libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
+        let flags = libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
         // SAFETY: the pointers are valid during the call, and are only read.
         #[expect(unsafe_code, reason = "nix has no wrapper for seccomp")]
         let result =
             unsafe { libc::syscall(libc::SYS_seccomp, libc::SECCOMP_SET_MODE_FILTER, flags, &raw const program) };
-        Errno::result(result)
+        Errno::result(result).map(drop)
     }
 }

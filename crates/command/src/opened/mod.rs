@@ -1,13 +1,14 @@
 //! Which files other processes open, observed without root.
 //!
-//! A seccomp filter holds a thread at each call that opens a file, and [`FileAccess`] decodes the call. A process that has a tracer
-//! stops for that tracer. Others, such as client programs, wait for a thread of this process.
+//! A seccomp filter stops a thread for its [`Tracer`] at each call that opens a file, and [`FileAccess`] decodes the call. A seccomp
+//! listener can't replace the tracer: a signal that arrives before the listener has received the call makes `open` fail with `EINTR`.
 //!
 //! Only paths are noted. The files are not touched: they may be on a disk that has a fault.
 
 mod access;
+mod child;
 mod filter;
-mod listener;
+mod tracer;
 
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
@@ -16,8 +17,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use serde::{Deserialize, Serialize};
 
 pub use access::{FileAccess, OpenedPath};
-pub use filter::CallFilter;
-pub use listener::spawn_observed;
+pub use child::ObservedChild;
+use filter::CallFilter;
+pub use tracer::{TraceEvent, Tracer};
 
 /// Limits the memory for a server that keeps using new names. It applies to reads and to writes.
 const MAX_PATHS: usize = 200_000;
@@ -51,7 +53,8 @@ impl OpenedFiles {
     /// What the children of this process have opened since the first call of [`observe_children`].
     #[must_use]
     pub fn of_children() -> Self {
-        observation().as_ref().map(|observation| observation.files.clone()).unwrap_or_default()
+        let files = observation().as_ref().map(|observation| observation.files.clone());
+        files.unwrap_or_else(|| Self { is_incomplete: true, ..Self::default() })
     }
 }
 
@@ -67,7 +70,7 @@ fn observation() -> MutexGuard<'static, Option<Observation>> {
     OBSERVATION.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Turns on [`spawn_observed`] and [`note_access`], for all files outside of a folder.
+/// From now on, traces each [`ObservedChild`], and notes the files of all traced processes outside of a folder.
 ///
 /// Without privileges, an observed program can't use setuid programs such as `sudo`. With `keeps_setuid` it is not observed then.
 pub fn observe_children(ignored_folder: &Path, keeps_setuid: bool) {
@@ -78,14 +81,14 @@ pub fn observe_children(ignored_folder: &Path, keeps_setuid: bool) {
 }
 
 /// Records that a child runs without observation.
-pub fn note_unobserved() {
+fn note_unobserved() {
     if let Some(observation) = observation().as_mut() {
         observation.files.is_incomplete = true;
     }
 }
 
 /// Adds to [`OpenedFiles::of_children`].
-pub fn note_access(access: FileAccess) {
+fn note_access(access: FileAccess) {
     let path = &access.file.path;
     let may_lead_outside = path.components().any(|part| part == Component::ParentDir);
     if let Some(observation) = observation().as_mut()

@@ -184,7 +184,7 @@ impl ProcessClient {
     async fn wait_for_exit(&mut self, running: &mut Running) -> Option<ExitStatus> {
         self.exits += 1;
         self.is_broken |= !self.has_responded && self.exits >= EXITS_MAX;
-        timeout(EXIT_DEADLINE, running.child.wait()).await.ok()?.ok()
+        timeout(EXIT_DEADLINE, running.wait()).await.ok()?.ok()
     }
 
     fn describe_exit(&self, status: Option<ExitStatus>) -> String {

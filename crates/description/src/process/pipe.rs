@@ -3,9 +3,10 @@
 use std::io;
 use std::time::Duration;
 
+use rashomon_command::ObservedChild;
 use rustix::io::ioctl_fionread;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-use tokio::process::{Child, ChildStdin, ChildStdout};
+use tokio::process::{ChildStdin, ChildStdout};
 use tokio::time::{Instant, sleep, timeout_at};
 
 /// The longest line that a program may print.
@@ -34,14 +35,14 @@ pub(super) enum Reply {
 }
 
 impl Pipe {
-    pub(super) fn new(child: &mut Child, start_deadline: Duration) -> io::Result<Self> {
-        let stdin = child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
-        let stdout = BufReader::new(child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?);
+    pub(super) fn new(child: &mut ObservedChild, start_deadline: Duration) -> io::Result<Self> {
+        let stdin = ChildStdin::from_std(child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?)?;
+        let stdout = BufReader::new(ChildStdout::from_std(child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?)?);
         Ok(Self { stdin, stdout, start_deadline: Some(start_deadline) })
     }
 
     /// Writes a line and waits for one. The time of a program to start does not count.
-    pub(super) async fn exchange(&mut self, line: &str, child: &mut Child, mut until: Instant) -> Reply {
+    pub(super) async fn exchange(&mut self, line: &str, child: &mut ObservedChild, mut until: Instant) -> Reply {
         if self.has_printed() {
             return Reply::Invalid(UNASKED.into());
         }

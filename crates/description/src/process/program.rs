@@ -5,15 +5,15 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::process::Stdio;
+use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use rashomon_command::{Guard, Namespace, clean_environment};
+use rashomon_command::{Guard, Namespace, ObservedChild, clean_environment};
 use rashomon_install::Programs;
 use rashomon_plan::ClientConfig;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
-use tokio::process::{Child, Command};
+use tokio::process::ChildStdout;
 
 use super::{ClientTools, provide_python_package};
 use crate::Description;
@@ -33,12 +33,40 @@ pub(crate) struct Program {
 
 /// A running program. It is killed when this is dropped, together with everything that it started.
 pub(crate) struct Running {
-    pub(crate) child: Child,
+    pub(crate) child: ObservedChild,
     /// The size of the log when it started, in bytes.
     log_start: u64,
     _guard: Guard,
 }
 
+impl Running {
+    /// Waits until the program has ended.
+    pub(crate) async fn wait(&mut self) -> io::Result<ExitStatus> {
+        let mut interval = MIN_EXIT_POLL;
+        loop {
+            if let Some(status) = self.child.try_wait()? {
+                return Ok(status);
+            }
+            tokio::time::sleep(interval).await;
+            interval = MAX_EXIT_POLL.min(2 * interval);
+        }
+    }
+
+    fn take_stdout(&mut self) -> Option<BufReader<ChildStdout>> {
+        ChildStdout::from_std(self.child.stdout.take()?).ok().map(BufReader::new)
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        // It may have left its group. This only fails if it has ended.
+        let _ = self.child.kill();
+    }
+}
+
+/// The first and the longest interval between two checks for an exit.
+const MIN_EXIT_POLL: Duration = Duration::from_millis(1);
+const MAX_EXIT_POLL: Duration = Duration::from_millis(50);
 /// How much of the log is searched for the cause of an exit.
 const LOG_END_BYTES: u64 = 16 << 10;
 /// The longest response of a probe.
@@ -118,15 +146,11 @@ impl Program {
 
     /// Starts it, with the `timeout` of [`command`](Self::command).
     pub(crate) fn start(&self, stdin: Stdio, timeout: Duration) -> io::Result<Running> {
-        let mut command = Command::from(self.command(timeout));
+        let mut command = self.command(timeout);
         command.stdin(stdin).stdout(Stdio::piped()).stderr(self.open_log()?);
-        let guard = Guard::new(command.as_std_mut())?;
+        let guard = Guard::new(&mut command)?;
         let log_start = self.log.metadata().map_or(0, |log| log.len());
-        let runtime = tokio::runtime::Handle::current();
-        let child = rashomon_command::spawn_observed(|| {
-            let _entered = runtime.enter();
-            command.kill_on_drop(true).spawn()
-        })?;
+        let child = ObservedChild::spawn(command)?;
         Ok(Running { child, log_start, _guard: guard })
     }
 
@@ -143,7 +167,7 @@ impl Program {
     /// Runs it to its end, and returns the first line that it prints; `None` if it fails. The caller sets the deadline.
     pub(crate) async fn first_line(&self, timeout: Duration) -> Option<String> {
         let mut running = self.start(Stdio::null(), timeout).ok()?;
-        let mut stdout = BufReader::new(running.child.stdout.take()?);
+        let mut stdout = running.take_stdout()?;
         let mut line = Vec::new();
         let status = {
             let mut read = std::pin::pin!(async {
@@ -152,8 +176,8 @@ impl Program {
                 tokio::io::copy(&mut stdout, &mut tokio::io::sink()).await
             });
             tokio::select! {
-                _ = &mut read => running.child.wait().await,
-                status = running.child.wait() => {
+                _ = &mut read => running.wait().await,
+                status = running.wait() => {
                     // A process in the background may keep the pipe open.
                     let _ = tokio::time::timeout(READ_DEADLINE, read).await;
                     status
@@ -167,7 +191,7 @@ impl Program {
     /// `start_deadline` for its first line.
     pub(crate) async fn watch(&self, start_deadline: Duration, timeout: Duration, report: impl Fn(&str)) -> Option<()> {
         let mut running = self.start(Stdio::null(), timeout).ok()?;
-        let mut stdout = BufReader::new(running.child.stdout.take()?);
+        let mut stdout = running.take_stdout()?;
         let mut deadline = start_deadline;
         loop {
             let mut line = Vec::new();

@@ -88,8 +88,10 @@ pub(crate) async fn run_until(
     let started_at = Timestamp::now();
     let result = async {
         write_json(&folder.plan(), plan)?;
-        // Clients and probes of the user's hosts may need `sudo`.
-        observe_children(folder.path(), plan.hosts.is_some());
+        if plan.system.saved()["description"]["trace"].as_bool().unwrap_or(true) {
+            // Clients and probes of the user's hosts may need `sudo`.
+            observe_children(folder.path(), plan.hosts.is_some());
+        }
         let observations = observe(plan, folder, inside, &stop, &progress).await?;
         let mut checked = observations.check(plan, folder, started_at)?;
         checked.loaded = loaded_by(plan, &OpenedFiles::of_children(), folder.path(), started_at.into());

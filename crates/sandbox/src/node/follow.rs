@@ -8,10 +8,11 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use nix::unistd::Pid;
+use rashomon_command::Tracer;
 use rashomon_supervisor::Exit;
 
 use super::process_table::ThreadStatus;
-use super::tracer::{Event, Tracer};
+use super::tracer::{Event, report_events};
 use super::{NodeCommand, NodeDisk, Shared};
 use crate::listening::{Listeners, listeners};
 
@@ -45,7 +46,7 @@ impl Shared {
             if self.namespace.host.is_none() {
                 scope.spawn(move || listeners.poll_until(&ended));
             }
-            tracer.run(|event| match event {
+            report_events(tracer, |event| match event {
                 Event::Executed(process) => self.set_clock_of_new_program(process),
                 Event::SyncsAll => self.disk.get().into_iter().for_each(NodeDisk::sync_all),
                 Event::Opens(access) => {

@@ -31,7 +31,6 @@ use crate::{
 };
 pub use disk::NodeDisk;
 pub use exit::{UnexpectedExit, exit_code};
-use tracer::Tracer;
 
 /// A host in the sandbox, and the processes on it.
 #[derive(Debug)]
@@ -355,9 +354,9 @@ impl Shared {
 
     /// Starts the command, sends the result of that, and returns when all processes have ended. Needs a thread of its own.
     fn run(&self, command: &NodeCommand, log: &File, started: &Sender<io::Result<()>>) {
+        let spawn = |process| tracer::spawn(process, !command.is_untraced, self.disk.get().is_some());
         // Sending can't fail: the receiver waits for the result.
-        let tracer = match Tracer::spawn(|| self.process(command, log), !command.is_untraced, self.disk.get().is_some())
-        {
+        let tracer = match self.process(command, log).and_then(spawn) {
             Ok(tracer) => tracer,
             Err(error) => return drop(started.send(Err(error))),
         };

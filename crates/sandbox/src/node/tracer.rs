@@ -1,28 +1,16 @@
-//! Follows all processes of a node with ptrace(2).
-//!
-//! Only the parent of a process learns how it ended, and wrappers and supervisors don't pass that on. A tracer learns it, too, and
-//! needs no rights. A process only stops briefly for signals, forks, new programs, opened files, `accept`, and if wanted for `sync` and `syncfs`.
+//! Reports what happens to the processes of a node, from a tracer or from the supervisor of virtual time.
 
 use std::io;
-use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use nix::errno::Errno;
-use nix::libc::{self, c_int, c_long};
-use nix::sys::signal::{Signal, kill};
+use nix::libc::{self, c_long};
+use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
-use rashomon_command::{CallFilter, FileAccess, note_access, note_unobserved};
+use rashomon_command::{FileAccess, TraceEvent, Tracer};
 use rashomon_supervisor::{Control, Exit};
 
 use super::process_table::{ProcessTable, ThreadStatus};
-
-/// The processes that the calling thread has started. All calls must come from that thread, and it must start no others.
-pub(super) struct Tracer {
-    /// The process that was started.
-    pub(super) first: Pid,
-    /// Whether its descendants are followed. Otherwise only the end of the first process is reported.
-    pub(super) is_tracing: bool,
-}
 
 /// What happened to a process.
 pub(super) enum Event {
@@ -38,202 +26,60 @@ pub(super) enum Event {
     Exited(Exit),
 }
 
-const OPTIONS: c_int = libc::PTRACE_O_TRACEFORK
-    | libc::PTRACE_O_TRACEVFORK
-    | libc::PTRACE_O_TRACECLONE
-    | libc::PTRACE_O_TRACEEXEC
-    | libc::PTRACE_O_TRACESECCOMP;
 /// FUSE does not see these calls.
 const SYNC_CALLS: [c_long; 2] = [libc::SYS_sync, libc::SYS_syncfs];
 /// Polls would miss a worker that fails soon after its start.
 const ACCEPT_CALLS: [c_long; 2] = [libc::SYS_accept, libc::SYS_accept4];
-/// Processes and threads, but only children and tracees of this thread.
-const OWN: c_int = libc::__WALL | libc::__WNOTHREAD;
 
-impl Tracer {
-    /// Starts a command. It is not traced if `wants_trace` is false, or if this machine forbids ptrace.
-    pub(super) fn spawn(
-        command: impl Fn() -> io::Result<Command>,
-        wants_trace: bool,
-        reports_syncs: bool,
-    ) -> io::Result<Self> {
-        if Control::current().is_some() {
-            return Ok(Self { first: Pid::from_raw(command()?.spawn()?.id().cast_signed()), is_tracing: true });
-        }
-        if wants_trace {
-            let mut traced = command()?;
-            let mut calls = ACCEPT_CALLS.to_vec();
-            if reports_syncs {
-                calls.extend(SYNC_CALLS);
-            }
-            let filter = CallFilter::new(libc::SECCOMP_RET_TRACE, &calls);
-            // SAFETY: between fork and exec, the closure only makes system calls, and neither locks nor allocates.
-            #[expect(unsafe_code, reason = "a child asks to be traced between fork and exec")]
-            unsafe {
-                traced.pre_exec(move || {
-                    filter.install(0)?;
-                    Ok(ptrace(libc::PTRACE_TRACEME as _, Pid::from_raw(0), 0)?)
-                });
-            }
-            // If the error is not that of ptrace, it comes again below.
-            if let Ok(child) = traced.spawn() {
-                let first = Pid::from_raw(child.id().cast_signed());
-                let is_tracing = seize(first).is_ok();
-                // A traced process only continues in `run`.
-                kill(first, Signal::SIGCONT)?;
-                return Ok(Self { first, is_tracing });
-            }
-        }
-        note_unobserved();
-        Ok(Self { first: Pid::from_raw(command()?.spawn()?.id().cast_signed()), is_tracing: false })
+/// Starts the command of a node. It is not traced if `wants_trace` is false, or if this machine forbids ptrace.
+pub(super) fn spawn(mut command: Command, wants_trace: bool, reports_syncs: bool) -> io::Result<Tracer> {
+    if Control::current().is_some() {
+        return Ok(Tracer { first: Pid::from_raw(command.spawn()?.id().cast_signed()), is_tracing: true });
     }
+    let mut calls = ACCEPT_CALLS.to_vec();
+    if reports_syncs {
+        calls.extend(SYNC_CALLS);
+    }
+    Tracer::spawn(command, wants_trace, &calls).map(|(tracer, _)| tracer)
+}
 
-    /// Lets the processes run, and reports what happens until all have ended. Traced processes may wait for `report`.
-    pub(super) fn run(&self, mut report: impl FnMut(Event)) {
-        if let Some(control) = Control::current() {
-            while let Ok(Some(exit)) = control.next_exit(self.first.as_raw()) {
+/// Lets the processes run, and reports what happens until all have ended. Traced processes may wait for `report`.
+pub(super) fn report_events(tracer: &Tracer, mut report: impl FnMut(Event)) {
+    if let Some(control) = Control::current() {
+        while let Ok(Some(exit)) = control.next_exit(tracer.first.as_raw()) {
+            report(Event::Exited(exit));
+        }
+        while waitpid(tracer.first, None) == Err(Errno::EINTR) {}
+        return;
+    }
+    let mut table = ProcessTable::default();
+    table.add(tracer.first);
+    let mut identity = None;
+    tracer.run(|thread, event| match event {
+        TraceEvent::Changed { is_failure } => {
+            table.add(thread);
+            // It disappears when the process is reaped.
+            identity = if is_failure { ThreadStatus::read(thread) } else { None };
+        }
+        TraceEvent::Exited(status) => {
+            if let Some(exit) = table.remove(thread, status, identity.take()) {
                 report(Event::Exited(exit));
             }
-            let _ = wait(self.first, 0);
-            return;
         }
-        let mut table = ProcessTable::default();
-        table.add(self.first);
-        if self.is_tracing {
-            table.note_program(self.first);
-            note_program(self.first);
-            report(Event::Executed(self.first));
+        TraceEvent::Executed => {
+            table.note_program(thread);
+            report(Event::Executed(thread));
         }
-        while let Some((process, is_failure)) = peek() {
-            // Each new thread stops once before it runs.
-            table.add(process);
-            // It disappears when the process is reaped.
-            let identity = if is_failure { ThreadStatus::read(process) } else { None };
-            let Ok(Some(status)) = wait(process, libc::WNOHANG) else { continue };
-            if !libc::WIFSTOPPED(status) {
-                if let Some(exit) = table.remove(process, status, identity) {
-                    report(Event::Exited(exit));
-                }
-                continue;
+        TraceEvent::Forked(child) => {
+            // The parent may accept a connection or load a program before its child first stops.
+            if let Some(child) = child {
+                table.add(child);
             }
-            let signal = libc::WSTOPSIG(status);
-            let (request, signal) = match status >> 16 {
-                0 => (libc::PTRACE_CONT, signal),
-                // A pause: the thread stays stopped until SIGCONT.
-                libc::PTRACE_EVENT_STOP if signal != libc::SIGTRAP => (libc::PTRACE_LISTEN, 0),
-                libc::PTRACE_EVENT_EXEC => {
-                    table.note_program(process);
-                    note_program(process);
-                    report(Event::Executed(process));
-                    (libc::PTRACE_CONT, 0)
-                }
-                libc::PTRACE_EVENT_FORK | libc::PTRACE_EVENT_VFORK => {
-                    // The parent may accept a connection or load a program before its child first stops.
-                    if let Some(child) = new_child(process) {
-                        table.add(child);
-                    }
-                    report(Event::Forked);
-                    (libc::PTRACE_CONT, 0)
-                }
-                libc::PTRACE_EVENT_SECCOMP => {
-                    match current_call(process) {
-                        Some((number, _)) if SYNC_CALLS.contains(&number) => report(Event::SyncsAll),
-                        Some((number, _)) if ACCEPT_CALLS.contains(&number) => table.note_accept(process),
-                        Some((number, arguments)) => {
-                            if let Some(access) = FileAccess::of_call(process, number, arguments) {
-                                report(Event::Opens(access.clone()));
-                                note_access(access);
-                            }
-                        }
-                        None => {}
-                    }
-                    (libc::PTRACE_CONT, 0)
-                }
-                _ => (libc::PTRACE_CONT, 0),
-            };
-            // This only fails if the thread was killed meanwhile.
-            let _ = ptrace(request as _, process, signal);
+            report(Event::Forked);
         }
-    }
-}
-
-fn note_program(process: Pid) {
-    FileAccess::of_executed_path(process).into_iter().chain(FileAccess::of_program(process)).for_each(note_access);
-}
-
-/// The number and the arguments of the call at which the seccomp filter has stopped a thread; `None` if it was killed.
-fn current_call(thread: Pid) -> Option<(c_long, [u64; 6])> {
-    const PTRACE_GET_SYSCALL_INFO: c_long = 0x420e;
-    // The beginning of `struct ptrace_syscall_info`.
-    let mut info = [0_u64; 10];
-    let thread = c_long::from(thread.as_raw());
-    // SAFETY: the kernel writes at most the given number of bytes.
-    #[expect(unsafe_code, reason = "nix only has a wrapper for glibc")]
-    let result = unsafe {
-        libc::syscall(libc::SYS_ptrace, PTRACE_GET_SYSCALL_INFO, thread, size_of_val(&info), info.as_mut_ptr())
-    };
-    let [_kind, _instruction, _stack, number, arguments @ ..] = info;
-    (result > 0).then_some((number.cast_signed(), arguments))
-}
-
-/// Attaches again with `PTRACE_SEIZE`, without which SIGSTOP and SIGCONT don't work. The process stays stopped at its start.
-fn seize(process: Pid) -> nix::Result<()> {
-    wait(process, 0)?;
-    ptrace(libc::PTRACE_DETACH as _, process, libc::SIGSTOP)?;
-    wait(process, libc::WUNTRACED)?;
-    ptrace(libc::PTRACE_SEIZE as _, process, OPTIONS)
-}
-
-/// The process that a stopped thread has just created; `None` if the thread was killed.
-fn new_child(thread: Pid) -> Option<Pid> {
-    const PTRACE_GETEVENTMSG: c_long = 0x4201;
-    let mut child: libc::c_ulong = 0;
-    let thread = c_long::from(thread.as_raw());
-    // SAFETY: the kernel writes one `c_ulong`.
-    #[expect(unsafe_code, reason = "the request writes to memory")]
-    let result = unsafe { libc::syscall(libc::SYS_ptrace, PTRACE_GETEVENTMSG, thread, 0 as c_long, &raw mut child) };
-    i32::try_from(child).ok().filter(|_| result == 0).map(Pid::from_raw)
-}
-
-// The wrappers of nix fail on real-time signals, which glibc and Go send to their own threads.
-
-fn ptrace(request: c_long, process: Pid, data: c_int) -> nix::Result<()> {
-    // SAFETY: none of the requests that are used here reads or writes memory.
-    #[expect(unsafe_code, reason = "nix has no wrapper for all signals and for PTRACE_LISTEN")]
-    let result = unsafe {
-        libc::syscall(libc::SYS_ptrace, request, c_long::from(process.as_raw()), 0 as c_long, c_long::from(data))
-    };
-    Errno::result(result).map(drop)
-}
-
-/// Consumes the next change of a thread, and returns its status as in waitpid(2); `None` if there is none with `WNOHANG`.
-fn wait(thread: Pid, flags: c_int) -> nix::Result<Option<c_int>> {
-    let mut status = 0;
-    loop {
-        // SAFETY: the pointer is valid during the call.
-        #[expect(unsafe_code, reason = "nix has no wrapper for all signals")]
-        match Errno::result(unsafe { libc::waitpid(thread.as_raw(), &raw mut status, OWN | flags) }) {
-            Err(Errno::EINTR) => {}
-            result => return result.map(|changed| (changed != 0).then_some(status)),
-        }
-    }
-}
-
-/// Waits for the next change without consuming it. Returns the thread, and whether it has ended without success; `None` if no
-/// thread is left.
-#[expect(unsafe_code, reason = "nix has no wrapper for all signals")]
-fn peek() -> Option<(Pid, bool)> {
-    loop {
-        // SAFETY: `siginfo_t` is plain data, the pointer is valid during the call, and waitid(2) sets the fields that are read.
-        let (result, code, thread, status) = unsafe {
-            let mut info: libc::siginfo_t = std::mem::zeroed();
-            let result = libc::waitid(libc::P_ALL, 0, &raw mut info, libc::WEXITED | libc::WNOWAIT | OWN);
-            (result, info.si_code, info.si_pid(), info.si_status())
-        };
-        match Errno::result(result) {
-            Ok(_) => return Some((Pid::from_raw(thread), code != libc::CLD_TRAPPED && status != 0)),
-            Err(Errno::EINTR) => {}
-            Err(_) => return None,
-        }
-    }
+        TraceEvent::Calls(number) if SYNC_CALLS.contains(&number) => report(Event::SyncsAll),
+        TraceEvent::Calls(number) if ACCEPT_CALLS.contains(&number) => table.note_accept(thread),
+        TraceEvent::Calls(_) => {}
+        TraceEvent::Opens(access) => report(Event::Opens(access)),
+    });
 }
