@@ -48,9 +48,9 @@ runs:
       if: inputs.args != ''
       shell: bash
       env:
-        ARGS: ${{ inputs.args }}
+        RASHOMON_ARGS: ${{ inputs.args }}
       # With exec, rashomon gets the signal when the job is cancelled.
-      run: eval "exec rashomon $ARGS"
+      run: eval "exec rashomon $RASHOMON_ARGS"
     - name: Save the history of findings
       if: always() && startsWith(inputs.args, 'campaign')
       uses: actions/cache/save@v4

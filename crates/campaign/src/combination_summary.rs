@@ -8,6 +8,7 @@ use rashomon_report::{Failure, KnownKind, LostWrites, Verdict};
 use rashomon_search::{Finding, KnownFindings, Occurrences, RunCounts, RunRecord, SeriesSummary};
 use serde::{Deserialize, Serialize};
 
+use crate::records::UNOBSERVED_FILES;
 use crate::{
     CampaignPlan, CampaignRun, Combination, Expectation, FailureHistory, Occurrence, Outcome, PastFailure, Records,
     RunStatus, Stopped,
@@ -106,10 +107,18 @@ impl CombinationSummary {
                 .in_version(combination, records.loaded(combination))
                 .find(|past| known.link(&past.signature).is_none())
         {
-            summary.outcome = Outcome::Violation;
-            summary.explanation = explain_earlier(earlier);
-            summary.first_seen = Some(earlier.first_seen.clone());
-            summary.first_failure = None;
+            if !records.loaded(combination).is_incomplete {
+                summary.outcome = Outcome::Violation;
+                summary.explanation = explain_earlier(earlier);
+                summary.first_seen = Some(earlier.first_seen.clone());
+                summary.first_failure = None;
+            } else if outcome == Outcome::Passed {
+                summary.outcome = Outcome::Unknown;
+                summary.explanation = format!(
+                    "an earlier run found a violation ({}), but {UNOBSERVED_FILES}. If it is fixed, set --tested-version",
+                    earlier.summary
+                );
+            }
         }
         summary.is_new = summary.first_seen.as_ref().is_some_and(|first| first.started_at == plan.started_at);
         summary

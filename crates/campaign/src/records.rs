@@ -22,12 +22,16 @@ pub struct Records {
 
 /// A line of `runs.jsonl` after which the earlier runs of a combination no longer count.
 #[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(crate) struct VersionChange {
     pub(crate) combination: String,
     version: String,
-    /// The names of files that those runs have loaded, and that have changed since.
-    pub(crate) changed: String,
+    /// The names of files that those runs have loaded, and that have changed since. `None` if only unobserved files may have.
+    pub(crate) changed: Option<String>,
 }
+
+/// Why results whose record of loaded files is incomplete are not combined with later ones.
+pub(crate) const UNOBSERVED_FILES: &str = "loaded files that could not be observed and may have changed";
 
 impl Records {
     /// Reads `runs.jsonl`. Returns the length of its complete lines, too: if the writer was killed, the last line may be incomplete. Lines
@@ -95,14 +99,19 @@ impl Records {
 
     /// What the finished runs of a combination have loaded.
     pub(crate) fn loaded(&self, combination: &Combination) -> &LoadedFiles {
-        static NOTHING: LoadedFiles = LoadedFiles { images: BTreeMap::new(), files: BTreeMap::new(), rashomon: None };
+        static NOTHING: LoadedFiles =
+            LoadedFiles { images: BTreeMap::new(), files: BTreeMap::new(), rashomon: None, is_incomplete: false };
         self.loaded.get(&(combination.id.clone(), combination.version.clone())).unwrap_or(&NOTHING)
     }
 
-    /// The combinations whose finished runs have loaded other files than this machine has now.
+    /// The combinations whose finished runs may have loaded other files than this machine has now.
     pub(crate) fn version_changes(&self, plan: &CampaignPlan) -> Vec<VersionChange> {
         let change = |combination: &Combination| {
-            let changed = self.loaded(combination).changed_on_disk(combination.file_names.as_ref()?)?;
+            let loaded = self.loaded(combination);
+            let changed = loaded.changed_on_disk(combination.file_names.as_ref()?);
+            if changed.is_none() && !loaded.is_incomplete {
+                return None;
+            }
             Some(VersionChange { combination: combination.id.clone(), version: combination.version.clone(), changed })
         };
         plan.combinations.iter().filter_map(change).collect()

@@ -24,6 +24,7 @@ mod quote;
 mod restart_rule;
 mod run;
 mod secrets;
+mod tested_variables;
 
 pub use environment::{clean_environment, inherited_variables, named_variables, remove_own_secrets};
 pub use guard::Guard;
@@ -35,3 +36,4 @@ pub use quote::quote;
 pub use restart_rule::RestartRule;
 pub use run::{Finished, RunError, run, run_watched};
 pub use secrets::{OWN_SECRETS, Secrets, masked, masked_start};
+pub use tested_variables::tested_variables;

@@ -61,10 +61,9 @@ impl Secrets {
     fn new(variables: impl Iterator<Item = (String, String)>) -> Self {
         let mut forms = BTreeSet::new();
         for (name, value) in variables {
-            let is_secret = OWN_SECRETS.contains(&name.as_str())
-                || SECRET_SUFFIXES.iter().any(|suffix| name.to_uppercase().ends_with(suffix));
             let is_path = value.starts_with('/') && Path::new(&value).exists();
-            let secrets = (is_secret && !is_path).then_some(value.as_str()).into_iter().chain(url_password(&value));
+            let secrets =
+                (is_secret_name(&name) && !is_path).then_some(value.as_str()).into_iter().chain(url_password(&value));
             // Logs are quoted line by line.
             let lines = secrets.flat_map(str::lines).map(str::trim);
             forms.extend(lines.filter(|line| is_distinctive(line)).flat_map(escaped_forms));
@@ -117,8 +116,12 @@ impl Secrets {
     }
 }
 
+pub(crate) fn is_secret_name(name: &str) -> bool {
+    OWN_SECRETS.contains(&name) || SECRET_SUFFIXES.iter().any(|suffix| name.to_uppercase().ends_with(suffix))
+}
+
 /// The password in `scheme://user:password@host`.
-fn url_password(value: &str) -> Option<&str> {
+pub(crate) fn url_password(value: &str) -> Option<&str> {
     let authority = value.split_once("://")?.1.split('/').next()?;
     Some(authority.rsplit_once('@')?.0.split_once(':')?.1)
 }

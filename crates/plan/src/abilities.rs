@@ -405,6 +405,9 @@ pub trait Definition {
     /// If this node may not be a server, but a job that exits by design: how to declare that.
     fn job_hint(&self, plan: &Plan, node: NodeId) -> Option<String>;
 
+    /// The names of the user's environment variables that its programs get, besides the basic ones.
+    fn passed_variables(&self) -> Vec<String>;
+
     /// What a definition that is not built in runs and writes, as one line each. The user sees it before a replay.
     fn foreign_effects(&self) -> Vec<String>;
 }

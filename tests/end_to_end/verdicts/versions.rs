@@ -307,3 +307,49 @@ rashomon.main()";
     assert!(!run.history().contains("open was interrupted"), "{}", run.output);
     assert!(run.plan()["loaded"]["files"]["./client.py"].is_string());
 }
+
+#[test]
+fn results_of_an_untraced_server_are_only_reused_with_a_tested_version() {
+    if !has(&["python3"]) {
+        return;
+    }
+    let campaign = project("", CORRECT);
+    write(&campaign, "test/kv.toml", &format!("trace = false{DESCRIPTION}"));
+    campaign.run(&split("--store store --fail-on-unknown=false"), 0);
+    campaign.command(&STORE).finish().expect_error(254, &["could not be observed", "--tested-version"]);
+    merge(&campaign, &["store", "results", "--out", "merged", "--fail-on-unknown=false"], 0)
+        .expect_error(0, &["could not be observed"]);
+    let declared = split("--store declared --tested-version 1 --out other --fail-on-unknown=false");
+    campaign.run(&declared, 0);
+    campaign.run(&declared, 0).expect_error(0, &["1 of 1 run are finished"]);
+
+    fs::remove_file(campaign.file("summary.json")).unwrap();
+    write(&campaign, "lib/store.py", BROKEN);
+    campaign.run(&[], 1).expect_error(1, &["repeating the runs"]);
+    // Nothing shows whether the violation was fixed, or this run was lucky.
+    write(&campaign, "lib/store.py", CORRECT);
+    campaign.run(&[], 2);
+}
+
+#[test]
+fn the_version_changes_with_passed_variables_but_not_with_secrets_or_the_job() {
+    if !can_simulate() {
+        return;
+    }
+    let described = project("simulate = true", CORRECT);
+    write(&described, "test/kv.toml", &format!("pass_environment = ['MODE', 'API_TOKEN', 'CI_JOB_ID']{DESCRIPTION}"));
+    let node = fs::canonicalize("tests/end_to_end/verdicts/maelstrom_node.py").unwrap();
+    let runs = RUNS.replace("./test/kv.toml", "maelstrom");
+    let options = "simulate = true\nworkload = 'echo'\nnodes = 1";
+    let inheriting = Campaign::new(&format!("{runs}{options}\nbinary = {{ node = '{}' }}", node.display()));
+    for campaign in [described, inheriting] {
+        let run = |mode: &str, job: &str| {
+            let of_job = ["API_TOKEN", "CI_JOB_ID", "HOSTNAME", "RUNNER_NAME"].map(|name| (name, job));
+            campaign.command(&STORE).env("MODE", mode).envs(of_job).finish()
+        };
+        run("hush-safe", "hush-1").expect_code(0);
+        run("hush-safe", "hush-22").expect_error(0, &["1 of 1 run are finished"]);
+        run("hush-fast", "hush-1").expect_error(254, &["environment variables"]);
+        Command::new("grep").args(["-r", "hush-", "store"]).current_dir(campaign.path()).finish().expect_code(1);
+    }
+}

@@ -5,6 +5,7 @@ use std::io::{Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use crate::records::UNOBSERVED_FILES;
 use crate::summary::Ending;
 use crate::{CampaignPlan, CampaignRun, Records, RunStatus, Shard, Stopped};
 use anyhow::{Context, Result, anyhow};
@@ -100,6 +101,12 @@ impl CampaignFolder {
             violations.into_iter().for_each(|run| records.add(run));
         }
         for change in records.version_changes(plan) {
+            if change.changed.is_none() {
+                errln!(
+                    "repeating the runs of {}: they {UNOBSERVED_FILES}; --tested-version avoids that",
+                    change.combination
+                );
+            }
             let line = serde_json::to_string(&change)? + "\n";
             folder
                 .runs

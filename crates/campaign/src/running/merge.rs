@@ -7,6 +7,7 @@ use anyhow::{Context, Result, ensure};
 use jiff::{SignedDuration, Timestamp};
 
 use super::{CampaignError, Files, FinishedCampaign, ResultOptions};
+use crate::records::UNOBSERVED_FILES;
 use crate::store::Store;
 use crate::{CampaignPlan, CampaignRun, Combination, Records, RunStatus, Shard, Stopped};
 
@@ -50,6 +51,11 @@ fn same_version<'a>(plan: &'a CampaignPlan, part: &Store, found: &Records, newer
         match found.loaded(combination).difference(newer.loaded(combination)) {
             Some(names) => errln!(
                 "ignored {} in {}: it loaded another version of {names}; if that does not matter, run all shards with --tested-version",
+                combination.id,
+                part.name()
+            ),
+            None if found.loaded(combination).is_incomplete && !newer.loaded(combination).is_empty() => errln!(
+                "ignored {} in {}: it {UNOBSERVED_FILES}; run all shards with --tested-version",
                 combination.id,
                 part.name()
             ),

@@ -13,6 +13,7 @@ use super::CampaignError::{Input, Internal};
 use super::folder::{campaigns_folder, has_other_files, is_running, unfinished};
 use super::version::set_versions;
 use super::{Campaign, CampaignError, CampaignOptions, Content, Source, SwarmSource};
+use crate::records::UNOBSERVED_FILES;
 use crate::store::Store;
 use crate::{CampaignPlan, group_seed};
 
@@ -103,7 +104,10 @@ fn difference_to_store(plan: &CampaignPlan, shared: &CampaignPlan, store: &Store
         return Ok(Some(difference));
     }
     let change = store.records(plan)?.version_changes(plan).into_iter().next();
-    Ok(change.map(|change| format!("its runs of {} loaded another version of {}", change.combination, change.changed)))
+    Ok(change.map(|change| match change.changed {
+        Some(names) => format!("its runs of {} loaded another version of {names}", change.combination),
+        None => format!("its runs of {} {UNOBSERVED_FILES}, and had no --tested-version", change.combination),
+    }))
 }
 
 fn new_plan(source: &Source<'_>, options: &CampaignOptions, content: &Content, seed: u64) -> CampaignPlan {

@@ -9,6 +9,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use rashomon_command::tested_variables;
 use rashomon_plan::Plan;
 use rashomon_run::process::{CapturedOutput, ChildRuns, command, receive_plan};
 use rashomon_run::{FileContent, FileNames, Systems};
@@ -19,7 +20,7 @@ use super::Content;
 use crate::{TestOption, is_file};
 
 /// Sets the versions of all combinations. This runs the `build` and the version command of their systems. `tested_version` replaces the
-/// version of what the user provides: descriptions, programs and hosts. Loaded files are not compared then.
+/// version of what the user provides: descriptions, programs and hosts. Loaded files and variables are not compared then.
 pub(super) fn set_versions(content: &mut Content, tested_version: Option<&str>, children: &ChildRuns) -> Result<()> {
     let mut versions: HashMap<(String, Vec<String>), String> = HashMap::new();
     for combination in &mut content.combinations {
@@ -45,12 +46,28 @@ pub(super) fn set_versions(content: &mut Content, tested_version: Option<&str>, 
             },
         };
         versions.insert(key, combination.version.clone());
+        if let Some(checksum) = variables_checksum(&plan).filter(|_| tested_version.is_none()) {
+            combination.version += &format!(", environment variables {checksum:08x}");
+        }
         // The options only have the name of this file, but runs with other faults are other runs.
         if let Some(schedule) = &content.options[&combination.id].faults.schedule_file {
             combination.version += &format!(", schedule {}", FileContent::of(schedule));
         }
     }
     Ok(())
+}
+
+/// One checksum for all environment variables that may change the result. Their values must not be stored.
+fn variables_checksum(plan: &Plan) -> Option<u32> {
+    let abilities = plan.system.abilities();
+    let inherits_all = abilities.configuration.inherits_environment();
+    let named = match abilities.definition {
+        Some(definition) => definition.passed_variables(),
+        None if inherits_all => Vec::new(),
+        None => return None,
+    };
+    let variables = tested_variables(&named, inherits_all);
+    (!variables.is_empty()).then(|| crc32fast::hash(format!("{variables:?}").as_bytes()))
 }
 
 /// Calls [`print_version`] in a child process, because a build may hang. The runs report why it failed.

@@ -115,7 +115,7 @@ impl Description {
     }
 
     /// The variables in `pass_environment`, and those that a command names for a shell. Never our own secrets.
-    fn passed_names(&self) -> BTreeSet<&str> {
+    pub(crate) fn passed_names(&self) -> BTreeSet<&str> {
         let processes = self.processes.iter().flat_map(|process| &process.command);
         let setup =
             self.init.iter().chain(&self.setup).map(|step| &step.command).chain(self.version_command()).flatten();

@@ -545,6 +545,10 @@ impl Definition for DescribedSystem {
         self.job_hint_for(self.service_of(plan, node)?)
     }
 
+    fn passed_variables(&self) -> Vec<String> {
+        self.description.passed_names().into_iter().map(Into::into).collect()
+    }
+
     fn foreign_effects(&self) -> Vec<String> {
         if self.is_built_in() { Vec::new() } else { self.description.run_effects() }
     }

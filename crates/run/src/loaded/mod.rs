@@ -31,17 +31,21 @@ pub struct LoadedFiles {
     /// Rashomon itself, if the run can only repeat exactly with the same build. It is not part of the system under test.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rashomon: Option<FileContent>,
+    /// Whether further files may have been loaded, for example by a server with `trace = false`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_incomplete: bool,
 }
 
 impl LoadedFiles {
-    /// Whether it has neither images nor files.
+    /// Whether it has neither images nor files, and lacks none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.images.is_empty() && self.files.is_empty()
+        self.images.is_empty() && self.files.is_empty() && !self.is_incomplete
     }
 
     /// Adds what another run has loaded. A file that differs becomes [`FileContent::Changing`].
     pub fn add(&mut self, other: &Self) {
+        self.is_incomplete |= other.is_incomplete;
         self.images.extend(other.images.clone());
         for (name, content) in &other.files {
             let known = self.files.entry(name.clone()).or_insert(*content);

@@ -54,7 +54,8 @@ pub(crate) fn loaded_by(plan: &Plan, opened: &OpenedFiles, run_folder: &Path, st
     let is_ignored = |path: &Path| path.ancestors().any(|part| ignored.contains(part));
     // Runs at the same time each run `build`, which may write the same files again.
     let is_rebuilt = !description["build"].is_null();
-    let mut loaded = LoadedFiles { images: plan.images(), ..LoadedFiles::default() };
+    let mut loaded =
+        LoadedFiles { images: plan.images(), is_incomplete: opened.is_incomplete, ..LoadedFiles::default() };
     let mut files = BTreeSet::new();
     let mut listed_folders = BTreeSet::new();
     for path in paths {
