@@ -1,6 +1,7 @@
 //! The client and the health probe of each protocol.
 
 use rashomon_plan::{Client, ClientConfig, HealthProbe, SystemError};
+use rashomon_workloads::WorkloadRef;
 
 use crate::health::NodeProbe;
 use crate::http::HttpClient;
@@ -20,6 +21,8 @@ pub struct NativeProtocol {
     pub client: fn(&ClientConfig) -> Result<Box<dyn Client>, SystemError>,
     /// Creates a health probe for the assigned node of the config.
     pub health_probe: fn(&ClientConfig) -> Result<Box<dyn HealthProbe>, SystemError>,
+    /// Whether the client or the health probe reads the setting with this name, in a run of this workload.
+    pub reads_setting: fn(&str, WorkloadRef) -> bool,
     /// The TOML texts of the built-in systems.
     pub descriptions: &'static [&'static str],
 }

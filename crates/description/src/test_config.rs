@@ -13,6 +13,7 @@ pub(crate) fn catalog() -> Catalog {
         client_library: None,
         client: |_| Err("no client".into()),
         health_probe: |_| Err("no probe".into()),
+        reads_setting: |_, _| false,
         descriptions: &["name = 'store'\nprotocol = 'native'\nworkloads = ['set']\nport = 1\ncommand = ['x']"],
     }])
 }

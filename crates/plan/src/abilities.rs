@@ -84,6 +84,11 @@ pub trait Configuration {
         Vec::new()
     }
 
+    /// Whether a setting may have an effect with this workload. Otherwise it is an error to change it.
+    fn uses_setting(&self, _name: &str, _workload: WorkloadRef) -> bool {
+        true
+    }
+
     /// How large a run is by default.
     fn sizes(&self, _workload: WorkloadRef, _settings: &Settings) -> Sizes {
         Sizes::default()

@@ -40,6 +40,7 @@ pub const PROTOCOL: NativeProtocol = NativeProtocol {
     client_library: None,
     client,
     health_probe,
+    reads_setting: |name, workload| ["reads", "sets"].contains(&name) || (name == "keepalive" && workload.has_leases()),
     descriptions: &[include_str!("../etcd.toml")],
 };
 

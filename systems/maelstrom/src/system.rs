@@ -131,6 +131,17 @@ impl Configuration for Maelstrom {
         ]
     }
 
+    fn uses_setting(&self, name: &str, workload: WorkloadRef) -> bool {
+        let kind = Kind::of(workload);
+        let has_transactions = matches!(kind, Kind::ListAppend | Kind::RwRegister);
+        match name {
+            "topology" => kind == Kind::Broadcast,
+            "max_txn_length" => has_transactions,
+            "key_count" | "max_writes_per_key" => has_transactions || kind == Kind::Kafka,
+            _ => true,
+        }
+    }
+
     fn sizes(&self, workload: WorkloadRef, settings: &Settings) -> Sizes {
         let latency_ms = u64::from(settings.parsed::<u32>("latency").unwrap_or(0));
         Sizes {

@@ -38,6 +38,9 @@ pub const PROTOCOL: NativeProtocol = NativeProtocol {
     client_library: Some("redis 1.8.1"),
     client,
     health_probe,
+    reads_setting: |name, workload| {
+        ["find", "reads", "wait"].contains(&name) || (name == "lock" && workload.has_leases())
+    },
     descriptions: &[
         include_str!("../redis.toml"),
         include_str!("../redis-sentinel.toml"),

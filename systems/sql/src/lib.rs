@@ -26,6 +26,7 @@ pub const POSTGRES: NativeProtocol = NativeProtocol {
     name: "postgres",
     client: |config| Ok(Box::new(SqlClient::new(Dialect::Postgres, config)?)),
     health_probe: |config| Ok(Box::new(SqlProbe::new(Dialect::Postgres, config)?)),
+    reads_setting: |name, _| settings::NAMES.contains(&name),
     descriptions: &[],
     client_library: None,
 };
@@ -35,6 +36,7 @@ pub const MYSQL: NativeProtocol = NativeProtocol {
     name: "mysql",
     client: |config| Ok(Box::new(SqlClient::new(Dialect::Mysql, config)?)),
     health_probe: |config| Ok(Box::new(SqlProbe::new(Dialect::Mysql, config)?)),
+    reads_setting: |name, _| settings::NAMES.contains(&name),
     descriptions: &[],
     client_library: None,
 };

@@ -20,6 +20,9 @@ pub(crate) struct Settings {
     pub(crate) locks_reads: bool,
 }
 
+/// All that [`Settings::new`] reads.
+pub(crate) const NAMES: [&str; 6] = ["user", "password", "database", "isolation", "reads", "locking"];
+
 impl Settings {
     pub(crate) fn new(dialect: Dialect, config: &ClientConfig) -> Result<Self, SystemError> {
         let text = |name: &str, default: &str| config.settings.get(name).map_or(default, String::as_str).to_owned();

@@ -45,6 +45,7 @@ pub const PROTOCOL: NativeProtocol = NativeProtocol {
     client_library: None,
     client,
     health_probe,
+    reads_setting: |name, workload| name == "reads" || (name == "keepalive" && workload.has_leases()),
     descriptions: &[include_str!("../zookeeper.toml")],
 };
 

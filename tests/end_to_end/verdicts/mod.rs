@@ -8,4 +8,5 @@ mod maelstrom_guide;
 mod recorded;
 mod recovery;
 mod sentences;
+mod unused_settings;
 mod versions;

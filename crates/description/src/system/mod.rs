@@ -6,6 +6,7 @@ mod containers;
 mod images;
 mod remarks;
 mod start;
+mod used_settings;
 mod workloads;
 
 use std::collections::BTreeMap;
@@ -119,14 +120,6 @@ impl DescribedSystem {
         matches!(self.description.protocol, Protocol::Process | Protocol::Http)
     }
 
-    fn is_server_setting(&self, name: &str) -> bool {
-        let Description { protocol, processes, files, init, setup, http, consistency, .. } = &self.description;
-        // Client programs get all settings.
-        *protocol != Protocol::Process
-            && uses_setting(&(processes, files, init, setup), name)
-            && !uses_setting(&(http, consistency, Vec::from_iter(self.description.probes())), name)
-    }
-
     fn servers(&self, plan: &Plan) -> u16 {
         plan.nodes - u16::from(plan.workload.has_leases())
     }
@@ -174,13 +167,6 @@ impl DescribedSystem {
     fn role_of(&self, plan: &Plan, node: NodeId) -> Option<&Role> {
         self.description.role_of(node.index(), self.servers(plan).into())
     }
-}
-
-/// Whether a template in these parts of a description contains the setting.
-fn uses_setting(parts: &impl Serialize, name: &str) -> bool {
-    let text = serde_json::to_string(parts).unwrap_or_default();
-    let mut rests = text.split("settings.").skip(1);
-    rests.any(|rest| rest.split(|c: char| !c.is_alphanumeric() && c != '_').next() == Some(name))
 }
 
 impl System for DescribedSystem {
@@ -272,6 +258,10 @@ impl Configuration for DescribedSystem {
         let with_effect =
             |setting: Setting| Setting { is_for_servers: self.is_server_setting(&setting.name), ..setting };
         settings.into_iter().map(with_effect).collect()
+    }
+
+    fn uses_setting(&self, name: &str, workload: WorkloadRef) -> bool {
+        self.may_use_setting(name, workload)
     }
 
     fn sizes(&self, workload: WorkloadRef, _settings: &Settings) -> Sizes {

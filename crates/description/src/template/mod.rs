@@ -1,6 +1,7 @@
 //! The files and commands of a description, filled in for each node.
 
 mod containers;
+pub(crate) mod variables;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -6,7 +6,7 @@ use rashomon_nemesis::{Event, FaultKind, ScheduleError};
 use rashomon_workloads::WorkloadRef;
 
 use super::TestOptions;
-use crate::{ClientSource, Environment, FaultTarget, Installation, Plan, SettingError, Sizes};
+use crate::{ClientSource, Environment, FaultTarget, Installation, Plan, Setting, SettingError, Sizes};
 
 /// Shorter runs show too little.
 const MIN_TIME_LIMIT_MS: u64 = 1_000;
@@ -156,14 +156,35 @@ impl TestOptions {
                 "--partition-clients needs partitions, which this cluster of {name} can't have: leave it out"
             ));
         }
-        self.check_consistency(workload)?;
+        let is_random = self.environment == Environment::Simulation && self.workload.is_none();
+        let workloads = if is_random { self.system.workloads() } else { &[workload] };
+        self.check_consistency(workloads)?;
+        self.check_settings_are_used(workloads)?;
         self.check_hosts()
     }
 
-    fn check_consistency(&self, workload: WorkloadRef) -> Result<(), PlanError> {
+    fn check_settings_are_used(&self, workloads: &[WorkloadRef]) -> Result<(), PlanError> {
+        let configuration = self.system.abilities().configuration;
+        for Setting { name, default, .. } in self.system.settings() {
+            let is_changed = self.settings.get(&name).is_some_and(|value| value != default);
+            let uses_it = |workload: &WorkloadRef| configuration.uses_setting(&name, *workload);
+            if !is_changed || workloads.iter().any(uses_it) {
+                continue;
+            }
+            let others = self.system.workloads().iter().copied().filter(uses_it);
+            let others = Vec::from_iter(others.map(|workload| workload.name()));
+            if others.is_empty() {
+                return impossible(format!(
+                    "--set {name} has no effect, because nothing uses it: leave it out, or use settings.{name} in a template"
+                ));
+            }
+            return impossible(format!("--set {name} only works with the workload {}", others.join(" or ")));
+        }
+        Ok(())
+    }
+
+    fn check_consistency(&self, workloads: &[WorkloadRef]) -> Result<(), PlanError> {
         let Some(level) = self.consistency else { return Ok(()) };
-        let is_random = self.environment == Environment::Simulation && self.workload.is_none();
-        let workloads = if is_random { self.system.workloads() } else { &[workload] };
         match workloads.iter().find(|workload| !workload.supports(level)) {
             Some(workload) => impossible(format!(
                 "the workload {workload} can't be checked with --consistency {level}: leave it out, or use another level or --workload"

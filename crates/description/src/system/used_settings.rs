@@ -1,0 +1,56 @@
+//! Finds out what uses a setting: templates, programs, native clients, or the workload.
+
+use rashomon_workloads::{DISCOVERY, WorkloadRef};
+use serde::Serialize;
+
+use super::{DescribedSystem, LIST_DELAY};
+use crate::description::Probe;
+use crate::template::variables::words_in_tags;
+use crate::{Description, NativeProtocol, Protocol};
+
+/// What the clients of all lock services read.
+const LOCK_SETTINGS: [&str; 4] = ["ttl", "careful", "fencing", "work_ms"];
+
+impl DescribedSystem {
+    pub(super) fn is_server_setting(&self, name: &str) -> bool {
+        let Description { protocol, processes, files, init, setup, http, consistency, .. } = &self.description;
+        // Client programs get all settings.
+        *protocol != Protocol::Process
+            && names_setting(&(processes, files, init, setup), name)
+            && !names_setting(&(http, consistency, Vec::from_iter(self.description.probes())), name)
+    }
+
+    /// False only if the setting certainly has no effect.
+    pub(super) fn may_use_setting(&self, name: &str, workload: WorkloadRef) -> bool {
+        let is_for_locks = workload.has_leases() && LOCK_SETTINGS.contains(&name);
+        let is_for_discovery = workload == DISCOVERY && ["ttl", LIST_DELAY].contains(&name);
+        is_for_locks || is_for_discovery || self.clients_may_read(name, workload) || self.templates_may_read(name)
+    }
+
+    fn clients_may_read(&self, name: &str, workload: WorkloadRef) -> bool {
+        let description = &self.description;
+        // These programs get all settings as variables, and nothing shows which of them they read.
+        let has_programs = description.probes().any(|probe| !matches!(probe, Probe::Url(_)))
+            || description.invariants.iter().any(|rule| !rule.program.is_empty());
+        match &description.protocol {
+            _ if has_programs => true,
+            Protocol::Process => true,
+            Protocol::Http => false,
+            Protocol::Native(protocol) => NativeProtocol::find(self.protocols, protocol)
+                .is_ok_and(|native| (native.reads_setting)(name, workload)),
+        }
+    }
+
+    fn templates_may_read(&self, name: &str) -> bool {
+        // `settings` alone is an index or a loop.
+        let is_indirect = |word: &String| word == "settings" || (word == "ttl_ms" && name == "ttl");
+        names_setting(&self.description, name) || words_in_tags(&self.description).iter().any(is_indirect)
+    }
+}
+
+/// Whether a template in these parts of a description contains the setting.
+fn names_setting(parts: &impl Serialize, name: &str) -> bool {
+    let text = serde_json::to_string(parts).unwrap_or_default();
+    let mut rests = text.split("settings.").skip(1);
+    rests.any(|rest| rest.split(|c: char| !c.is_alphanumeric() && c != '_').next() == Some(name))
+}
