@@ -101,6 +101,13 @@ impl OperationDefinition {
         self.value.clone().or_else(|| (!self.arguments.is_empty()).then(fields))
     }
 
+    /// Whether its value contains a result of an earlier operation, such as the id of a new object.
+    #[must_use]
+    pub fn uses_result(&self) -> bool {
+        let is_result = |random: &RandomValue| matches!(random, RandomValue::ResultOf(_));
+        self.whole_value().is_some_and(|value| value.parts().into_iter().any(is_result))
+    }
+
     /// Whether it can only be chosen after another operation has succeeded.
     fn depends_on_others(&self) -> bool {
         let is_reference = |random: &RandomValue| matches!(random, RandomValue::ValueOf(_) | RandomValue::ResultOf(_));

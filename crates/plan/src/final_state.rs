@@ -1,7 +1,10 @@
 //! What the requests at the end of a real run have shown about its nodes and keys, besides the history.
 
 use rashomon_core::NodeId;
+use rashomon_verdict::Verdict;
 use serde::{Deserialize, Serialize};
+
+use crate::CheckResult;
 
 /// The state of a cluster that has recovered.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -14,6 +17,25 @@ pub struct FinalState {
     pub custom_results_differ: bool,
     /// The number of keys of which it is not known whether they accept writes again.
     pub unwritten_keys: usize,
+    /// Why the requests may have reached data of earlier runs on hosts of the user.
+    pub earlier_data: Option<String>,
+}
+
+impl FinalState {
+    /// Makes the violations of checks that assume a new system unknown, if data of earlier runs may explain them.
+    pub fn downgrade_if_earlier_data(&self, results: &mut [CheckResult]) {
+        let Some(cause) = &self.earlier_data else { return };
+        for result in results.iter_mut().filter(|result| result.checker.verdict == Verdict::Invalid) {
+            result.checker.verdict = Verdict::Unknown;
+            result.checker.reason = format!(
+                "data of earlier runs on the hosts may explain this result ({}), because {cause}. Each run has new keys: \
+                 use the key in every request, or run without --hosts",
+                result.summary
+            );
+            result.summary = "the hosts have a bug, or data of earlier runs".into();
+            result.anomalies.clear();
+        }
+    }
 }
 
 /// Replicas that return different data after all faults and writes have ended.

@@ -59,7 +59,7 @@ pub use plan::{PLAN_VERSION, Plan, SavedPlan};
 pub use rashomon_check_result::{Check, CheckResult, Streamed, Violation};
 pub use rashomon_command::quote;
 pub use rashomon_core::Environment;
-pub use rules::{Invariant, InvariantProbe, Rules};
+pub use rules::{Invariant, InvariantProbe, KeyUse, Rules};
 pub use script::{FinalRead, Script, ScriptedClient, ScriptedOperation};
 pub use settings::{Setting, SettingError, SettingKind, Settings};
 pub use simulation::{RandomContext, SimulationLimits, Simulator};

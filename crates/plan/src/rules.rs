@@ -29,6 +29,22 @@ pub trait Rules {
     fn gaps(&self, _plan: &Plan, _operations: &[Operation]) -> Vec<Gap> {
         Vec::new()
     }
+
+    /// Whether the requests of the workload contain their keys.
+    fn key_use(&self, _plan: &Plan) -> KeyUse {
+        KeyUse::Always
+    }
+}
+
+/// On hosts of the user, only the keys separate the data of a run from that of earlier runs.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum KeyUse {
+    /// Each request has its key, or an id that the server has returned in this run.
+    Always,
+    /// The request of the operation with this name has neither.
+    MissingIn(String),
+    /// A program of the user makes the requests.
+    Unknown,
 }
 
 /// An invariant that is checked after the final reads.

@@ -193,3 +193,26 @@ fn data_of_an_earlier_run_on_hosts_is_not_a_violation() {
     shop.run(&hosts).expect_verdict("valid", 0);
     shop.run(&hosts).output.expect_error(255, &["before the first write"]);
 }
+
+#[test]
+fn a_violation_on_hosts_is_only_certain_if_the_requests_use_their_keys() {
+    if !has(&["python3"]) {
+        return;
+    }
+    // The server keeps the first value of an order. No read shows the old one before the order is sent again.
+    let old_order = (IN_SERVER, "if self.path.endswith('o3'): stored[self.path] = 'old'");
+    let http_with_keys = HTTP.replace(" /", " /{{ key }}/");
+    for (client, path, code, text) in [
+        (HTTP, "", 2, "does not contain the key"),
+        (&http_with_keys, "", 1, "old"),
+        (PROGRAM, "/{call.value}", 2, "no read has shown"),
+        (PROGRAM, "/{call.key}/{call.value}", 1, "old"),
+    ] {
+        let shop = Shop::new(&[client, TABLE], &[("0.0.0.0", "127.0.0.1"), old_order, ("/{call.value}", path)]);
+        let port = free_port();
+        let _server =
+            Background::start(Command::new("python3").arg(shop.0.path().join("server.py")).arg(port.to_string()));
+        wait_for_port(port);
+        expect(&shop.run(&format!("--hosts 127.0.0.1:{port} --time-limit 2s")), code, text);
+    }
+}

@@ -20,8 +20,8 @@ use rashomon_history::{Call, Operation};
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{
     Abilities, CheckResult, Client, ClientConfig, ClientSource, Cluster, Configuration, Definition, Environment,
-    FinalReads, FinishedRun, Guarantees, Health, HealthProbe, Host, HostVolume, Installation, Invariant, Layout,
-    LockSettings, Plan, Rules, Setting, SettingKind, Settings, Setup, SetupCommand, Sizes, StartTask, System,
+    FinalReads, FinishedRun, Guarantees, Health, HealthProbe, Host, HostVolume, Installation, Invariant, KeyUse,
+    Layout, LockSettings, Plan, Rules, Setting, SettingKind, Settings, Setup, SetupCommand, Sizes, StartTask, System,
     SystemError, SystemInfo, parse_duration, quote, version_in,
 };
 use rashomon_verdict::{Gap, Guard, Remark, VerdictFile};
@@ -34,6 +34,7 @@ use rashomon_install::{InstallError, Installer, Programs};
 use crate::description::{Role, SystemVersion};
 use crate::lock::GuardedStore;
 use crate::process::ClientTools;
+use crate::template::variables::words_in_tags;
 use crate::template::{FilledStep, NodeValues, Template};
 use crate::{BuiltInFolder, Description, NativeProtocol, Protocol};
 
@@ -344,6 +345,18 @@ impl Rules for DescribedSystem {
     fn invariants(&self, plan: &Plan, config: &ClientConfig) -> Result<Vec<Invariant>, SystemError> {
         let create = |rule| self.description.invariant(rule, self.protocols, self.client_tools(plan)?, config);
         self.description.invariants_of(plan.workload.name()).map(create).filter_map(Result::transpose).collect()
+    }
+
+    fn key_use(&self, plan: &Plan) -> KeyUse {
+        let Some(workload) = self.description.custom_workloads.get(plan.workload.name()) else { return KeyUse::Always };
+        let Some(http) = &self.description.http else { return KeyUse::Unknown };
+        for (name, operation) in &workload.operations {
+            let words = words_in_tags(&(&http.headers, http.named(name)));
+            if !operation.uses_result() && !words.iter().any(|word| word == "key") {
+                return KeyUse::MissingIn(name.clone());
+            }
+        }
+        KeyUse::Always
     }
 
     fn has_invariants(&self, plan: &Plan) -> bool {

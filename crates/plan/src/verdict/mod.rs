@@ -51,8 +51,11 @@ impl FinishedRun {
         };
         let rules = self.plan.system.abilities().rules;
         checks.extend(rules.iter().flat_map(|rules| rules.check_operations(&self.plan, self.operations())));
+        let mut assertions = CheckResult::of_failed_assertions(self.sample());
+        self.final_state.downgrade_if_earlier_data(&mut checks);
+        self.final_state.downgrade_if_earlier_data(assertions.as_mut_slice());
         replicas::add_divergence(self, &mut checks);
-        checks.extend(CheckResult::of_failed_assertions(self.sample()));
+        checks.extend(assertions);
         checks.extend_from_slice(&self.server_checks);
         if let Some(violation) = &self.wrong_exchange
             && checks.iter().all(|check| check.checker.verdict != Verdict::Invalid)

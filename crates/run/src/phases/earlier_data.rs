@@ -1,19 +1,23 @@
 //! Checks that hosts of the user are in the initial state of the model. A run has new keys, but custom requests need not use them.
+//!
+//! The first reads can only show some of the old data. So without keys, no later violation is certain.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use rashomon_history::{Call, Operation, Outcome, ProcessId, Returned};
-use rashomon_plan::{Plan, check_history};
+use rashomon_plan::{KeyUse, Plan, check_history};
 use rashomon_report::Verdict;
 use rashomon_workloads::Role;
 
 use super::Run;
-use crate::clients::RunClient;
+use crate::clients::{RunClient, with_new_keys};
 
 /// The objects of this many first calls of the run are read.
 const FIRST_CALLS: usize = 50;
 const CHECK_TIME: Duration = Duration::from_secs(5);
+/// How long a read is searched whose result depends on its key.
+const KEY_SEARCH_TIME: Duration = Duration::from_secs(10);
 
 impl Run<'_> {
     /// Fails if the model rejects what the hosts return before the first write. Otherwise that would look like a violation.
@@ -55,6 +59,46 @@ impl Run<'_> {
             );
         }
         Ok(())
+    }
+
+    /// After the workload: why its requests may have reached data of earlier runs. `None` if its keys rule that out.
+    pub(super) async fn exposure_to_earlier_data(&self) -> Option<String> {
+        let rules = self.plan.system.abilities().rules.filter(|_| self.plan.hosts.is_some())?;
+        match rules.key_use(self.plan) {
+            KeyUse::Always => None,
+            KeyUse::MissingIn(operation) => Some(format!("the request of {operation} does not contain the key")),
+            KeyUse::Unknown => {
+                let uses_keys = self.has_read_that_depends_on_key().await.unwrap_or(false);
+                (!uses_keys).then(|| "no read has shown that the client uses the key".into())
+            }
+        }
+    }
+
+    /// Whether a final read has another result with the keys that the next run would have.
+    async fn has_read_that_depends_on_key(&self) -> Result<bool> {
+        let node = self.plan.assigned_node(0);
+        let mut own_client = RunClient::reader(self.plan, node, &self.nodes)?;
+        let mut next_client = RunClient::reader(&with_new_keys(self.plan.clone()), node, &self.nodes)?;
+        let timeout = Duration::from_millis(self.plan.operation_deadline_ms);
+        let reads = self.workload.planned_final_reads(Some(node))?;
+        let started_at = Instant::now();
+        // The newest keys are the most likely ones to still have data.
+        for read in reads.iter().rev().filter(|read| read.only_reads()) {
+            if started_at.elapsed() > KEY_SEARCH_TIME {
+                break;
+            }
+            let Some(own) = own_client.result_of(read, timeout).await else { continue };
+            let differs = match next_client.call(read, timeout).await.0 {
+                Outcome::Ok(next) => next != own,
+                Outcome::Fail(_) => true,
+                Outcome::Info(_) => false,
+            };
+            // A result may also change by itself, for example if it contains the time.
+            if differs && own_client.result_of(read, timeout).await == Some(own) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }
 

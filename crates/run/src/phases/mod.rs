@@ -165,7 +165,9 @@ pub(crate) async fn observe(
             never = monitor.watch(&run, &inspection) => match never {},
         },
     };
-    let invariants = invariants.results();
+    let mut invariants = invariants.results();
+    final_state.earlier_data = run.exposure_to_earlier_data().await;
+    final_state.downgrade_if_earlier_data(&mut invariants);
 
     progress.phase("tear down");
     let Run { cluster, used_nodes, watch, log_watch, workload, .. } = run;
