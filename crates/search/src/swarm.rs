@@ -47,7 +47,7 @@ impl Swarm {
     /// A swarm with these seeds. They may be endless if the series has a deadline.
     pub fn new(options: TestOptions, seeds: impl Iterator<Item = u64> + Send + 'static) -> Self {
         let mut summary = SeriesSummary::default();
-        summary.requested_faults = options.nemesis.iter().flatten().map(ToString::to_string).collect();
+        summary.requested_faults = options.required_faults();
         Self {
             keep_going: false,
             known: KnownFindings::default(),

@@ -96,3 +96,13 @@ fn variables_reach_the_nodes_but_not_the_results() {
 fn serve_needs_no_program() {
     run_rashomon(&["maelstrom", "serve", "--help"]).expect_printed(0, &["--listen"]);
 }
+
+#[test]
+fn nodes_that_never_talk_pass_a_partition_in_one_run_and_in_many() {
+    if can_run() {
+        let options = "-w echo --node-count 2 --time-limit 10 --nemesis partition";
+        maelstrom(NODE, options).expect_verdict("valid", 0);
+        let series = maelstrom(NODE, &format!("{options} --test-count 2"));
+        series.output.expect_printed(0, &["no partition fault took effect"]);
+    }
+}

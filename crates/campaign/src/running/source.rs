@@ -71,8 +71,7 @@ impl Source<'_> {
             Self::Swarm(swarm) => swarm.read(seed)?,
         };
         for combination in &mut content.combinations {
-            let requested = content.options[&combination.id].nemesis.iter().flatten();
-            combination.requested_faults = requested.map(ToString::to_string).collect();
+            combination.requested_faults = content.options[&combination.id].required_faults();
         }
         Ok(content)
     }

@@ -106,6 +106,14 @@ impl TestOptions {
         }
     }
 
+    /// The names of the chosen kinds of faults that must take effect in some run of a series.
+    #[must_use]
+    pub fn required_faults(&self) -> Vec<String> {
+        // As in a single run, a partition need not drop packets of nodes that have no reason to talk to each other.
+        let is_required = |kind: &&FaultKind| **kind != FaultKind::Partition || self.system.info().nodes_need_peers;
+        self.nemesis.iter().flatten().filter(is_required).map(ToString::to_string).collect()
+    }
+
     /// The kinds of faults that are possible with these options.
     #[must_use]
     pub fn possible_faults(&self, workload: WorkloadRef) -> Vec<FaultKind> {
