@@ -93,7 +93,7 @@ impl Watch {
     }
 
     /// A function for other threads: whether a node has answered its last poll.
-    pub(crate) fn responding(&self) -> impl Fn(NodeId) -> bool + Send + use<> {
+    pub(crate) fn responding(&self) -> impl Fn(NodeId) -> bool + Send + Sync + use<> {
         let observed = Arc::clone(&self.observed);
         move |node| {
             let observed = observed.lock().unwrap_or_else(PoisonError::into_inner);

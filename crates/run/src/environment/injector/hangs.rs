@@ -17,7 +17,7 @@ const POLL_EVERY: Duration = Duration::from_millis(10);
 /// What the injector needs to know about the clients.
 pub(crate) struct HangCheck {
     /// Whether a node has responded since this time, or owes no response.
-    pub(crate) has_responded: Box<dyn Fn(NodeId, Instant) -> bool + Send>,
+    pub(crate) has_responded: Box<dyn Fn(NodeId, Instant) -> bool + Send + Sync>,
     /// How long a node may take to respond when its disk works again.
     pub(crate) limit: Duration,
     pub(crate) stop: Stop,
