@@ -184,7 +184,7 @@ fn report_missed(run: &mut Run<'_>, element: &Element<'_>, kind: AnomalyKind, li
             AnomalyKind::Dubious => "whether it was there afterwards can't be said",
             _ => "later it was there",
         };
-        let was = describe_miss(describer, element);
+        let was = describe_miss(describer, element, missed);
         format!(
             "{was}, {} after it was known to be there; {later}: {}.",
             duration(age_ns),
@@ -204,7 +204,7 @@ fn report_not_replicated(run: &mut Run<'_>, element: &Element<'_>) {
     let [lacking_node, other_node] = [final_missed, final_observed]
         .map(|read| run.operation(read).node.as_deref().map_or(String::new(), |node| format!(" at {node}")));
     run.violation(AnomalyKind::NotReplicated, key, &[known, final_missed], |describer| {
-        let miss = describe_miss(describer, &Element { missed: final_missed, ..*element });
+        let miss = describe_miss(describer, element, final_missed);
         let other = describer.whole(final_observed);
         format!("{miss}. That was a final read{lacking_node}. Another one{other_node} returned the element: {other}.")
     });
@@ -216,7 +216,7 @@ fn report_lost(run: &mut Run<'_>, element: &Element<'_>) {
     let never_read = |key: &Key| Claim::NeverRead { key: key.clone(), element: element.value.clone() };
     let claims = key.filter(|_| last_observed == NONE).map(never_read).into_iter().collect();
     run.violation_with_claims(AnomalyKind::Lost, key, &[known, missed], claims, |describer| {
-        let was = describe_miss(describer, element);
+        let was = describe_miss(describer, element, missed);
         let observed = match last_observed {
             NONE => "No read ever saw it.".to_owned(),
             observed if observed == known => "No read saw it afterwards.".to_owned(),
@@ -228,8 +228,8 @@ fn report_lost(run: &mut Run<'_>, element: &Element<'_>) {
 
 /// Describes a miss, as in "process 1 added 7 to s, from 0.001 s to 0.002 s; but process 2 read [] from s, from 0.003 s
 /// to 0.004 s, without 7".
-fn describe_miss(describer: Describer<'_>, element: &Element<'_>) -> String {
-    let Element { value, known, missed, .. } = *element;
+fn describe_miss(describer: Describer<'_>, element: &Element<'_>, missed: u32) -> String {
+    let Element { value, known, .. } = *element;
     format!("{}; but {}, without {value}", describer.whole(known), describer.whole(missed))
 }
 
