@@ -12,8 +12,8 @@ TEST_ALL_SYSTEMS = nats hdfs rabbitmq galera consul kafka mongodb valkey
 
 .PHONY: demo install dist test test-all prepare-tests known-servers oracle test-systems bench lint deny docs lint-pipelines fuzz mutants packages build
 
-demo: packages build
-	./target/release/rashomon test --out results
+demo: packages
+	$(CARGO) run --profile demo -- test --out results
 
 # Installs the binary, its manual page and bash completions: `make install PREFIX=/usr/local`.
 PREFIX ?= $(HOME)/.local
