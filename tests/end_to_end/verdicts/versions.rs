@@ -316,7 +316,9 @@ fn results_of_an_untraced_server_are_only_reused_with_a_tested_version() {
     let campaign = project("", CORRECT);
     write(&campaign, "test/kv.toml", &format!("trace = false{DESCRIPTION}"));
     campaign.run(&split("--store store --fail-on-unknown=false"), 0);
-    campaign.command(&STORE).finish().expect_error(254, &["could not be observed", "--tested-version"]);
+    campaign
+        .run(&split("--store store --out rejected"), 254)
+        .expect_error(254, &["could not be observed", "--tested-version"]);
     merge(&campaign, &["store", "results", "--out", "merged", "--fail-on-unknown=false"], 0)
         .expect_error(0, &["could not be observed"]);
     let declared = split("--store declared --tested-version 1 --out other --fail-on-unknown=false");
