@@ -2,6 +2,7 @@
 
 mod assertions;
 mod hidden_anomalies;
+mod hidden_losses;
 mod linearizability;
 mod mixed_keys;
 mod property;

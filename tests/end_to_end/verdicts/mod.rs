@@ -5,6 +5,7 @@ mod after_faults;
 mod exits;
 mod fault_targets;
 mod maelstrom_guide;
+mod queues;
 mod recorded;
 mod recovery;
 mod sentences;

@@ -152,7 +152,8 @@ fn wrong_failures(description: &Description, run: &FinishedRun, anomalies: &[Ano
         ),
         _ => (
             "when the `client` answers `fail`",
-            "If a write with such an error may take effect, for example after a timeout, the client must answer `info`.",
+            "If a write with such an error may take effect, for example after a timeout, the client must answer `info`. \
+             For a request that was never sent, as after a refused connection, `fail` is right.",
         ),
     };
     let errors = errors.join(", ");

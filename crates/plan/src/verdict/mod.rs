@@ -105,7 +105,10 @@ pub fn check_history(
             Some(Err(ModelError::Program(reason))) => return Ok((vec![CheckResult::of_failed_model(reason)], idle)),
             Some(checked) => checked?,
         };
-        let result = CheckResult::of(&checked, operations);
+        let mut result = CheckResult::of(&checked, operations);
+        if !is_simulated {
+            result = result.downgrade_if_values_are_missing(&checked);
+        }
         let result = result.with_hidden_anomalies(&checked, check.parameters(), operations, &options);
         if is_simulated && checked.is_empty() {
             idle.push(result.checker);

@@ -1,0 +1,34 @@
+//! Losses that dequeues with an unknown outcome must not hide.
+
+use std::fs;
+
+use crate::rashomon::{Run, has};
+
+const DESCRIPTION: &str = r#"
+name = "jobs"
+port = 8000
+nodes = 1
+command = ["python3", "./queues.py", "serve", "{{ settings.loses }}"]
+protocol = "process"
+client = ["python3", "./queues.py"]
+workloads = ["total-queue"]
+settings.loses = { default = "no", values = ["no", "yes"] }
+defaults = { clients = 2, rate = 100, time_limit = "6s", operation_deadline = "10s" }
+"#;
+
+#[test]
+fn many_values_that_never_came_out_make_a_run_unknown() {
+    if !has(&["python3"]) {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("jobs.toml"), DESCRIPTION).unwrap();
+    fs::write(folder.path().join("queues.py"), include_str!("queues.py")).unwrap();
+    let run =
+        |loses: &str| Run::of(&format!("{}/jobs.toml --nemesis none --set loses={loses}", folder.path().display()));
+
+    run("no").expect_verdict("valid", 0);
+    let lossy = run("yes");
+    lossy.expect_verdict("unknown", 2);
+    assert!(lossy.read("verdict.json").contains("values never came out of their queue"), "{}", lossy.output);
+}
