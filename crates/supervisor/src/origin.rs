@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 pub struct Origin {
     /// The file name of its executable. For a script, that is the interpreter.
     pub executable: String,
-    /// The same for its parent.
-    pub parent_executable: String,
+    /// Whether it has loaded no program since the fork. Equal executables show less: all Python scripts have the same one.
+    pub is_copy_of_parent: bool,
     /// Whether an ancestor had called `accept` before the fork. Then the process may only exist for one connection.
     pub follows_accept: bool,
 }
@@ -21,7 +21,7 @@ impl Origin {
     pub fn of_child(&self, has_accepted: bool) -> Self {
         Self {
             executable: self.executable.clone(),
-            parent_executable: self.executable.clone(),
+            is_copy_of_parent: true,
             follows_accept: self.follows_accept || has_accepted,
         }
     }
@@ -30,5 +30,6 @@ impl Origin {
     pub fn note_program(&mut self, process: i32) {
         let path = fs::read_link(format!("/proc/{process}/exe")).unwrap_or_default();
         self.executable = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        self.is_copy_of_parent = false;
     }
 }

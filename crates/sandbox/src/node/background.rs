@@ -1,6 +1,6 @@
 //! Whether a failed process that has accepted no connections was a worker or a helper.
 //!
-//! There are two signs of a worker: it runs the program of its master, and it was started with the server and stayed.
+//! There are two signs of a worker: it is a fork of its master, and it was started with the server and stayed.
 
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
@@ -34,7 +34,7 @@ impl BackgroundProcess {
         }
         let has_stayed = since_ready.min(exit.age) >= MIN_STAY && exit.age + MAX_START_DELAY >= since_ready;
         let is_exec_failure = exit.age < MIN_STAY && EXEC_FAILURES.contains(&code);
-        let is_like_master = origin.executable == origin.parent_executable && !is_exec_failure;
+        let is_like_master = origin.is_copy_of_parent && !is_exec_failure;
         // A master that serves clients itself may end its children with 1 by design, as PostgreSQL does.
         if has_stayed && is_like_master && exit.accepting_parent.is_none() {
             Self::Worker

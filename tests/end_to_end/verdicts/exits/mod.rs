@@ -176,6 +176,13 @@ fn a_worker_that_fails_without_a_socket_or_a_stack_trace_is_noticed() {
 }
 
 #[test]
+fn another_script_with_the_interpreter_of_its_parent_may_fail() {
+    for environment in ENVIRONMENTS.iter().filter(|_| has(&[PYTHON])) {
+        expect_no_crash(&Project::plain("launcher", "").without_faults(environment));
+    }
+}
+
+#[test]
 fn the_commands_of_a_start_script_may_fail() {
     let script = format!("ls missing; (sleep 4; exit 1) & (sleep 4; exec ls missing) & {PYTHON} $0 correct");
     let project = Project::new(&format!("nodes = 1\ncommand = ['sh', '-c', '{script}', './server.py']"));

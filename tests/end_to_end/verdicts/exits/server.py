@@ -4,6 +4,7 @@ import json
 import os
 import socket
 import socketserver
+import subprocess
 import sys
 import time
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -124,6 +125,10 @@ if BEHAVIOR == "forks-for-connections":
     # With a timeout, a child waits in the same system call as a worker.
     Handler.timeout = 60
     socketserver.ForkingTCPServer(("", 8000), Handler).serve_forever()
+if BEHAVIOR == "launcher" and os.fork() != 0:
+    time.sleep(2)
+    subprocess.run([sys.executable, "-S", "-c", "raise SystemExit(1)"])
+    os.wait()
 server = HTTPServer(("", 8000), Handler)
 if BEHAVIOR in ("worker-crashes", "young-worker-crashes", "background-of-master"):
     replace_workers()
