@@ -334,6 +334,19 @@ fn results_of_an_untraced_server_are_only_reused_with_a_tested_version() {
 }
 
 #[test]
+fn a_merge_keeps_the_violations_of_an_untraced_server() {
+    if !has(&["python3"]) {
+        return;
+    }
+    let campaign = project("count = 2", BROKEN);
+    write(&campaign, "test/kv.toml", &format!("trace = false{DESCRIPTION}"));
+    campaign.run(&split("--shard 1/2 --out first"), 1);
+    write(&campaign, "lib/store.py", CORRECT);
+    campaign.run(&split("--shard 2/2 --out second --fail-on-unknown=false"), 0);
+    merge(&campaign, &["first", "second", "--out", "merged"], 1).expect_error(1, &["except for violations"]);
+}
+
+#[test]
 fn the_version_changes_with_passed_variables_but_not_with_secrets_or_the_job() {
     if !can_simulate() {
         return;

@@ -26,15 +26,27 @@ pub fn merge(locations: &[String], options: &ResultOptions) -> Result<FinishedCa
     whole.known.0.extend_from_slice(&options.known.0);
     let (mut files, mut records) = Files::open(&whole, None, options)?;
     let mut merged = Vec::new();
+    let is_violation = |run: &CampaignRun| run.outcome == RunStatus::Invalid;
     for part in &parts {
         let found = part.records(&whole).map_err(CampaignError::Internal)?;
         let same = same_version(&whole, part, &found, &records);
+        let may_differ = |combination: &&Combination| {
+            found.loaded(combination).is_incomplete && !records.loaded(combination).is_empty()
+        };
+        let (unobserved, same): (Vec<_>, Vec<_>) = same.into_iter().partition(may_differ);
+        for combination in &unobserved {
+            errln!(
+                "ignored {} in {}, except for violations: it {UNOBSERVED_FILES}; run all shards with --tested-version",
+                combination.id,
+                part.name()
+            );
+        }
+        merged.extend(take_runs(&unobserved, part, &found, &mut records, files.folder.path(), is_violation));
         merged.extend(take_runs(&same, part, &found, &mut records, files.folder.path(), |_| true));
     }
     for (part, other) in &others {
         let found = part.records(other).map_err(CampaignError::Internal)?;
         let same = same_version(&whole, part, &found, &records);
-        let is_violation = |run: &CampaignRun| run.outcome == RunStatus::Invalid;
         merged.extend(take_runs(&same, part, &found, &mut records, files.folder.path(), is_violation));
         // Violations with other seeds count through the history.
         files.add_violations(other, &found);
@@ -51,11 +63,6 @@ fn same_version<'a>(plan: &'a CampaignPlan, part: &Store, found: &Records, newer
         match found.loaded(combination).difference(newer.loaded(combination)) {
             Some(names) => errln!(
                 "ignored {} in {}: it loaded another version of {names}; if that does not matter, run all shards with --tested-version",
-                combination.id,
-                part.name()
-            ),
-            None if found.loaded(combination).is_incomplete && !newer.loaded(combination).is_empty() => errln!(
-                "ignored {} in {}: it {UNOBSERVED_FILES}; run all shards with --tested-version",
                 combination.id,
                 part.name()
             ),
