@@ -15,6 +15,8 @@ use crate::rashomon::{BINARY, Run, has};
 use crate::unprivileged::OrdinaryUser;
 
 const FOLDER: &str = "tests/end_to_end/known_servers";
+/// A time between faults in which a server also restarts on a busy machine.
+const LONG_GAP_SECONDS: usize = 5;
 
 fn build_go_server() -> PathBuf {
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("server");
@@ -151,23 +153,33 @@ impl Case {
         for is_ordinary in users {
             let user = is_ordinary.then(OrdinaryUser::new).flatten();
             for seed in if is_complete { 1..=3 } else { 1..=1 } {
-                let mut command = user.as_ref().map_or_else(|| Command::new(BINARY), OrdinaryUser::rashomon);
-                command.arg("test").arg(&description).args(["--workload", self.workload, "--nemesis", self.nemesis]);
-                // In a cluster, faults must also hit followers, and operations must succeed meanwhile.
-                let (seconds, duration) = if self.nodes > 1 && self.nemesis != "none" {
-                    (14, "1500ms")
-                } else {
-                    (2 + 2 * self.nemesis.split(',').count(), "700ms")
-                };
-                let limit = format!("{seconds}s");
-                command.args(["--seed", &seed.to_string(), "--time-limit", &limit, "--rate", "80", "--clients", "6"]);
-                if self.nemesis != "none" {
-                    command.args(["--fault-gap", "1s", "--fault-duration", duration]);
-                }
                 println!("seed {seed}, as {}", if user.is_some() { "an ordinary user" } else { "this user" });
-                self.check_run(&Run::by(command, &[]));
+                let mut run = self.run(user.as_ref(), &description, seed, 1);
+                // On a busy machine, a restart may take so long that all later faults miss the server. The verdict says so.
+                let summary = run.verdict()["summary"].to_string();
+                if summary.contains("had not finished starting: increase --fault-gap") {
+                    run = self.run(user.as_ref(), &description, seed, LONG_GAP_SECONDS);
+                }
+                self.check_run(&run);
             }
         }
+    }
+
+    fn run(self, user: Option<&OrdinaryUser>, description: &Path, seed: u64, gap_seconds: usize) -> Run {
+        let mut command = user.map_or_else(|| Command::new(BINARY), OrdinaryUser::rashomon);
+        command.arg("test").arg(description).args(["--workload", self.workload, "--nemesis", self.nemesis]);
+        // In a cluster, faults must also hit followers, and operations must succeed meanwhile.
+        let (length_in_gaps, duration) = if self.nodes > 1 && self.nemesis != "none" {
+            (14, "1500ms")
+        } else {
+            (2 + 2 * self.nemesis.split(',').count(), "700ms")
+        };
+        let limit = format!("{}s", length_in_gaps * gap_seconds);
+        command.args(["--seed", &seed.to_string(), "--time-limit", &limit, "--rate", "80", "--clients", "6"]);
+        if self.nemesis != "none" {
+            command.args(["--fault-gap", &format!("{gap_seconds}s"), "--fault-duration", duration]);
+        }
+        Run::by(command, &[])
     }
 
     fn description(self, go_behavior: Option<&str>) -> String {
