@@ -340,9 +340,9 @@ fn a_merge_keeps_the_violations_of_an_untraced_server() {
     }
     let campaign = project("count = 2", BROKEN);
     write(&campaign, "test/kv.toml", &format!("trace = false{DESCRIPTION}"));
-    campaign.run(&split("--shard 1/2 --out first"), 1);
+    campaign.run(&split("--shard 1/2 --seed 1 --out first"), 1);
     write(&campaign, "lib/store.py", CORRECT);
-    campaign.run(&split("--shard 2/2 --out second --fail-on-unknown=false"), 0);
+    campaign.run(&split("--shard 2/2 --seed 1 --out second --fail-on-unknown=false"), 0);
     merge(&campaign, &["first", "second", "--out", "merged"], 1).expect_error(1, &["except for violations"]);
 }
 
