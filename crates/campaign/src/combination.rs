@@ -114,6 +114,16 @@ impl Combination {
     /// The maximum number of runs. With it, the number of runs of a campaign can't overflow.
     pub const MAX_COUNT: u64 = 1_000_000_000_000;
 
+    /// Separates the checksum of the environment variables, which ends a version, from the rest.
+    pub(crate) const VARIABLES_LABEL: &str = ", environment variables ";
+
+    /// Whether a violation in that version counts for this one. A changed variable is no fix: it may differ by accident in a retry.
+    pub(crate) fn shares_violations_with(&self, version: &str) -> bool {
+        let ours = self.version.split(Self::VARIABLES_LABEL).next();
+        let theirs = version.split(Self::VARIABLES_LABEL).next();
+        ours == theirs
+    }
+
     /// A combination with one run. Options without effect are left out.
     pub(crate) fn new(system: String, mut options: Vec<TestOption>, at: usize) -> Self {
         options.retain(|option| option.value != OptionValue::Flag(false));

@@ -60,7 +60,7 @@ impl FailedVersion {
     fn is_tested(&self, combination: &Combination, loaded: &LoadedFiles) -> bool {
         // A file that has changed during a campaign would make every version a new one.
         let failed = self.loaded.stable();
-        self.version == combination.version
+        combination.shares_violations_with(&self.version)
             && failed.difference(&loaded.stable()).is_none()
             && combination
                 .file_names
@@ -148,7 +148,7 @@ impl FailureHistory {
     ) -> impl Iterator<Item = &'a PastFailure> {
         self.of(&combination.id).filter(move |past| match past.versions.as_slice() {
             // Older files have no list.
-            [] => past.last_seen.version == combination.version,
+            [] => combination.shares_violations_with(&past.last_seen.version),
             versions => versions.iter().any(|failed| failed.is_tested(combination, loaded)),
         })
     }

@@ -347,6 +347,21 @@ fn a_merge_keeps_the_violations_of_an_untraced_server() {
 }
 
 #[test]
+fn a_retry_with_another_variable_does_not_hide_a_violation() {
+    if !can_simulate() {
+        return;
+    }
+    let campaign =
+        project("simulate = true", &format!("import os\n{CORRECT}\nif os.environ['MODE'] == 'broken':\n {BROKEN}"));
+    write(&campaign, "test/kv.toml", &format!("pass_environment = ['MODE']{DESCRIPTION}"));
+    let run = |mode: &str, out: &str| campaign.command(&["--out", out]).env("MODE", mode).finish();
+    run("broken", "first").expect_code(1);
+    run("lucky", "retry").expect_code(0);
+    merge(&campaign, &["first", "retry", "--out", "merged"], 1);
+    run("lucky", "first").expect_code(1);
+}
+
+#[test]
 fn the_version_changes_with_passed_variables_but_not_with_secrets_or_the_job() {
     if !can_simulate() {
         return;

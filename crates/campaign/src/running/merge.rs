@@ -136,7 +136,7 @@ fn find(locations: &[String]) -> Result<CampaignParts> {
         let restarted = later.map(|(_, start)| format!("it began at {started_at}, and was started again at {start}"));
         if let Some(difference) = newest.difference(&other).or(restarted) {
             let is_tested = |old: &Combination| {
-                newest.combinations.iter().any(|new| new.id == old.id && new.version == old.version)
+                newest.combinations.iter().any(|new| new.id == old.id && new.shares_violations_with(&old.version))
             };
             other.combinations.retain(is_tested);
             let except = if other.combinations.is_empty() { "" } else { ", except for violations of the same version" };

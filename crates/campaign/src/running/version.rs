@@ -17,7 +17,7 @@ use rashomon_search::random_plan;
 use serde_json::Value;
 
 use super::Content;
-use crate::{TestOption, is_file};
+use crate::{Combination, TestOption, is_file};
 
 /// Sets the versions of all combinations. This runs the `build` and the version command of their systems. `tested_version` replaces the
 /// version of what the user provides: descriptions, programs and hosts. Loaded files and variables are not compared then.
@@ -46,12 +46,12 @@ pub(super) fn set_versions(content: &mut Content, tested_version: Option<&str>, 
             },
         };
         versions.insert(key, combination.version.clone());
-        if let Some(checksum) = variables_checksum(&plan).filter(|_| tested_version.is_none()) {
-            combination.version += &format!(", environment variables {checksum:08x}");
-        }
         // The options only have the name of this file, but runs with other faults are other runs.
         if let Some(schedule) = &content.options[&combination.id].faults.schedule_file {
             combination.version += &format!(", schedule {}", FileContent::of(schedule));
+        }
+        if let Some(checksum) = variables_checksum(&plan).filter(|_| tested_version.is_none()) {
+            combination.version += &format!("{}{checksum:08x}", Combination::VARIABLES_LABEL);
         }
     }
     Ok(())
