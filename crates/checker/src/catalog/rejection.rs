@@ -173,8 +173,8 @@ impl<'a> Rejected<'a> {
             others => format!("The {others} other operations that are listed lead to that state"),
         };
         let explanation = format!(
-            "There is no legal order once {}. The model had the state {state}. {others}; all others that are left out make no \
-             difference to it.",
+            "There is no legal order once {}. In one legal order of the other operations, the model had the state {state}. \
+             {others}; all others that are left out make no difference to it in that order.",
             describe_entry(&self.model, &self.prefix, entry)
         );
         Some((summary, explanation))

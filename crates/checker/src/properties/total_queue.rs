@@ -368,9 +368,9 @@ impl<'a> TotalQueue<'a> {
         run.violation(AnomalyKind::Lost, Some(key), &[position, empty], |describer| {
             let status = if out == 0 { "Nobody ever took it." } else { "It came out less often than it was put in." };
             let unknown = if used == 0 {
-                String::new()
+                ""
             } else {
-                format!(" The {used} dequeues of unknown outcome that began in time account for as many others.")
+                " There are too few dequeues with an unknown outcome to explain it and the other missing values."
             };
             format!("{}; then {}. {status}{unknown}", describer.whole(position), describer.whole(empty))
         });

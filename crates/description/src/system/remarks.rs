@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use rashomon_checker::Options;
 use rashomon_checker::transactions::Consistency;
+use rashomon_core::list_nodes;
 use rashomon_history::{ErrorCode, Operation, Outcome, Returned, Value};
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{Configuration, FinishedRun, LockSettings};
@@ -57,6 +58,7 @@ pub(super) fn remarks(system: &DescribedSystem, run: &FinishedRun, verdict: &Ver
         }
         remarks.extend(settings(system, run).filter(|_| !is_documented));
     }
+    remarks.extend(damaged_files(run).filter(|_| !anomalies.is_empty()));
     remarks.extend(log_patterns(description, anomalies));
     remarks.extend(timeouts(run));
     remarks
@@ -101,6 +103,16 @@ fn passes(run: &FinishedRun, guarantees: &Parameters, operations: &[Operation]) 
     let options = Options { time_budget: Some(RECHECK_TIME), ..Options::default() };
     let checks = run.plan.workload.check(guarantees, operations, &options).unwrap_or_default();
     !checks.is_empty() && checks.iter().all(|check| check.is_broken() == Some(false))
+}
+
+fn damaged_files(run: &FinishedRun) -> Option<Remark> {
+    let nodes = Vec::from_iter(run.damaged_nodes.iter().map(|damaged| damaged.node));
+    let text = format!(
+        "A fault damaged files of {}. A system can only restore synced data from an intact copy, and not every system promises \
+         to notice the damage.",
+        list_nodes(&nodes)
+    );
+    (!nodes.is_empty()).then(|| remark("what it promises for damaged files", text))
 }
 
 /// Only the keys of a run are new, and requests of the user need not contain them.

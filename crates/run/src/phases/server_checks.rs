@@ -128,7 +128,8 @@ fn describe(exit: &UnexpectedExit) -> (String, String) {
         lines.remove(0);
     }
     let end: String = lines.iter().map(|line| format!("\n| {line}")).collect();
-    let explanation = format!("No fault killed it: {}. The end of nodes/{}/node.log:{end}", exit.summary(), exit.node);
+    let explanation =
+        format!("Rashomon did not kill it: {}. The end of nodes/{}/node.log:{end}", exit.summary(), exit.node);
     (format!("a server crashed: {}", exit.summary()), explanation)
 }
 

@@ -143,7 +143,9 @@ impl ViolationScope<'_> {
         if self.status.is_some_and(|status| status != MissingStatus::Lost) && effect.is_cut && is_during_read(first) {
             return format!("{} ({}) but still answered: {summary}", effect.text, first.name());
         }
-        let named = &related[..related.len().min(NAMED_MAX)];
+        let alike = related.iter().take_while(|(_, other)| other.text == effect.text).count();
+        // Naming only some of the faults with one effect would suggest that the others are not the cause.
+        let named = &related[..related.len().min(NAMED_MAX).max(alike)];
         let is_over =
             |fault: &FaultInterval| self.read.is_some_and(|(from, _)| fault.ended.is_some_and(|ended| ended <= from));
         let when = match named {
@@ -154,6 +156,9 @@ impl ViolationScope<'_> {
         let named = match named {
             [(last, effect), (first, same)] if effect.text == same.text => {
                 format!("{} ({} and {})", effect.text, first.name(), last.name())
+            }
+            [(last, _), _, .., (first, _)] => {
+                format!("{} ({alike} times, from {} to {})", effect.text, first.name(), last.name())
             }
             _ => {
                 let texts = named.iter().map(|(fault, effect)| format!("{} ({})", effect.text, fault.name()));

@@ -87,6 +87,9 @@ fn faults_with_the_same_effect_are_named_together() {
     kill(&mut history, 1, 150, 170, "n1");
     let summary = missing(&history, MissingStatus::Lost).summary;
     assert_eq!(summary, "a client read 1; in between, n1 was killed and restarted (kill #0 and kill #1)");
+    kill(&mut history, 2, 175, 190, "n1");
+    let summary = missing(&history, MissingStatus::Lost).summary;
+    assert!(summary.ends_with("n1 was killed and restarted (3 times, from kill #0 to kill #2)"), "{summary}");
 }
 
 #[test]
