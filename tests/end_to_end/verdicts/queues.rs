@@ -27,7 +27,9 @@ fn many_values_that_never_came_out_make_a_run_unknown() {
     let run =
         |loses: &str| Run::of(&format!("{}/jobs.toml --nemesis none --set loses={loses}", folder.path().display()));
 
-    run("no").expect_verdict("valid", 0);
+    let correct = run("no");
+    correct.expect_verdict("valid", 0);
+    assert!(correct.read("verdict.json").contains("with an unknown outcome may have taken"), "{}", correct.output);
     let lossy = run("yes");
     lossy.expect_verdict("unknown", 2);
     assert!(lossy.read("verdict.json").contains("values never came out of their queue"), "{}", lossy.output);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use rashomon_core::{NodeEventKind, NodeId, list_nodes};
-use rashomon_history::{Operation, Outcome};
+use rashomon_history::{Call, Operation, Outcome};
 use rashomon_nemesis::FaultKind;
 use rashomon_verdict::GapScope::{AllRuns, AnyRun, MissingFault, RunsWith, ThisRun};
 use rashomon_verdict::describe::counted;
@@ -30,6 +30,7 @@ impl FinishedRun {
             Vec::from_iter(no_work_after_faults(self, &faults)),
             Vec::from_iter(few_operations(self)),
             of_clients(self),
+            Vec::from_iter(unknown_dequeues(self)),
             of_nodes(self),
             of_final_state(&self.final_state),
             missing_faults(self, &faults),
@@ -138,6 +139,14 @@ fn of_clients(run: &FinishedRun) -> Vec<Gap> {
         gaps.push(Gap::named(AnyRun, "bypassed nodes", text));
     }
     gaps
+}
+
+/// Each of them may have taken a value, so it can hide the loss of one.
+fn unknown_dequeues(run: &FinishedRun) -> Option<Gap> {
+    let dequeues = run.sample().iter().filter(|operation| matches!(operation.call, Call::Dequeue { .. }));
+    let unknown = dequeues.filter(|operation| matches!(operation.outcome, Outcome::Info(_))).count();
+    let text = format!("the loss of what {} with an unknown outcome may have taken", counted(unknown, "dequeue"));
+    (unknown > 0).then(|| Gap::named(AllRuns, "unknown dequeues", text))
 }
 
 fn of_nodes(run: &FinishedRun) -> Vec<Gap> {
