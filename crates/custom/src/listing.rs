@@ -168,7 +168,9 @@ fn columns<'a>(reads: &[&'a Operation]) -> BTreeMap<Field<'a>, Column<'a>> {
     let mut columns: BTreeMap<Field<'a>, Column<'a>> = BTreeMap::new();
     for read in reads {
         let mut items_by_path = BTreeMap::new();
-        collect_items("", &result_of(read), &mut items_by_path);
+        let result = result_of(read);
+        collect_items("", &result, &mut items_by_path);
+        collect_parts_of_texts(&result, &mut items_by_path);
         for (path, items) in items_by_path {
             let column = columns.entry((read.call.f(), path)).or_default();
             let ids = BTreeSet::from_iter(items.iter().map(|item| (key_of(read), id_text(item))));
@@ -201,5 +203,22 @@ fn collect_items(path: &str, json: &Json, items_by_path: &mut BTreeMap<String, V
             }
         }
         _ => {}
+    }
+}
+
+/// Collects the words in texts. A list may be one text, with an item in each line, or contain links such as `/orders/7`.
+fn collect_parts_of_texts(json: &Json, items_by_path: &mut BTreeMap<String, Vec<Json>>) {
+    let is_separator = |c: char| !c.is_alphanumeric() && !"-_.".contains(c);
+    for (path, scalar) in scalars("", json) {
+        let Some(text) = scalar.as_str().filter(|text| text.contains(is_separator)) else { continue };
+        let is_single_line = text.lines().count() == 1;
+        for line in text.lines() {
+            for (index, word) in line.split(is_separator).filter(|word| !word.is_empty()).enumerate() {
+                let item = word.parse::<i64>().map_or_else(|_| Json::from(word), Json::from);
+                let column = if is_single_line { 0 } else { index };
+                let kind = if item.is_number() { "number" } else { "word" };
+                items_by_path.entry(format!("{path}/{kind} {column}")).or_default().push(item);
+            }
+        }
     }
 }

@@ -142,9 +142,14 @@ mod tests {
     fn a_list_only_covers_the_writes_that_it_contains() {
         let sent = Vec::from_iter((0..8).map(|id| operation("put", "a", json!({"id": id, "size": 1}), json!(true))));
         let returned = Vec::from_iter((0..8).map(|id| operation("put", "a", Json::Null, json!(id))));
-        for page in
-            [json!([5, 6, 7]), json!({"body": [{"id": 5}, {"id": 6}, {"id": 7}]}), json!({"5": 1, "6": 1, "7": 1})]
-        {
+        for page in [
+            json!([5, 6, 7]),
+            json!({"body": [{"id": 5}, {"id": 6}, {"id": 7}]}),
+            json!({"5": 1, "6": 1, "7": 1}),
+            json!("5,6,7"),
+            json!("id,size\n5,1\n6,1\n7,1\n"),
+            json!(["/orders/5", "/orders/6", "/orders/7"]),
+        ] {
             let pages = [page, json!([0, 1, 2, 3, 4])];
             for writes in [&sent, &returned] {
                 assert_eq!(unread_with(writes, &pages[..1]), [5, 0], "{pages:?}");
@@ -153,6 +158,7 @@ mod tests {
         }
         let counters = [json!([0, 0, 1]), json!([1, 3, 4])];
         assert_eq!(unread_with(&sent, &counters), [0, 0]);
+        assert_eq!(unread_with(&sent, &[json!("0 0 1"), json!("1 3 4")]), [0, 0]);
     }
 
     #[test]
