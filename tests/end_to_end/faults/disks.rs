@@ -100,7 +100,9 @@ fn a_server_may_refuse_a_damaged_file_but_not_lose_data_silently() {
     assert!(log.contains("panic: a record is damaged\n--- the damaged file fsync is repaired ---"), "{log}");
     assert!(run.verdict()["not_tested"].to_string().contains("was damaged: it refused to run 1 time"));
 
-    scheduled(SERVER, &[(2.0, 0.5, "disk:delete", "")]).expect_verdict("invalid", 1);
+    let run = scheduled(SERVER, &[(2.0, 0.5, "disk:delete", "")]);
+    run.expect_verdict("invalid", 1);
+    assert!(run.verdict()["remarks"].to_string().contains("A fault damaged files of n1"), "{}", run.output);
     let run = scheduled(SERVER, &[(2.0, 0.5, "disk:delete=*.none", "")]);
     run.expect_verdict("unknown", 2);
     assert!(run.verdict()["summary"].as_str().unwrap().contains("n1 had no suitable file that matches *.none"));
