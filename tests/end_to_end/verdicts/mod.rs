@@ -9,5 +9,6 @@ mod queues;
 mod recorded;
 mod recovery;
 mod sentences;
+mod slow_clients;
 mod unused_settings;
 mod versions;

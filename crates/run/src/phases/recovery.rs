@@ -94,6 +94,8 @@ struct Probe {
     process: ProcessId,
     /// Doubled after each timeout: a slow node is not a dead one.
     timeout: Duration,
+    /// When the node got its first request. Slow clients of other nodes can delay that beyond the deadline.
+    first_sent_at: Option<Instant>,
     read: Response,
     write: Response,
 }
@@ -193,6 +195,7 @@ impl<'a> Recovery<'a> {
             client,
             process: run.workload.process_of_new_client(),
             timeout: Duration::from_millis(run.plan.operation_deadline_ms),
+            first_sent_at: None,
             read: Response::None("not ready".into()),
             write: Response::None("not ready".into()),
         };
@@ -217,10 +220,12 @@ impl<'a> Recovery<'a> {
         let mut probes = std::mem::take(&mut self.probes);
         let read = self.run.plan.probe();
         for probe in &mut probes {
-            if Instant::now() >= self.deadline {
+            let started_at = Instant::now();
+            let needs_first_request = probe.first_sent_at.is_none() && !self.run.is_broken();
+            if started_at >= self.deadline && !needs_first_request {
                 break;
             }
-            let started_at = Instant::now();
+            probe.first_sent_at.get_or_insert(started_at);
             if probe.read != Response::Success {
                 probe.read = Response::of(&probe.client.call(&read, probe.timeout).await.0);
             }
@@ -383,8 +388,9 @@ impl<'a> Recovery<'a> {
             let problem = violation(format!("{node} no longer serves reads"), errors(|probe| &probe.read) + hint);
             // A former leader may answer with an error that only its authors know to be a rejection.
             let is_former_leader = watch.leaders().iter().any(|leader| leader.node == node);
+            let had_time = probe.first_sent_at.is_some_and(|time| time < self.deadline);
             return Some(NotRecovered {
-                is_violation: !(is_former_leader && plan.system.info().has_custom_clients),
+                is_violation: had_time && !(is_former_leader && plan.system.info().has_custom_clients),
                 may_need_time: matches!(probe.read, Response::Timeout(_)),
                 ..problem
             });
