@@ -23,6 +23,7 @@ use rashomon_verdict::{
 };
 use rashomon_workloads::{Checked as ModelCheck, Model, ModelReport, RequestedConsistency};
 
+pub use hidden_losses::HiddenLosses;
 use linearizability::{linearizability, sequential};
 use property::property;
 pub use streamed::Streamed;
@@ -40,6 +41,9 @@ pub struct CheckResult {
     pub anomalies: Vec<Anomaly>,
     /// The violations by signature, the main one first.
     pub failures: Vec<Failure>,
+    /// The losses that a pass may hide. Only runs count them.
+    #[serde(default)]
+    pub hidden_losses: HiddenLosses,
 }
 
 impl CheckResult {
@@ -196,6 +200,7 @@ impl CheckResult {
             checker: CheckerReport { name: name.into(), algorithm: method.into(), ..checker },
             anomalies: Vec::new(),
             failures: Vec::new(),
+            hidden_losses: HiddenLosses::default(),
         }
     }
 
@@ -206,6 +211,7 @@ impl CheckResult {
             checker: from_outside(check, Verdict::Valid, String::new()),
             anomalies: Vec::new(),
             failures: Vec::new(),
+            hidden_losses: HiddenLosses::default(),
         }
     }
 

@@ -6,7 +6,7 @@ use rashomon_verdict::{Anomaly, CheckerReport, MissingStatus, Verdict};
 use rashomon_workloads::RequestedConsistency;
 
 use super::mixed_keys::mixed_keys;
-use super::{CheckResult, NO_VERDICT, NO_VIOLATION, STALE_READ, missing_between, records};
+use super::{CheckResult, HiddenLosses, NO_VERDICT, NO_VIOLATION, STALE_READ, missing_between, records};
 
 pub(super) fn linearizability(
     name: &str,
@@ -52,6 +52,7 @@ pub(super) fn linearizability(
             reason,
         },
         failures: Vec::new(),
+        hidden_losses: HiddenLosses::default(),
         anomalies: anomaly.into_iter().collect(),
     }
 }

@@ -7,7 +7,7 @@ use rashomon_checker::{Damage, Verdict as Checked};
 use rashomon_history::Operation;
 use rashomon_verdict::{Anomaly, CheckerReport, Missing, MissingStatus, Verdict};
 
-use super::{CheckResult, NO_VERDICT, NO_VIOLATION, missing_between, records};
+use super::{CheckResult, HiddenLosses, NO_VERDICT, NO_VIOLATION, missing_between, records};
 
 /// The violations are in order of time.
 pub(super) fn property(report: &PropertyReport, operations: &[Operation]) -> CheckResult {
@@ -55,6 +55,7 @@ pub(super) fn property(report: &PropertyReport, operations: &[Operation]) -> Che
             reason,
         },
         failures: Vec::new(),
+        hidden_losses: HiddenLosses::default(),
         anomalies: report.anomalies.iter().map(anomaly).collect(),
     }
 }

@@ -5,7 +5,7 @@ use rashomon_checker::transactions::{AnomalyKind, Cycle, CycleClass, Order, Tran
 use rashomon_history::Operation;
 use rashomon_verdict::{self as report, Anomaly, CheckerReport, CycleEdge, Verdict};
 
-use super::{CheckResult, NO_VERDICT, NO_VIOLATION, STALE_READ, records};
+use super::{CheckResult, HiddenLosses, NO_VERDICT, NO_VIOLATION, STALE_READ, records};
 
 pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &[Operation]) -> CheckResult {
     let (verdict, reason) = match &report.verdict {
@@ -36,6 +36,7 @@ pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &
             reason,
         },
         failures: Vec::new(),
+        hidden_losses: HiddenLosses::default(),
         anomalies: forbidden().map(|anomaly| transaction_anomaly(anomaly, operations)).collect(),
     }
 }

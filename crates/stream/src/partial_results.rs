@@ -1,6 +1,6 @@
 //! Combines the results for the parts of a history.
 
-use rashomon_check_result::CheckResult;
+use rashomon_check_result::{CheckResult, HiddenLosses};
 use rashomon_checker::verify::Verification;
 use rashomon_history::Operation;
 use rashomon_verdict::{Failure, Verdict};
@@ -20,6 +20,7 @@ pub(crate) struct PartialResults {
     /// The result of the first valid part, or else of one that had nothing to decide.
     pass: Option<CheckResult>,
     has_unverified_part: bool,
+    hidden_losses: HiddenLosses,
     pub(crate) has_observations: bool,
 }
 
@@ -44,6 +45,7 @@ impl PartialResults {
     /// Adds the final result of a part.
     pub(crate) fn add(&mut self, checked: &Checked, operations: &[Operation], extent: Extent) {
         self.has_observations = self.has_observations || checked.has_observations(operations);
+        self.hidden_losses.count(checked);
         match verdict(checked) {
             Verdict::Invalid => {
                 let result = describe(checked.clone(), operations, extent);
@@ -74,6 +76,7 @@ impl PartialResults {
         });
         let mut result = self.violation.or(unknown).or(self.pass)?;
         result.failures = Failure::distinct(result.failures.into_iter().chain(self.failures));
+        result.hidden_losses = self.hidden_losses;
         if result.checker.verdict == Verdict::Valid {
             // It has the counts of one part.
             result.checker.reason.clear();

@@ -18,7 +18,7 @@ pub(super) fn page(
     alternatives: &[Alternative],
     ttl: Duration,
 ) -> String {
-    let CheckResult { summary, checker, anomalies, failures } = result;
+    let CheckResult { summary, checker, anomalies, failures, .. } = result;
     let note = |text: &String| Remark { title: "how the file was read".into(), text: text.clone(), source: None };
     let verdict = VerdictFile {
         schema_version: SCHEMA_VERSION,

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::rashomon::{Run, has};
+use crate::rashomon::{Run, has, run_rashomon};
 
 const DESCRIPTION: &str = r#"
 name = "jobs"
@@ -33,4 +33,5 @@ fn many_values_that_never_came_out_make_a_run_unknown() {
     let lossy = run("yes");
     lossy.expect_verdict("unknown", 2);
     assert!(lossy.read("verdict.json").contains("values never came out of their queue"), "{}", lossy.output);
+    run_rashomon(&["check", lossy.folder().to_str().unwrap()]).expect_code(2);
 }

@@ -64,6 +64,7 @@ impl FinishedRun {
         }
         let mut guards = guards(self);
         guards.extend(rules.iter().flat_map(|rules| rules.guards(&self.plan, self.operations())));
+        guards.extend(checks.iter().find_map(|check| check.hidden_losses.failed_guard()));
         if let Some(time) = self.stopped_at {
             // The run had no time to meet them.
             guards.retain(|guard| guard.held || !guard.is_coverage);
@@ -107,7 +108,7 @@ pub fn check_history(
         };
         let mut result = CheckResult::of(&checked, operations);
         if !is_simulated {
-            result = result.downgrade_if_values_are_missing(&checked);
+            result.hidden_losses.count(&checked);
         }
         let result = result.with_hidden_anomalies(&checked, check.parameters(), operations, &options);
         if is_simulated && checked.is_empty() {
