@@ -22,6 +22,9 @@ pub struct FinalState {
 }
 
 impl FinalState {
+    /// The summary of a violation that was made unknown.
+    pub const EARLIER_DATA_SUMMARY: &str = "the hosts have a bug, or data of earlier runs";
+
     /// Makes the violations of checks that assume a new system unknown, if data of earlier runs may explain them.
     pub fn downgrade_if_earlier_data(&self, results: &mut [CheckResult]) {
         let Some(cause) = &self.earlier_data else { return };
@@ -32,7 +35,7 @@ impl FinalState {
                  use the key in every request, or run without --hosts",
                 result.summary
             );
-            result.summary = "the hosts have a bug, or data of earlier runs".into();
+            result.summary = Self::EARLIER_DATA_SUMMARY.into();
             result.anomalies.clear();
         }
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use rashomon_history::{Call, History, Operation, Outcome, Value};
+use rashomon_plan::FinalState;
 use rashomon_report::{Anomaly, FaultContext, OperationRecord, Verdict, clipped, with_short_values};
 use rashomon_workloads::{Alternative, Checked, Model, ModelError};
 use serde::Serialize;
@@ -134,16 +135,22 @@ impl Objection {
         Self { verdict: Verdict::Unknown, summary: "the check gave no answer".into(), reason }
     }
 
-    /// Replaces the verdict of the history if that is better.
+    /// Replaces the verdict of the history if that is better, or if data of earlier runs may explain a violation.
     pub(super) fn apply(self, result: &mut CheckResult) {
         let of_history = result.checker.verdict;
-        if of_history.worse(self.verdict) == of_history {
+        let is_doubted = of_history == Verdict::Invalid && self.summary == FinalState::EARLIER_DATA_SUMMARY;
+        if of_history.worse(self.verdict) == of_history && !is_doubted {
             return;
         }
         result.summary = self.summary;
         result.checker.verdict = self.verdict;
         result.checker.verified = None;
-        result.checker.reason = format!("No violation was found in the history, but {}", self.reason);
+        let found = if is_doubted { "The model rejects the history" } else { "No violation was found in the history" };
+        result.checker.reason = format!("{found}, but {}", self.reason);
+        if is_doubted {
+            result.anomalies.clear();
+            result.failures.clear();
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use rashomon_plan::FinalState;
 use rashomon_report::{CheckerReport, Verdict, VerdictFile};
 use rashomon_run::results::{RunState, read_verdict};
 use rashomon_workloads::Model;
@@ -46,7 +47,7 @@ fn objection(run: &VerdictFile, is_other_check: bool) -> Option<Objection> {
         |checker: &&CheckerReport| is_of_history(checker) && (is_other_check || checker.verdict == Verdict::Unknown);
     let failed = run.checkers.iter().filter(|checker| checker.verdict != Verdict::Valid);
     let (replaced, remaining): (Vec<_>, Vec<_>) = failed.partition(is_replaced);
-    if replaced.is_empty() {
+    if replaced.is_empty() || run.summary == FinalState::EARLIER_DATA_SUMMARY {
         return Some(saved(run.verdict, &run.summary, &run.reason));
     }
     let violated = remaining.iter().find(|checker| checker.verdict == Verdict::Invalid);

@@ -6,7 +6,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 use crate::process::{Background, free_port, wait_for_port};
-use crate::rashomon::{Run, has};
+use crate::rashomon::{Run, has, run_rashomon};
 
 const SERVER: &str = r#"
 name = "shop"
@@ -205,6 +205,7 @@ fn a_violation_on_hosts_is_only_certain_if_the_requests_use_their_keys() {
     for (client, path, code, text) in [
         (HTTP, "", 2, "does not contain the key"),
         (&http_with_keys, "", 1, "old"),
+        (&HTTP.replace(" /", " /{{ raw.key }}/"), "", 1, "old"),
         (PROGRAM, "/{call.value}", 2, "no read has shown"),
         (PROGRAM, "/{call.key}/{call.value}", 1, "old"),
     ] {
@@ -213,6 +214,8 @@ fn a_violation_on_hosts_is_only_certain_if_the_requests_use_their_keys() {
         let _server =
             Background::start(Command::new("python3").arg(shop.0.path().join("server.py")).arg(port.to_string()));
         wait_for_port(port);
-        expect(&shop.run(&format!("--hosts 127.0.0.1:{port} --time-limit 2s")), code, text);
+        let run = shop.run(&format!("--hosts 127.0.0.1:{port} --time-limit 2s"));
+        expect(&run, code, text);
+        run_rashomon(&["check", run.folder().to_str().unwrap(), "--allow-commands"]).expect_code(code);
     }
 }

@@ -352,7 +352,7 @@ impl Rules for DescribedSystem {
         let Some(http) = &self.description.http else { return KeyUse::Unknown };
         for (name, operation) in &workload.operations {
             let words = words_in_tags(&(&http.headers, http.named(name)));
-            if !operation.uses_result() && !words.iter().any(|word| word == "key") {
+            if !operation.uses_result() && !words.iter().any(|word| word == "key" || word == "raw.key") {
                 return KeyUse::MissingIn(name.clone());
             }
         }
