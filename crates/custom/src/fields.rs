@@ -56,6 +56,11 @@ pub(crate) fn identifiers(operation: &Operation) -> Vec<(Field<'_>, Identifier<'
     all.map(|(path, scalar)| ((operation.call.f(), path), (key_of(operation), id_text(scalar)))).collect()
 }
 
+/// Otherwise it is a part of the result.
+pub(crate) fn is_argument((_, path): &Field<'_>) -> bool {
+    path.starts_with("value")
+}
+
 pub(crate) fn key_of(operation: &Operation) -> &str {
     operation.call.key().map_or("", |key| key.as_str())
 }

@@ -8,7 +8,8 @@ use rashomon_history::Operation;
 use serde_json::Value as Json;
 
 use crate::fields::{
-    Field, Identifier, MIN_COMMON_VALUES, id_text, identifiers, key_of, may_have_written, result_of, values_by_field,
+    Field, Identifier, MIN_COMMON_VALUES, id_text, identifiers, is_argument, key_of, may_have_written, result_of,
+    values_by_field,
 };
 use crate::scalars::{leaves, scalars};
 
@@ -74,7 +75,8 @@ impl<'a> Listings<'a> {
         columns.sort_by_key(|(_, column)| Reverse(column.longest.len()));
         for ((read_name, _), column) in columns {
             let fits = sources.iter().map(|(source, ids)| (column.all.intersection(&ids.all).count(), source));
-            if let Some((common, source)) = fits.max()
+            // A counter in the results of another write may have the same numbers.
+            if let Some((common, source)) = fits.max_by_key(|(common, source)| (*common, is_argument(source)))
                 && common * 2 >= column.all.len()
                 && listings.add(source, &column, &writes)
             {
@@ -134,7 +136,7 @@ impl<'a> Listings<'a> {
         else {
             return ListStatus::NotExpected;
         };
-        if self.uses[*id].keys().any(|(name, _)| *name != write.call.f()) {
+        if self.uses[*id].keys().any(|field| field.0 != write.call.f() && is_argument(field)) {
             return ListStatus::NotExpected;
         }
         let has_other_writes = self.write_names_by_key[key_of(write)].len() > 1;

@@ -173,6 +173,13 @@ mod tests {
     }
 
     #[test]
+    fn a_counter_of_another_write_is_not_taken_for_the_ids() {
+        let mut writes = Vec::from_iter((0..10).map(|id| operation("put", "a", json!(id), Json::Null)));
+        writes.extend((0..5).map(|count| operation("remove", "a", Json::Null, json!(count))));
+        assert_eq!(unread_with(&writes, &[json!([0, 1, 2])]), [0, 7]);
+    }
+
+    #[test]
     fn a_slot_is_not_taken_for_a_unique_value_with_the_same_numbers() {
         let put = |value: i32| operation("put", "a", json!({"slot": value % 5, "value": value}), Json::Null);
         let mut history = Vec::from_iter((0..20).map(put));
