@@ -98,6 +98,20 @@ fn a_model_that_mishandles_unknown_outcomes_is_noticed() {
     }
 }
 
+#[test]
+fn a_create_whose_id_never_arrived_does_not_hide_a_loss() {
+    let create = "ids = state or [0]\nif op.f == 'add': return ids + [op.result] if op.outcome == 'ok' else state";
+    for (expectation, read, verdict) in [
+        ("op.value in ids", "get 9 false", "invalid"),
+        ("sorted({*ids[1:], *op.result})", "get null [7,8]", "invalid"),
+        ("ids[1:]", "get null [7,8,9]", "unknown"),
+        ("len(ids[1:])", "get null 3", "unknown"),
+    ] {
+        let body = format!("{create}\nop.expect({expectation})\nreturn state");
+        assert_eq!(check(&body, &["add null 7", "add null ?", "add null 9", read])["verdict"], verdict, "{read}");
+    }
+}
+
 #[track_caller]
 fn expect_unknown(result: &Value, reason: &str) {
     assert!(result["verdict"] == "unknown" && result["reason"].to_string().contains(reason), "{result}");
