@@ -75,6 +75,27 @@ fn streamed(
     stream.results().remove(0)
 }
 
+#[test]
+fn values_that_never_came_out_are_counted_over_all_queues() {
+    use rashomon_history::{Call, Key, ProcessId, Returned, Value};
+
+    let mut operations = Vec::new();
+    for queue in 0..20 {
+        let key = Key::from(format!("q{queue}"));
+        for (call, outcome) in [
+            (Call::Enqueue { key: key.clone(), value: Value::from(1_i64) }, Outcome::Ok(Returned::Done)),
+            (Call::Dequeue { key: key.clone() }, Outcome::Info(String::new())),
+            (Call::Drain { key }, Outcome::Ok(Returned::Value(Value::Nil))),
+        ] {
+            let time = 2 * operations.len() as u64;
+            operations.push(Operation::new(ProcessId(time), call, outcome, time, Some(time + 1)));
+        }
+    }
+    let result = streamed(Model::TotalQueue, &Parameters::default(), &operations, Limits::default(), &mut Rng::new(1));
+    let guard = result.hidden_losses.failed_guard().unwrap();
+    assert!(guard.detail.starts_with("20 of 20"), "{}", guard.detail);
+}
+
 /// Passes the history in batches of a few events.
 fn feed(stream: &mut StreamCheck, operations: &[Operation], rng: &mut Rng) {
     let max_batch_events = (4 + operations.len() as u64 / 50).min(40);
