@@ -103,6 +103,7 @@ impl CheckResult {
         let reason = format!("This breaks the rule {kind}{when}.");
         let signature = signatures::of_violation(violation);
         Self {
+            hidden_losses: HiddenLosses::default(),
             failures: vec![Failure { signature, description: summary.clone() }],
             summary: summary.clone(),
             checker: from_outside(violation.check, Verdict::Invalid, reason.clone()),
@@ -147,7 +148,13 @@ impl CheckResult {
             |(summary, explanation)| Anomaly { kind: kind.into(), summary, explanation, ..Anomaly::default() };
         let signature = Signature::new(if name == kind { name.into() } else { format!("{name}: {kind}") });
         let failures = vec![Failure { signature, description: summary.clone() }];
-        Some(Self { summary, checker, failures, anomalies: findings.into_iter().map(anomaly).collect() })
+        Some(Self {
+            summary,
+            checker,
+            failures,
+            anomalies: findings.into_iter().map(anomaly).collect(),
+            hidden_losses: HiddenLosses::default(),
+        })
     }
 
     /// The result of an invariant of the user; `None` without findings. They are as for [`of_findings`](Self::of_findings).

@@ -13,7 +13,9 @@ use std::time::Duration;
 
 use rashomon_check_result::CheckResult;
 use rashomon_core::Rng;
-use rashomon_history::{Batch, Operation, Outcome, ReadOptions, Time, read_history};
+use rashomon_history::{
+    Batch, Call, Key, Operation, Outcome, ProcessId, ReadOptions, Returned, Time, Value, read_history,
+};
 use rashomon_stream::{Limits, StreamCheck};
 use rashomon_verdict::Verdict;
 use rashomon_workloads::{Check, Model, Parameters};
@@ -77,8 +79,6 @@ fn streamed(
 
 #[test]
 fn values_that_never_came_out_are_counted_over_all_queues() {
-    use rashomon_history::{Call, Key, ProcessId, Returned, Value};
-
     let mut operations = Vec::new();
     for queue in 0..20 {
         let key = Key::from(format!("q{queue}"));
@@ -91,7 +91,8 @@ fn values_that_never_came_out_are_counted_over_all_queues() {
             operations.push(Operation::new(ProcessId(time), call, outcome, time, Some(time + 1)));
         }
     }
-    let result = streamed(Model::TotalQueue, &Parameters::default(), &operations, Limits::default(), &mut Rng::new(1));
+    let result =
+        streamed(Model::TotalQueue, &Parameters::default(), &operations, Limits::default(), &mut Rng::from_seed(1));
     let guard = result.hidden_losses.failed_guard().unwrap();
     assert!(guard.detail.starts_with("20 of 20"), "{}", guard.detail);
 }
