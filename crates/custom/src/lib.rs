@@ -13,6 +13,7 @@ mod model;
 mod model_mistakes;
 mod program;
 mod scalars;
+mod skipped_creates;
 mod steps;
 mod table;
 mod unread_writes;

@@ -54,18 +54,6 @@ impl Violation<'_> {
         Ok(())
     }
 
-    /// A model can't apply a create whose id never arrived. That does not matter if it accepts the rejected read without any
-    /// objects: then the read lacks something, and more objects would not explain it.
-    fn is_loss_of_created_object(&self, steps: &mut Steps, f: &str) -> Result<bool, ProgramError> {
-        let shown = self.witness.operations.iter().map(|it| &self.history[it.position]);
-        let rejected = shown.filter(|it| it.outcome.returned().is_some()).max_by_key(|it| it.complete_index);
-        let Some(read) = rejected.filter(|it| it.call.only_reads() && steps.only_adds_returned_ids(f)) else {
-            return Ok(false);
-        };
-        let step = steps.step(steps.initial[0], &read.call, read.outcome.returned())?;
-        Ok(!step.states.is_empty())
-    }
-
     /// Whether the write stores nothing, although it does not look like a delete.
     fn is_forgotten(&self, steps: &mut Steps, f: &str) -> Result<bool, ProgramError> {
         let effects = self.effects(steps, f)?;

@@ -67,16 +67,6 @@ fn unknown_outcome() -> Map<String, Json> {
     Map::from_iter([("outcome".into(), "info".into()), ("result".into(), Json::Null)])
 }
 
-/// Whether the next state keeps all words of the state, and has one of the result. The states are JSON.
-fn adds_returned_id(state: &str, next: &str, operation: &Json) -> bool {
-    fn words(json: &str) -> BTreeSet<&str> {
-        json.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).collect()
-    }
-    let next = words(next);
-    let result = operation["result"].to_string();
-    words(state).is_subset(&next) && !words(&result).is_disjoint(&next)
-}
-
 impl Steps {
     pub(crate) fn new(program: Program, max_bytes: usize) -> Result<Self, ProgramError> {
         let (texts, ids, succeeded, unknown, cache) = Default::default();
@@ -108,6 +98,11 @@ impl Steps {
         }
         self.cache.insert(key, step.clone());
         Ok(step)
+    }
+
+    /// A state as JSON.
+    pub(crate) fn text(&self, state: TextId) -> &str {
+        &self.texts[state.0]
     }
 
     fn operation(&mut self, call: &Call, returned: Option<&Returned>) -> TextId {
@@ -173,15 +168,6 @@ impl Steps {
                 && self.cache[&(state, operation)].states.iter().any(|known| *known != state && !next.contains(known));
         }
         Ok(ignores)
-    }
-
-    /// Whether each change by the operation `f` has only added an object, with an id that the server has chosen.
-    pub(crate) fn only_adds_returned_ids(&self, f: &str) -> bool {
-        self.cache.iter().all(|((state, operation), step)| {
-            let fields: Json = serde_json::from_str(&self.texts[operation.0]).unwrap_or_default();
-            let mut changed = step.states.iter().filter(|next| *next != state);
-            fields["f"] != f || changed.all(|next| adds_returned_id(&self.texts[state.0], &self.texts[next.0], &fields))
-        })
     }
 
     /// It is an error if a type of read leads from every state to null: in most languages, that is a missing `return`.

@@ -104,6 +104,7 @@ fn a_create_whose_id_never_arrived_does_not_hide_a_loss() {
     for (expectation, read, verdict) in [
         ("op.value in ids", "get 9 false", "invalid"),
         ("sorted({*ids[1:], *op.result})", "get null [7,8]", "invalid"),
+        ("op.value in ids[-2:]", "get 7 false", "unknown"),
         ("ids[1:]", "get null [7,8,9]", "unknown"),
         ("len(ids[1:])", "get null 3", "unknown"),
     ] {
