@@ -13,6 +13,9 @@ use crate::fields::{
 };
 use crate::scalars::{leaves, scalars};
 
+/// All further words of a line share one column.
+const MAX_TEXT_COLUMNS: usize = 16;
+
 /// What the final lists show about a write.
 pub(crate) enum ListStatus {
     Listed,
@@ -41,6 +44,8 @@ type Pattern = Vec<(String, Option<String>)>;
 #[derive(Default)]
 struct Listing<'a> {
     in_final_reads: BTreeSet<Identifier<'a>>,
+    /// The fields of writes that had one of these ids.
+    fields_with_listed_ids: BTreeSet<Field<'a>>,
     /// The results of writes that were ever listed. Other results are rejections, such as "sold out".
     accepting_results: BTreeSet<Pattern>,
     /// Whether one list had two writes that only differ in their ids. So one does not replace the other.
@@ -82,6 +87,10 @@ impl<'a> Listings<'a> {
             {
                 listings.read_names.insert(read_name);
             }
+        }
+        for listing in listings.by_source.values_mut() {
+            let uses = listing.in_final_reads.iter().filter_map(|id| listings.uses.get(id));
+            listing.fields_with_listed_ids = uses.flat_map(BTreeMap::keys).cloned().collect();
         }
         listings
     }
@@ -136,7 +145,9 @@ impl<'a> Listings<'a> {
         else {
             return ListStatus::NotExpected;
         };
-        if self.uses[*id].keys().any(|field| field.0 != write.call.f() && is_argument(field)) {
+        // A result with ids that are still listed is a counter, not a removed item.
+        let may_remove = |field: &Field<'a>| is_argument(field) || !listing.fields_with_listed_ids.contains(field);
+        if self.uses[*id].keys().any(|field| field.0 != write.call.f() && may_remove(field)) {
             return ListStatus::NotExpected;
         }
         let has_other_writes = self.write_names_by_key[key_of(write)].len() > 1;
@@ -168,12 +179,19 @@ impl<'a> Listings<'a> {
 /// The columns that may contain ids.
 fn columns<'a>(reads: &[&'a Operation]) -> BTreeMap<Field<'a>, Column<'a>> {
     let mut columns: BTreeMap<Field<'a>, Column<'a>> = BTreeMap::new();
+    let mut word_columns = BTreeSet::new();
+    let mut final_words: BTreeMap<&str, BTreeSet<Identifier<'a>>> = BTreeMap::new();
     for read in reads {
         let mut items_by_path = BTreeMap::new();
         let result = result_of(read);
         collect_items("", &result, &mut items_by_path);
-        collect_parts_of_texts(&result, &mut items_by_path);
-        for (path, items) in items_by_path {
+        let words_by_path = words_in_texts(&result, &items_by_path);
+        if read.is_final {
+            let words = words_by_path.values().flatten().map(|word| (key_of(read), id_text(word)));
+            final_words.entry(read.call.f()).or_default().extend(words);
+        }
+        word_columns.extend(words_by_path.keys().map(|path| (read.call.f(), path.clone())));
+        for (path, items) in items_by_path.into_iter().chain(words_by_path) {
             let column = columns.entry((read.call.f(), path)).or_default();
             let ids = BTreeSet::from_iter(items.iter().map(|item| (key_of(read), id_text(item))));
             column.repeats_numbers |= ids.len() < items.len() && items.iter().all(Json::is_number);
@@ -187,6 +205,10 @@ fn columns<'a>(reads: &[&'a Operation]) -> BTreeMap<Field<'a>, Column<'a>> {
         }
     }
     columns.retain(|_, column| !column.repeats_numbers && !column.all.is_empty());
+    // A space or an empty field moves an id to another column, so each column of words covers all words.
+    for ((name, _), column) in columns.iter_mut().filter(|(field, _)| word_columns.contains(*field)) {
+        column.in_final_reads = final_words.get(name).cloned().unwrap_or_default();
+    }
     columns
 }
 
@@ -208,19 +230,26 @@ fn collect_items(path: &str, json: &Json, items_by_path: &mut BTreeMap<String, V
     }
 }
 
-/// Collects the words in texts. A list may be one text, with an item in each line, or contain links such as `/orders/7`.
-fn collect_parts_of_texts(json: &Json, items_by_path: &mut BTreeMap<String, Vec<Json>>) {
+/// The words in texts, by path and column. A list may be one text, with an item in each line, or contain links such as `/orders/7`.
+fn words_in_texts(json: &Json, plain_items: &BTreeMap<String, Vec<Json>>) -> BTreeMap<String, Vec<Json>> {
+    let mut items_by_path: BTreeMap<String, Vec<Json>> = BTreeMap::new();
     let is_separator = |c: char| !c.is_alphanumeric() && !"-_.".contains(c);
     for (path, scalar) in scalars("", json) {
-        let Some(text) = scalar.as_str().filter(|text| text.contains(is_separator)) else { continue };
+        let Some(text) = scalar.as_str() else { continue };
+        // Plain texts in a list are items themselves.
+        if plain_items.contains_key(&path) && !text.contains(is_separator) {
+            continue;
+        }
         let is_single_line = text.lines().count() == 1;
         for line in text.lines() {
             for (index, word) in line.split(is_separator).filter(|word| !word.is_empty()).enumerate() {
-                let item = word.parse::<i64>().map_or_else(|_| Json::from(word), Json::from);
-                let column = if is_single_line { 0 } else { index };
+                let number = word.parse::<i64>().ok().filter(|number| number.to_string() == word);
+                let item = number.map_or_else(|| Json::from(word), Json::from);
+                let column = if is_single_line { 0 } else { index.min(MAX_TEXT_COLUMNS) };
                 let kind = if item.is_number() { "number" } else { "word" };
                 items_by_path.entry(format!("{path}/{kind} {column}")).or_default().push(item);
             }
         }
     }
+    items_by_path
 }

@@ -173,10 +173,19 @@ mod tests {
     }
 
     #[test]
+    fn a_complete_list_in_texts_covers_all_writes() {
+        let ids = ["0999", "1000", "1001", "1002", "1003", "1004"];
+        let writes = ids.map(|id| operation("put", "a", json!(id), Json::Null));
+        let rows = json!("fig,0999,1\nfig,1000,1\nfig,1001,1\nfig,1002,1\nred apple,1003,1");
+        assert_eq!(unread_with(&writes, &[rows, json!("1004")]), [0, 0]);
+    }
+
+    #[test]
     fn a_counter_of_another_write_is_not_taken_for_the_ids() {
         let mut writes = Vec::from_iter((0..10).map(|id| operation("put", "a", json!(id), Json::Null)));
         writes.extend((0..5).map(|count| operation("remove", "a", Json::Null, json!(count))));
         assert_eq!(unread_with(&writes, &[json!([0, 1, 2])]), [0, 7]);
+        assert_eq!(unread_with(&writes, &[json!([5, 6, 7, 8, 9])]), [0, 0]);
     }
 
     #[test]
