@@ -47,7 +47,9 @@ fn objection(run: &VerdictFile, is_other_check: bool) -> Option<Objection> {
         |checker: &&CheckerReport| is_of_history(checker) && (is_other_check || checker.verdict == Verdict::Unknown);
     let failed = run.checkers.iter().filter(|checker| checker.verdict != Verdict::Valid);
     let (replaced, remaining): (Vec<_>, Vec<_>) = failed.partition(is_replaced);
-    if replaced.is_empty() || run.summary == FinalState::EARLIER_DATA_SUMMARY {
+    // A check that the user has chosen makes its own assumptions about the initial state.
+    let may_have_earlier_data = run.summary == FinalState::EARLIER_DATA_SUMMARY && !is_other_check;
+    if replaced.is_empty() || may_have_earlier_data {
         return Some(saved(run.verdict, &run.summary, &run.reason));
     }
     let violated = remaining.iter().find(|checker| checker.verdict == Verdict::Invalid);

@@ -157,8 +157,10 @@ impl ViolationScope<'_> {
             [(last, effect), (first, same)] if effect.text == same.text => {
                 format!("{} ({} and {})", effect.text, first.name(), last.name())
             }
-            [(last, _), _, .., (first, _)] => {
-                format!("{} ({alike} times, from {} to {})", effect.text, first.name(), last.name())
+            _ if alike > NAMED_MAX => {
+                let mut faults = Vec::from_iter(named.iter().map(|(fault, _)| fault));
+                faults.sort_by_key(|fault| fault.started_at);
+                format!("{} ({alike} times, from {} to {})", effect.text, faults[0].name(), faults[alike - 1].name())
             }
             _ => {
                 let texts = named.iter().map(|(fault, effect)| format!("{} ({})", effect.text, fault.name()));
