@@ -147,7 +147,7 @@ mod tests {
             json!({"body": [{"id": 5}, {"id": 6}, {"id": 7}]}),
             json!({"5": 1, "6": 1, "7": 1}),
             json!("5,6,7"),
-            json!("id,size\n5,1\n6,1\n7,1\n"),
+            json!("id,size\n5,9\n6,9\n7,9\n"),
             json!(["/orders/5", "/orders/6", "/orders/7"]),
         ] {
             let pages = [page, json!([0, 1, 2, 3, 4])];
