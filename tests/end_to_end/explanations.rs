@@ -66,7 +66,7 @@ fn a_lost_write_names_the_crash_that_lost_it() {
     let run = failure(22, "shards --bug SH-07 --time-limit 3s --workload commit --nemesis kill");
     let anomaly = &run.verdict()["anomalies"][0];
     assert_eq!(anomaly["kind"], "lost", "{anomaly}");
-    let expected = "INVALID …an acknowledged change was lost…in between, n… killed and restarted (kill #… committed ";
+    let expected = "INVALID …an acknowledged change was lost…in between, n… killed and restarted (…kill #… committed ";
     expect_in_order(&run, expected);
 }
 

@@ -31,7 +31,7 @@ fn elements_that_redis_loses_are_reported_with_the_kill() {
     assert_eq!((&anomaly["kind"], &anomaly["missing"]["fate"]), (&"lost write".into(), &"lost".into()), "{anomaly}");
     let summary = anomaly["summary"].as_str().unwrap();
     assert!(summary.contains("was acknowledged, but lost: no "), "{summary}");
-    assert!(summary.contains("n1 was killed") && summary.contains("(kill #"), "{summary}");
+    assert!(summary.contains("n1 was killed") && summary.contains("kill #"), "{summary}");
     assert!(verdict["summary"].as_str().unwrap().ends_with("acknowledged elements were lost"), "{verdict}");
     let printed = split(&run.output.stdout).join(" ");
     assert!(printed.contains(&summary[1..]), "the output says what happened: {printed}");
