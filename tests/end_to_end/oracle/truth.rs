@@ -27,6 +27,8 @@ struct Events<'a> {
     /// Records whose acknowledgement has reached the client.
     received: BTreeSet<&'a str>,
     has_crashed: bool,
+    /// Whether a defect of one key has changed a response.
+    has_hit_victim: bool,
 }
 
 /// The worst of all runs.
@@ -48,6 +50,7 @@ impl<'a> Events<'a> {
                 ("received", record) => events.received.extend([record]),
                 ("loaded", count) => events.lost.extend(events.stored.split_off(count.parse().unwrap())),
                 ("crashing", _) => events.has_crashed = true,
+                ("victim", _) => events.has_hit_victim = true,
                 _ => panic!("unknown event {line:?}"),
             }
         }
@@ -58,6 +61,9 @@ impl<'a> Events<'a> {
         let has_begun = self.stored.len() >= WRITES_BEFORE_DEFECT;
         match combination.defect {
             Defect::Exits | Defect::Aborts if self.has_crashed => Truth::Broken,
+            Defect::BlocksKey | Defect::LosesOld | Defect::Diverges if has_begun && self.has_begun_too_late() => {
+                Truth::Doubtful
+            }
             Defect::Hangs | Defect::BlocksKey if has_begun => Truth::Broken,
             Defect::LosesNew | Defect::NeverSyncs => self.truth_of_loss(combination.workload, &self.lost, &self.stored),
             Defect::LosesOld | Defect::Diverges if has_begun => {
@@ -67,6 +73,13 @@ impl<'a> Events<'a> {
             }
             _ => Truth::Correct,
         }
+    }
+
+    /// A run ends with one write to each old key. On a busy machine, one of these may be the write that starts the defect.
+    fn has_begun_too_late(&self) -> bool {
+        let (earlier, last) = self.stored.split_at(WRITES_BEFORE_DEFECT - 1);
+        let mut old_keys = BTreeSet::from_iter(earlier.iter().map(|record| key(record)));
+        !self.has_hit_victim && last.iter().all(|record| old_keys.remove(key(record)))
     }
 
     fn truth_of_loss(&self, workload: Workload, lost: &[&str], kept: &[&str]) -> Truth {

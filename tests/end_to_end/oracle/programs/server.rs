@@ -118,6 +118,9 @@ impl Node {
         let log = self.log.lock().unwrap();
         let hides = self.defect == "loses-old" || (self.defect == "diverges" && is_forwarded);
         let hidden = if hides && log.is_victim(key) { WRITES_BEFORE_DEFECT } else { 0 };
+        if hidden > 0 {
+            self.report("victim");
+        }
         let prefix = format!("{key}/");
         log.records[hidden..].iter().filter_map(|record| record.strip_prefix(&prefix)).map(Into::into).collect()
     }
@@ -125,6 +128,7 @@ impl Node {
     fn add(&self, key: &str, value: &str) -> Response {
         let mut log = self.log.lock().unwrap();
         if self.defect == "blocks-key" && log.is_victim(key) {
+            self.report("victim");
             return (500, "null".into());
         }
         if self.defect == "hangs" && log.records.len() >= WRITES_BEFORE_DEFECT {
