@@ -46,6 +46,8 @@ struct Listing<'a> {
     in_final_reads: BTreeSet<Identifier<'a>>,
     /// The fields of writes that had one of these ids.
     fields_with_listed_ids: BTreeSet<Field<'a>>,
+    /// By key: the index at which the last write of one of these ids completed; the maximum if its outcome is unknown.
+    last_completions: BTreeMap<&'a str, u64>,
     /// The results of writes that were ever listed. Other results are rejections, such as "sold out".
     accepting_results: BTreeSet<Pattern>,
     /// Whether one list had two writes that only differ in their ids. So one does not replace the other.
@@ -92,7 +94,22 @@ impl<'a> Listings<'a> {
             let uses = listing.in_final_reads.iter().filter_map(|id| listings.uses.get(id));
             listing.fields_with_listed_ids = uses.flat_map(BTreeMap::keys).cloned().collect();
         }
+        for write in writes {
+            listings.record_completion(write);
+        }
         listings
+    }
+
+    fn record_completion(&mut self, write: &'a Operation) {
+        let completed = write.outcome.returned().and(write.complete_index).unwrap_or(u64::MAX);
+        for (field, id) in identifiers(write) {
+            if let Some(listing) = self.by_source.get_mut(&field)
+                && listing.in_final_reads.contains(&id)
+            {
+                let last = listing.last_completions.entry(key_of(write)).or_default();
+                *last = completed.max(*last);
+            }
+        }
     }
 
     /// Returns whether the column lists several writes. The items of one document don't.
@@ -154,7 +171,11 @@ impl<'a> Listings<'a> {
         // Writes of the same type may name it, too: as their slot, or as the version that they replace.
         let own_uses = |id: &Identifier<'a>| ids.iter().filter(|(_, own)| own == id).count();
         let shares_id = ids.iter().any(|(_, id)| self.uses_as_id(id) > own_uses(id));
-        if has_other_writes || shares_id || !listing.accumulates {
+        // A write can't be replaced by one that had completed before it began.
+        let is_after_listed =
+            listing.last_completions.get(key_of(write)).is_some_and(|last| *last < write.invoke_index);
+        let may_be_overwritten = !listing.accumulates && !is_after_listed;
+        if has_other_writes || shares_id || may_be_overwritten {
             ListStatus::MaybeReplaced
         } else {
             ListStatus::Missing

@@ -181,6 +181,18 @@ mod tests {
     }
 
     #[test]
+    fn older_writes_in_a_list_have_not_replaced_newer_ones() {
+        let put = |id: u64| Operation {
+            invoke_index: 2 * id,
+            complete_index: Some(2 * id + 1),
+            ..operation("put", "a", json!({"item": id % 3, "id": id}), Json::Null)
+        };
+        let writes = Vec::from_iter((10..20).map(put));
+        assert_eq!(unread_with(&writes, &[json!([10, 11, 12])]), [7, 0]);
+        assert_eq!(unread_with(&writes, &[json!([17, 18, 19])]), [0, 7]);
+    }
+
+    #[test]
     fn a_counter_of_another_write_is_not_taken_for_the_ids() {
         let mut writes = Vec::from_iter((0..10).map(|id| operation("put", "a", json!(id), Json::Null)));
         writes.extend((0..5).map(|count| operation("remove", "a", Json::Null, json!(count))));
