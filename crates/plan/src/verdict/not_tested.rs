@@ -143,10 +143,11 @@ fn of_clients(run: &FinishedRun) -> Vec<Gap> {
 
 /// Each of them may have taken a value, so it can hide the loss of one.
 fn unknown_dequeues(run: &FinishedRun) -> Option<Gap> {
-    let dequeues = run.sample().iter().filter(|operation| matches!(operation.call, Call::Dequeue { .. }));
-    let unknown = dequeues.filter(|operation| matches!(operation.outcome, Outcome::Info(_))).count();
-    let text = format!("the loss of what {} with an unknown outcome may have taken", counted(unknown, "dequeue"));
-    (unknown > 0).then(|| Gap::named(AllRuns, "unknown dequeues", text))
+    let mut dequeues = run.sample().iter().filter(|operation| matches!(operation.call, Call::Dequeue { .. }));
+    let has_unknown = dequeues.any(|operation| matches!(operation.outcome, Outcome::Info(_)));
+    // It has no count, because a long run only keeps a sample of its operations.
+    let text = "the loss of values that dequeues with an unknown outcome may have taken";
+    has_unknown.then(|| Gap::named(AllRuns, "unknown dequeues", text))
 }
 
 fn of_nodes(run: &FinishedRun) -> Vec<Gap> {
