@@ -6,6 +6,9 @@
 #[path = "../../../crates/checker/tests/checker/brute.rs"]
 #[expect(dead_code, reason = "the tests use more of it")]
 mod brute;
+#[path = "../../../crates/checker/tests/checker/source.rs"]
+#[expect(dead_code, reason = "the tests use more of it")]
+mod source;
 
 use libfuzzer_sys::fuzz_target;
 use rashomon_checker::models::{AppendList, GrowSet, KeyValue, Register, Scope};

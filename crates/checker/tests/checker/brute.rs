@@ -123,7 +123,7 @@ pub(crate) fn is_valid_by_both<M: Model + Clone>(model: &M, history: &[Operation
 }
 
 /// Checks the history with every algorithm, and compares the reports with brute force.
-fn compare<M: Model + Clone>(model: &M, history: &[Operation<M::Call, M::Return>], tally: &mut Tally) {
+pub(crate) fn compare<M: Model + Clone>(model: &M, history: &[Operation<M::Call, M::Return>], tally: &mut Tally) {
     let check = |algorithm| {
         let report = Checker::new(model.clone()).algorithm(algorithm).check(history).expect("a sound history");
         let verification = verify(model, history, &report.verdict, Duration::MAX);
