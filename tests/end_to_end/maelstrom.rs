@@ -28,7 +28,7 @@ fn partitions_drop_messages_so_only_a_broadcast_that_retries_is_valid() {
     run.output.expect_printed(0, &["Messages between servers: ", "Stable latencies: median "]);
 
     let run = maelstrom(NODE, &format!("{options} forgetful"));
-    run.output.expect_printed(1, &["missing from some of the final reads"]);
+    run.output.expect_printed(1, &["missing from the last reads of some nodes"]);
     assert!(!run.output.stdout.contains("were lost"), "{}", run.output);
     assert_eq!(run.replay(&["--allow-commands"]).history(), run.history());
 }

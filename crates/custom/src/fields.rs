@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rashomon_history::{Operation, Outcome};
 use serde_json::Value as Json;
 
-use crate::scalars::scalars;
+use crate::scalars::{leaves, scalars};
 
 /// Fewer common values of two fields may be constants.
 pub(crate) const MIN_COMMON_VALUES: usize = 3;
@@ -28,6 +28,41 @@ impl FieldValues<'_> {
     /// Values that mostly repeat are slots, amounts or options. They don't name one write.
     pub(crate) fn are_ids(&self) -> bool {
         self.all.len() * 2 > self.count
+    }
+}
+
+/// The arguments or the result of a write by path, with `None` for ids.
+pub(crate) type Pattern = Vec<(String, Option<String>)>;
+
+/// The fields of writes whose values are ids.
+#[derive(Default)]
+pub(crate) struct IdFields<'a>(BTreeSet<Field<'a>>);
+
+impl<'a> IdFields<'a> {
+    pub(crate) fn of(fields: &BTreeMap<Field<'a>, FieldValues<'a>>) -> Self {
+        Self(fields.iter().filter(|(_, values)| values.are_ids()).map(|(field, _)| field.clone()).collect())
+    }
+
+    pub(crate) fn contains(&self, field: &Field<'a>) -> bool {
+        self.0.contains(field)
+    }
+
+    /// It separates a write that was accepted from one that was rejected, such as "sold out".
+    pub(crate) fn result_pattern(&self, write: &'a Operation) -> Pattern {
+        self.pattern(write, "result", &result_of(write))
+    }
+
+    pub(crate) fn argument_pattern(&self, write: &'a Operation) -> Pattern {
+        self.pattern(write, "value", &write.call.json_fields()["value"])
+    }
+
+    fn pattern(&self, write: &'a Operation, root: &str, json: &Json) -> Pattern {
+        let mut pattern = Pattern::new();
+        for (path, leaf) in leaves(root, json) {
+            let is_id = (leaf.is_number() || leaf.is_string()) && self.contains(&(write.call.f(), path.clone()));
+            pattern.push((path, (!is_id).then(|| leaf.to_string())));
+        }
+        pattern
     }
 }
 

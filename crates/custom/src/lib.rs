@@ -16,6 +16,7 @@ mod scalars;
 mod skipped_creates;
 mod steps;
 mod table;
+mod unobserved_writes;
 mod unread_writes;
 mod workload;
 

@@ -8,10 +8,10 @@ use rashomon_history::Operation;
 use serde_json::Value as Json;
 
 use crate::fields::{
-    Field, Identifier, MIN_COMMON_VALUES, id_text, identifiers, is_argument, key_of, may_have_written, result_of,
-    values_by_field,
+    Field, IdFields, Identifier, MIN_COMMON_VALUES, Pattern, id_text, identifiers, is_argument, key_of,
+    may_have_written, result_of, values_by_field,
 };
-use crate::scalars::{leaves, scalars};
+use crate::scalars::scalars;
 
 /// All further words of a line share one column.
 const MAX_TEXT_COLUMNS: usize = 16;
@@ -37,9 +37,6 @@ struct Column<'a> {
     repeats_numbers: bool,
 }
 
-/// The arguments or the result of a write by path, with `None` for ids.
-type Pattern = Vec<(String, Option<String>)>;
-
 /// What the lists show about the writes that have their id in one field.
 #[derive(Default)]
 struct Listing<'a> {
@@ -58,7 +55,7 @@ struct Listing<'a> {
 pub(crate) struct Listings<'a> {
     by_source: BTreeMap<Field<'a>, Listing<'a>>,
     read_names: BTreeSet<&'a str>,
-    id_fields: BTreeSet<Field<'a>>,
+    id_fields: IdFields<'a>,
     /// How many writes have each value in each field.
     uses: BTreeMap<Identifier<'a>, BTreeMap<Field<'a>, usize>>,
     write_names_by_key: BTreeMap<&'a str, BTreeSet<&'a str>>,
@@ -70,7 +67,7 @@ impl<'a> Listings<'a> {
         let writes = Vec::from_iter(history.iter().filter(|operation| may_have_written(operation)));
         let mut sources = values_by_field(&writes);
         sources.retain(|_, values| values.are_ids());
-        let mut listings = Self { id_fields: sources.keys().cloned().collect(), ..Self::default() };
+        let mut listings = Self { id_fields: IdFields::of(&sources), ..Self::default() };
         for write in &writes {
             listings.write_names_by_key.entry(key_of(write)).or_default().insert(write.call.f());
             for (field, id) in identifiers(write) {
@@ -129,10 +126,10 @@ impl<'a> Listings<'a> {
                 continue;
             }
             if column.all.contains(&id) {
-                results.insert(self.pattern(write, "result", &result_of(write)));
+                results.insert(self.id_fields.result_pattern(write));
             }
             if column.longest.contains(&id) {
-                listed_together.insert(id, self.pattern(write, "value", &write.call.json_fields()["value"]));
+                listed_together.insert(id, self.id_fields.argument_pattern(write));
             }
         }
         if listed_together.len() < MIN_COMMON_VALUES && !self.by_source.contains_key(source) {
@@ -157,7 +154,7 @@ impl<'a> Listings<'a> {
         if listings.iter().any(|(listing, id)| listing.in_final_reads.contains(*id)) {
             return ListStatus::Listed;
         }
-        let result = self.pattern(write, "result", &result_of(write));
+        let result = self.id_fields.result_pattern(write);
         let Some((listing, id)) = listings.iter().find(|(listing, _)| listing.accepting_results.contains(&result))
         else {
             return ListStatus::NotExpected;
@@ -183,17 +180,7 @@ impl<'a> Listings<'a> {
     }
 
     fn uses_as_id(&self, id: &Identifier<'a>) -> usize {
-        self.uses[id].iter().filter(|(field, _)| self.id_fields.contains(*field)).map(|(_, count)| count).sum()
-    }
-
-    fn pattern(&self, write: &'a Operation, root: &str, json: &Json) -> Pattern {
-        let mut pattern = Pattern::new();
-        for (path, leaf) in leaves(root, json) {
-            let is_id =
-                (leaf.is_number() || leaf.is_string()) && self.id_fields.contains(&(write.call.f(), path.clone()));
-            pattern.push((path, (!is_id).then(|| leaf.to_string())));
-        }
-        pattern
+        self.uses[id].iter().filter(|(field, _)| self.id_fields.contains(field)).map(|(_, count)| count).sum()
     }
 }
 

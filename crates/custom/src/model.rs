@@ -14,9 +14,10 @@ use crate::fields::may_have_written;
 use crate::model_mistakes::Violation;
 use crate::program::{Launcher, Program, ProgramError, quoted};
 use crate::steps::{Step, Steps, TextId};
+use crate::unobserved_writes::find_unobserved_write;
 
-/// Repeating the steps may take this fraction of the time budget in addition: 1/3.
-const REPEAT_FRACTION: u32 = 3;
+/// Omitting writes, and repeating the steps, may each take this fraction of the time budget in addition: 1/3.
+const EXTRA_TIME_FRACTION: u32 = 3;
 /// A model that has rejected nothing gets this many operations in other states.
 const SAMPLED_OPERATIONS: usize = 500;
 /// What would help if a budget runs out.
@@ -30,7 +31,8 @@ const HELP: [&str; 4] = [
 /// Checks a history against the model program `argv`, key by key.
 ///
 /// # Errors
-/// [`ModelError::Program`] if the program fails, is not deterministic or rejects nothing: then the verdict is `unknown`.
+/// [`ModelError::Program`] if the program fails, is not deterministic or rejects nothing, or if the final reads leave out a write: then the
+/// verdict is `unknown`.
 pub fn check_with_program(
     argv: &[String],
     launcher: &Launcher,
@@ -57,22 +59,31 @@ pub fn check_with_program(
     if let Some(error) = model.error.get() {
         return Err(error.clone().into());
     }
+    let deadline = || options.time_budget.map(|budget| Instant::now() + budget / EXTRA_TIME_FRACTION);
+    let mut unobserved_write = None;
     let respects_real_time = matches!(checked.result, ModelReport::Linearizability(_));
     if let ModelReport::Linearizability(report) | ModelReport::Sequential(report) = &mut checked.result {
         match &mut report.verdict {
-            Verdict::Valid { .. } => {}
+            Verdict::Valid { order } => unobserved_write = find_unobserved_write(&model, operations, order, deadline()),
             Verdict::Invalid(witness) => model.look_for_mistakes(witness, operations, respects_real_time)?,
             Verdict::Unknown { help, .. } => *help = HELP.map(Into::into).into(),
         }
     }
     if checked.is_broken().is_some() {
-        model.steps().repeat(start()?, options.time_budget.map(|budget| Instant::now() + budget / REPEAT_FRACTION))?;
+        model.steps().repeat(start()?, deadline())?;
     }
     if accepts_everything {
         return Err(ModelError::Program(format!(
             "the model `{}` has accepted every result in every state, so the check shows nothing: either no result \
              depended on a successful write, or the model does not reject wrong results",
             argv.join(" ")
+        )));
+    }
+    if let Some(write) = unobserved_write {
+        return Err(ModelError::Program(format!(
+            "the model keeps `{}` in its state, but accepts the final reads also without this write, so its loss would \
+             not be noticed: read everything at the end, such as all pages of a list",
+            quoted(&write.call.to_string())
         )));
     }
     Ok(checked)
@@ -84,7 +95,10 @@ impl From<ProgramError> for ModelError {
     }
 }
 
-struct ProgramModel {
+/// All states that an object may be in, sorted.
+pub(crate) type States = Vec<TextId>;
+
+pub(crate) struct ProgramModel {
     steps: Mutex<Steps>,
     /// After an error no step is legal, so the search ends soon. Its result is not used.
     error: OnceLock<ProgramError>,
@@ -96,6 +110,17 @@ struct ProgramModel {
 impl ProgramModel {
     fn steps(&self) -> MutexGuard<'_, Steps> {
         self.steps.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether half of the memory budget is left.
+    pub(crate) fn has_spare_memory(&self) -> bool {
+        self.steps().has_spare_memory()
+    }
+
+    /// The number of values in the largest of the states, without nulls.
+    pub(crate) fn count_values(&self, states: &States) -> usize {
+        let steps = self.steps();
+        states.iter().map(|state| steps.count_values(*state)).max().unwrap_or(0)
     }
 
     fn step_of(&self, state: TextId, call: &Call, returned: Option<&Returned>) -> Option<Step> {
@@ -160,8 +185,7 @@ fn has_keys(operations: &[Operation]) -> Result<bool, ModelError> {
 impl Model for ProgramModel {
     type Call = Call;
     type Return = Returned;
-    /// All states that the object may be in, sorted.
-    type State = Vec<TextId>;
+    type State = States;
 
     fn init(&self) -> Self::State {
         self.steps().initial.clone()

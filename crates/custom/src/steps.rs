@@ -9,6 +9,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value as Json};
 
 use crate::program::{Program, ProgramError, quoted};
+use crate::scalars::leaves;
 
 const INIT: &str = r#"{"type":"init"}"#;
 /// The memory of one entry of the cache, without its texts.
@@ -103,6 +104,17 @@ impl Steps {
     /// A state as JSON.
     pub(crate) fn text(&self, state: TextId) -> &str {
         &self.texts[state.0]
+    }
+
+    /// The number of values in a state, without nulls.
+    pub(crate) fn count_values(&self, state: TextId) -> usize {
+        let json = serde_json::from_str(self.text(state)).unwrap_or_default();
+        leaves("", &json).iter().filter(|(_, leaf)| !leaf.is_null()).count()
+    }
+
+    /// Whether half of the memory budget is left.
+    pub(crate) fn has_spare_memory(&self) -> bool {
+        self.bytes < self.max_bytes / 2
     }
 
     fn operation(&mut self, call: &Call, returned: Option<&Returned>) -> TextId {

@@ -25,6 +25,8 @@ pub struct UnreadWrites<'a> {
     pub missed: Vec<&'a Operation>,
     /// Those that no final list contains, but that other writes may have replaced or removed.
     pub maybe_replaced: Vec<&'a Operation>,
+    /// Those that no final read names or lists. A read of their key may show them in another form, such as a sum.
+    pub(crate) unnamed: Vec<&'a Operation>,
 }
 
 /// Compares the writes of a history with its final reads.
@@ -47,15 +49,16 @@ pub fn unread_writes(operations: &[Operation]) -> UnreadWrites<'_> {
         }
     }
     let mut unread = UnreadWrites::default();
-    for write in writes.into_iter().filter(|write| !fully_read_keys.contains(key_of(write))) {
+    for write in writes {
         let key = key_of(write);
         match (has_final_lookup(write, &lookups), listings.status(write)) {
             (Some(true), _) | (_, ListStatus::Listed) => {}
+            _ if fully_read_keys.contains(key) => unread.unnamed.push(write),
             (_, ListStatus::Missing) => unread.missed.push(write),
             (Some(false), _) if !listed_keys.contains(key) => unread.missed.push(write),
             _ if !read_keys.contains(key) => unread.missed.push(write),
             (_, ListStatus::MaybeReplaced) => unread.maybe_replaced.push(write),
-            (_, ListStatus::NotExpected) => {}
+            (_, ListStatus::NotExpected) => unread.unnamed.push(write),
         }
     }
     unread

@@ -1,10 +1,9 @@
 //! What the requests at the end of a real run have shown about its nodes and keys, besides the history.
 
 use rashomon_core::NodeId;
-use rashomon_verdict::Verdict;
 use serde::{Deserialize, Serialize};
 
-use crate::CheckResult;
+use crate::EarlierData;
 
 /// The state of a cluster that has recovered.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -17,28 +16,8 @@ pub struct FinalState {
     pub custom_results_differ: bool,
     /// The number of keys of which it is not known whether they accept writes again.
     pub unwritten_keys: usize,
-    /// Why the requests may have reached data of earlier runs on hosts of the user.
-    pub earlier_data: Option<String>,
-}
-
-impl FinalState {
-    /// The summary of a violation that was made unknown.
-    pub const EARLIER_DATA_SUMMARY: &str = "the hosts have a bug, or data of earlier runs";
-
-    /// Makes the violations of checks that assume a new system unknown, if data of earlier runs may explain them.
-    pub fn downgrade_if_earlier_data(&self, results: &mut [CheckResult]) {
-        let Some(cause) = &self.earlier_data else { return };
-        for result in results.iter_mut().filter(|result| result.checker.verdict == Verdict::Invalid) {
-            result.checker.verdict = Verdict::Unknown;
-            result.checker.reason = format!(
-                "data of earlier runs on the hosts may explain this result ({}), because {cause}. Each run has new keys: \
-                 use the key in every request, or run without --hosts",
-                result.summary
-            );
-            result.summary = Self::EARLIER_DATA_SUMMARY.into();
-            result.anomalies.clear();
-        }
-    }
+    /// `None` if the requests can't have reached data of earlier runs.
+    pub earlier_data: Option<EarlierData>,
 }
 
 /// Replicas that return different data after all faults and writes have ended.

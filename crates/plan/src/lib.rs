@@ -18,6 +18,7 @@ mod abilities;
 mod access;
 mod client;
 mod cluster;
+mod earlier_data;
 mod fault_settings;
 mod final_state;
 mod finished_run;
@@ -46,6 +47,7 @@ pub use client::{
     Client, ClientConfig, Future, HealthProbe, Membership, NeverPaused, NodeRole, NodeStatus, PauseGate, SharedState,
 };
 pub use cluster::{Cluster, Host, Layout, SetupCommand, Sizes, StartAction, StartTask};
+pub use earlier_data::EarlierData;
 pub use fault_settings::{FaultSettings, FaultTarget, FaultTrigger};
 pub use final_state::{Divergence, FinalState};
 pub use finished_run::{DamagedNode, FinishedRun};

@@ -57,6 +57,7 @@ fn long_runs_have_small_reports() {
         checkers: Vec::new(),
         witness,
         anomalies: Vec::new(),
+        may_have_earlier_data: false,
         not_tested: Vec::new(),
         exits_and_restarts: Vec::new(),
         log_lines: Vec::new(),

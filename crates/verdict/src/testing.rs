@@ -164,6 +164,7 @@ pub fn stale_read() -> (VerdictFile, History) {
             operations: witness,
             ..Anomaly::default()
         }],
+        may_have_earlier_data: false,
         not_tested: Vec::new(),
         exits_and_restarts: Vec::new(),
         log_lines: vec![LogLine { node: "n2".into(), time_ns: Time(36 * MS), text: "lost the leader".into() }],

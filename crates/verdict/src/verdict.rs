@@ -115,6 +115,9 @@ pub struct VerdictFile {
     pub bisection: Option<Bisection>,
     /// Conditions that a run must meet to be called `valid`.
     pub guards: Vec<Guard>,
+    /// Whether a check rejects the history, but data of earlier runs on hosts of the user may explain that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_have_earlier_data: bool,
     /// What the run did not test, one sentence each: `the leader was never killed`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_tested: Vec<String>,

@@ -39,6 +39,7 @@ pub(super) fn page(
         witness: anomalies.first().map(|anomaly| anomaly.operations.clone()).unwrap_or_default(),
         checkers: vec![checker],
         anomalies,
+        may_have_earlier_data: false,
         not_tested: Vec::new(),
         exits_and_restarts: Vec::new(),
         log_lines: Vec::new(),

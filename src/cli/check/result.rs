@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use rashomon_history::{Call, History, Operation, Outcome, Value};
-use rashomon_plan::FinalState;
 use rashomon_report::{Anomaly, FaultContext, OperationRecord, Verdict, clipped, with_short_values};
 use rashomon_workloads::{Alternative, Checked, Model, ModelError};
 use serde::Serialize;
@@ -91,7 +90,8 @@ impl FileResult {
         objection: Option<Objection>,
     ) -> Self {
         let violation = objection.filter(|objection| objection.verdict == Verdict::Invalid);
-        let Objection { verdict, summary, reason } = violation.unwrap_or_else(|| Objection::unknown(error.to_string()));
+        let Objection { verdict, summary, reason, .. } =
+            violation.unwrap_or_else(|| Objection::unknown(error.to_string()));
         Self {
             file: file.into(),
             verdict,
@@ -128,17 +128,24 @@ pub(super) struct Objection {
     pub(super) verdict: Verdict,
     pub(super) summary: String,
     pub(super) reason: String,
+    /// Whether it is also a reason against `invalid`, like data of earlier runs.
+    pub(super) may_explain_violation: bool,
 }
 
 impl Objection {
     pub(super) fn unknown(reason: String) -> Self {
-        Self { verdict: Verdict::Unknown, summary: "the check gave no answer".into(), reason }
+        Self {
+            verdict: Verdict::Unknown,
+            summary: "the check gave no answer".into(),
+            reason,
+            may_explain_violation: false,
+        }
     }
 
     /// Replaces the verdict of the history if that is better, or if data of earlier runs may explain a violation.
     pub(super) fn apply(self, result: &mut CheckResult) {
         let of_history = result.checker.verdict;
-        let is_doubted = of_history == Verdict::Invalid && self.summary == FinalState::EARLIER_DATA_SUMMARY;
+        let is_doubted = of_history == Verdict::Invalid && self.may_explain_violation;
         if of_history.worse(self.verdict) == of_history && !is_doubted {
             return;
         }

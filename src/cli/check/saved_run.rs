@@ -3,7 +3,6 @@
 
 use std::path::Path;
 
-use rashomon_plan::FinalState;
 use rashomon_report::{CheckerReport, Verdict, VerdictFile};
 use rashomon_run::results::{RunState, read_verdict};
 use rashomon_workloads::Model;
@@ -48,8 +47,10 @@ fn objection(run: &VerdictFile, is_other_check: bool) -> Option<Objection> {
     let failed = run.checkers.iter().filter(|checker| checker.verdict != Verdict::Valid);
     let (replaced, remaining): (Vec<_>, Vec<_>) = failed.partition(is_replaced);
     // A check that the user has chosen makes its own assumptions about the initial state.
-    let may_have_earlier_data = run.summary == FinalState::EARLIER_DATA_SUMMARY && !is_other_check;
-    if replaced.is_empty() || may_have_earlier_data {
+    if run.may_have_earlier_data && !is_other_check {
+        return Some(Objection { may_explain_violation: true, ..saved(run.verdict, &run.summary, &run.reason) });
+    }
+    if replaced.is_empty() {
         return Some(saved(run.verdict, &run.summary, &run.reason));
     }
     let violated = remaining.iter().find(|checker| checker.verdict == Verdict::Invalid);
@@ -68,5 +69,6 @@ fn is_of_history(checker: &CheckerReport) -> bool {
 }
 
 fn saved(verdict: Verdict, summary: &str, reason: &str) -> Objection {
-    Objection { verdict, summary: summary.into(), reason: format!("the verdict.json of the run says: {reason}") }
+    let reason = format!("the verdict.json of the run says: {reason}");
+    Objection { verdict, summary: summary.into(), reason, may_explain_violation: false }
 }

@@ -114,6 +114,32 @@ fn a_final_list_must_have_all_its_pages() {
 }
 
 #[test]
+fn the_model_shows_which_writes_a_final_read_leaves_out() {
+    if !has(&["python3"]) {
+        return;
+    }
+    const UNOBSERVED: &str = "accepts the final reads also without";
+    // The history alone does not show that these results are lists of orders.
+    for (result, code, text) in [
+        ("sorted(ALL)[-2:]", 2, UNOBSERVED),
+        ("[it.encode().hex() for it in sorted(ALL)[:10]]", 2, UNOBSERVED),
+        ("[it.encode().hex() for it in sorted(ALL)]", 0, "were read at the end"),
+        ("len(ALL)", 0, "were read at the end"),
+    ] {
+        let in_server = format!("200, {}", result.replace("ALL", "stored.values()"));
+        let in_model = result.replace("ALL", "orders");
+        let find_shows_orders = [
+            ("200 if self.path in stored else 404, stored.get(self.path)", in_server.as_str()),
+            ("op.value if op.value in orders else None", in_model.as_str()),
+            ("o{len(self.orders)}", "o{len(self.orders):04}"),
+            (r#""find", "", self.orders[-1]"#, r#""find", "", None"#),
+            ("order) for order in self.orders]", "None)]"),
+        ];
+        expect(&Shop::new(&[PROGRAM, GENERATOR], &find_shows_orders).run(""), code, text);
+    }
+}
+
+#[test]
 fn only_io_errors_of_a_client_are_unknown_outcomes() {
     if !has(&["python3"]) {
         return;
@@ -218,4 +244,23 @@ fn a_violation_on_hosts_is_only_certain_if_the_requests_use_their_keys() {
         expect(&run, code, text);
         run_rashomon(&["check", run.folder().to_str().unwrap(), "--allow-commands"]).expect_code(code);
     }
+}
+
+#[test]
+fn a_read_with_its_key_does_not_vouch_for_one_without() {
+    if !has(&["python3"]) {
+        return;
+    }
+    // Only `ping` ignores its key. It finds old data, but not before the first write.
+    let replacements = [
+        ("0.0.0.0", "127.0.0.1"),
+        (IN_SERVER, "stored['/shared'] = 'old'"),
+        (r#"f"/{call.value}""#, r#""/shared" if call.f == "ping" else f"/{call.key}/{call.value}""#),
+    ];
+    let shop = Shop::new(&[PROGRAM, TABLE], &replacements);
+    let port = free_port();
+    let _server = Background::start(Command::new("python3").arg(shop.0.path().join("server.py")).arg(port.to_string()));
+    wait_for_port(port);
+    let run = shop.run(&format!("--hosts 127.0.0.1:{port} --time-limit 2s"));
+    expect(&run, 2, "may_have_earlier_data");
 }

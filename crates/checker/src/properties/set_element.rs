@@ -38,7 +38,7 @@ pub(super) struct Element<'a> {
     pub(super) missed: u32,
     /// The last completion of such a read. Set only if a read returned the element later than that or at the same time.
     pub(super) missed_completed: u64,
-    /// A final read that returned it.
+    /// A final read that returned it. If none is marked, see [`SetElements::find_remaining_copies`].
     pub(super) final_observed: u32,
     /// A final read that lacks it, although another one returned it; see [`SetElements::find_final_misses`].
     pub(super) final_missed: u32,
@@ -312,6 +312,29 @@ impl<'a> SetElements<'a> {
             }
             true
         })
+    }
+
+    /// For objects without final reads: finds the lost elements that the last read of another node still returned.
+    pub(super) fn find_remaining_copies(&mut self, run: &mut Run<'a>) -> Result<(), Halt> {
+        let final_reads = self.observations.iter().filter(|observation| run.operation(observation.position).is_final);
+        let objects_with_final_reads = FxHashSet::from_iter(final_reads.map(|observation| observation.object));
+        let mut replicas = FxHashSet::default();
+        for Observation { position, object, shows } in self.observations.iter().rev() {
+            let Evidence::All { from, to } = *shows else { continue };
+            let node = &run.operation(*position).node;
+            if node.is_none() || objects_with_final_reads.contains(object) || !replicas.insert((*object, node)) {
+                continue;
+            }
+            for number in &self.observed[from..to] {
+                run.step()?;
+                let element = &mut self.elements[*number as usize];
+                if element.is_lost(run) && run.operation(element.missed).node != *node {
+                    element.final_observed = *position;
+                    element.final_missed = element.missed;
+                }
+            }
+        }
+        Ok(())
     }
 
     fn numbers_where(&self, is_wanted: impl Fn(&Element<'_>) -> bool) -> Vec<u32> {

@@ -3,7 +3,8 @@
 //! An element is *known* from the time at which its add was acknowledged or a read that returned it completed,
 //! whichever came first. A read that was invoked later and does not return the element *missed* it. Then the element is
 //!
-//! - **not replicated** if one final read returned it, but it is missing from the last final read of a node; or else
+//! - **not replicated** if one final read returned it, but it is missing from the last final read of a node. If no read is
+//!   marked as final: if it would be lost, but the last read of another node returned it; or else
 //! - **stable** if it was read and never missed, or if all reads that missed it completed before the invocation of a
 //!   read that returned it: then it is also **stale**;
 //! - **lost** if a read missed it that was invoked after all reads that returned it, if any, had completed;
@@ -47,6 +48,7 @@ pub(super) fn check(run: &mut Run<'_>, linearizable: bool) -> Result<Inconclusiv
     sets.find_last_miss_completions(run)?;
     sets.find_losses(run)?;
     sets.find_final_misses(run)?;
+    sets.find_remaining_copies(run)?;
     let mut stable_after = Vec::new();
     let mut lost_after = Vec::new();
     let mut lost = 0;
@@ -203,10 +205,17 @@ fn report_not_replicated(run: &mut Run<'_>, element: &Element<'_>) {
     let key = run.operation(known).call.key();
     let [lacking_node, other_node] = [final_missed, final_observed]
         .map(|read| run.operation(read).node.as_deref().map_or(String::new(), |node| format!(" at {node}")));
+    let is_marked = run.operation(final_missed).is_final;
     run.violation(AnomalyKind::NotReplicated, key, &[known, final_missed], |describer| {
         let miss = describe_miss(describer, element, final_missed);
         let other = describer.whole(final_observed);
-        format!("{miss}. That was a final read{lacking_node}. Another one{other_node} returned the element: {other}.")
+        if is_marked {
+            format!(
+                "{miss}. That was a final read{lacking_node}. Another one{other_node} returned the element: {other}."
+            )
+        } else {
+            format!("{miss}. No later read returned the element, but the last read{other_node} still did: {other}.")
+        }
     });
 }
 

@@ -152,7 +152,7 @@ macro_rules! kinds {
 kinds! {
     Lost = "lost", "an acknowledged change was lost";
     /// One final read returned an element, so it is not lost, but another one lacks it.
-    NotReplicated = "not-replicated", "an element is missing from some of the final reads: a node lost it, or never got it";
+    NotReplicated = "not-replicated", "an element is missing from the last reads of some nodes: a node lost it, or never got it";
     /// An acknowledged value was missing from a read that was invoked late enough to return it.
     Stale = "stale", "a later read lacks an acknowledged change";
     Dubious = "dubious", "a read lacks an acknowledged change, which may be lost";

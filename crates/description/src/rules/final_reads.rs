@@ -32,10 +32,12 @@ impl Description {
     }
 
     pub(crate) fn all_writes_were_read(&self, workload: &str, operations: &[Operation]) -> Option<Guard> {
-        let UnreadWrites { missed: unread, maybe_replaced } = self.unread_writes(workload, operations)?;
+        let UnreadWrites { missed: unread, maybe_replaced, .. } = self.unread_writes(workload, operations)?;
         let acknowledged = operations.iter().filter(|it| it.call.is_write() && it.outcome.returned().is_some()).count();
         let detail = match unread.first() {
-            None if maybe_replaced.is_empty() => format!("{acknowledged} of {acknowledged}"),
+            None if maybe_replaced.is_empty() => {
+                format!("each of {acknowledged} has a final read of its object or its key")
+            }
             None => format!("except {} of {acknowledged} that may have been replaced", maybe_replaced.len()),
             Some(first) => format!(
                 "{} of {acknowledged} were not, such as `{}`; each key and each object needs a final read that succeeds, and a list all its pages",

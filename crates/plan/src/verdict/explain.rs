@@ -33,7 +33,7 @@ impl RunVerdict {
         }
         let summary = self.summary();
         let failures = self.failures();
-        let Self { verdict, checks, idle_checks, guards } = self;
+        let Self { verdict, checks, idle_checks, guards, may_have_earlier_data } = self;
         let (checkers, anomalies): (Vec<_>, Vec<_>) =
             checks.into_iter().map(|check| (check.checker, check.anomalies)).unzip();
         let anomalies = anomalies.concat();
@@ -58,6 +58,7 @@ impl RunVerdict {
             bisection: None,
             replay: None,
             guards,
+            may_have_earlier_data,
             not_tested: Gap::sentences(run.gaps()),
             exits_and_restarts: run.exits_and_restarts.clone(),
             statistics,

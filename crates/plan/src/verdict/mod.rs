@@ -32,6 +32,8 @@ pub struct RunVerdict {
     /// Checks that had nothing to check. They are listed, but have no influence.
     idle_checks: Vec<CheckerReport>,
     guards: Vec<Guard>,
+    /// See [`rashomon_verdict::VerdictFile::may_have_earlier_data`].
+    may_have_earlier_data: bool,
 }
 
 impl FinishedRun {
@@ -52,8 +54,11 @@ impl FinishedRun {
         let rules = self.plan.system.abilities().rules;
         checks.extend(rules.iter().flat_map(|rules| rules.check_operations(&self.plan, self.operations())));
         let mut assertions = CheckResult::of_failed_assertions(self.sample());
-        self.final_state.downgrade_if_earlier_data(&mut checks);
-        self.final_state.downgrade_if_earlier_data(assertions.as_mut_slice());
+        let mut may_have_earlier_data = false;
+        if let Some(earlier_data) = &self.final_state.earlier_data {
+            may_have_earlier_data = earlier_data.downgrade(&mut checks, self.operations());
+            earlier_data.downgrade(assertions.as_mut_slice(), self.sample());
+        }
         replicas::add_divergence(self, &mut checks);
         checks.extend(assertions);
         checks.extend_from_slice(&self.server_checks);
@@ -77,7 +82,7 @@ impl FinishedRun {
         }
         let guarded = if guards.iter().all(|guard| guard.held) { Verdict::Valid } else { Verdict::Unknown };
         let verdict = checks.iter().fold(guarded, |verdict, check| verdict.worse(check.checker.verdict));
-        Ok(RunVerdict { verdict, checks, idle_checks, guards })
+        Ok(RunVerdict { verdict, checks, idle_checks, guards, may_have_earlier_data })
     }
 }
 

@@ -176,6 +176,7 @@ fn verdict(statistics: &Statistics, witness: Vec<OperationRecord>) -> VerdictFil
         }],
         witness,
         anomalies,
+        may_have_earlier_data: false,
         not_tested: Vec::new(),
         exits_and_restarts: Vec::new(),
         log_lines: Vec::new(),

@@ -2,11 +2,12 @@
 //!
 //! The first reads can only show some of the old data. So without keys, no later violation is certain.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use rashomon_history::{Call, Operation, Outcome, ProcessId, Returned};
-use rashomon_plan::{KeyUse, Plan, check_history};
+use rashomon_plan::{EarlierData, KeyUse, Plan, check_history};
 use rashomon_report::Verdict;
 use rashomon_workloads::Role;
 
@@ -16,7 +17,7 @@ use crate::clients::{RunClient, with_new_keys};
 /// The objects of this many first calls of the run are read.
 const FIRST_CALLS: usize = 50;
 const CHECK_TIME: Duration = Duration::from_secs(5);
-/// How long a read is searched whose result depends on its key.
+/// How long reads are searched whose results depend on their keys.
 const KEY_SEARCH_TIME: Duration = Duration::from_secs(10);
 
 impl Run<'_> {
@@ -62,30 +63,36 @@ impl Run<'_> {
     }
 
     /// After the workload: why its requests may have reached data of earlier runs. `None` if its keys rule that out.
-    pub(super) async fn exposure_to_earlier_data(&self) -> Option<String> {
+    pub(super) async fn exposure_to_earlier_data(&self) -> Option<EarlierData> {
         let rules = self.plan.system.abilities().rules.filter(|_| self.plan.hosts.is_some())?;
-        match rules.key_use(self.plan) {
-            KeyUse::Always => None,
-            KeyUse::MissingIn(operation) => Some(format!("the request of {operation} does not contain the key")),
+        let mut reads_with_key = BTreeSet::new();
+        let cause = match rules.key_use(self.plan) {
+            KeyUse::Always => return None,
+            KeyUse::MissingIn(operation) => format!("the request of {operation} does not contain the key"),
             KeyUse::Unknown => {
-                let uses_keys = self.has_read_that_depends_on_key().await.unwrap_or(false);
-                (!uses_keys).then(|| "no read has shown that the client uses the key".into())
+                reads_with_key = self.reads_that_depend_on_key().await.unwrap_or_default();
+                "no read has shown that the client uses the key in these operations".into()
             }
-        }
+        };
+        Some(EarlierData { cause, reads_with_key })
     }
 
-    /// Whether a final read has another result with the keys that the next run would have.
-    async fn has_read_that_depends_on_key(&self) -> Result<bool> {
+    /// The names of the final reads that have another result with the keys that the next run would have.
+    async fn reads_that_depend_on_key(&self) -> Result<BTreeSet<String>> {
         let node = self.plan.assigned_node(0);
         let mut own_client = RunClient::reader(self.plan, node, &self.nodes)?;
         let mut next_client = RunClient::reader(&with_new_keys(self.plan.clone()), node, &self.nodes)?;
         let timeout = Duration::from_millis(self.plan.operation_deadline_ms);
         let reads = self.workload.planned_final_reads(Some(node))?;
         let started_at = Instant::now();
+        let mut names = BTreeSet::new();
         // The newest keys are the most likely ones to still have data.
         for read in reads.iter().rev().filter(|read| read.only_reads()) {
             if started_at.elapsed() > KEY_SEARCH_TIME {
                 break;
+            }
+            if names.contains(read.f()) {
+                continue;
             }
             let Some(own) = own_client.result_of(read, timeout).await else { continue };
             let differs = match next_client.call(read, timeout).await.0 {
@@ -95,10 +102,10 @@ impl Run<'_> {
             };
             // A result may also change by itself, for example if it contains the time.
             if differs && own_client.result_of(read, timeout).await == Some(own) {
-                return Ok(true);
+                names.insert(read.f().to_owned());
             }
         }
-        Ok(false)
+        Ok(names)
     }
 }
 

@@ -167,7 +167,10 @@ pub(crate) async fn observe(
     };
     let mut invariants = invariants.results();
     final_state.earlier_data = run.exposure_to_earlier_data().await;
-    final_state.downgrade_if_earlier_data(&mut invariants);
+    // An invariant checks whatever the hosts store. It only fails wrongly if the workload writes over data of earlier runs.
+    if let Some(earlier_data) = final_state.earlier_data.as_ref().filter(|data| data.reads_with_key.is_empty()) {
+        earlier_data.downgrade(&mut invariants, &[]);
+    }
 
     progress.phase("tear down");
     let Run { cluster, used_nodes, watch, log_watch, workload, .. } = run;

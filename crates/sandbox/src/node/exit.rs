@@ -205,7 +205,8 @@ impl Shared {
     fn record_possible_worker(&self, exit: &Exit, replacement: Replacement) {
         let status = ExitStatus::from_raw(exit.status);
         let facts = ExitFacts { age: exit.age, replacement: Some(replacement), ..self.facts_of_node(status) };
-        if self.excuses.find(&facts).is_some() {
+        let is_of_ended_connection = exit.origin.follows_accept && self.has_lost_its_client(status);
+        if is_of_ended_connection || self.excuses.find(&facts).is_some() {
             return self.record_helper(&exit.name, status);
         }
         let description = format!("process {} ended ({status}): it may be a worker that has crashed", exit.name);

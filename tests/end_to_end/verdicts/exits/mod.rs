@@ -152,7 +152,7 @@ fn a_service_may_exit_while_its_dependency_is_down() {
 fn a_worker_that_fails_behind_a_master_has_crashed_but_a_helper_has_not() {
     for environment in ENVIRONMENTS.iter().filter(|_| has(&[PYTHON])) {
         expect_crash(&Project::plain("worker-crashes", "").without_faults(environment));
-        let run = Project::plain("forks-helpers", "").without_faults(environment);
+        let run = Project::plain("runs-helpers", "").without_faults(environment);
         expect_no_crash(&run);
         assert!(run.read("verdict.json").contains("helper processes exited"), "{}", run.output);
     }
@@ -169,9 +169,11 @@ fn a_worker_that_fails_just_after_its_start_has_crashed() {
 fn a_worker_that_fails_without_a_socket_or_a_stack_trace_is_noticed() {
     for environment in ENVIRONMENTS.iter().filter(|_| has(&[PYTHON])) {
         expect_crash(&Project::plain("background-of-master", "").without_faults(environment));
-        let run = Project::plain("background-of-server", "").without_faults(environment);
-        run.expect_verdict("unknown", 2);
-        expect_listed(&run, "it may be a worker");
+        for behavior in ["background-of-server", "forks-silent-children"] {
+            let run = Project::plain(behavior, "").without_faults(environment);
+            run.expect_verdict("unknown", 2);
+            expect_listed(&run, "it may be a worker");
+        }
     }
 }
 

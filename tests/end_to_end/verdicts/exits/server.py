@@ -29,7 +29,9 @@ def add(key, element):
         os._exit(1 if os.path.getsize("workers") == 20 else 0)
     if is_time_to_crash() and BEHAVIOR.startswith("background-"):
         open("poison", "w").close()
-    if BEHAVIOR == "forks-helpers" and adds % 20 == 1 and os.fork() == 0:
+    if BEHAVIOR == "runs-helpers" and adds % 20 == 1:
+        subprocess.run(["ls", "missing"])
+    if BEHAVIOR == "forks-silent-children" and adds % 20 == 1 and os.fork() == 0:
         # It has inherited the listening socket.
         time.sleep(1.2)
         os._exit(1)

@@ -69,6 +69,20 @@ fn an_element_is_only_lost_if_no_final_read_has_it() {
 }
 
 #[test]
+fn without_final_reads_an_element_that_a_node_still_has_is_not_called_lost() {
+    for (nodes, expected) in [(["n1", "n2", "n2"], [0, 1]), (["n1", "n2", "n1"], [1, 0]), (["n1", "n1", "n1"], [1, 0])]
+    {
+        let mut history = in_turn(&[add(7), read(&[7]), read(&[]), read(&[])]);
+        for (read, node) in history[1..].iter_mut().zip(nodes) {
+            read.node = Some(node.into());
+        }
+        let report = check(&Property::SetFull { linearizable: false }, &history);
+        assert_eq!([count(&report, "lost"), count(&report, "not-replicated")], expected, "{report:?}");
+        assert!(report.verdict.is_invalid());
+    }
+}
+
+#[test]
 fn a_stale_element_is_allowed_unless_the_set_must_be_linearizable() {
     let history = in_turn(&[add(7), read(&[]), read(&[7])]);
     let report = check(&Property::SetFull { linearizable: false }, &history);
