@@ -38,6 +38,13 @@ impl Crash {
         Self { cause, has_trace: false, report: error_line.map(report_from).unwrap_or_default() }
     }
 
+    /// The cause without the names of functions, which say nothing about the kind of error: `AssertionError: full`.
+    #[must_use]
+    pub fn error(&self) -> &str {
+        let with_frames = self.cause.rsplit_once(" at ").filter(|_| self.has_trace);
+        with_frames.map_or(&self.cause, |(error, _)| error)
+    }
+
     /// Whether the process logged this line as a part of its crash.
     #[must_use]
     pub fn includes(&self, line: &str) -> bool {

@@ -53,6 +53,10 @@ pub fn unread_writes(operations: &[Operation]) -> UnreadWrites<'_> {
         let key = key_of(write);
         match (has_final_lookup(write, &lookups), listings.status(write)) {
             (Some(true), _) | (_, ListStatus::Listed) => {}
+            // The other read of the key may be the length of the list, or only its last id.
+            (_, ListStatus::Missing | ListStatus::MaybeReplaced) if fully_read_keys.contains(key) => {
+                unread.maybe_replaced.push(write);
+            }
             _ if fully_read_keys.contains(key) => unread.unnamed.push(write),
             (_, ListStatus::Missing) => unread.missed.push(write),
             (Some(false), _) if !listed_keys.contains(key) => unread.missed.push(write),
@@ -162,6 +166,13 @@ mod tests {
         let counters = [json!([0, 0, 1]), json!([1, 3, 4])];
         assert_eq!(unread_with(&sent, &counters), [0, 0]);
         assert_eq!(unread_with(&sent, &[json!("0 0 1"), json!("1 3 4")]), [0, 0]);
+    }
+
+    #[test]
+    fn another_read_does_not_make_a_page_complete() {
+        let mut history = Vec::from_iter((10..20).map(|id| operation("put", "a", json!(id), Json::Null)));
+        history.extend([0, 19].map(|id| operation("last", "a", Json::Null, json!(id))));
+        assert_eq!(unread_with(&history, &[json!([17, 18, 19])]), [0, 7]);
     }
 
     #[test]

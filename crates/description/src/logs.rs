@@ -17,9 +17,10 @@ const REPEATED_MATCHES_MAX: usize = 20;
 
 /// What runtimes, sanitizers and PostgreSQL write when a program crashes. Log levels such as FATAL are no crashes: servers also
 /// use them for rejected connections.
-const PATTERNS: [&str; 11] = [
+const PATTERNS: [&str; 12] = [
     "^panic: ",
     "^fatal error: ",
+    "http: panic serving ",
     "^WARNING: DATA RACE",
     "^Fatal Python error: ",
     "^# A fatal error has been detected by the Java Runtime",
@@ -137,6 +138,7 @@ mod tests {
             "thread 'main' panicked at src/main.rs:2:5:",
             "thread 'main' (4711) panicked at src/main.rs:2:5:",
             "fatal error: concurrent map writes",
+            "2026/01/01 10:00:00 http: panic serving 10.0.0.1:4711: assignment to entry in nil map",
             "server: db.c:7: put: Assertion `size > 0' failed.",
             "==7==ERROR: AddressSanitizer: heap-use-after-free",
             "2026-01-01 10:00:00.000 UTC [7] PANIC:  could not locate a valid checkpoint record",
@@ -145,6 +147,7 @@ mod tests {
             "2026-01-01 10:00:00.000 UTC [7] FATAL:  the database system is starting up",
             "log levels: DEBUG INFO WARN ERROR FATAL PANIC",
             "config on_panic: abort",
+            "http: TLS handshake error from 10.0.0.1:4711: EOF",
             "non-fatal error: connection reset",
             "built with AddressSanitizer, and without data race detection",
             "installing a handler for Segmentation fault",

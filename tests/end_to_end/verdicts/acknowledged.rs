@@ -147,6 +147,7 @@ fn only_io_errors_of_a_client_are_unknown_outcomes() {
     for (statement, code, text) in [
         ("assert False, f'order {call.value} is missing'", 1, "assertion in order: order _ is missing"),
         ("{}['connection']", 2, "error in the client program: KeyError"),
+        ("raise RuntimeError('the order is closed')", 2, "error in the client program: RuntimeError"),
         ("raise SystemExit(3)", 2, "error in the client program"),
         // A response that is cut off, and one that is no JSON.
         ("import json; json.loads('[1, nu')", 0, "JSONDecodeError"),

@@ -270,8 +270,8 @@ _NOT_FOUND_STATUSES = (404, 410)
 # Mistakes in a program, whatever their message says.
 _MISTAKES = (ArithmeticError, AttributeError, ImportError, LookupError, NameError, NotImplementedError, TypeError)
 # The classes with which libraries report that they are used wrongly.
-_USAGE_ERRORS = {"DataError", "ProgrammingError", "ValidationError", "ValueError"}
-_IO_WORDS = r"(?i)connect|time.?out|timed out|deadline|unavailable|closed|socket|network"
+_USAGE_ERRORS = {"DataError", "IntegrityError", "ProgrammingError", "ValidationError", "ValueError"}
+_IO_WORDS = r"(?i)connect|time.?out|timed out|deadline|unavailable|socket|network|\wclosed|closed (by|file)|(channel|client|pipe|session|stream|transport).*closed"
 
 
 def _error(error: Exception) -> dict[str, Any]:

@@ -11,22 +11,28 @@ use crate::outcome::short_reason;
 
 /// Shell scripts may end silently: with curl's codes for failed connections and responses, with that of `timeout`, or by SIGPIPE.
 const EXIT_CODES_OF_IO: [i32; 9] = [7, 18, 22, 28, 52, 55, 56, 124, 141];
+/// Clients share their log. If it has one of these but no complete trace, the traces of several clients are mixed.
+const TRACE_MARKS: [&str; 4] = ["Traceback (", "goroutine ", "\n    at ", "\n\tat "];
 const ASSERTIONS: [&str; 2] = ["assertionerror", "assertion "];
 
 /// `reason` says that the program has exited, and `log` is the end of its standard error.
 pub(super) fn outcome(reason: String, status: Option<ExitStatus>, log: &str) -> Outcome {
     let Some(status) = status.filter(|status| !status.success()) else { return Outcome::Info(reason) };
-    let Crash { cause, has_trace, .. } = Crash::find(&masked(log), status.into());
-    let error = if has_trace {
-        // The names of functions follow the message.
-        cause.rsplit_once(" at ").map_or(cause.as_str(), |(message, _)| message).to_lowercase()
-    } else {
-        // The program has ended itself, or the traces of several clients are mixed.
+    let crash = Crash::find(&masked(log), status.into());
+    let is_mixed = !crash.has_trace && TRACE_MARKS.iter().any(|mark| log.contains(mark));
+    let error = if crash.has_trace {
+        crash.error().to_lowercase()
+    } else if is_mixed {
         log.to_lowercase()
+    } else {
+        // The program has ended itself. It has survived the errors that it logged before.
+        let last_line = log.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
+        format!("{} {last_line}", crash.cause).to_lowercase()
     };
+    let Crash { cause, has_trace, .. } = crash;
     let has_code_of_io = status.code().is_some_and(|code| EXIT_CODES_OF_IO.contains(&code));
     let is_assertion = ASSERTIONS.iter().any(|text| error.contains(text));
-    let reason = if has_trace && is_assertion && !is_in_python_library(log) {
+    let reason = if !is_mixed && is_assertion && !is_in_python_library(log) {
         format!("{FailedAssertion}: {cause}")
     } else if mentions_io_error(&error) || (has_code_of_io && !has_trace) {
         reason
@@ -62,6 +68,8 @@ mod tests {
             (101, rust("assertion `left == right` failed"), Some(FailedAssertion)),
             (101, rust("called `Result::unwrap()` on an `Err` value: Os { code: 111 }"), None),
             (1, "dial tcp: connection refused\n".into(), None),
+            (1, "connection refused\norder 7 is missing\n".into(), Some(ClientError)),
+            (1, "connection refused\nassertion failed: order 7 is missing\n".into(), Some(FailedAssertion)),
             (1, String::new(), Some(ClientError)),
             (7, String::new(), None),
             (0, String::new(), None),

@@ -40,7 +40,7 @@ impl Description {
             }
             None => format!("except {} of {acknowledged} that may have been replaced", maybe_replaced.len()),
             Some(first) => format!(
-                "{} of {acknowledged} were not, such as `{}`; each key and each object needs a final read that succeeds, and a list all its pages",
+                "{} of {acknowledged} were not, such as `{}`; unless the server has lost them, each key and each object needs a final read that succeeds, and a list all its pages",
                 unread.len(),
                 shortened(&first.call, MAX_CALL_CHARS)
             ),

@@ -10,6 +10,7 @@ use super::client_guards::{
     a_write_succeeded, every_type_succeeded, no_client_errors, valid_responses, writes_succeeded_everywhere,
 };
 use super::missed_files::power_reached_data;
+use super::outages::responded_between_faults;
 use crate::{Divergence, Environment, FinishedRun, Hosts, Plan};
 
 /// The share of all requests that must succeed, in percent: a cluster that is down for most of the run shows nothing.
@@ -78,6 +79,10 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
     }
     guards.push(no_unexpected_exits(run));
     guards.extend(responded_after_disk_faults(run));
+    // A long run only keeps a sample of its operations. A shrunk run only has the requests that lead to its failure.
+    if run.streamed.is_none() && plan.script.is_none() {
+        guards.extend(responded_between_faults(operations, faults, plan.system.info().ready_deadline));
+    }
     guards.push(recovered(run));
     guards.extend(damaged_nodes_recovered(run).map(coverage));
     if let Some(Divergence::Possible(reason)) = &run.final_state.divergence {

@@ -5,6 +5,7 @@ mod explain;
 mod guards;
 mod missed_files;
 mod not_tested;
+mod outages;
 mod replicas;
 
 use std::time::Duration;

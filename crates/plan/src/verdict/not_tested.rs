@@ -246,8 +246,10 @@ fn missing_variants(run: &FinishedRun, kind: FaultKind, faults: &[&FaultInterval
     let settings = &run.plan.faults;
     let is_chosen = settings.schedule_file.is_some() || settings.variants.iter().any(|variant| variant.kind == kind);
     let all = kind.info().variants.iter().filter(|variant| variant.default_from_nodes <= servers(run)).count();
+    let planned = run.plan.schedule.entries.iter().filter(|entry| entry.fault.kind() == kind).count();
+    let reason = if faults.len() < planned { "not all planned faults were injected" } else { "the run was too short" };
     (!is_chosen && faults.len() < all)
-        .then(|| format!("{} of the {all} variants of {kind}: the run was too short", all - faults.len()))
+        .then(|| format!("{} of the {all} variants of {kind}: {reason}", all - faults.len()))
 }
 
 /// The leader, or else the nodes, that no fault of this kind has hit.

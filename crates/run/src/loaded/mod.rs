@@ -4,6 +4,7 @@
 //! unless they differ in something that both have.
 
 mod content;
+mod links;
 mod names;
 mod patterns;
 mod select;

@@ -11,6 +11,7 @@ use rashomon_plan::{Environment, HostVolume, Plan};
 use rashomon_sandbox::resolve_in;
 use serde_json::Value;
 
+use super::links::paths_through_links;
 use super::patterns::{loaded_patterns, pattern_content};
 use super::{FileContent, FileNames, LoadedFiles};
 use crate::process::{THIS_PROGRAM, program};
@@ -77,6 +78,9 @@ pub(crate) fn loaded_by(plan: &Plan, opened: &OpenedFiles, run_folder: &Path, st
         };
         loaded.files.insert(names.name(&path), content);
         files.insert(path);
+    }
+    for path in paths_through_links(&files, names.project()) {
+        loaded.files.entry(names.name(&path)).or_insert_with(|| FileContent::of(&path));
     }
     // Runtimes list their working directory for other reasons.
     listed_folders.remove(names.project());

@@ -26,6 +26,8 @@ pub(crate) struct ExitFacts {
     pub(crate) has_disk_errors: bool,
     /// Whether the last error in its log is a failed connection, a timeout or the like.
     pub(crate) has_io_error: bool,
+    /// Whether it ended with a stack trace or a failed assertion.
+    pub(crate) has_trace: bool,
     /// `None` unless the node is made to go on after such an exit.
     pub(crate) replacement: Option<Replacement>,
 }
@@ -171,7 +173,9 @@ impl Timeline {
         // The most recent cause is the most likely one.
         let (_, _, cause, node) = candidates.into_iter().min()?;
         // Some fault is in effect for most of a run, so the time alone would excuse almost every crash.
-        let is_explained = has_declared_reason || exit.has_io_error || !exit.has_served || *cause == Cause::FirstStart;
+        let has_given_up_at_start = !exit.has_served && !exit.has_trace && exit.age <= grace;
+        let is_explained =
+            has_declared_reason || exit.has_io_error || has_given_up_at_start || *cause == Cause::FirstStart;
         Some(Excuse { node, cause: cause.clone(), is_doubtful: !is_explained })
     }
 }
@@ -189,6 +193,7 @@ mod tests {
         is_trap: false,
         has_disk_errors: false,
         has_io_error: true,
+        has_trace: false,
         replacement: None,
     };
     const WORKER: ExitFacts = ExitFacts {
@@ -209,6 +214,16 @@ mod tests {
         let (timeline, at) = with_cause(DATABASE, Cause::Down);
         assert!(!timeline.excuse(&WORKER, at(1)).unwrap().is_doubtful);
         assert!(timeline.excuse(&ExitFacts { has_io_error: false, ..WORKER }, at(1)).unwrap().is_doubtful);
+    }
+
+    #[test]
+    fn a_process_without_a_port_may_only_give_up_quietly_at_its_start() {
+        let (timeline, at) = with_cause(DATABASE, Cause::Down);
+        let old = ExitFacts { has_served: false, has_io_error: false, ..WORKER };
+        let young = ExitFacts { age: Duration::from_secs(1), ..old };
+        assert!(!timeline.excuse(&young, at(1)).unwrap().is_doubtful);
+        assert!(timeline.excuse(&ExitFacts { has_trace: true, ..young }, at(1)).unwrap().is_doubtful);
+        assert!(timeline.excuse(&old, at(1)).unwrap().is_doubtful);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Whether a failed process that has accepted no connections was a worker or a helper.
+//! Whether a failed process was a worker or a helper, if neither its sockets nor a stack trace show that.
 //!
 //! There are two signs of a worker: it is a fork of its master, and it was started with the server and stayed.
 //! A process that was started after an `accept` may exist for one request, so it is never certain that it is a worker.
@@ -16,11 +16,13 @@ const MAX_START_DELAY: Duration = Duration::from_secs(1);
 /// Scripts use the exit status of these programs as a condition.
 const SCRIPT_TOOLS: [&str; 10] = ["ash", "bash", "busybox", "coreutils", "dash", "grep", "ksh", "sh", "timeout", "zsh"];
 /// These servers have a process for each connection, which rejects its client by exiting with an error.
-const FORKING_SERVERS: [&str; 4] = ["dropbear", "postgres", "sshd", "sshd-session"];
+const FORKING_SERVERS: [&str; 8] =
+    ["dropbear", "postgres", "proftpd", "pure-ftpd", "socat", "sshd", "sshd-session", "vsftpd"];
 /// A child exits with one of these if it can't load a program.
 const EXEC_FAILURES: [i32; 3] = [126, 127, 255];
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+/// Ordered by the strength of the evidence.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum BackgroundProcess {
     Helper,
     PossibleWorker,

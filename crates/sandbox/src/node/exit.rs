@@ -28,7 +28,7 @@ use super::{Node, NodeCommand, NodeDisk, Shared, last_lines, read_end, start_mar
 use crate::excuses::{ExitFacts, Replacement};
 use crate::{Cause, is_out_of_space};
 
-/// A process without a socket that ends sooner is a helper, such as a health check.
+/// A process that ends sooner with a stack trace may have existed for one request.
 const MIN_WORKER_AGE: Duration = Duration::from_secs(1);
 /// A process that fails this soon after a server is its wrapper, and has no other excuse.
 const WRAPPER_DELAY: Duration = Duration::from_millis(500);
@@ -111,11 +111,17 @@ impl Shared {
         let status = ExitStatus::from_raw(exit.status);
         let is_bug = is_trap(status) || status.signal() == Some(SIGABRT);
         // A crash is also a bug while the node shuts down.
-        if status.success() || (!is_bug && self.is_exit_expected.load(Ordering::SeqCst)) {
+        if !is_bug && self.is_exit_expected.load(Ordering::SeqCst) {
             return false;
         }
         let is_first = exit.process == first.as_raw();
         let was_server = command.client_port.is_some_and(|port| exit.closed_ports.contains(&port));
+        if status.success() {
+            if was_server && !is_first {
+                self.record_caught_error(exit);
+            }
+            return false;
+        }
         let is_fatal = is_bug || is_first || was_server;
         let matches = |rule: &&RestartRule| {
             !is_first && exit_code(status).is_some_and(|code| rule.matches(code, || self.log_of_incarnation()))
@@ -131,7 +137,8 @@ impl Shared {
         } else {
             BackgroundProcess::Helper
         };
-        let is_worker = background == BackgroundProcess::Worker || (may_be_worker && self.is_failed_worker(exit));
+        let background = if may_be_worker { background.max(self.kind_by_connections(exit)) } else { background };
+        let is_worker = background == BackgroundProcess::Worker;
         let replacement = Replacement {
             grace: rule.map_or(RestartRule::DEFAULT_GRACE, |rule| rule.grace),
             has_declared_reason: rule.is_some_and(|rule| !rule.log_texts.is_empty()),
@@ -150,8 +157,7 @@ impl Shared {
         if has_served {
             self.lock().server_failed_at = Some(Instant::now());
         }
-        let has_io_error = mentions_io_error(&self.logged_cause(status));
-        let facts = ExitFacts { age: exit.age, has_served, has_io_error, replacement, ..self.facts_of_node(status) };
+        let facts = ExitFacts { has_served, replacement, ..self.facts_of_process(exit) };
         self.excuse_or_report(&facts, (!is_first).then_some(exit.name.as_str()), status);
         if is_restarted {
             let description = format!("process {} was restarted, as `restart` says", exit.name);
@@ -173,43 +179,67 @@ impl Shared {
         }
     }
 
-    /// A process for one connection, as in PostgreSQL, is no worker: it exits with 1 if its client goes away.
-    fn is_failed_worker(&self, exit: &Exit) -> bool {
+    /// What the connections of a process and of its parent show about it.
+    fn kind_by_connections(&self, exit: &Exit) -> BackgroundProcess {
         let status = ExitStatus::from_raw(exit.status);
         // A child for one connection inherits the listener. It may fail because our client has given up.
         if exit.accepting_parent.is_some() && self.has_lost_its_client(status) {
-            return false;
+            return BackgroundProcess::Helper;
         }
-        if exit.has_accepted {
-            return !is_retired(status);
+        // Such a child may also accept a second connection for its data, as in FTP.
+        let may_serve_one_client = exit.origin.follows_accept && exit.origin.is_copy_of_parent;
+        if exit.has_accepted && !may_serve_one_client {
+            return if is_retired(status) { BackgroundProcess::Helper } else { BackgroundProcess::Worker };
+        }
+        if exit.has_accepted && status.signal() == Some(SIGKILL) {
+            return BackgroundProcess::PossibleWorker;
         }
         // The master may accept the connections itself, and hand them over.
-        exit.accepting_parent.as_ref() == Some(&exit.name)
-            && exit.age >= MIN_WORKER_AGE
-            && status.code().is_some()
-            && Crash::find(&self.log_of_incarnation(), status.into()).has_trace
+        let may_serve = exit.has_accepted || exit.accepting_parent.as_ref() == Some(&exit.name);
+        if !may_serve || status.code().is_none() || !self.logged_crash(status).has_trace {
+            BackgroundProcess::Helper
+        } else if exit.age < MIN_WORKER_AGE {
+            BackgroundProcess::PossibleWorker
+        } else {
+            BackgroundProcess::Worker
+        }
     }
 
     fn has_lost_its_client(&self, status: ExitStatus) -> bool {
         match last_exception_of_forking_server(&self.log_of_incarnation()) {
             Some(exception) if status.code() == Some(1) => mentions_closed_connection(exception),
-            _ => mentions_closed_connection(&self.logged_cause(status)),
+            _ => mentions_closed_connection(self.logged_crash(status).error()),
         }
     }
 
-    fn logged_cause(&self, status: ExitStatus) -> String {
-        Crash::find(&self.log_of_incarnation(), status.into()).cause
+    fn logged_crash(&self, status: ExitStatus) -> Crash {
+        Crash::find(&self.log_of_incarnation(), status.into())
     }
 
-    /// Any cause that would excuse a worker is enough to list the process as a helper.
+    /// A server may catch an error, print its trace, and exit with 0. A supervisor then hides the crash.
+    fn record_caught_error(&self, exit: &Exit) {
+        let replacement = Replacement { grace: RestartRule::DEFAULT_GRACE, has_declared_reason: false };
+        let facts = ExitFacts { replacement: Some(replacement), ..self.facts_of_process(exit) };
+        let is_excused = self.excuses.find(&facts).is_some_and(|excuse| !excuse.is_doubtful);
+        if facts.has_trace && !is_excused {
+            let description = format!("process {} exited with 0 after a stack trace: it may have crashed", exit.name);
+            self.excuses.record(NodeEventKind::UnclearExit, self.node, &description);
+        }
+    }
+
+    /// Without a stack trace, any cause that would excuse a worker is enough to list the process as a helper.
     fn record_possible_worker(&self, exit: &Exit, replacement: Replacement) {
         let status = ExitStatus::from_raw(exit.status);
-        let facts = ExitFacts { age: exit.age, replacement: Some(replacement), ..self.facts_of_node(status) };
+        let facts = ExitFacts { replacement: Some(replacement), ..self.facts_of_process(exit) };
+        let is_excused = self.excuses.find(&facts).is_some_and(|excuse| !excuse.is_doubtful || !facts.has_trace);
         let is_of_ended_connection = exit.origin.follows_accept && self.has_lost_its_client(status);
-        if is_of_ended_connection || self.excuses.find(&facts).is_some() {
+        if is_excused || is_of_ended_connection {
             return self.record_helper(&exit.name, status);
         }
-        let description = format!("process {} ended ({status}): it may be a worker that has crashed", exit.name);
+        let description = format!(
+            "process {} ended ({status}): it may be a worker that has crashed. If such exits are normal, set trace = false",
+            exit.name
+        );
         self.excuses.record(NodeEventKind::UnclearExit, self.node, &description);
     }
 
@@ -223,6 +253,14 @@ impl Shared {
         }
     }
 
+    /// The facts of an exit, with the age of the process and its last error.
+    fn facts_of_process(&self, exit: &Exit) -> ExitFacts {
+        let status = ExitStatus::from_raw(exit.status);
+        let crash = self.logged_crash(status);
+        let has_io_error = mentions_io_error(crash.error());
+        ExitFacts { age: exit.age, has_io_error, has_trace: crash.has_trace, ..self.facts_of_node(status) }
+    }
+
     /// The facts of an exit after which the node can't go on.
     fn facts_of_node(&self, status: ExitStatus) -> ExitFacts {
         ExitFacts {
@@ -232,6 +270,7 @@ impl Shared {
             is_trap: is_trap(status),
             has_disk_errors: self.has_disk_errors(),
             has_io_error: false,
+            has_trace: false,
             replacement: None,
         }
     }
@@ -294,7 +333,7 @@ impl Shared {
         let incarnation = self.lock().number;
         let log = self.log_path();
         let last_lines = last_lines(&log);
-        let crash = Crash::find(&self.log_of_incarnation(), status.into());
+        let crash = self.logged_crash(status);
         let process = process.map(Into::into);
         let exit =
             UnexpectedExit { node: self.node, incarnation, process, status, crash, log, last_lines, is_machine_full };

@@ -185,6 +185,28 @@ fn another_script_with_the_interpreter_of_its_parent_may_fail() {
 }
 
 #[test]
+fn a_server_that_exits_with_0_after_a_stack_trace_is_not_valid() {
+    let script = format!("while true; do {PYTHON} $0 exits-with-0; done");
+    let project = Project::new(&format!("nodes = 1\ncommand = ['sh', '-c', '{script}', './server.py']"));
+    for environment in ENVIRONMENTS.iter().filter(|_| has(&[PYTHON])) {
+        let run = project.without_faults(environment);
+        run.expect_verdict("unknown", 2);
+        expect_listed(&run, "exited with 0 after a stack trace");
+    }
+}
+
+#[test]
+fn a_kill_does_not_hide_a_hang() {
+    // In real time, this would take half a minute.
+    if cfg!(target_arch = "x86_64") && has(&[PYTHON]) {
+        let project = Project::new(&format!("nodes = 1\nready_s = 10\n{}", process("hangs-once")));
+        let run = project.with_fault("{ at = '20s', duration = '1s', name = 'kill' }", "--simulate --time-limit 30s");
+        run.expect_verdict("unknown", 2);
+        assert!(run.read("verdict.json").contains("although no fault was active"), "{}", run.output);
+    }
+}
+
+#[test]
 fn the_commands_of_a_start_script_may_fail() {
     let script = format!("ls missing; (sleep 4; exit 1) & (sleep 4; exec ls missing) & {PYTHON} $0 correct");
     let project = Project::new(&format!("nodes = 1\ncommand = ['sh', '-c', '{script}', './server.py']"));

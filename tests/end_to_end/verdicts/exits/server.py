@@ -7,6 +7,7 @@ import socketserver
 import subprocess
 import sys
 import time
+import traceback
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 BEHAVIOR = sys.argv[1]
@@ -24,6 +25,15 @@ def add(key, element):
     adds += 1
     if BEHAVIOR in ("crashes", "worker-crashes") and is_time_to_crash():
         sys.exit("lost the quorum: No space left on device")
+    if BEHAVIOR == "exits-with-0" and is_time_to_crash():
+        try:
+            raise AssertionError("the index is full")
+        except AssertionError:
+            traceback.print_exc()
+            os._exit(0)
+    if BEHAVIOR == "hangs-once" and adds == 20 and not os.path.exists("has-hung"):
+        open("has-hung", "w").close()
+        time.sleep(1000)
     if BEHAVIOR == "young-worker-crashes":
         # The master replaces each worker after one write.
         os._exit(1 if os.path.getsize("workers") == 20 else 0)
