@@ -45,6 +45,13 @@ impl Crash {
         with_frames.map_or(&self.cause, |(error, _)| error)
     }
 
+    /// Whether the error is a failed assertion. Its message may mention anything, also connections.
+    #[must_use]
+    pub fn is_assertion(&self) -> bool {
+        let error = self.error().to_lowercase();
+        ["assertionerror", "assertion "].iter().any(|text| error.contains(text))
+    }
+
     /// Whether the process logged this line as a part of its crash.
     #[must_use]
     pub fn includes(&self, line: &str) -> bool {

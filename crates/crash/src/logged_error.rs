@@ -4,6 +4,35 @@ use crate::error_line::message_of;
 use crate::normalize::clean_lines;
 use crate::trace::find_traces;
 
+/// Java and Python print this before an exception that has ended a thread.
+const THREAD_EXIT: &str = "Exception in thread ";
+/// The exceptions of Java and Python that no fault explains.
+const PROGRAMMING_ERRORS: [&str; 12] = [
+    "AssertionError",
+    "AttributeError",
+    "ClassCastException",
+    "ConcurrentModificationException",
+    "IndexError",
+    "IndexOutOfBoundsException",
+    "KeyError",
+    "NameError",
+    "NullPointerException",
+    "TypeError",
+    "UnboundLocalError",
+    "ZeroDivisionError",
+];
+
+/// Whether `log` begins with the end of a thread that a fault may have caused. Many servers let the thread of a broken connection die.
+#[must_use]
+pub fn is_tolerable_thread_exit(log: &str) -> bool {
+    if !log.starts_with(THREAD_EXIT) {
+        return false;
+    }
+    let LoggedError::Trace { cause, .. } = LoggedError::at_start_of(log) else { return true };
+    let exception = cause.split([':', ' ']).next().unwrap_or_default();
+    !PROGRAMMING_ERRORS.iter().any(|error| exception.ends_with(error))
+}
+
 /// What a line of a log reports.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum LoggedError {
@@ -23,9 +52,29 @@ impl LoggedError {
     #[must_use]
     pub fn at_start_of(log: &str) -> Self {
         let lines = clean_lines(log);
-        match find_traces(&lines).first().filter(|trace| trace.lines.start == 0) {
+        // Python names the thread in a line of its own.
+        let max_start = usize::from(log.starts_with(THREAD_EXIT));
+        match find_traces(&lines).first().filter(|trace| trace.lines.start <= max_start) {
             Some(trace) => Self::Trace { cause: trace.to_string(), is_consequence: trace.is_consequence },
             None => Self::Message(lines.first().map(|line| message_of(line)).unwrap_or_default()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_thread_may_die_of_a_broken_connection_but_not_of_a_bug() {
+        let python = "Exception in thread T:\nTraceback (most recent call last):\n  File \"kv.py\", line 3, in run\n    f()\nERROR: x\n";
+        let java = "Exception in thread \"T\" java.lang.ERROR: x\n\tat Kv.run(Kv.java:3)\n";
+        for (log, tolerable, bug) in
+            [(python, "ConnectionResetError", "KeyError"), (java, "RuntimeException", "NullPointerException")]
+        {
+            assert!(is_tolerable_thread_exit(&log.replace("ERROR", tolerable)));
+            assert!(!is_tolerable_thread_exit(&log.replace("ERROR", bug)));
+        }
+        assert!(!is_tolerable_thread_exit("panic: full\n"));
     }
 }

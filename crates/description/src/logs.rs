@@ -17,11 +17,12 @@ const REPEATED_MATCHES_MAX: usize = 20;
 
 /// What runtimes, sanitizers and PostgreSQL write when a program crashes. Log levels such as FATAL are no crashes: servers also
 /// use them for rejected connections.
-const PATTERNS: [&str; 12] = [
+const PATTERNS: [&str; 13] = [
     "^panic: ",
     "^fatal error: ",
     "http: panic serving ",
     "^WARNING: DATA RACE",
+    "^Exception in thread ",
     "^Fatal Python error: ",
     "^# A fatal error has been detected by the Java Runtime",
     "' panicked at ",

@@ -3,7 +3,7 @@
 use std::process::ExitStatus;
 
 use rashomon_command::masked;
-use rashomon_crash::{Crash, mentions_io_error};
+use rashomon_crash::{Crash, Exit, mentions_io_error};
 use rashomon_history::ErrorCode::{ClientError, FailedAssertion};
 use rashomon_history::Outcome;
 
@@ -13,11 +13,10 @@ use crate::outcome::short_reason;
 const EXIT_CODES_OF_IO: [i32; 9] = [7, 18, 22, 28, 52, 55, 56, 124, 141];
 /// Clients share their log. If it has one of these but no complete trace, the traces of several clients are mixed.
 const TRACE_MARKS: [&str; 4] = ["Traceback (", "goroutine ", "\n    at ", "\n\tat "];
-const ASSERTIONS: [&str; 2] = ["assertionerror", "assertion "];
 
 /// `reason` says that the program has exited, and `log` is the end of its standard error.
 pub(super) fn outcome(reason: String, status: Option<ExitStatus>, log: &str) -> Outcome {
-    let Some(status) = status.filter(|status| !status.success()) else { return Outcome::Info(reason) };
+    let Some(status) = status.filter(|status| !status.success()) else { return outcome_without_failure(reason, log) };
     let crash = Crash::find(&masked(log), status.into());
     let is_mixed = !crash.has_trace && TRACE_MARKS.iter().any(|mark| log.contains(mark));
     let error = if crash.has_trace {
@@ -29,9 +28,9 @@ pub(super) fn outcome(reason: String, status: Option<ExitStatus>, log: &str) -> 
         let last_line = log.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
         format!("{} {last_line}", crash.cause).to_lowercase()
     };
+    let is_assertion = crash.is_assertion();
     let Crash { cause, has_trace, .. } = crash;
     let has_code_of_io = status.code().is_some_and(|code| EXIT_CODES_OF_IO.contains(&code));
-    let is_assertion = ASSERTIONS.iter().any(|text| error.contains(text));
     let reason = if !is_mixed && is_assertion && !is_in_python_library(log) {
         format!("{FailedAssertion}: {cause}")
     } else if mentions_io_error(&error) || (has_code_of_io && !has_trace) {
@@ -40,6 +39,15 @@ pub(super) fn outcome(reason: String, status: Option<ExitStatus>, log: &str) -> 
         format!("{ClientError}: {reason}: {cause}")
     };
     Outcome::Info(short_reason(reason))
+}
+
+/// The program has exited with 0, or is late. It may have printed a failed assertion instead of an answer, as with `catch(console.error)`.
+pub(super) fn outcome_without_failure(reason: String, log: &str) -> Outcome {
+    let crash = Crash::find(&masked(log), Exit::Code(0));
+    if crash.has_trace && crash.is_assertion() && !is_in_python_library(log) {
+        return Outcome::Info(short_reason(format!("{FailedAssertion}: {}", crash.cause)));
+    }
+    Outcome::Info(reason)
 }
 
 /// An assertion inside of a client library says nothing about the server.
@@ -73,6 +81,7 @@ mod tests {
             (1, String::new(), Some(ClientError)),
             (7, String::new(), None),
             (0, String::new(), None),
+            (0, python("client.py", "AssertionError: order 7 is missing"), Some(FailedAssertion)),
         ] {
             let outcome = outcome("exited".into(), Some(ExitStatus::from_raw(code << 8)), &log);
             assert_eq!(outcome.error_code(), expected, "{outcome:?}");

@@ -122,7 +122,10 @@ impl ProcessClient {
                 Err(_) => self.invalid(&format!("a line of its output is not a JSON object: {response}")),
             },
             Reply::Invalid(problem) => self.invalid(&problem),
-            Reply::Late => Outcome::Info("no answer before the deadline".into()),
+            Reply::Late => {
+                let log = self.program.end_of_log(&running).unwrap_or_default();
+                exit::outcome_without_failure("no answer before the deadline".into(), &log)
+            }
             Reply::NotRead => {
                 let status = self.wait_for_exit(&mut running).await;
                 Outcome::Fail(self.describe_exit(status) + " before it read the call")

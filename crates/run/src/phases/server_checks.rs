@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use rashomon_core::{NodeId, Time};
-use rashomon_description::logs::scan_with;
+use rashomon_crash::is_tolerable_thread_exit;
+use rashomon_description::logs::{default_patterns, scan_with};
 use rashomon_history::{HistoryError, Recorder, shortened};
 use rashomon_plan::{CheckResult, NodeStatus, Plan, StoppedNode, Violation};
 use rashomon_report::{KnownKind, NodeEvent};
@@ -153,6 +154,10 @@ pub(super) fn check_logs(
         let is_new_error = signatures::new_traces(&log);
         let mut matches =
             scan_with(&log, logs.size(node), &cluster.tolerated_log(node), patterns, is_new_error).unwrap_or_default();
+        if *patterns == default_patterns() {
+            let text_at = |offset| signatures::read_from(&log, offset).unwrap_or_default();
+            matches.retain(|found| !is_tolerable_thread_exit(&text_at(found.offset)));
+        }
         for exit in exits.iter().filter(|exit| exit.node == node && exit.is_machine_full) {
             matches.retain(|found| !exit.crash.includes(&found.text));
         }

@@ -55,7 +55,8 @@ pub(super) fn new_traces(log: &Path) -> impl FnMut(&LogMatch) -> bool {
     }
 }
 
-fn read_from(log: &Path, offset: u64) -> io::Result<String> {
+/// The log from this offset on, as far as a stack trace may reach.
+pub(super) fn read_from(log: &Path, offset: u64) -> io::Result<String> {
     let mut file = File::open(log)?;
     file.seek(SeekFrom::Start(offset))?;
     let mut bytes = Vec::new();

@@ -171,11 +171,11 @@ impl Timeline {
             }
         }
         // The most recent cause is the most likely one.
-        let (_, _, cause, node) = candidates.into_iter().min()?;
+        let (_, since_recovery, cause, node) = candidates.into_iter().min()?;
         // Some fault is in effect for most of a run, so the time alone would excuse almost every crash.
+        let is_during_setup = *cause == Cause::FirstStart && since_recovery.is_none();
         let has_given_up_at_start = !exit.has_served && !exit.has_trace && exit.age <= grace;
-        let is_explained =
-            has_declared_reason || exit.has_io_error || has_given_up_at_start || *cause == Cause::FirstStart;
+        let is_explained = has_declared_reason || exit.has_io_error || has_given_up_at_start || is_during_setup;
         Some(Excuse { node, cause: cause.clone(), is_doubtful: !is_explained })
     }
 }

@@ -257,7 +257,7 @@ impl Shared {
     fn facts_of_process(&self, exit: &Exit) -> ExitFacts {
         let status = ExitStatus::from_raw(exit.status);
         let crash = self.logged_crash(status);
-        let has_io_error = mentions_io_error(crash.error());
+        let has_io_error = mentions_io_error(crash.error()) && !crash.is_assertion();
         ExitFacts { age: exit.age, has_io_error, has_trace: crash.has_trace, ..self.facts_of_node(status) }
     }
 
