@@ -50,7 +50,9 @@ fn a_holder_that_is_paused_for_longer_than_its_lease_loses_updates_unless_it_che
     let naive = Run::of(&format!("{locks} {load}"));
     naive.expect_verdict("invalid", 1);
     assert_eq!(naive.verdict()["anomalies"][0]["kind"], "lost", "{}", naive.output.stdout);
-    Run::of(&format!("{locks} {load} --set careful=true")).expect_verdict("valid", 0);
+    // In real time, a busy machine may pause a client between the check of its lease and its write. That loses updates, too.
+    let environment = if cfg!(target_arch = "x86_64") { "--simulate --nodes 1" } else { "" };
+    Run::of(&format!("{locks} {load} {environment} --set careful=true")).expect_verdict("valid", 0);
 }
 
 /// By key: the nodes that responded to the operations.

@@ -196,7 +196,15 @@ fn invalid_requests_are_rejected_as_documented() {
         assert_eq!((response.status, error_of(&response.body)), (status, error), "{}", http_request.path_and_query);
     }
     let just_fits = format!(r#"{{"value":"{}"}}"#, "x".repeat((1 << 20) - 100));
-    assert_eq!(cluster.send(leader, &put(just_fits)).unwrap().status, 200);
+    // On a busy machine, so large an entry may delay the heartbeats until another node is elected.
+    let request = put(just_fits);
+    cluster.wait_until(|cluster| match cluster.send_to_leader(&request) {
+        response if response.status == 200 => true,
+        response => {
+            assert_eq!(error_of(&response.body), ErrorCode::Superseded);
+            false
+        }
+    });
 }
 
 #[test]

@@ -4,7 +4,7 @@
 //! whichever came first. A read that was invoked later and does not return the element *missed* it. Then the element is
 //!
 //! - **not replicated** if one final read returned it, but it is missing from the last final read of a node. If no read is
-//!   marked as final: if it would be lost, but the last read of another node returned it; or else
+//!   marked as final, and nodes may be behind: if it would be lost, but the last read of another node returned it; or else
 //! - **stable** if it was read and never missed, or if all reads that missed it completed before the invocation of a
 //!   read that returned it: then it is also **stale**;
 //! - **lost** if a read missed it that was invoked after all reads that returned it, if any, had completed;
@@ -48,7 +48,10 @@ pub(super) fn check(run: &mut Run<'_>, linearizable: bool) -> Result<Inconclusiv
     sets.find_last_miss_completions(run)?;
     sets.find_losses(run)?;
     sets.find_final_misses(run)?;
-    sets.find_remaining_copies(run)?;
+    // In a linearizable set no node may be behind, so the latest read counts for all of them.
+    if !linearizable {
+        sets.find_remaining_copies(run)?;
+    }
     let mut stable_after = Vec::new();
     let mut lost_after = Vec::new();
     let mut lost = 0;

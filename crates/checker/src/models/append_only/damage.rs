@@ -37,7 +37,7 @@ pub(crate) fn lost_elements(operations: &[Operation], options: &Options) -> Opti
     } else {
         Cow::Owned(operations.iter().filter(is_left).map(redundant_add_as_contains).collect())
     };
-    lost(&Property::SetFull { linearizable: false }, &left, options)
+    lost(&Property::SetFull { linearizable: true }, &left, options)
 }
 
 /// Whether an add returned `false`. It has not added its element, but found it.
