@@ -47,6 +47,13 @@ fn a_single_node_that_forgets_a_value_has_lost_it() {
 }
 
 #[test]
+fn further_reads_of_the_old_value_do_not_show_that_a_compare_and_set_has_survived() {
+    let report = register("1 write x 1; 1 cas x [1,2]; 1 read x 1; 1 read x 1");
+    let summary = "the value 2 of x was acknowledged, but lost: a later read returned 1";
+    expect(&report, Kind::LostWrite, Some(ChangeStatus::Lost), summary);
+}
+
+#[test]
 fn a_value_is_lost_if_no_node_has_it_at_the_end() {
     let end = |node: u8, observed: u8| {
         format!("{node} invoke read x null,\"final\":true\n{node} ok read x {observed},\"final\":true\n")

@@ -192,7 +192,9 @@ impl<'a> OldValue<'a> {
         let invoked = self.times(self.read).invoked;
         let is_newer =
             |value: &Value| self.is_newer(value) && self.written.get(value).is_some_and(|(first, _)| *first < invoked);
-        observed_value(&self.operations[proof]).is_some_and(|value| self.observed_later.contains(value))
+        // A compare-and-set has observed the old value before it replaced it.
+        let observed_by_proof = observed_value(&self.operations[proof]).filter(|value| *value != self.old);
+        observed_by_proof.is_some_and(|value| self.observed_later.contains(value))
             || self.same.iter().any(|position| {
                 self.times(*position).completed > invoked
                     && observed_value(&self.operations[*position]).is_some_and(is_newer)
