@@ -6,8 +6,8 @@ use crate::trace::find_traces;
 
 /// Java and Python print this before an exception that has ended a thread.
 const THREAD_EXIT: &str = "Exception in thread ";
-/// The exceptions of Java and Python that no fault explains.
-const PROGRAMMING_ERRORS: [&str; 12] = [
+/// The exceptions of Java, JavaScript and Python that no fault explains.
+const PROGRAMMING_ERRORS: [&str; 13] = [
     "AssertionError",
     "AttributeError",
     "ClassCastException",
@@ -17,6 +17,7 @@ const PROGRAMMING_ERRORS: [&str; 12] = [
     "KeyError",
     "NameError",
     "NullPointerException",
+    "ReferenceError",
     "TypeError",
     "UnboundLocalError",
     "ZeroDivisionError",
@@ -29,8 +30,14 @@ pub fn is_tolerable_thread_exit(log: &str) -> bool {
         return false;
     }
     let LoggedError::Trace { cause, .. } = LoggedError::at_start_of(log) else { return true };
+    !is_programming_error(&cause)
+}
+
+/// Whether the [cause](crate::Crash::cause) of a stack trace is an exception that no fault explains.
+#[must_use]
+pub fn is_programming_error(cause: &str) -> bool {
     let exception = cause.split([':', ' ']).next().unwrap_or_default();
-    !PROGRAMMING_ERRORS.iter().any(|error| exception.ends_with(error))
+    PROGRAMMING_ERRORS.iter().any(|error| exception.ends_with(error))
 }
 
 /// What a line of a log reports.

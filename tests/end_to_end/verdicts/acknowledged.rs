@@ -149,6 +149,16 @@ fn only_io_errors_of_a_client_are_unknown_outcomes() {
         ("{}['connection']", 2, "error in the client program: KeyError"),
         ("raise RuntimeError('the order is closed')", 2, "error in the client program: RuntimeError"),
         ("raise SystemExit(3)", 2, "error in the client program"),
+        ("raise SystemExit", 2, "error in the client program: SystemExit"),
+        ("open('/no/connection.conf')", 2, "error in the client program: FileNotFoundError"),
+        ("import socket; socket.socket(socket.AF_UNIX).connect('/no/socket')", 0, "No such file"),
+        ("import re; re.compile('(')", 2, "error in the client program"),
+        ("import subprocess; subprocess.check_call(['false', '--timeout'])", 2, "program: CalledProcessError"),
+        (
+            "import subprocess; subprocess.check_output('echo no connection; false', shell=True)",
+            0,
+            "CalledProcessError",
+        ),
         // A response that is cut off, and one that is no JSON.
         ("import json; json.loads('[1, nu')", 0, "JSONDecodeError"),
         ("import json; json.loads('nonsense')", 2, "error in the client program: JSONDecodeError"),

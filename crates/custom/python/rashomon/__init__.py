@@ -229,7 +229,7 @@ def _invoke(request: dict[str, Any]) -> dict[str, Any]:
     field = "result" if "custom" in request else _RESULT_FIELDS.get(f, "value")
     try:
         return {"type": "ok", field: _operations[f](Call(f, request.get("key", ""), value))}
-    except Exception as error:
+    except (Exception, SystemExit) as error:
         is_read = request["custom"] == "read" if "custom" in request else f in ("read", "read-range", "dequeue")
         if is_read and _is_not_found(error):
             return {"type": "ok", field: None}
@@ -271,12 +271,18 @@ _NOT_FOUND_STATUSES = (404, 410)
 _MISTAKES = (ArithmeticError, AttributeError, ImportError, LookupError, NameError, NotImplementedError, TypeError)
 # The classes with which libraries report that they are used wrongly.
 _USAGE_ERRORS = {"DataError", "IntegrityError", "ProgrammingError", "ValidationError", "ValueError"}
+# No fault touches the files of a client. A library may also use these classes for an object that a server has lost.
+_FILE_ERRORS = (FileExistsError, FileNotFoundError, IsADirectoryError, NotADirectoryError, PermissionError)
+# The standard modules whose own classes mean a failed request, a timeout, or a response that was cut off.
+_IO_MODULES = {"asyncio", "concurrent", "ftplib", "http", "imaplib", "pickle", "poplib", "queue", "sqlite3", "struct", "xml", "xmlrpc", "zlib"}
+# The codes of curl for failed connections and responses, that of `timeout`, and SIGPIPE.
+_EXIT_CODES_OF_IO = (7, 18, 22, 28, 52, 55, 56, 124, 141, -13)
 _IO_WORDS = r"(?i)connect|time.?out|timed out|deadline|unavailable|socket|network|\wclosed|closed (by|file)|(channel|client|pipe|session|stream|transport).*closed"
 
 
-def _error(error: Exception) -> dict[str, Any]:
+def _error(error: BaseException) -> dict[str, Any]:
     """The response for an exception."""
-    if isinstance(error, (Fail, Info, OSError)):
+    if isinstance(error, (Fail, Info)) or (isinstance(error, OSError) and _is_io_error(error)):
         return {"type": "fail" if isinstance(error, Fail) else "info", "error": str(error) or type(error).__name__}
     import traceback
 
@@ -286,11 +292,18 @@ def _error(error: Exception) -> dict[str, Any]:
     is_internal = _is_library(frame.filename) and not re.search(r"test|assert|hamcrest", frame.filename.rpartition("/lib")[2])
     if isinstance(error, (AssertionError, Illegal)) and not is_internal:
         return {"type": "violation", "error": str(error) or frame.line or frame.name}
-    return {"type": "info" if _is_io_error(error) else "error", "error": f"{type(error).__name__}: {error}"}
+    name = type(error).__name__
+    if _is_io_error(error):
+        return {"type": "info", "error": f"{name}: {error}"}
+    advice = " (if a fault can cause it, capture stderr or raise rashomon.Info)" if name == "CalledProcessError" else ""
+    return {"type": "error", "error": f"{name}{advice}: {error}"}
 
 
 def _is_io_error(error: BaseException) -> bool:
     """Whether a fault can cause it. Most client libraries have classes of their own for broken connections and busy servers."""
+    if isinstance(error, _FILE_ERRORS):
+        # Calls on sockets also fail like this, but without the name of a file.
+        return error.filename is None and error.strerror == os.strerror(error.errno or 0)
     if isinstance(error, (OSError, EOFError)):
         return True
     if isinstance(error, _MISTAKES):
@@ -300,12 +313,20 @@ def _is_io_error(error: BaseException) -> bool:
         rest = error.doc[error.pos :]
         is_cut_off = any(word.startswith(rest) for word in ("null", "true", "false")) or not rest.strip("-+.eE")
         return is_cut_off or error.msg.startswith("Unterminated")
+    from subprocess import CalledProcessError
+
+    if isinstance(error, CalledProcessError):
+        # Its message has the command line, where `--timeout` means nothing.
+        return error.returncode in _EXIT_CODES_OF_IO or bool(re.search(_IO_WORDS, f"{error.stderr} {error.output}"))
     # The first member stands for an exception group.
     cause = error.__cause__ or error.__context__ or next(iter(getattr(error, "exceptions", ())), None)
     names = {base.__name__ for base in type(error).__mro__}
     if (cause and _is_io_error(cause)) or re.search(_IO_WORDS, f"{names} {error}"):
         return True
     module = type(error).__module__
+    package = module.partition(".")[0]
+    if package in getattr(sys, "stdlib_module_names", ()) and package.lstrip("_") not in _IO_MODULES:
+        return False
     # Classes of native extensions may have no file.
     file = getattr(sys.modules.get(module), "__file__", None)
     return module not in ("builtins", "__main__") and (not file or _is_library(file)) and not names & _USAGE_ERRORS
@@ -315,7 +336,7 @@ def _is_library(file: str) -> bool:
     return "-packages/" in file or file.startswith(os.path.dirname(os.__file__))
 
 
-def _is_not_found(error: Exception) -> bool:
+def _is_not_found(error: BaseException) -> bool:
     """Also recognizes the errors of urllib, aiohttp, requests and httpx."""
     status = getattr(error, "status", None) or getattr(getattr(error, "response", None), "status_code", None)
     return isinstance(error, NotFound) or status in _NOT_FOUND_STATUSES

@@ -3,7 +3,7 @@
 use std::process::ExitStatus;
 
 use rashomon_command::masked;
-use rashomon_crash::{Crash, Exit, mentions_io_error};
+use rashomon_crash::{Crash, Exit, is_programming_error, mentions_io_error};
 use rashomon_history::ErrorCode::{ClientError, FailedAssertion};
 use rashomon_history::Outcome;
 
@@ -13,11 +13,17 @@ use crate::outcome::short_reason;
 const EXIT_CODES_OF_IO: [i32; 9] = [7, 18, 22, 28, 52, 55, 56, 124, 141];
 /// Clients share their log. If it has one of these but no complete trace, the traces of several clients are mixed.
 const TRACE_MARKS: [&str; 4] = ["Traceback (", "goroutine ", "\n    at ", "\n\tat "];
+/// Most languages report these like errors of the network, but no fault touches the files of a client.
+const FILE_ERRORS: [&str; 5] = ["no such file", "nosuchfile", "filenotfound", "is a directory", "not a directory"];
 
 /// `reason` says that the program has exited, and `log` is the end of its standard error.
 pub(super) fn outcome(reason: String, status: Option<ExitStatus>, log: &str) -> Outcome {
-    let Some(status) = status.filter(|status| !status.success()) else { return outcome_without_failure(reason, log) };
+    let Some(status) = status else { return outcome_without_failure(reason, log) };
     let crash = Crash::find(&masked(log), status.into());
+    // Node.js ends like this if a connection closes while it waits for a response. The log may have errors that it has handled.
+    if status.success() && !is_programming_error(&crash.cause) {
+        return outcome_without_failure(reason, log);
+    }
     let is_mixed = !crash.has_trace && TRACE_MARKS.iter().any(|mark| log.contains(mark));
     let error = if crash.has_trace {
         crash.error().to_lowercase()
@@ -31,9 +37,10 @@ pub(super) fn outcome(reason: String, status: Option<ExitStatus>, log: &str) -> 
     let is_assertion = crash.is_assertion();
     let Crash { cause, has_trace, .. } = crash;
     let has_code_of_io = status.code().is_some_and(|code| EXIT_CODES_OF_IO.contains(&code));
+    let is_file_error = FILE_ERRORS.iter().any(|text| error.contains(text));
     let reason = if !is_mixed && is_assertion && !is_in_python_library(log) {
         format!("{FailedAssertion}: {cause}")
-    } else if mentions_io_error(&error) || (has_code_of_io && !has_trace) {
+    } else if (mentions_io_error(&error) && !is_file_error) || (has_code_of_io && !has_trace) {
         reason
     } else {
         format!("{ClientError}: {reason}: {cause}")
@@ -80,7 +87,10 @@ mod tests {
             (1, "connection refused\nassertion failed: order 7 is missing\n".into(), Some(FailedAssertion)),
             (1, String::new(), Some(ClientError)),
             (7, String::new(), None),
+            (101, rust("config: No such file or directory (os error 2)"), Some(ClientError)),
             (0, String::new(), None),
+            (0, python("client.py", "KeyError: 'id'"), Some(ClientError)),
+            (0, python("client.py", "RuntimeError: HTTP 503"), None),
             (0, python("client.py", "AssertionError: order 7 is missing"), Some(FailedAssertion)),
         ] {
             let outcome = outcome("exited".into(), Some(ExitStatus::from_raw(code << 8)), &log);
