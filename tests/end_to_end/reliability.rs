@@ -12,7 +12,7 @@ use nix::sys::signal::{Signal, kill};
 use crate::leftovers::{Host, expect_nothing_left, wait_for_requests};
 use crate::process::{interrupt_twice, pid, wait_until};
 use crate::rashomon::{
-    BINARY, CommandOutput, Finish, can_build_sandboxes, can_install, rashomon, read_json, run_rashomon, split,
+    BINARY, CommandOutput, Finish, can_build_sandboxes, can_install, has, rashomon, read_json, run_rashomon, split,
 };
 
 /// Fails with the complete output unless the exit code is right and these texts were printed, across line breaks.
@@ -76,18 +76,19 @@ fn a_briefly_full_disk_ends_the_run_cleanly_with_a_readable_history() {
     if !can_build_sandboxes() {
         return;
     }
-    // A disk of 400 MB in a separate mount namespace, filled for a quarter of a second while clients send requests.
+    // A disk of 400 MB in a separate mount namespace, filled while clients send requests. On a busy machine, it takes
+    // any time until a write fails. Then a server exits, or the run stops all of them.
     let script = r#"
         set -eu
         mount -t tmpfs -o size=400m tmpfs "$1"
-        "$2" test raft --nodes 3 --nemesis none --time-limit 6s --seed 1 --out "$1" > "$3/stdout" 2> "$3/stderr" &
+        "$2" test raft --nodes 3 --nemesis none --time-limit 30s --seed 1 --out "$1" > "$3/stdout" 2> "$3/stderr" &
         run=$!
         until [ "$(stat -Lc %s "$1/latest/history.jsonl" 2>/dev/null || echo 0)" -gt 50000 ]; do
             sleep 0.01
             kill -0 $run
         done
         cat /dev/zero > "$1/ballast" 2>/dev/null || true
-        sleep 0.25
+        while [ "$(pgrep -cf "[n]ode raft.*$1")" -ge 3 ]; do sleep 0.01; done
         rm "$1/ballast"
         code=0; wait $run || code=$?
         cp "$1/latest/history.jsonl" "$1/latest/verdict.json" "$3/"
@@ -107,6 +108,34 @@ fn a_briefly_full_disk_ends_the_run_cleanly_with_a_readable_history() {
         serde_json::from_slice::<serde_json::Value>(line).expect("a complete line");
     }
     run_rashomon(&["check", kept.path().join("history.jsonl").to_str().unwrap()]).expect_code(0);
+}
+
+#[test]
+fn a_full_machine_explains_an_exit_also_if_there_is_space_again() {
+    // The only client waits for this request, so no write of the history notices the full disk.
+    const FAILURE: &str = "import os; os.system('cat /dev/zero > ballast; sleep 3; rm ballast'); os._exit(1)";
+    const DESCRIPTION: &str = r#"
+        name = "shop"
+        protocol = "http"
+        workloads = ["register"]
+        nodes = 1
+        port = 8000
+        command = ["python3", "./server.py", "8000"]
+        ready_s = 30
+        http = { read = "GET /{{ key }}", write = "PUT /{{ key }}" }"#;
+    const SCRIPT: &str = r#"
+        mkdir results && mount -t tmpfs -o size=400m tmpfs results
+        "$0" test ./shop.toml --nemesis none --clients 1 --rate 20 --time-limit 5s --operation-deadline 30s"#;
+    if !can_build_sandboxes() || !has(&["python3"]) {
+        return;
+    }
+    let project = tempfile::tempdir().unwrap();
+    let server = include_str!("verdicts/shop_server.py").replace("pass  # in the server", FAILURE);
+    fs::write(project.path().join("server.py"), server).unwrap();
+    fs::write(project.path().join("shop.toml"), DESCRIPTION).unwrap();
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "--map-root-user", "sh", "-ec", SCRIPT, BINARY]).current_dir(project.path());
+    expect(&command.finish(), 2, &["the disk of the machine was full"]);
 }
 
 #[test]

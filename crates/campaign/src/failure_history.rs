@@ -59,7 +59,7 @@ impl FailedVersion {
     /// Whether a combination whose runs have loaded these files tests this version. The disk decides about the other files.
     fn is_tested(&self, combination: &Combination, loaded: &LoadedFiles) -> bool {
         // A file that has changed during a campaign would make every version a new one.
-        let failed = self.loaded.stable();
+        let failed = self.loaded.stable().without_unused_lookups(loaded);
         combination.shares_violations_with(&self.version)
             && failed.difference(&loaded.stable()).is_none()
             && combination

@@ -99,8 +99,13 @@ impl Records {
 
     /// What the finished runs of a combination have loaded.
     pub(crate) fn loaded(&self, combination: &Combination) -> &LoadedFiles {
-        static NOTHING: LoadedFiles =
-            LoadedFiles { images: BTreeMap::new(), files: BTreeMap::new(), rashomon: None, is_incomplete: false };
+        static NOTHING: LoadedFiles = LoadedFiles {
+            images: BTreeMap::new(),
+            files: BTreeMap::new(),
+            lookups: BTreeMap::new(),
+            rashomon: None,
+            is_incomplete: false,
+        };
         self.loaded.get(&(combination.id.clone(), combination.version.clone())).unwrap_or(&NOTHING)
     }
 

@@ -31,7 +31,9 @@ pub use guard::Guard;
 pub use limited::{LimitError, with_limits};
 pub use namespace::Namespace;
 pub use node_command::NodeCommand;
-pub use opened::{FileAccess, ObservedChild, OpenedFiles, OpenedPath, TraceEvent, Tracer, observe_children};
+pub use opened::{
+    AccessKind, FileAccess, ObservedChild, OpenedFiles, OpenedPath, TraceEvent, Tracer, observe_children,
+};
 pub use quote::quote;
 pub use restart_rule::RestartRule;
 pub use run::{Finished, RunError, run, run_watched};

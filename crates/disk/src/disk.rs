@@ -96,12 +96,12 @@ impl Disk {
         self.shared.lock().syncs.stall.is_none()
     }
 
-    /// How many writes the disk has ever received.
+    /// How many writes and changes of directories the disk has ever received.
     pub fn writes(&self) -> u64 {
         self.shared.lock().write_requests
     }
 
-    /// Notes that the server of this disk is about to open a file, which may be elsewhere.
+    /// Notes that the server of this disk is about to use a file, which may be elsewhere.
     pub fn note_access(&self, access: &FileAccess) {
         self.outside().note_access(&self.mount_point, access);
     }

@@ -52,6 +52,8 @@ enum Need {
     Nothing,
     /// The request fails if the disk has I/O errors.
     Access,
+    /// The same for a request that changes a directory, but needs no space.
+    Change,
     /// The request also fails if the disk is full.
     Space,
 }
@@ -62,11 +64,14 @@ impl RequestHandler {
     /// Applies a request to the files, unless a failure rejects it.
     fn serve<T>(&self, need: Need, serve: impl FnOnce(&mut Files) -> io::Result<T>) -> io::Result<T> {
         let mut state = self.shared.lock();
+        if matches!(need, Need::Change | Need::Space) {
+            state.write_requests += 1;
+        }
         if state.mount_number != self.mount_number {
             return Err(Errno::EIO.into());
         }
         let error = match need {
-            Need::Access | Need::Space if state.failures.io_error => Errno::EIO,
+            Need::Access | Need::Change | Need::Space if state.failures.io_error => Errno::EIO,
             Need::Space if state.failures.full => Errno::ENOSPC,
             _ => return serve(&mut state.files),
         };
@@ -194,14 +199,14 @@ impl Filesystem for RequestHandler {
 
     fn link(&self, request: &Request, inode: INodeNo, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         let inode = Inode(inode.0);
-        self.serve_entry(request, reply, Need::Access, |files| {
+        self.serve_entry(request, reply, Need::Change, |files| {
             files.link(inode, Inode(parent.0), name)?;
             Ok(inode)
         });
     }
 
     fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        self.serve_empty(reply, Need::Access, |files| files.remove(Inode(parent.0), name));
+        self.serve_empty(reply, Need::Change, |files| files.remove(Inode(parent.0), name));
     }
 
     fn rmdir(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
@@ -223,7 +228,7 @@ impl Filesystem for RequestHandler {
         let to = (Inode(new_parent.0), new_name);
         // The kernel has checked RENAME_NOREPLACE.
         let exchanges = flags.contains(RenameFlags::RENAME_EXCHANGE);
-        self.serve_empty(reply, Need::Access, |files| files.rename(from, to, exchanges));
+        self.serve_empty(reply, Need::Change, |files| files.rename(from, to, exchanges));
     }
 
     fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
@@ -262,7 +267,6 @@ impl Filesystem for RequestHandler {
         reply: ReplyWrite,
     ) {
         let inode = Inode(inode.0);
-        self.shared.lock().write_requests += 1;
         match self.serve(Need::Space, |files| files.write(inode, offset, data)) {
             Ok(()) => reply.written(data.len() as u32),
             Err(error) => reply.error(error.into()),

@@ -11,6 +11,11 @@ import threading
 import time
 
 KIND, ARGUMENT = (sys.argv + [""])[1:3]
+CREATE_NAME = {
+    "empty-files": lambda path: open(path, "w").close(),
+    "folders": os.mkdir,
+    "links": lambda path: os.symlink("nowhere", path),
+}
 
 
 def request(host, line=b"GET /", body=b""):
@@ -28,6 +33,16 @@ def store(key, body):
             os.fsync(file.fileno())
         file.seek(0)
         return [value for name, value in map(json.loads, file) if name == key]
+
+
+def store_in_names(key, body):
+    """Each element is the name of an empty file, a folder or a link."""
+    os.makedirs(ARGUMENT, exist_ok=True)
+    prefix = key.encode().hex() + "_"
+    if body:
+        CREATE_NAME[KIND](f"{ARGUMENT}/{prefix}{body.hex()}")
+    names = [name for name in os.listdir(ARGUMENT) if name.startswith(prefix)]
+    return [json.loads(bytes.fromhex(name[len(prefix) :])) for name in names]
 
 
 def write_files_without_data():
@@ -50,7 +65,8 @@ class Handler(socketserver.StreamRequestHandler):
         if KIND == "proxy":
             self.wfile.write(request(ARGUMENT, b" ".join(line), body))
         else:
-            text = json.dumps(store(line[1].decode(), body)).encode()
+            apply = store_in_names if KIND in CREATE_NAME else store
+            text = json.dumps(apply(line[1].decode(), body)).encode()
             self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(text), text))
 
 
@@ -67,12 +83,15 @@ if KIND == "slow-restart" and os.path.exists("requests.log"):
     time.sleep(3)
 if KIND in ("never-syncs", "untidy"):
     os.makedirs(f"{ARGUMENT}/hsperfdata_user", exist_ok=True)
+if KIND == "never-syncs":
+    for number in range(4100):
+        os.makedirs(f"{ARGUMENT}/cache/{number}", exist_ok=True)
 if KIND == "untidy":
     with open(f"{ARGUMENT}/starts", "a+") as starts:
         print(os.getpid(), file=starts)
     descriptor = os.open(f"{ARGUMENT}/hsperfdata_user/1", os.O_RDWR | os.O_CREAT)
     os.ftruncate(descriptor, 4096)
     counters = mmap.mmap(descriptor, 4096)
-log = open("requests.log", "a")
+log = sys.stdout if KIND in CREATE_NAME else open("requests.log", "a")
 socketserver.ThreadingTCPServer.allow_reuse_address = True
 socketserver.ThreadingTCPServer(("", 8000), Handler).serve_forever()

@@ -102,6 +102,30 @@ fn a_power_loss_names_the_data_that_it_has_missed() {
 }
 
 #[test]
+fn names_without_content_can_be_missed_data() {
+    if !has_fuse() {
+        return;
+    }
+    for kind in ["empty-files", "folders", "links"] {
+        for run in runs(&[&format!("{kind} OUTSIDE/elsewhere")], &[(5.0, 0.5, "power", "")]) {
+            run.expect_verdict("unknown", 2);
+            assert!(run.verdict()["guards"].to_string().contains("/elsewhere"), "{kind}: {}", run.output);
+        }
+    }
+}
+
+#[test]
+fn a_power_loss_counts_if_only_names_were_written() {
+    if !has_fuse() {
+        return;
+    }
+    for run in runs(&["folders inside"], &POWER_LOSS) {
+        run.expect_verdict("invalid", 1);
+        expect_confirmed(&run, "power", 1);
+    }
+}
+
+#[test]
 fn logs_counters_and_temporary_files_are_no_data() {
     if !has_fuse() {
         return;

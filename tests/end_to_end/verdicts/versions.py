@@ -1,4 +1,5 @@
 """A register in memory. `store`, in a sibling folder, decides what a read returns."""
+import os
 import pathlib
 import socketserver
 import sys
@@ -13,6 +14,8 @@ for name in ["options", "optional"]:
         (project / "etc" / name).read_text()
     except FileNotFoundError:
         pass
+(project / "etc/for-stat").exists()
+os.access(project / "etc/for-access", os.R_OK)
 values = {}
 
 

@@ -80,14 +80,24 @@ fn expect_only_loaded_files_to_count(options: &str) {
 
     let checkout = project(options, CORRECT);
     fs::rename(campaign.path().join("store"), checkout.path().join("store")).unwrap();
-    for file in ["test/unrelated.yaml", "lib/unrelated.py", "conf.d/README.md"] {
+    for file in ["test/unrelated.yaml", "etc/unrelated", "conf.d/.first.conf.swp"] {
         write(&checkout, file, "new");
     }
     let output = checkout.run(&arguments, 0);
     assert!(output.stderr.contains("1 of 1 run are finished"), "{output}");
 
-    write(&checkout, "conf.d/second.conf", "");
-    expect_other_version(&checkout, "../conf.d/*.conf");
+    for (file, name) in [
+        ("conf.d/second.conf", "../conf.d/*"),
+        ("etc/for-stat", "../etc/for-stat"),
+        ("etc/for-access", "../etc/for-access"),
+        ("test/store.py", "./*.py"),
+        ("test/store/__init__.py", "./*.py"),
+        ("lib/plugin.py", "../lib/*"),
+    ] {
+        write(&checkout, file, "");
+        expect_other_version(&checkout, name);
+        fs::remove_file(checkout.path().join(file)).unwrap();
+    }
     write(&checkout, "etc/optional", "new");
     expect_other_version(&checkout, "../etc/optional");
     fs::remove_file(checkout.path().join("etc/options")).unwrap();
@@ -114,15 +124,66 @@ fn a_violation_counts_until_a_loaded_file_changes() {
     if !can_simulate() {
         return;
     }
-    // Stands for the timing of a real run: it changes the result, but no file is read.
-    let store = format!("import os\n{CORRECT}\nif not os.path.exists(__file__ + '.lucky'):\n    {BROKEN}");
+    // Stands for the timing of a real run: it changes the result, but no new file is read.
+    let store =
+        format!("import os\n{CORRECT}\nif not os.path.exists(__file__ + '.lucky'):\n    {BROKEN}\nelse: import rare");
     let campaign = project("simulate = true", &store);
+    write(&campaign, "lib/rare.py", "");
     campaign.run(&[], 1);
     write(&campaign, "lib/store.py.lucky", "");
     write(&campaign, "test/unrelated.conf", "new");
     campaign.run(&[], 1).expect_printed(1, &["an earlier run with seed 1"]);
     write(&campaign, "lib/store.py", CORRECT);
     campaign.run(&[], 0);
+}
+
+#[test]
+fn a_new_file_that_is_loaded_instead_ends_a_violation() {
+    if !can_simulate() {
+        return;
+    }
+    for search_path in ["etc", "lib"] {
+        let campaign = project("simulate = true", BROKEN);
+        let run = || campaign.command(&[]).env("PYTHONPATH", campaign.path().join(search_path)).finish();
+        run().expect_code(1);
+        write(&campaign, "lib/store/__init__.py", CORRECT);
+        run().expect_code(0);
+    }
+}
+
+#[test]
+fn a_new_file_far_from_the_project_is_another_version() {
+    if !has(&["python3"]) {
+        return;
+    }
+    let folder = tempfile::Builder::new().prefix("conf").tempdir_in("/var/tmp").unwrap();
+    let campaign = project("", &format!("import os\nos.listdir({:?})\n{CORRECT}", folder.path()));
+    campaign.run(&split("--store store --fail-on-unknown=false"), 0);
+    fs::write(folder.path().join("first.conf"), "").unwrap();
+    expect_other_version(&campaign, "/*");
+}
+
+#[test]
+fn what_a_server_creates_is_not_part_of_its_version() {
+    const STARTUP: &str = "
+import pathlib, time
+project = pathlib.Path(__file__).parent.parent
+if not (project / 'uploads').exists(): (project / 'uploads').mkdir()
+for name in ['logs', 'plugins']:
+    (project / name).mkdir(exist_ok=True)
+    sizes = [file.stat().st_size for file in (project / name).iterdir()]
+(project / f'logs/{time.time()}.log').write_text('started')
+";
+    if !has(&["python3"]) {
+        return;
+    }
+    let arguments = split("--store store --jobs 1 --fail-on-unknown=false");
+    let [campaign, checkout] = [(); 2].map(|()| project("count = 2", &format!("{STARTUP}{CORRECT}")));
+    campaign.run(&arguments, 0);
+    fs::rename(campaign.path().join("store"), checkout.path().join("store")).unwrap();
+    checkout.run(&arguments, 0).expect_error(0, &["2 of 2 runs are finished"]);
+    write(&checkout, "plugins/first.conf", "");
+    expect_other_version(&checkout, "../plugins/*");
 }
 
 #[test]
@@ -145,11 +206,11 @@ fn shards_may_load_other_files_but_not_other_contents() {
     if !can_simulate() {
         return;
     }
-    let store = format!("import os\n{CORRECT}\nif os.path.exists(__file__ + '.more'): import csv");
+    let store = format!("import os\n{CORRECT}\nif os.stat(__file__).st_mode & 0o100: import csv");
     let campaign = project("simulate = true\ncount = 2", &store);
     let run = |shard, out| campaign.run(&["--shard", shard, "--seed", "1", "--out", out], 0);
     run("1/2", "first");
-    write(&campaign, "lib/store.py.more", "");
+    Command::new("chmod").args(["u+x", "lib/store.py"]).current_dir(campaign.path()).finish().expect_code(0);
     run("2/2", "second");
     merge(&campaign, &["first", "second"], 0);
     write(&campaign, "lib/store.py", CORRECT);

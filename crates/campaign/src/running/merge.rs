@@ -26,7 +26,6 @@ pub fn merge(locations: &[String], options: &ResultOptions) -> Result<FinishedCa
     whole.known.0.extend_from_slice(&options.known.0);
     let (mut files, mut records) = Files::open(&whole, None, options)?;
     let mut merged = Vec::new();
-    let is_violation = |run: &CampaignRun| run.outcome == RunStatus::Invalid;
     for part in &parts {
         let found = part.records(&whole).map_err(CampaignError::Internal)?;
         let same = same_version(&whole, part, &found, &records);
@@ -56,11 +55,20 @@ pub fn merge(locations: &[String], options: &ResultOptions) -> Result<FinishedCa
     Ok(files.finish(&whole, &records, stopped))
 }
 
+fn is_violation(run: &CampaignRun) -> bool {
+    run.outcome == RunStatus::Invalid
+}
+
 /// The combinations for which a part has loaded the same files as the newer parts. Reports the others.
 fn same_version<'a>(plan: &'a CampaignPlan, part: &Store, found: &Records, newer: &Records) -> Vec<&'a Combination> {
     let mut same = Vec::new();
     for combination in &plan.combinations {
-        match found.loaded(combination).difference(newer.loaded(combination)) {
+        let newer = newer.loaded(combination);
+        let mut loaded = found.loaded(combination).clone();
+        if found.of(combination).any(is_violation) {
+            loaded = loaded.without_unused_lookups(newer);
+        }
+        match loaded.difference(newer) {
             Some(names) => errln!(
                 "ignored {} in {}: it loaded another version of {names}; if that does not matter, run all shards with --tested-version",
                 combination.id,

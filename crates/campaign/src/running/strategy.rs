@@ -104,7 +104,7 @@ impl<'a> CampaignStrategy<'a> {
         // With a file, each run builds the system again, and builds need not be reproducible.
         let is_rebuilt = || self.plan.file.is_some() && !plan.system.saved()["description"]["build"].is_null();
         // Files that come and go may be temporary files of other processes.
-        let mut earlier = self.records.loaded(&self.plan.combinations[index]).clone();
+        let mut earlier = self.records.loaded(&self.plan.combinations[index]).without_unused_lookups(loaded);
         earlier.files.retain(|_, content| *content != FileContent::Missing);
         if let Some(names) = earlier.difference(loaded)
             && record.outcome != RunStatus::Invalid

@@ -1,16 +1,19 @@
-//! The seccomp filter that holds a thread when it opens a file. See seccomp(2).
+//! The seccomp filter that holds a thread when it names a file. See seccomp(2).
 
 use std::mem::offset_of;
 
 use nix::errno::Errno;
-use nix::libc::{self, BPF_ABS, BPF_JEQ, BPF_JMP, BPF_LD, BPF_RET, BPF_W, c_long, seccomp_data, sock_filter};
+use nix::libc::{self, BPF_ABS, BPF_JEQ, BPF_JMP, BPF_JSET, BPF_LD, BPF_RET, BPF_W, c_long, seccomp_data, sock_filter};
 
 use super::access::FILE_CALLS;
 
 /// `AUDIT_ARCH_X86_64` and `AUDIT_ARCH_AARCH64`: 32-bit programs have other numbers for their calls.
 const ARCHITECTURE: u32 = if cfg!(target_arch = "x86_64") { 0xc000_003e } else { 0xc000_00b7 };
 
-/// Selects the calls that open or replace a file. All others run at full speed.
+/// C libraries implement `fstat` with these calls and `AT_EMPTY_PATH`. The second number is the index of the argument with the flags.
+const STATUS_CALLS: [(c_long, usize); 2] = [(libc::SYS_newfstatat, 3), (libc::SYS_statx, 2)];
+
+/// Selects the calls that name a file. All others run at full speed.
 pub(super) struct CallFilter(Vec<sock_filter>);
 
 impl CallFilter {
@@ -20,10 +23,18 @@ impl CallFilter {
         let load = |offset: usize| instruction(BPF_LD | BPF_W | BPF_ABS, offset as u32, 0, 0);
         let skip = |value, if_equal, otherwise| instruction(BPF_JMP | BPF_JEQ, value, if_equal, otherwise);
         let allow = instruction(BPF_RET, libc::SECCOMP_RET_ALLOW, 0, 0);
+        let trace = instruction(BPF_RET, libc::SECCOMP_RET_TRACE, 0, 0);
         let mut filter = vec![load(offset_of!(seccomp_data, arch)), skip(ARCHITECTURE, 1, 0), allow];
         filter.push(load(offset_of!(seccomp_data, nr)));
+        for (call, index) in STATUS_CALLS {
+            let load_flags = load(offset_of!(seccomp_data, args) + index * size_of::<u64>());
+            let skip_if_named = instruction(BPF_JMP | BPF_JSET, libc::AT_EMPTY_PATH as u32, 0, 1);
+            let decision = [load_flags, skip_if_named, allow, trace];
+            filter.push(skip(call as u32, 0, decision.len() as u8));
+            filter.extend(decision);
+        }
         for call in FILE_CALLS.iter().chain(further_calls) {
-            filter.extend([skip(*call as u32, 0, 1), instruction(BPF_RET, libc::SECCOMP_RET_TRACE, 0, 0)]);
+            filter.extend([skip(*call as u32, 0, 1), trace]);
         }
         filter.push(allow);
         Self(filter)

@@ -1,6 +1,6 @@
 //! Which files other processes open, observed without root.
 //!
-//! A seccomp filter stops a thread for its [`Tracer`] at each call that opens a file, and [`FileAccess`] decodes the call. A seccomp
+//! A seccomp filter stops a thread for its [`Tracer`] at each call that names a file, and [`FileAccess`] decodes the call. A seccomp
 //! listener can't replace the tracer: a signal that arrives before the listener has received the call makes `open` fail with `EINTR`.
 //!
 //! Only paths are noted. The files are not touched: they may be on a disk that has a fault.
@@ -16,12 +16,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
-pub use access::{FileAccess, OpenedPath};
+pub use access::{AccessKind, FileAccess, OpenedPath};
 pub use child::ObservedChild;
 use filter::CallFilter;
 pub use tracer::{TraceEvent, Tracer};
 
-/// Limits the memory for a server that keeps using new names. It applies to reads and to writes.
+/// Limits the memory for a server that keeps using new names. It applies to each kind of access.
 const MAX_PATHS: usize = 200_000;
 const KERNEL_FOLDERS: [&str; 3] = ["/proc", "/sys", "/dev"];
 
@@ -32,6 +32,10 @@ pub struct OpenedFiles {
     pub read: BTreeSet<OpenedPath>,
     /// Opened for writing, created, or replaced by a rename.
     pub written: BTreeSet<OpenedPath>,
+    /// Tested for existence, as with stat(2) or access(2).
+    pub looked_up: BTreeSet<OpenedPath>,
+    /// Folders and links that a process has tried to create.
+    pub created_names: BTreeSet<OpenedPath>,
     /// Whether some processes could not be observed, or there were too many paths.
     pub is_incomplete: bool,
 }
@@ -42,7 +46,12 @@ impl OpenedFiles {
         if KERNEL_FOLDERS.iter().any(|folder| access.file.path.starts_with(folder)) {
             return;
         }
-        let paths = if access.is_write() { &mut self.written } else { &mut self.read };
+        let paths = match access.kind {
+            AccessKind::Open(_) if access.is_write() => &mut self.written,
+            AccessKind::Open(_) => &mut self.read,
+            AccessKind::LookUp => &mut self.looked_up,
+            AccessKind::CreateName => &mut self.created_names,
+        };
         if paths.len() < MAX_PATHS {
             paths.insert(access.file);
         } else {

@@ -36,8 +36,8 @@ pub enum TraceEvent {
     Executed,
     /// It is about to make the further call with this number.
     Calls(c_long),
-    /// It is about to open or replace a file.
-    Opens(FileAccess),
+    /// It is about to use the path of a file.
+    Accesses(FileAccess),
     /// It has created this process; `None` if it was killed meanwhile.
     Forked(Option<Pid>),
     /// It has ended with this status of waitpid(2).
@@ -125,7 +125,7 @@ impl Tracer {
                         }
                         Some((number, arguments)) => {
                             if let Some(access) = FileAccess::of_call(process, number, arguments) {
-                                report(process, TraceEvent::Opens(access.clone()));
+                                report(process, TraceEvent::Accesses(access.clone()));
                                 note_access(access);
                             }
                         }

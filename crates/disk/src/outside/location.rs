@@ -6,6 +6,7 @@ use std::io::Read;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::time::SystemTime;
 
 use nix::errno::Errno;
 use nix::fcntl::{OFlag, OpenHow, ResolveFlag, open, openat, openat2};
@@ -32,20 +33,41 @@ pub(super) fn folder_outside_of(mount_point: &Path, access: &FileAccess) -> Opti
     (device != fs::metadata(mount_point).ok()?.dev()).then_some(folder)
 }
 
-/// A number that changes with the file; `None` if it is not a regular file with content.
-pub(super) fn fingerprint(folder: &File, file: &OpenedPath) -> Option<u64> {
+/// The state of a file, to find out whether it has changed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Fingerprint {
+    Folder,
+    /// An empty file or a link, with the time of its modification. Its name may still be data.
+    NameOnly(SystemTime),
+    /// A number that changes with the file.
+    Content(u64),
+}
+
+/// `None` if the file does not exist, or is a device, a pipe or a socket.
+pub(super) fn fingerprint(folder: &File, file: &OpenedPath) -> Option<Fingerprint> {
     let found = find(folder, file)?;
-    let status = found.metadata().ok().filter(|status| status.is_file() && status.len() > 0)?;
+    let status = found.metadata().ok()?;
+    if status.is_dir() {
+        return Some(Fingerprint::Folder);
+    }
+    if status.is_symlink() || (status.is_file() && status.len() == 0) {
+        return status.modified().ok().map(Fingerprint::NameOnly);
+    }
+    if !status.is_file() {
+        return None;
+    }
     let readable = File::open(format!("/proc/self/fd/{}", found.as_raw_fd())).ok()?;
     let mut start = Vec::new();
     readable.take(COMPARED_BYTES).read_to_end(&mut start).ok()?;
     let mut hasher = DefaultHasher::new();
     (status.len(), status.modified().ok(), start).hash(&mut hasher);
-    Some(hasher.finish())
+    Some(Fingerprint::Content(hasher.finish()))
 }
 
 /// The file in its folder, if it exists.
 pub(super) fn find(folder: &File, file: &OpenedPath) -> Option<File> {
-    let flags = if file.is_in_container { ONLY_PATH | OFlag::O_NOFOLLOW } else { ONLY_PATH };
-    openat(folder, file.path.file_name()?, flags, Mode::empty()).ok().map(File::from)
+    let name = file.path.file_name()?;
+    let open = |flags| openat(folder, name, flags, Mode::empty()).ok().map(File::from);
+    let target = if file.is_in_container { None } else { open(ONLY_PATH) };
+    target.or_else(|| open(ONLY_PATH | OFlag::O_NOFOLLOW))
 }

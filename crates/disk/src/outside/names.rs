@@ -7,11 +7,10 @@ const SHARED_MEMORY: &str = "/dev/shm";
 /// Files of the kernel, PID and lock files, the counters of a JVM, and compiled Python.
 pub(super) fn is_never_data(path: &Path) -> bool {
     let is_of_kernel = ["/proc", "/sys", "/dev"].iter().any(|folder| path.starts_with(folder));
-    let folder = name_of(path.parent().unwrap_or(path));
+    let is_of_runtime = |name: &str| name.starts_with("hsperfdata_") || name == "__pycache__";
     (is_of_kernel && !path.starts_with(SHARED_MEMORY))
         || path.extension().is_some_and(|end| end == "pid" || end == "lock")
-        || folder.starts_with("hsperfdata_")
-        || folder == "__pycache__"
+        || path.ancestors().map(name_of).any(is_of_runtime)
 }
 
 /// Programs often open logs and shared memory for reading and writing, without a need for the old content.

@@ -64,7 +64,12 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
     }
     if is_random && !plan.nemesis.is_empty() {
         let confirmed = faults.iter().filter(|fault| fault.took_effect()).count();
-        let detail = format!("{confirmed} of {}", plan.schedule.entries.len());
+        let planned = plan.schedule.entries.len();
+        let detail = if faults.is_empty() {
+            format!("0 of {planned}: none was injected")
+        } else {
+            format!("{confirmed} of {planned}")
+        };
         guards.push(coverage(guard("a fault took effect", confirmed > 0, detail)));
     }
     // Without any such fault, a guard above has failed.

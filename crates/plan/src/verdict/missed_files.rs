@@ -21,7 +21,7 @@ pub struct MissedFiles {
     pub examples: Vec<PathBuf>,
     /// One that the node opened for reading after a power loss.
     pub data: Option<PathBuf>,
-    /// The same, but it may be a log or shared memory.
+    /// The same, but it may be a log, a lock or shared memory, or the node has only looked for its name.
     pub possible_data: Option<PathBuf>,
     /// Whether the node has synced a file in its data folder since the workload began.
     pub has_synced_disk: bool,
@@ -34,7 +34,7 @@ pub(super) fn power_reached_data(run: &FinishedRun, faults: &[FaultInterval]) ->
     let has_synced = run.missed_files.iter().any(|files| files.has_synced_disk);
     for MissedFiles { node, data, possible_data, .. } in &run.missed_files {
         if let Some(file) = data.as_ref().or(possible_data.as_ref().filter(|_| !has_synced)) {
-            let problem = format!("{node} wrote {file:?} and opened it again after a power loss");
+            let problem = format!("{node} wrote {file:?} and used it again after a power loss");
             return Some(guard(NAME, false, format!("{problem}, but only its data folder loses writes: {ADVICE}")));
         }
     }

@@ -5,15 +5,18 @@
 
 mod content;
 mod links;
+mod lookups;
 mod names;
-mod patterns;
+mod output;
 mod select;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
 pub use content::FileContent;
+pub use lookups::LookupResult;
 pub use names::FileNames;
 pub(crate) use select::loaded_by;
 
@@ -29,6 +32,9 @@ pub struct LoadedFiles {
     /// The files of this machine, by their [names](FileNames).
     #[serde(default)]
     pub files: BTreeMap<String, FileContent>,
+    /// The paths and patterns that programs have searched for, except among installed software.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub lookups: BTreeMap<String, LookupResult>,
     /// Rashomon itself, if the run can only repeat exactly with the same build. It is not part of the system under test.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rashomon: Option<FileContent>,
@@ -38,10 +44,10 @@ pub struct LoadedFiles {
 }
 
 impl LoadedFiles {
-    /// Whether it has neither images nor files, and lacks none.
+    /// Whether it has no images, files or lookups, and lacks none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.images.is_empty() && self.files.is_empty() && !self.is_incomplete
+        self.images.is_empty() && self.files.is_empty() && self.lookups.is_empty() && !self.is_incomplete
     }
 
     /// Adds what another run has loaded. A file that differs becomes [`FileContent::Changing`].
@@ -54,6 +60,9 @@ impl LoadedFiles {
                 *known = FileContent::Changing;
             }
         }
+        for (lookup, result) in &other.lookups {
+            self.lookups.entry(lookup.clone()).or_insert_with(|| result.clone()).add(result);
+        }
     }
 
     /// The record without the files that have changed during or between its runs.
@@ -62,6 +71,20 @@ impl LoadedFiles {
         let mut stable = self.clone();
         stable.files.retain(|_, content| *content != FileContent::Changing);
         stable
+    }
+
+    /// The record without the lookups through which `later` has loaded no new file.
+    ///
+    /// Any new name is a reason to test again. But a name that nothing loads may be unrelated, and must not hide a violation.
+    #[must_use]
+    pub fn without_unused_lookups(&self, later: &Self) -> Self {
+        let is_loaded = |path: &PathBuf| later.files.keys().any(|name| names::is_below(name, path));
+        let mut rest = self.clone();
+        rest.lookups.retain(|lookup, result| {
+            let Some(later_result) = later.lookups.get(lookup) else { return false };
+            result.new_paths(later_result, Path::new(lookup)).iter().any(is_loaded)
+        });
+        rest
     }
 
     /// Whether `other` has all of its files, with the same content.
@@ -76,6 +99,7 @@ impl LoadedFiles {
         let mut rest = Self { rashomon: None, ..self.clone() };
         rest.images.retain(|name, digest| known.images.get(name) != Some(&*digest));
         rest.files.retain(|name, content| known.files.get(name) != Some(&*content));
+        rest.lookups.retain(|lookup, result| known.lookups.get(lookup) != Some(&*result));
         rest
     }
 
@@ -84,14 +108,22 @@ impl LoadedFiles {
     pub fn difference(&self, other: &Self) -> Option<String> {
         let is_other_build = self.rashomon.zip(other.rashomon).is_some_and(|(ours, theirs)| ours != theirs);
         let names = differing(&self.images, &other.images).chain(differing(&self.files, &other.files));
+        let names = names.chain(self.differing_lookups(|lookup| other.lookups.get(lookup).cloned()));
         list(names.chain(is_other_build.then_some("rashomon")))
     }
 
-    /// The names of the files that have another content on this machine now, for a message.
+    /// The names of the files and lookups that have another content on this machine now, for a message.
     #[must_use]
     pub fn changed_on_disk(&self, names: &FileNames) -> Option<String> {
         let changed = self.files.iter().filter(|(name, content)| names.content(name) != **content);
-        list(changed.map(|(name, _)| name.as_str()))
+        let lookups = self.differing_lookups(|lookup| Some(LookupResult::of(&names.project().join(lookup))));
+        list(changed.map(|(name, _)| name.as_str()).chain(lookups))
+    }
+
+    fn differing_lookups(&self, other_result: impl Fn(&str) -> Option<LookupResult>) -> Vec<&str> {
+        let differs =
+            |lookup: &&str| other_result(lookup).is_some_and(|other| other.differs_from(&self.lookups[*lookup]));
+        self.lookups.keys().map(String::as_str).filter(differs).collect()
     }
 
     /// A version for people: what the system declares, and a checksum of the files. Runs of the same version may have different ones.
@@ -112,7 +144,9 @@ fn differing<'a, T: PartialEq>(
     differing.map(|(name, _)| name.as_str())
 }
 
-fn list<'a>(mut names: impl Iterator<Item = &'a str>) -> Option<String> {
+fn list<'a>(names: impl Iterator<Item = &'a str>) -> Option<String> {
+    // A missing file is also a lookup.
+    let mut names = BTreeSet::from_iter(names).into_iter();
     let first = Vec::from_iter(names.by_ref().take(MAX_LISTED_NAMES)).join(", ");
     // Servers choose the names.
     let first = rashomon_report::printable(&first).to_string();

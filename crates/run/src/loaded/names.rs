@@ -1,16 +1,18 @@
 //! Names for files that stay the same in another checkout and on another machine.
 
 use std::env;
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use rashomon_install::Installer;
 use rashomon_plan::Plan;
 
 use super::FileContent;
-use super::patterns::pattern_content;
 
 /// Variables with folders in which programs look for code. With another value, the same name may be another file.
 const SEARCH_PATHS: [&str; 6] = ["PYTHONPATH", "NODE_PATH", "CLASSPATH", "LD_LIBRARY_PATH", "JAVA_HOME", "PATH"];
+const SOFTWARE_FOLDERS: [&str; 5] = ["/usr", "/lib", "/lib64", "/bin", "/sbin"];
+const CACHE_PREFIX: &str = "$CACHE";
 
 /// Converts between paths and names: `../lib/store.py`, `$PATH/python3`, `$CACHE/systems/etcd/etcd`, `/usr/lib/libc.so.6`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -28,7 +30,7 @@ impl FileNames {
         let saved = plan.system.saved();
         let project = Path::new(saved["description"]["folder"].as_str().unwrap_or("."));
         let cache = Installer::new().ok().map(|installer| installer.cache().to_owned());
-        let mut prefixes = vec![("$CACHE".to_owned(), Vec::from_iter(cache))];
+        let mut prefixes = vec![(CACHE_PREFIX.to_owned(), Vec::from_iter(cache))];
         for variable in SEARCH_PATHS {
             let value = env::var_os(variable).unwrap_or_default();
             let folders = env::split_paths(&value).filter(|folder| folder.is_absolute());
@@ -61,6 +63,25 @@ impl FileNames {
         Some(if levels == 0 { format!("./{rest}") } else { "../".repeat(levels) + rest })
     }
 
+    /// The name of a path or pattern that a program has searched for.
+    ///
+    /// `None` among installed software: machines that load the same files from there still differ in their other packages.
+    pub(super) fn lookup_name(&self, path: &Path) -> Option<String> {
+        let contains_path = |folders: &[PathBuf]| folders.iter().any(|folder| path.starts_with(folder));
+        if self.prefixes.iter().any(|(prefix, folders)| prefix == CACHE_PREFIX && contains_path(folders)) {
+            return None;
+        }
+        if let Some(name) = self.relative(path) {
+            return Some(name);
+        }
+        let is_hidden = |part: &OsStr| part.as_encoded_bytes().starts_with(b".") && part != ".config";
+        let is_installed = SOFTWARE_FOLDERS.iter().any(|folder| path.starts_with(folder))
+            || self.prefixes.iter().any(|(_, folders)| contains_path(folders))
+            || path.parent()?.iter().any(is_hidden);
+        let is_configuration = path.iter().any(|part| part == "etc");
+        (!is_installed || is_configuration).then(|| path.display().to_string())
+    }
+
     pub(super) fn project(&self) -> &Path {
         &self.project
     }
@@ -72,9 +93,17 @@ impl FileNames {
                 return search(folders, rest).map_or(FileContent::Missing, |path| FileContent::of(&path));
             }
         }
-        let path = self.project.join(name);
-        pattern_content(&path).unwrap_or_else(|| FileContent::of(&path))
+        FileContent::of(&self.project.join(name))
     }
+}
+
+/// Whether the file with this name is at or below a path that a lookup has found.
+pub(super) fn is_below(name: &str, path: &Path) -> bool {
+    let Some((_, rest)) = name.strip_prefix('$').and_then(|name| name.split_once('/')) else {
+        return Path::new(name).starts_with(path);
+    };
+    // The folder in the search path is not known any more.
+    Path::new(rest).ancestors().any(|start| start.file_name().is_some() && path.ends_with(start))
 }
 
 fn search(folders: &[PathBuf], rest: &Path) -> Option<PathBuf> {

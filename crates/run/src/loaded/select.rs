@@ -1,6 +1,6 @@
 //! Decides which of the files that a run has opened are part of the version. Its data and the state of the machine are not.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::path::{Component, Path, PathBuf};
 use std::time::SystemTime;
@@ -12,7 +12,8 @@ use rashomon_sandbox::resolve_in;
 use serde_json::Value;
 
 use super::links::paths_through_links;
-use super::patterns::{loaded_patterns, pattern_content};
+use super::lookups::{ANY_NAME, LookupResult, PYTHON_CACHE, is_python_cache, loaded_patterns};
+use super::output::RunOutput;
 use super::{FileContent, FileNames, LoadedFiles};
 use crate::process::{THIS_PROGRAM, program};
 
@@ -53,22 +54,26 @@ pub(crate) fn loaded_by(plan: &Plan, opened: &OpenedFiles, run_folder: &Path, st
     let rashomon = program().unwrap_or(Path::new(THIS_PROGRAM));
     let ignored = ignored_paths(opened, run_folder, rashomon);
     let is_ignored = |path: &Path| path.ancestors().any(|part| ignored.contains(part));
+    let is_input = |path: &Path| {
+        let is_state = is_ignored(path) || path.to_string_lossy().starts_with(JVM_COUNTERS);
+        !is_state && !path.canonicalize().is_ok_and(|real| is_ignored(&real))
+    };
     // Runs at the same time each run `build`, which may write the same files again.
     let is_rebuilt = !description["build"].is_null();
     let mut loaded =
         LoadedFiles { images: plan.images(), is_incomplete: opened.is_incomplete, ..LoadedFiles::default() };
     let mut files = BTreeSet::new();
     let mut listed_folders = BTreeSet::new();
+    let mut tested = BTreeSet::new();
     for path in paths {
         let path = python_source(&path).unwrap_or(path);
-        let Some(path) = without_parent_parts(&path) else { continue };
-        let is_state = is_ignored(&path) || path.to_string_lossy().starts_with(JVM_COUNTERS);
-        if is_state || path.canonicalize().is_ok_and(|real| is_ignored(&real)) {
-            continue;
-        }
+        let Some(path) = without_parent_parts(&path).filter(|path| is_input(path)) else { continue };
         if path.is_dir() {
             listed_folders.insert(path);
             continue;
+        }
+        if !path.exists() {
+            tested.insert(path.clone());
         }
         let content = match FileContent::of(&path) {
             // An optional file of the project may be added later. Elsewhere, programs try far too many paths.
@@ -82,13 +87,49 @@ pub(crate) fn loaded_by(plan: &Plan, opened: &OpenedFiles, run_folder: &Path, st
     for path in paths_through_links(&files, names.project()) {
         loaded.files.entry(names.name(&path)).or_insert_with(|| FileContent::of(&path));
     }
-    // Runtimes list their working directory for other reasons.
-    listed_folders.remove(names.project());
-    for pattern in listed_folders.iter().flat_map(|folder| loaded_patterns(folder, &files)) {
-        loaded.files.extend(names.relative(&pattern).zip(pattern_content(&pattern)));
-    }
+
+    let created = opened.written.iter().chain(&opened.created_names).filter(|file| !file.is_in_container);
+    let created = created.filter_map(|file| without_parent_parts(&file.path)).collect();
+    let output = RunOutput::new(created, run_folder, names.project());
+    let looked_up = opened.looked_up.iter().flat_map(|file| on_machine(file, &volumes));
+    tested.extend(looked_up.filter_map(|path| without_parent_parts(&path)));
+    // Temporary files are gone by now.
+    tested.retain(|path| if output.contains(path) { path.exists() } else { is_input(path) && !output.resembles(path) });
+    loaded.lookups = repeat_lookups(tested, &listed_folders, &files, &output, &names);
     loaded.rashomon = (plan.environment == Environment::VirtualTime).then(|| FileContent::of(rashomon));
     loaded
+}
+
+/// What the tested paths and the listed folders show now.
+fn repeat_lookups(
+    mut tested: BTreeSet<PathBuf>,
+    listed_folders: &BTreeSet<PathBuf>,
+    files: &BTreeSet<PathBuf>,
+    output: &RunOutput,
+    names: &FileNames,
+) -> BTreeMap<String, LookupResult> {
+    // A loaded file already shows that it and its folders exist.
+    for path in files.iter().filter(|file| file.exists()).flat_map(|file| file.ancestors()) {
+        tested.remove(path);
+    }
+    let mut results = BTreeMap::new();
+    let mut add = |lookup: &Path, is_output: bool| {
+        if let Some(name) = names.lookup_name(lookup).filter(|_| !is_python_cache(lookup)) {
+            results.insert(name, if is_output { LookupResult::Output } else { LookupResult::of(lookup) });
+        }
+    };
+    for path in &tested {
+        add(path, output.contains(path));
+    }
+    for folder in listed_folders {
+        add(&folder.join(ANY_NAME), output.is_in(folder));
+        if output.is_in(folder) {
+            for pattern in loaded_patterns(folder, files) {
+                add(&pattern, false);
+            }
+        }
+    }
+    results
 }
 
 /// The files and folders that are no inputs of the system.
@@ -143,7 +184,7 @@ fn unobserved(plan: &Plan, description: Option<&Value>, project: &Path) -> Vec<P
 
 /// `a/b.py` for `a/__pycache__/b.cpython-313.pyc`. Python does not open a source whose cache is up to date.
 fn python_source(path: &Path) -> Option<PathBuf> {
-    let cache = path.parent().filter(|folder| folder.ends_with("__pycache__"))?;
+    let cache = path.parent().filter(|folder| folder.ends_with(PYTHON_CACHE))?;
     let (module, _) = path.file_name()?.to_str()?.split_once('.')?;
     Some(cache.with_file_name(format!("{module}.py")))
 }

@@ -131,6 +131,8 @@ fn all_opened(supervised: OpenedFiles) -> OpenedFiles {
     let mut all = OpenedFiles::of_children();
     all.read.extend(supervised.read.into_iter().map(outside));
     all.written.extend(supervised.written.into_iter().map(outside));
+    all.looked_up.extend(supervised.looked_up.into_iter().map(outside));
+    all.created_names.extend(supervised.created_names.into_iter().map(outside));
     all.is_incomplete |= supervised.is_incomplete;
     all
 }

@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
-use std::{env, fmt, fs};
+use std::{fmt, fs};
 
 use nix::libc::{SIGABRT, SIGBUS, SIGFPE, SIGHUP, SIGILL, SIGINT, SIGKILL, SIGSEGV, SIGSYS, SIGTERM, SIGTRAP};
 use nix::unistd::Pid;
@@ -25,8 +25,8 @@ use rashomon_supervisor::Exit;
 
 use super::background::BackgroundProcess;
 use super::{Node, NodeCommand, NodeDisk, Shared, last_lines, read_end, start_mark};
+use crate::Cause;
 use crate::excuses::{ExitFacts, Replacement};
-use crate::{Cause, is_out_of_space};
 
 /// A process that ends sooner with a stack trace may have existed for one request.
 const MIN_WORKER_AGE: Duration = Duration::from_secs(1);
@@ -55,7 +55,7 @@ pub struct UnexpectedExit {
     pub log: PathBuf,
     /// The last lines of the log.
     pub last_lines: Vec<String>,
-    /// Whether a disk of the machine was full at that time.
+    /// Whether a disk of the machine was full at that time, or just before.
     pub is_machine_full: bool,
 }
 
@@ -328,7 +328,7 @@ impl Shared {
     }
 
     fn report(&self, process: Option<&str>, status: ExitStatus) {
-        let is_machine_full = is_out_of_space(&self.folder) || is_out_of_space(&env::temp_dir());
+        let is_machine_full = self.space.was_just_full(&self.folder);
         self.lock().server_failed_at = Some(Instant::now());
         let incarnation = self.lock().number;
         let log = self.log_path();

@@ -43,13 +43,15 @@ impl Shared {
         let mut is_handled = false;
         std::thread::scope(|scope| {
             let (_running, ended) = channel::<()>();
+            let (_watching_space, space_ended) = channel::<()>();
             if self.namespace.host.is_none() {
                 scope.spawn(move || listeners.poll_until(&ended));
+                scope.spawn(move || self.space.poll_until(&self.folder, &space_ended));
             }
             report_events(tracer, |event| match event {
                 Event::Executed(process) => self.set_clock_of_new_program(process),
                 Event::SyncsAll => self.disk.get().into_iter().for_each(NodeDisk::sync_all),
-                Event::Opens(access) => {
+                Event::Accesses(access) => {
                     if let Some(disk) = self.disk.get().and_then(NodeDisk::in_real_time) {
                         disk.note_access(&access);
                     }

@@ -25,6 +25,7 @@ use tokio::sync::mpsc::UnboundedSender;
 
 use super::SandboxError;
 use crate::container::reclaim;
+use crate::free_space::SpaceWatch;
 use crate::{
     Cause, Excuses, NetNamespace, Processes, SUBORDINATE_IDS_ADVICE, SignalError, WallClock, has_several_users,
     identity,
@@ -48,6 +49,7 @@ struct Shared {
     ended: Condvar,
     /// Whether processes end because the controller ends them. It is reset at each start.
     is_exit_expected: AtomicBool,
+    space: SpaceWatch,
     /// The clock of the host on which the processes run. It outlives them.
     clock: Mutex<WallClock>,
     /// Mounted on the data folder, if faults need it.
@@ -109,6 +111,7 @@ impl Node {
             incarnation: Mutex::default(),
             ended: Condvar::new(),
             is_exit_expected: AtomicBool::new(false),
+            space: SpaceWatch::default(),
             clock: Mutex::default(),
             disk: OnceLock::new(),
             exits,

@@ -18,8 +18,8 @@ pub(super) enum Event {
     Executed(Pid),
     /// It is about to call `sync` or `syncfs`.
     SyncsAll,
-    /// It is about to open or replace a file; only in real time.
-    Opens(FileAccess),
+    /// It is about to use the path of a file; only in real time.
+    Accesses(FileAccess),
     /// It has created another process; only in real time.
     Forked,
     /// It has ended. In real time, its ports are not known, and only a failure has a name and a parent.
@@ -80,6 +80,6 @@ pub(super) fn report_events(tracer: &Tracer, mut report: impl FnMut(Event)) {
         TraceEvent::Calls(number) if SYNC_CALLS.contains(&number) => report(Event::SyncsAll),
         TraceEvent::Calls(number) if ACCEPT_CALLS.contains(&number) => table.note_accept(thread),
         TraceEvent::Calls(_) => {}
-        TraceEvent::Opens(access) => report(Event::Opens(access)),
+        TraceEvent::Accesses(access) => report(Event::Accesses(access)),
     });
 }

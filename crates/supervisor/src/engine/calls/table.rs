@@ -116,9 +116,10 @@ table! {
         timer_getoverrun 225, sched_setaffinity 203, sched_setscheduler 144, sched_setattr 314, setpriority 141,
         readahead 187, fadvise64 221,
     }
-    // The kernel makes them, but the supervisor must know before that other threads may end, or which file is opened.
+    // The kernel makes them, but the supervisor must know before that other threads may end, or which file is used.
     watched {
-        execve 59, execveat 322, exit_group 231, openat2 437,
+        execve 59, execveat 322, exit_group 231, openat2 437, access 21, faccessat 269, faccessat2 439, link 86,
+        linkat 265, symlink 88, symlinkat 266, readlink 89, readlinkat 267,
     }
     // Programs have another way if these fail, or are not allowed to make them in a container either.
     rejected {
@@ -143,9 +144,9 @@ table! {
     // They don't wait for other threads, and their results only depend on earlier calls and on files.
     passed {
         close 3, lseek 8, mmap 9, mprotect 10, munmap 11, brk 12, rt_sigaction 13, rt_sigprocmask 14, rt_sigreturn 15,
-        access 21, pipe 22, mremap 25, mincore 27, madvise 28, shmget 29, shmat 30, shmctl 31, dup 32, dup2 33,
+        pipe 22, mremap 25, mincore 27, madvise 28, shmget 29, shmat 30, shmctl 31, dup 32, dup2 33,
         getpid 39, socketpair 53, fork 57, vfork 58, uname 63, semget 64, semctl 66, shmdt 67, msgget 68, msgctl 71,
-        getdents 78, getcwd 79, chdir 80, fchdir 81, link 86, symlink 88, readlink 89, chown 92, fchown 93, lchown 94,
+        getdents 78, getcwd 79, chdir 80, fchdir 81, chown 92, fchown 93, lchown 94,
         umask 95, getrlimit 97, getuid 102, getgid 104, setuid 105, setgid 106, geteuid 107, getegid 108, setpgid 109,
         getppid 110, getpgrp 111, setsid 112, setreuid 113, setregid 114, getgroups 115, setgroups 116, setresuid 117,
         getresuid 118, setresgid 119, getresgid 120, getpgid 121, setfsuid 122, setfsgid 123, getsid 124, capget 125,
@@ -159,13 +160,13 @@ table! {
         getdents64 217, set_tid_address 218, restart_syscall 219, clock_getres 229, epoll_ctl 233, mbind 237,
         set_mempolicy 238, get_mempolicy 239, mq_open 240, mq_unlink 241, mq_getsetattr 245, add_key 248,
         request_key 249, keyctl 250, ioprio_set 251, ioprio_get 252, inotify_init 253, inotify_add_watch 254,
-        inotify_rm_watch 255, migrate_pages 256, mknodat 259, fchownat 260, linkat 265, symlinkat 266, readlinkat 267,
-        faccessat 269, set_robust_list 273, get_robust_list 274, move_pages 279, eventfd 284, eventfd2 290,
+        inotify_rm_watch 255, migrate_pages 256, mknodat 259, fchownat 260,
+        set_robust_list 273, get_robust_list 274, move_pages 279, eventfd 284, eventfd2 290,
         epoll_create1 291, dup3 292, pipe2 293, inotify_init1 294, prlimit64 302, name_to_handle_at 303,
         open_by_handle_at 304, process_vm_readv 310, process_vm_writev 311, kcmp 312, sched_getattr 315, seccomp 317,
         memfd_create 319, membarrier 324, mlock2 325, copy_file_range 326, pkey_mprotect 329, pkey_alloc 330,
         pkey_free 331, open_tree 428, move_mount 429, fsopen 430, fsconfig 431, fsmount 432, fspick 433, pidfd_open 434,
-        close_range 436, pidfd_getfd 438, faccessat2 439, process_madvise 440, mount_setattr 442,
+        close_range 436, pidfd_getfd 438, process_madvise 440, mount_setattr 442,
         landlock_create_ruleset 444, landlock_add_rule 445, landlock_restrict_self 446, memfd_secret 447,
         process_mrelease 448, set_mempolicy_home_node 450, fchmodat2 452, mseal 462,
     }
@@ -189,6 +190,15 @@ pub(in crate::engine) fn is_recorded(number: u64) -> bool {
             | nr::openat2
             | nr::mkdir
             | nr::mkdirat
+            | nr::access
+            | nr::faccessat
+            | nr::faccessat2
+            | nr::link
+            | nr::linkat
+            | nr::symlink
+            | nr::symlinkat
+            | nr::readlink
+            | nr::readlinkat
     )
 }
 

@@ -1,0 +1,97 @@
+//! The names that programs have searched for. A new file can change a system although no loaded file has changed: a plugin, a
+//! newer build beside the old one, or a marker whose existence is tested.
+//!
+//! A *lookup* is a path, or a pattern for a folder that was listed: `conf.d/*` or `*.py`.
+
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+pub(super) const ANY_NAME: &str = "*";
+pub(super) const PYTHON_CACHE: &str = "__pycache__";
+const PYTHON_EXTENSION: &str = "py";
+/// Keeps a plan small if a server lists a large folder.
+const MAX_NAMES: usize = 500;
+
+/// What a lookup has found.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum LookupResult {
+    /// Runs create these names themselves, so they are never compared.
+    Output,
+    /// Runs have found different names.
+    Changing,
+    /// The names that match, without their folder.
+    #[serde(untagged)]
+    Names(BTreeSet<String>),
+    /// The CRC-32 of very many names.
+    #[serde(untagged)]
+    Checksum(u32),
+}
+
+impl LookupResult {
+    /// Repeats a lookup now.
+    pub(super) fn of(lookup: &Path) -> Self {
+        let names = matching_names(lookup);
+        if names.len() <= MAX_NAMES {
+            return Self::Names(names);
+        }
+        Self::Checksum(crc32fast::hash(Vec::from_iter(names).join("/").as_bytes()))
+    }
+
+    pub(super) fn differs_from(&self, other: &Self) -> bool {
+        self != other && *self != Self::Output && *other != Self::Output
+    }
+
+    /// Adds the result of another run.
+    pub(super) fn add(&mut self, other: &Self) {
+        if self.differs_from(other) {
+            *self = Self::Changing;
+        } else if *other == Self::Output {
+            *self = Self::Output;
+        }
+    }
+
+    /// The paths that only the later result of this lookup has.
+    pub(super) fn new_paths(&self, later: &Self, lookup: &Path) -> Vec<PathBuf> {
+        let (Self::Names(before), Self::Names(after)) = (self, later) else { return Vec::new() };
+        after.difference(before).map(|name| lookup.with_file_name(name)).collect()
+    }
+}
+
+/// The patterns for a listed folder that also gets output: only the kinds of files that were loaded from it count.
+pub(super) fn loaded_patterns(folder: &Path, loaded: &BTreeSet<PathBuf>) -> Vec<PathBuf> {
+    // A new module in any folder that Python searches may replace one of another folder.
+    let is_python = |file: &Path| file.extension() == Some(OsStr::new(PYTHON_EXTENSION));
+    let files = loaded.iter().filter(|file| file.parent() == Some(folder) || is_python(file));
+    let extensions: BTreeSet<&OsStr> = files.filter_map(|file| file.extension()).collect();
+    extensions.into_iter().map(|extension| folder.join(ANY_NAME).with_extension(extension)).collect()
+}
+
+pub(super) fn is_python_cache(path: &Path) -> bool {
+    path.iter().any(|part| part == PYTHON_CACHE)
+}
+
+fn matching_names(lookup: &Path) -> BTreeSet<String> {
+    let to_text = |name: &OsStr| name.to_string_lossy().into_owned();
+    let is_pattern = lookup.file_stem() == Some(OsStr::new(ANY_NAME));
+    let Some(folder) = lookup.parent().filter(|_| is_pattern) else {
+        let name = lookup.file_name().filter(|_| lookup.exists());
+        return name.into_iter().map(to_text).collect();
+    };
+    let matches = |name: &String| match lookup.extension() {
+        // As in a shell. Editors and version control keep their state in such files.
+        _ if name.starts_with('.') => false,
+        None => name != PYTHON_CACHE,
+        Some(extension) => {
+            let path = folder.join(name);
+            let is_package = extension == PYTHON_EXTENSION && path.join("__init__.py").exists();
+            is_package || path.extension() == Some(extension)
+        }
+    };
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    entries.map(|entry| to_text(&entry.file_name())).filter(matches).collect()
+}
