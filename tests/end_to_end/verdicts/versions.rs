@@ -88,6 +88,7 @@ fn expect_only_loaded_files_to_count(options: &str) {
 
     for (file, name) in [
         ("conf.d/second.conf", "../conf.d/*"),
+        ("conf.d/.hidden", "../conf.d/*"),
         ("etc/for-stat", "../etc/for-stat"),
         ("etc/for-access", "../etc/for-access"),
         ("test/store.py", "./*.py"),
@@ -103,6 +104,40 @@ fn expect_only_loaded_files_to_count(options: &str) {
     fs::remove_file(checkout.path().join("etc/options")).unwrap();
     symlink("optional", checkout.path().join("etc/options")).unwrap();
     expect_other_version(&checkout, "../etc/options");
+}
+
+#[test]
+fn the_first_plugin_beside_the_description_is_a_change() {
+    if !can_simulate() {
+        return;
+    }
+    let by_python = format!("import os, sys; os.listdir(sys.path[0])\n{CORRECT}");
+    let by_shell = "echo ${0%/*}/*.plugin; exec python3 -S $1";
+    for (file, content) in [("lib/store.py", by_python.as_str()), ("test/start", by_shell)] {
+        let campaign = project("simulate = true", CORRECT);
+        write(&campaign, file, content);
+        campaign.run(&STORE, 0);
+        assert!(campaign.run(&STORE, 0).stderr.contains("1 of 1 run are finished"));
+        write(&campaign, "test/first.plugin", "");
+        expect_other_version(&campaign, "./*");
+    }
+}
+
+#[test]
+fn a_new_optional_package_among_installed_software_is_a_change() {
+    if !can_simulate() {
+        return;
+    }
+    let campaign = project("simulate = true", CORRECT);
+    write(&campaign, ".local/packages/unused.py", "");
+    let run = || {
+        let mut command = campaign.command(&STORE);
+        command.env("HOME", campaign.path()).env("PYTHONPATH", campaign.path().join(".local/packages")).finish()
+    };
+    run().expect_code(0);
+    run().expect_error(0, &["1 of 1 run are finished"]);
+    write(&campaign, ".local/packages/speedups.py", "");
+    run().expect_error(254, &["loaded another version of", ".local/packages/*"]);
 }
 
 #[test]

@@ -78,6 +78,8 @@ pub struct FileAccess {
 pub enum AccessKind {
     /// Uses the content of a file or folder, with the flags of open(2).
     Open(c_int),
+    /// The thread has just started to run this program.
+    Execute,
     /// Only finds out whether it exists, or reads its status or the target of a link.
     LookUp,
     /// Creates a folder or a link.
@@ -130,7 +132,7 @@ impl FileAccess {
     /// The program that a thread runs. For a script, that is its interpreter.
     #[must_use]
     pub fn of_program(thread: Pid) -> Option<Self> {
-        Self::new(thread, libc::AT_FDCWD, &fs::read_link(format!("/proc/{thread}/exe")).ok()?, READ)
+        Self::new(thread, libc::AT_FDCWD, &fs::read_link(format!("/proc/{thread}/exe")).ok()?, AccessKind::Execute)
     }
 
     /// The path that a process has just executed. It may be a link, which later leads to another program.
@@ -152,7 +154,7 @@ impl FileAccess {
     /// Whether the process may read the file.
     #[must_use]
     pub fn is_read(&self) -> bool {
-        matches!(self.kind, AccessKind::Open(flags) if flags & libc::O_WRONLY == 0)
+        self.kind == AccessKind::Execute || matches!(self.kind, AccessKind::Open(flags) if flags & libc::O_WRONLY == 0)
     }
 
     /// Whether the result of the call depends on whether the file exists.
@@ -160,7 +162,7 @@ impl FileAccess {
     pub fn shows_existence(&self) -> bool {
         match self.kind {
             AccessKind::Open(flags) => flags & libc::O_CREAT == 0 || flags & libc::O_EXCL != 0,
-            AccessKind::LookUp | AccessKind::CreateName => true,
+            AccessKind::Execute | AccessKind::LookUp | AccessKind::CreateName => true,
         }
     }
 

@@ -8,6 +8,7 @@
 mod access;
 mod child;
 mod filter;
+mod imports;
 mod tracer;
 
 use std::collections::BTreeSet;
@@ -19,6 +20,7 @@ use serde::{Deserialize, Serialize};
 pub use access::{AccessKind, FileAccess, OpenedPath};
 pub use child::ObservedChild;
 use filter::CallFilter;
+use imports::ImportListings;
 pub use tracer::{TraceEvent, Tracer};
 
 /// Limits the memory for a server that keeps using new names. It applies to each kind of access.
@@ -30,6 +32,8 @@ const KERNEL_FOLDERS: [&str; 3] = ["/proc", "/sys", "/dev"];
 pub struct OpenedFiles {
     /// Executed, or opened only for reading.
     pub read: BTreeSet<OpenedPath>,
+    /// Folders that Python may have listed to import a module. They are only in `read` if something else has opened them.
+    pub listed_by_python: BTreeSet<OpenedPath>,
     /// Opened for writing, created, or replaced by a rename.
     pub written: BTreeSet<OpenedPath>,
     /// Tested for existence, as with stat(2) or access(2).
@@ -38,6 +42,8 @@ pub struct OpenedFiles {
     pub created_names: BTreeSet<OpenedPath>,
     /// Whether some processes could not be observed, or there were too many paths.
     pub is_incomplete: bool,
+    #[serde(skip)]
+    imports: ImportListings,
 }
 
 impl OpenedFiles {
@@ -46,9 +52,11 @@ impl OpenedFiles {
         if KERNEL_FOLDERS.iter().any(|folder| access.file.path.starts_with(folder)) {
             return;
         }
+        let may_be_import = self.imports.may_be_import(&access);
         let paths = match access.kind {
+            AccessKind::Open(_) if may_be_import => &mut self.listed_by_python,
             AccessKind::Open(_) if access.is_write() => &mut self.written,
-            AccessKind::Open(_) => &mut self.read,
+            AccessKind::Open(_) | AccessKind::Execute => &mut self.read,
             AccessKind::LookUp => &mut self.looked_up,
             AccessKind::CreateName => &mut self.created_names,
         };

@@ -22,6 +22,8 @@ const MAX_NAMES: usize = 500;
 pub enum LookupResult {
     /// Runs create these names themselves, so they are never compared.
     Output,
+    /// All names that runs have found in a folder that also gets their output. Only a further name is a change.
+    AmongOutput(BTreeSet<String>),
     /// Runs have found different names.
     Changing,
     /// The names that match, without their folder.
@@ -42,16 +44,38 @@ impl LookupResult {
         Self::Checksum(crc32fast::hash(Vec::from_iter(names).join("/").as_bytes()))
     }
 
+    /// Repeats a lookup in a folder that also gets output.
+    pub(super) fn among_output(lookup: &Path) -> Self {
+        Self::AmongOutput(matching_names(lookup))
+    }
+
+    /// Whether the lookup would find something else now.
+    pub(super) fn has_changed(&self, lookup: &Path) -> bool {
+        match self {
+            Self::AmongOutput(names) => !matching_names(lookup).is_subset(names),
+            _ => self.differs_from(&Self::of(lookup)),
+        }
+    }
+
+    /// Compares the results of two runs.
     pub(super) fn differs_from(&self, other: &Self) -> bool {
-        self != other && *self != Self::Output && *other != Self::Output
+        self != other && !self.has_output() && !other.has_output()
+    }
+
+    fn has_output(&self) -> bool {
+        matches!(self, Self::Output | Self::AmongOutput(_))
     }
 
     /// Adds the result of another run.
     pub(super) fn add(&mut self, other: &Self) {
-        if self.differs_from(other) {
+        if let Self::AmongOutput(names) = self {
+            if let Self::AmongOutput(more) = other {
+                names.extend(more.iter().cloned());
+            }
+        } else if other.has_output() {
+            *self = other.clone();
+        } else if self.differs_from(other) {
             *self = Self::Changing;
-        } else if *other == Self::Output {
-            *self = Self::Output;
         }
     }
 
@@ -65,14 +89,23 @@ impl LookupResult {
 /// The patterns for a listed folder that also gets output: only the kinds of files that were loaded from it count.
 pub(super) fn loaded_patterns(folder: &Path, loaded: &BTreeSet<PathBuf>) -> Vec<PathBuf> {
     // A new module in any folder that Python searches may replace one of another folder.
-    let is_python = |file: &Path| file.extension() == Some(OsStr::new(PYTHON_EXTENSION));
     let files = loaded.iter().filter(|file| file.parent() == Some(folder) || is_python(file));
     let extensions: BTreeSet<&OsStr> = files.filter_map(|file| file.extension()).collect();
     extensions.into_iter().map(|extension| folder.join(ANY_NAME).with_extension(extension)).collect()
 }
 
+pub(super) fn is_python(file: &Path) -> bool {
+    file.extension() == Some(OsStr::new(PYTHON_EXTENSION))
+}
+
 pub(super) fn is_python_cache(path: &Path) -> bool {
     path.iter().any(|part| part == PYTHON_CACHE)
+}
+
+/// Whether an editor, a file manager or version control has created this name.
+fn is_state_of_tool(name: &str) -> bool {
+    let Some(hidden) = name.strip_prefix('.') else { return false };
+    matches!(hidden, "git" | "idea" | "vscode" | "DS_Store") || hidden.starts_with('#') || hidden.ends_with(".swp")
 }
 
 fn matching_names(lookup: &Path) -> BTreeSet<String> {
@@ -83,8 +116,7 @@ fn matching_names(lookup: &Path) -> BTreeSet<String> {
         return name.into_iter().map(to_text).collect();
     };
     let matches = |name: &String| match lookup.extension() {
-        // As in a shell. Editors and version control keep their state in such files.
-        _ if name.starts_with('.') => false,
+        _ if is_state_of_tool(name) => false,
         None => name != PYTHON_CACHE,
         Some(extension) => {
             let path = folder.join(name);

@@ -32,7 +32,7 @@ pub struct LoadedFiles {
     /// The files of this machine, by their [names](FileNames).
     #[serde(default)]
     pub files: BTreeMap<String, FileContent>,
-    /// The paths and patterns that programs have searched for, except among installed software.
+    /// The paths and patterns that programs have searched for.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub lookups: BTreeMap<String, LookupResult>,
     /// Rashomon itself, if the run can only repeat exactly with the same build. It is not part of the system under test.
@@ -108,7 +108,10 @@ impl LoadedFiles {
     pub fn difference(&self, other: &Self) -> Option<String> {
         let is_other_build = self.rashomon.zip(other.rashomon).is_some_and(|(ours, theirs)| ours != theirs);
         let names = differing(&self.images, &other.images).chain(differing(&self.files, &other.files));
-        let names = names.chain(self.differing_lookups(|lookup| other.lookups.get(lookup).cloned()));
+        let names =
+            names.chain(self.lookups_with(|lookup, ours| {
+                other.lookups.get(lookup).is_some_and(|theirs| theirs.differs_from(ours))
+            }));
         list(names.chain(is_other_build.then_some("rashomon")))
     }
 
@@ -116,14 +119,13 @@ impl LoadedFiles {
     #[must_use]
     pub fn changed_on_disk(&self, names: &FileNames) -> Option<String> {
         let changed = self.files.iter().filter(|(name, content)| names.content(name) != **content);
-        let lookups = self.differing_lookups(|lookup| Some(LookupResult::of(&names.project().join(lookup))));
+        let lookups = self.lookups_with(|lookup, result| result.has_changed(&names.project().join(lookup)));
         list(changed.map(|(name, _)| name.as_str()).chain(lookups))
     }
 
-    fn differing_lookups(&self, other_result: impl Fn(&str) -> Option<LookupResult>) -> Vec<&str> {
-        let differs =
-            |lookup: &&str| other_result(lookup).is_some_and(|other| other.differs_from(&self.lookups[*lookup]));
-        self.lookups.keys().map(String::as_str).filter(differs).collect()
+    fn lookups_with(&self, condition: impl Fn(&str, &LookupResult) -> bool) -> Vec<&str> {
+        let selected = self.lookups.iter().filter(|(lookup, result)| condition(lookup, result));
+        selected.map(|(lookup, _)| lookup.as_str()).collect()
     }
 
     /// A version for people: what the system declares, and a checksum of the files. Runs of the same version may have different ones.

@@ -1,7 +1,6 @@
 //! Names for files that stay the same in another checkout and on another machine.
 
 use std::env;
-use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use rashomon_install::Installer;
@@ -11,7 +10,7 @@ use super::FileContent;
 
 /// Variables with folders in which programs look for code. With another value, the same name may be another file.
 const SEARCH_PATHS: [&str; 6] = ["PYTHONPATH", "NODE_PATH", "CLASSPATH", "LD_LIBRARY_PATH", "JAVA_HOME", "PATH"];
-const SOFTWARE_FOLDERS: [&str; 5] = ["/usr", "/lib", "/lib64", "/bin", "/sbin"];
+const USER_CACHE: &str = ".cache";
 const CACHE_PREFIX: &str = "$CACHE";
 
 /// Converts between paths and names: `../lib/store.py`, `$PATH/python3`, `$CACHE/systems/etcd/etcd`, `/usr/lib/libc.so.6`.
@@ -63,23 +62,14 @@ impl FileNames {
         Some(if levels == 0 { format!("./{rest}") } else { "../".repeat(levels) + rest })
     }
 
-    /// The name of a path or pattern that a program has searched for.
-    ///
-    /// `None` among installed software: machines that load the same files from there still differ in their other packages.
+    /// The name of a path or pattern that a program has searched for. `None` in a cache, whose entries come and go.
     pub(super) fn lookup_name(&self, path: &Path) -> Option<String> {
         let contains_path = |folders: &[PathBuf]| folders.iter().any(|folder| path.starts_with(folder));
         if self.prefixes.iter().any(|(prefix, folders)| prefix == CACHE_PREFIX && contains_path(folders)) {
             return None;
         }
-        if let Some(name) = self.relative(path) {
-            return Some(name);
-        }
-        let is_hidden = |part: &OsStr| part.as_encoded_bytes().starts_with(b".") && part != ".config";
-        let is_installed = SOFTWARE_FOLDERS.iter().any(|folder| path.starts_with(folder))
-            || self.prefixes.iter().any(|(_, folders)| contains_path(folders))
-            || path.parent()?.iter().any(is_hidden);
-        let is_configuration = path.iter().any(|part| part == "etc");
-        (!is_installed || is_configuration).then(|| path.display().to_string())
+        let is_cached = path.iter().any(|part| part == USER_CACHE);
+        self.relative(path).or_else(|| (!is_cached).then(|| path.display().to_string()))
     }
 
     pub(super) fn project(&self) -> &Path {

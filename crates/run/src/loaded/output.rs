@@ -48,6 +48,11 @@ impl RunOutput {
     }
 }
 
+/// Whether unrelated programs keep adding names to the folder.
+pub(super) fn is_temporary_folder(folder: &Path) -> bool {
+    folder == env::temp_dir() || TEMPORARY_FOLDERS.iter().any(|temporary| folder == Path::new(temporary))
+}
+
 fn kind_of(path: &Path) -> Option<(PathBuf, OsString)> {
     Some((path.parent()?.to_owned(), path.extension()?.to_owned()))
 }

@@ -12,8 +12,8 @@ use rashomon_sandbox::resolve_in;
 use serde_json::Value;
 
 use super::links::paths_through_links;
-use super::lookups::{ANY_NAME, LookupResult, PYTHON_CACHE, is_python_cache, loaded_patterns};
-use super::output::RunOutput;
+use super::lookups::{ANY_NAME, LookupResult, PYTHON_CACHE, is_python, is_python_cache, loaded_patterns};
+use super::output::{RunOutput, is_temporary_folder};
 use super::{FileContent, FileNames, LoadedFiles};
 use crate::process::{THIS_PROGRAM, program};
 
@@ -39,6 +39,14 @@ const JVM_COUNTERS: &str = "/tmp/hsperfdata_";
 /// Folders of the cache: images have digests, built clients a hash of their sources, and the Python package is part of Rashomon.
 const COVERED_IN_CACHE: [&str; 3] = ["images", "clients", "python"];
 
+/// What has listed a folder.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reader {
+    /// Only Python, and each process once.
+    Python,
+    Any,
+}
+
 /// The record of a run that has just ended. `run_folder` is its folder as its processes saw it.
 pub(crate) fn loaded_by(plan: &Plan, opened: &OpenedFiles, run_folder: &Path, started_at: SystemTime) -> LoadedFiles {
     let names = FileNames::of(plan);
@@ -50,6 +58,10 @@ pub(crate) fn loaded_by(plan: &Plan, opened: &OpenedFiles, run_folder: &Path, st
     let copies = opened.written.iter().filter(|file| file.is_in_container);
     paths.extend(copies.flat_map(|file| on_machine(file, &volumes)).filter(|path| path.is_file()));
     paths.extend(unobserved(plan, opened.is_incomplete.then_some(description), names.project()));
+    let listed_by_python = opened.listed_by_python.iter().flat_map(|folder| on_machine(folder, &volumes));
+    let paths = paths.into_iter().map(|path| (path, Reader::Any));
+    // The last reader of a folder counts.
+    let paths = listed_by_python.map(|folder| (folder, Reader::Python)).chain(paths);
 
     let rashomon = program().unwrap_or(Path::new(THIS_PROGRAM));
     let ignored = ignored_paths(opened, run_folder, rashomon);
@@ -63,13 +75,13 @@ pub(crate) fn loaded_by(plan: &Plan, opened: &OpenedFiles, run_folder: &Path, st
     let mut loaded =
         LoadedFiles { images: plan.images(), is_incomplete: opened.is_incomplete, ..LoadedFiles::default() };
     let mut files = BTreeSet::new();
-    let mut listed_folders = BTreeSet::new();
+    let mut listed_folders = BTreeMap::new();
     let mut tested = BTreeSet::new();
-    for path in paths {
+    for (path, reader) in paths {
         let path = python_source(&path).unwrap_or(path);
         let Some(path) = without_parent_parts(&path).filter(|path| is_input(path)) else { continue };
         if path.is_dir() {
-            listed_folders.insert(path);
+            listed_folders.insert(path, reader);
             continue;
         }
         if !path.exists() {
@@ -103,7 +115,7 @@ pub(crate) fn loaded_by(plan: &Plan, opened: &OpenedFiles, run_folder: &Path, st
 /// What the tested paths and the listed folders show now.
 fn repeat_lookups(
     mut tested: BTreeSet<PathBuf>,
-    listed_folders: &BTreeSet<PathBuf>,
+    listed_folders: &BTreeMap<PathBuf, Reader>,
     files: &BTreeSet<PathBuf>,
     output: &RunOutput,
     names: &FileNames,
@@ -113,20 +125,26 @@ fn repeat_lookups(
         tested.remove(path);
     }
     let mut results = BTreeMap::new();
-    let mut add = |lookup: &Path, is_output: bool| {
+    let mut add = |lookup: &Path, repeat: fn(&Path) -> LookupResult| {
         if let Some(name) = names.lookup_name(lookup).filter(|_| !is_python_cache(lookup)) {
-            results.insert(name, if is_output { LookupResult::Output } else { LookupResult::of(lookup) });
+            results.insert(name, repeat(lookup));
         }
     };
+    let as_output = |_: &Path| LookupResult::Output;
     for path in &tested {
-        add(path, output.contains(path));
+        add(path, if output.contains(path) { as_output } else { LookupResult::of });
     }
-    for folder in listed_folders {
-        add(&folder.join(ANY_NAME), output.is_in(folder));
-        if output.is_in(folder) {
-            for pattern in loaded_patterns(folder, files) {
-                add(&pattern, false);
-            }
+    for (folder, reader) in listed_folders {
+        let all_names = folder.join(ANY_NAME);
+        if !output.is_in(folder) {
+            add(&all_names, LookupResult::of);
+            continue;
+        }
+        let has_modules = files.iter().any(|file| is_python(file) && file.starts_with(folder));
+        let is_import = *reader == Reader::Python && has_modules;
+        add(&all_names, if is_import || is_temporary_folder(folder) { as_output } else { LookupResult::among_output });
+        for pattern in loaded_patterns(folder, files) {
+            add(&pattern, LookupResult::of);
         }
     }
     results
