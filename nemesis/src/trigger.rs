@@ -15,6 +15,9 @@ pub struct Trigger {
     /// Whether the fault only waits, and does not begin. A run then has the same past as with the fault.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_cancelled: bool,
+    /// After waiting this long, the fault begins without the event. `None`: it waits until the end of the run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeout_ms: Option<u64>,
 }
 
 /// Something that happens at one node.

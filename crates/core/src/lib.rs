@@ -17,6 +17,7 @@
 
 mod environment;
 mod format;
+mod kernel_behavior;
 mod node;
 mod node_event;
 mod rng;
@@ -24,6 +25,7 @@ mod time;
 
 pub use environment::{Environment, UnknownEnvironment};
 pub use format::{count, counted, duration};
+pub use kernel_behavior::{KernelBehavior, KernelBehaviors, UnknownKernelBehavior};
 pub use node::{InvalidNodeName, NodeId, list_nodes};
 pub use node_event::NodeEventKind;
 pub use rng::{Deck, Rng};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use rashomon_core::NodeId;
+use rashomon_core::{KernelBehaviors, NodeId};
 use rashomon_history::Call;
 use rashomon_nemesis::{FaultKind, Schedule, Selection};
 use rashomon_workloads::{Generator, Parameters, RequestedConsistency, Role, UnknownWorkload, WorkloadRef};
@@ -77,6 +77,9 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     /// The settings of the simulation; only in the simulation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub simulation: Option<Simulation>,
+    /// The rare behavior of Linux that the servers get; only in virtual time.
+    #[serde(rename = "kernel_behavior", default, skip_serializing_if = "KernelBehaviors::is_empty")]
+    pub kernel: KernelBehaviors,
     /// How many keys the clients use at a time, if fewer than the default of the workload.
     #[serde(rename = "most_keys", default, skip_serializing_if = "Option::is_none")]
     pub max_keys: Option<u16>,
@@ -119,6 +122,7 @@ impl SavedPlan {
             schedule,
             script,
             simulation,
+            kernel: self.kernel,
             max_keys,
             command,
         })
@@ -154,6 +158,7 @@ impl Plan {
             consistency: self.consistency.as_ref().and_then(|level| level.parse().ok()),
             nemesis: Some(self.nemesis.clone()),
             faults: self.faults.clone(),
+            kernel: (self.environment == Environment::VirtualTime).then(|| self.kernel.clone()),
             nodes: self.hosts.is_none().then(|| self.nodes - extra_nodes),
             clients: Some(self.clients),
             rate: Some(self.rate),
@@ -311,6 +316,9 @@ impl Plan {
         ];
         rows.extend(self.hosts.as_ref().map(|hosts| ("hosts", hosts.to_string())));
         rows.extend(self.max_keys.map(|max| ("keys", format!("at most {max} at a time"))));
+        if !self.kernel.is_empty() {
+            rows.push(("kernel behavior", self.kernel.to_string()));
+        }
         if !self.settings.is_empty() {
             let settings: Vec<String> = self.settings.iter().map(|(name, value)| format!("{name}={value}")).collect();
             rows.push(("settings", settings.join(", ")));

@@ -3,6 +3,8 @@
 //! ```text
 //! unshare -Urpfmi --mount-proc target/debug/examples/supervise SEED PROGRAM ARGUMENT...
 //! ```
+//!
+//! The variable `KERNEL_BEHAVIOR` may have a value of `--kernel-behavior`.
 
 use std::error::Error;
 use std::process::Command;
@@ -16,7 +18,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut files = PrivateFiles::default();
     files.keep_named_in(&words.join(" "));
     files.mount()?;
-    let report = supervise(Command::new(program).args(arguments), &Options::new(seed.parse()?))?;
+    let mut options = Options::new(seed.parse()?);
+    if let Ok(names) = std::env::var("KERNEL_BEHAVIOR") {
+        options.kernel = names.parse()?;
+    }
+    let report = supervise(Command::new(program).args(arguments), &options)?;
     println!("{} after {}; hash {}", report.ending, report.ended_at, report.hash);
     Ok(())
 }

@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
-use rashomon_core::Time;
+use rashomon_core::{KernelBehaviors, Time};
 use serde::{Deserialize, Serialize};
 
 /// The options of [`supervise`](crate::supervise). Points in time count from
 /// [`Control::start_clock`](crate::Control::start_clock).
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Options {
     /// It determines latencies, the order of threads, and the random bytes that programs get.
     pub seed: u64,
+    /// The rare behavior of Linux that programs get.
+    pub kernel: KernelBehaviors,
     /// Other random choices from some time on.
     pub branch: Option<Branch>,
     /// Ends the run at this time, and leaves its processes stopped and untraced.
@@ -29,6 +31,7 @@ impl Options {
     pub fn new(seed: u64) -> Self {
         Self {
             seed,
+            kernel: KernelBehaviors::default(),
             branch: None,
             until: None,
             time_limit: Duration::from_secs(24 * 3600),

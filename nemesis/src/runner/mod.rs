@@ -163,7 +163,12 @@ impl<'c> Nemesis<'c> {
                 let targets = entry.fault.targets(leader_for(&entry.fault, &leader).await, self.nodes);
                 let interval =
                     if trigger.event == Event::LeaderChange { LEADER_POLL_INTERVAL } else { EVENT_POLL_INTERVAL };
-                poll = Some((watch(&trigger.event, (!trigger.hits_source).then_some(targets)), interval));
+                poll = Some(EventWait {
+                    poll: watch(&trigger.event, (!trigger.hits_source).then_some(targets)),
+                    interval,
+                    since: tokio::time::Instant::now(),
+                    timeout: trigger.timeout_ms.map_or(Duration::MAX, Duration::from_millis),
+                });
             }
             let origin = started_at + *self.delay.borrow();
             let next_check = self.next_check();
@@ -189,7 +194,7 @@ impl<'c> Nemesis<'c> {
                         poll = None;
                         continue;
                     }
-                    self.start(number, Some(source), &leader).await;
+                    self.start(number, source, &leader).await;
                     let at_ms = origin.elapsed().as_millis() as u64 + self.schedule.entry(number).map_or(0, |entry| entry.duration_ms);
                     self.executor.insert(Step { at_ms, kind: StepKind::End, fault: number });
                     (poll, triggered) = (None, Some(number));
@@ -335,14 +340,23 @@ async fn leader_for<F: Future<Output = Option<NodeId>>>(fault: &Fault, leader: i
     if fault.wants_leader() { timeout(LEADER_DEADLINE, leader()).await.ok().flatten() } else { None }
 }
 
-/// Never ready without a poll.
-async fn next_event(poll: &mut Option<(EventPoll<'_>, Duration)>) -> NodeId {
-    let Some((poll, interval)) = poll else { return std::future::pending().await };
+/// The wait of a fault for its event.
+struct EventWait<'a> {
+    poll: EventPoll<'a>,
+    interval: Duration,
+    since: tokio::time::Instant,
+    timeout: Duration,
+}
+
+/// The node of the event; `None` after the timeout. Never ready without a wait.
+async fn next_event(wait: &mut Option<EventWait<'_>>) -> Option<NodeId> {
+    let Some(wait) = wait else { return std::future::pending().await };
     loop {
-        if let Some(node) = poll() {
-            return node;
+        let source = (wait.poll)();
+        if source.is_some() || wait.since.elapsed() >= wait.timeout {
+            return source;
         }
-        sleep(*interval).await;
+        sleep(wait.interval).await;
     }
 }
 

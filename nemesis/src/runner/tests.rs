@@ -196,11 +196,24 @@ async fn faults_that_wait_for_an_event_take_turns_and_delay_no_others() {
     for (entry, (hits_source, is_cancelled)) in
         plan.entries.iter_mut().zip([(true, false), (true, true), (false, false)])
     {
-        entry.when = Some(crate::Trigger { event: Event::LeaderChange, hits_source, is_cancelled });
+        entry.when = Some(crate::Trigger { event: Event::LeaderChange, hits_source, is_cancelled, timeout_ms: None });
     }
     let outcome = run(plan, RecordingInjector::default(), 60_000).await;
     assert_eq!(outcome.calls, ["cut n1 n2 | n3", "kill n2", "heal all partitions", "start n2", "kill n1", "start n1"]);
     assert!(outcome.history.nemesis().any(|event| event.detail == "one node (n2), when n2 became the leader"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fault_begins_without_its_event_after_the_timeout() {
+    for (timeout_ms, expected) in [(Some(50), "kill n1"), (Some(500), "kill n2")] {
+        let mut plan = schedule(vec![(10, 50, Fault::Kill(Kill(target(&[1]))))]);
+        let trigger = crate::Trigger { event: Event::Sync, hits_source: true, is_cancelled: false, timeout_ms };
+        plan.entries[0].when = Some(trigger);
+        let outcome = run(plan, RecordingInjector::default(), 60_000).await;
+        assert_eq!(outcome.calls[0], expected);
+        let names_event = outcome.history.nemesis().any(|event| event.detail.contains("sync"));
+        assert_eq!(names_event, expected == "kill n2");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -95,6 +95,7 @@ impl Schedule {
                 event,
                 hits_source: exact.targets.is_none() && !fault.has_fixed_targets(),
                 is_cancelled: false,
+                timeout_ms: None,
             });
             entries.push(ScheduledFault { when, ..ScheduledFault::new(exact.at_ms, exact.duration_ms, fault) });
         }

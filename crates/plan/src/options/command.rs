@@ -77,6 +77,7 @@ impl TestOptions {
         arguments.add_optional("consistency", self.consistency);
         arguments.add_optional("bug", self.bug.as_ref());
         arguments.append(self.faults.arguments());
+        arguments.add_optional("kernel-behavior", self.kernel.as_ref());
         arguments.append(self.long_run.arguments());
         arguments.0
     }

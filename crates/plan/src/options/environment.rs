@@ -94,6 +94,9 @@ impl TestOptions {
         for kind in self.nemesis.iter().flatten().filter(|kind| kind.info().needs_virtual_time) {
             needs.push((Need::VirtualTime, format!("the fault {kind}")));
         }
+        if self.kernel.is_some() {
+            needs.push((Need::VirtualTime, "--kernel-behavior".into()));
+        }
         let scheduled = self.exact_faults.iter().filter_map(|fault| fault.when.as_ref());
         for event in faults.when.iter().map(|when| &when.event).chain(scheduled) {
             let need = match event {

@@ -8,6 +8,7 @@ mod schedule;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use rashomon_core::KernelBehaviors;
 use rashomon_nemesis::{ExactFault, FaultKind, Schedule, ScheduleOptions};
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
@@ -44,6 +45,8 @@ pub struct TestOptions {
     pub faults: FaultSettings,
     /// The faults of [`FaultSettings::schedule_file`]; `nemesis` has their kinds.
     pub exact_faults: Vec<ExactFault>,
+    /// The rare behavior of Linux that servers get in virtual time.
+    pub kernel: Option<KernelBehaviors>,
     /// The number of servers.
     pub nodes: Option<u16>,
     /// The number of concurrent clients.
@@ -74,6 +77,7 @@ impl TestOptions {
             nemesis: None,
             faults: FaultSettings::default(),
             exact_faults: Vec::new(),
+            kernel: None,
             nodes: None,
             clients: None,
             rate: None,
@@ -190,6 +194,7 @@ impl TestOptions {
             schedule: Schedule::default(),
             script: None,
             simulation: None,
+            kernel: self.kernel.clone().unwrap_or_default(),
             max_keys: None,
             long_run: self.long_run,
             command: None,

@@ -164,7 +164,7 @@ fn add_triggers(mut plan: Plan) -> Result<Plan, PlanError> {
     }
     for entry in waiting {
         let hits_source = plan.faults.target == FaultTarget::Any && !entry.fault.has_fixed_targets();
-        entry.when = Some(Trigger { event: when.event.clone(), hits_source, is_cancelled: false });
+        entry.when = Some(Trigger { event: when.event.clone(), hits_source, is_cancelled: false, timeout_ms: None });
     }
     Ok(plan)
 }

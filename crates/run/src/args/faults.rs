@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
+use rashomon_core::KernelBehaviors;
 use rashomon_nemesis::{Event, ExactFault, FaultKind, Selection};
 use rashomon_plan::{FaultSettings, FaultTarget, FaultTrigger, TestOptions};
 use serde::Deserialize;
@@ -51,6 +52,10 @@ pub struct FaultArgs {
     /// Partitions also cut off the clients of a node, not only the node: clients only reach the servers on their side
     #[cfg_attr(feature = "clap", arg(long))]
     pub partition_clients: bool,
+    /// Rare behavior of Linux in virtual time: all, none, or some of split-segments, joined-segments, small-buffers, full-backlog, spurious-wakeups, random-listener, many-cores [default: random]
+    #[cfg_attr(feature = "clap", arg(long, value_name = "LIST"))]
+    #[serde(deserialize_with = "parsed")]
+    pub kernel_behavior: Option<KernelBehaviors>,
 }
 
 impl FaultArgs {
@@ -69,7 +74,7 @@ impl FaultArgs {
             schedule_file: self.schedule.clone(),
             upgrade_to: self.upgrade_to.as_deref().map(upgrade_target).transpose()?,
         };
-        let mut options = TestOptions { faults, ..options };
+        let mut options = TestOptions { faults, kernel: self.kernel_behavior.clone(), ..options };
         if let Some(names) = &self.nemesis {
             let selection = select_faults(names, &options)?;
             options.nemesis = Some(selection.kinds);

@@ -130,6 +130,7 @@ fn all_opened(supervised: OpenedFiles) -> OpenedFiles {
     };
     let mut all = OpenedFiles::of_children();
     all.read.extend(supervised.read.into_iter().map(outside));
+    all.listed_by_python.extend(supervised.listed_by_python.into_iter().map(outside));
     all.written.extend(supervised.written.into_iter().map(outside));
     all.looked_up.extend(supervised.looked_up.into_iter().map(outside));
     all.created_names.extend(supervised.created_names.into_iter().map(outside));
@@ -147,6 +148,7 @@ fn supervisor_command(children: &ChildRuns, plan: &Plan, options: &RunOptions, f
         },
         restart: children.restart.clone(),
         options: Options {
+            kernel: plan.kernel.clone(),
             branch: options.branch,
             until: options.until,
             time_limit: Duration::from_millis(plan.time_limit_ms) * 2 + EXTRA_TIME,

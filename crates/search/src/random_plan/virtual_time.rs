@@ -2,7 +2,7 @@
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
-use rashomon_core::{NodeId, Rng};
+use rashomon_core::{KernelBehavior, KernelBehaviors, NodeId, Rng};
 use rashomon_nemesis::faults::disk::{Disk, DiskFailure};
 use rashomon_nemesis::faults::starve::{Starvation, Starve};
 use rashomon_nemesis::{
@@ -16,6 +16,10 @@ use super::faults::{random_aim, random_subset};
 const RATE: u32 = 50;
 /// How often faults are chosen again if they conflict with each other or with the options of the user.
 const ATTEMPTS: usize = 500;
+/// The share of the runs that has each kernel behavior.
+const BEHAVIOR_PERCENT: u32 = 40;
+/// The share of a run for which a fault waits for a random event.
+const MAX_WAIT_PERCENT: u64 = 10;
 
 pub(super) fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
     let stream = |label: &str| Rng::stream(seed, &format!("swarm: {label}"));
@@ -42,12 +46,31 @@ pub(super) fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, Plan
         (is_fair && !plan.schedule.entries.is_empty()).then_some(plan)
     });
     let mut plan = random.map_or_else(|| sized.plan(seed), Ok)?;
+    if plan.faults.when != options.faults.when {
+        limit_waits(&mut plan);
+    }
     if options.nemesis.is_none() && options.faults.is_default() {
         widen_gaps(&mut plan, &all, &mut rng);
     }
     // With few keys, clients conflict more often.
     let max_keys = stream("keys").pick(&[None, None, Some(1), Some(2)]);
-    Ok(Plan { max_keys, command: Some(options.command(seed)), ..plan })
+    let kernel = options.kernel.clone().unwrap_or_else(|| random_kernel(&mut stream("kernel")));
+    Ok(Plan { kernel, max_keys, command: Some(options.command(seed)), ..plan })
+}
+
+/// Each behavior is missing from most runs, because one may hide the effect of another.
+fn random_kernel(rng: &mut Rng) -> KernelBehaviors {
+    KernelBehaviors(KernelBehavior::ALL.into_iter().filter(|_| rng.chance(BEHAVIOR_PERCENT)).collect())
+}
+
+/// A system may never have the event that the seed has chosen: it need not sync, for example. The run must still have faults.
+fn limit_waits(plan: &mut Plan) {
+    let timeout_ms = plan.time_limit_ms * MAX_WAIT_PERCENT / 100;
+    let triggers = plan.schedule.entries.iter_mut().filter_map(|entry| entry.when.as_mut());
+    // Elections are rare, and such a run has other faults that cause them.
+    for trigger in triggers.filter(|trigger| trigger.event != Event::LeaderChange) {
+        trigger.timeout_ms = Some(timeout_ms);
+    }
 }
 
 /// May slow down the syncs or the threads of all nodes for the whole run. Otherwise a crash rarely hits between two steps.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rashomon_core::NodeId;
+use rashomon_core::{KernelBehaviors, NodeId};
 use rashomon_history::Key;
 use rashomon_nemesis::Schedule;
 
@@ -214,6 +214,15 @@ pub(super) fn faults(plan: &mut Plan, search: &mut Search<'_>) {
     let simulation = plan.simulation.clone().unwrap_or_default();
     part(plan, search, simulation.triggers.clone(), |plan, triggers| Plan {
         simulation: Some(Simulation { triggers, ..simulation.clone() }),
+        ..plan.clone()
+    });
+}
+
+/// Removes the rare behaviors of Linux that the failure does not need.
+pub(super) fn kernel_behaviors(plan: &mut Plan, search: &mut Search<'_>) {
+    let behaviors = Vec::from_iter(plan.kernel.0.iter().copied());
+    part(plan, search, behaviors, |plan, kept| Plan {
+        kernel: KernelBehaviors(BTreeSet::from_iter(kept)),
         ..plan.clone()
     });
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use rashomon_core::KernelBehaviors;
 use rashomon_plan::{FinishedRun, Plan};
 use rashomon_report::describe::{counted, duration};
 
@@ -23,6 +24,7 @@ pub struct Size {
     rate: Option<u32>,
     /// Those that differ from their defaults, as `NAME=VALUE`.
     settings: Vec<String>,
+    kernel: KernelBehaviors,
 }
 
 impl Size {
@@ -36,6 +38,7 @@ impl Size {
             clients: plan.clients.into(),
             readers: BTreeSet::from_iter(final_reads.map(|read| read.node)).len(),
             faults: plan.schedule.entries.len() + triggers,
+            kernel: plan.kernel.clone(),
             nodes: plan.nodes,
             time_limit_ms: plan.time_limit_ms,
             keys: plan.max_keys.filter(|_| is_generated),
@@ -55,6 +58,9 @@ impl fmt::Display for Size {
         parts.extend(self.keys.map(|keys| counted(keys.into(), "key")));
         parts.extend(self.rate.map(|rate| format!("{rate} requests/s")));
         parts.extend_from_slice(&self.settings);
+        if !self.kernel.is_empty() {
+            parts.push(format!("kernel behavior {}", self.kernel));
+        }
         f.write_str(&parts.join(", "))
     }
 }

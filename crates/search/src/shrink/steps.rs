@@ -21,6 +21,7 @@ const STEPS: &[(&[Method], Step)] = &[
     (GUIDED, leave_out::all_faults),
     // A shorter run makes all later steps cheaper.
     (GUIDED, witness::earlier_end),
+    (GUIDED, leave_out::kernel_behaviors),
     (STATISTICAL, times::end_after_violation),
     (STATISTICAL, numbers::seconds),
     (EXHAUSTIVE, leave_out::trailing_time),

@@ -127,7 +127,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
     let host_name = nix::unistd::gethostname().unwrap_or_default();
     let trace = Trace::new(host_name.to_string_lossy().into(), START);
     let mut supervisor = Supervisor {
-        options: *options,
+        options: options.clone(),
         traps,
         clock,
         random: Random::new(options.seed),
