@@ -107,7 +107,6 @@ impl PrivateFiles {
                     .map_err(SupervisorError::context(format!("mount an empty {folder}")))?;
             }
         }
-        list_one_processor();
         for (source, target) in sources {
             bind_mount(&source, target).map_err(SupervisorError::context(format!("mount {}", target.display())))?;
         }
@@ -129,12 +128,19 @@ fn make_read_only() -> nix::Result<()> {
     mount(NOTHING, "/proc", NOTHING, flags, NOTHING)
 }
 
-/// It does nothing without `/sys`. Programs then use sched_getaffinity(2), which also returns one processor.
-fn list_one_processor() {
-    let _ = fs::create_dir(format!("{PROCESSORS}/cpu0"));
-    for list in ["online", "possible", "present"] {
-        let _ = fs::write(format!("{PROCESSORS}/{list}"), "0\n");
+/// Fills the folder that [`PrivateFiles`] has emptied. Without `/sys`, programs use sched_getaffinity(2) instead.
+pub(crate) fn list_processors(cores: u32) {
+    for core in 0..cores {
+        let _ = fs::create_dir(format!("{PROCESSORS}/cpu{core}"));
     }
+    for list in ["online", "possible", "present"] {
+        let _ = fs::write(format!("{PROCESSORS}/{list}"), core_list(cores) + "\n");
+    }
+}
+
+/// The first cores in the list format of cpuset(7).
+pub(crate) fn core_list(cores: u32) -> String {
+    if cores == 1 { "0".into() } else { format!("0-{}", cores - 1) }
 }
 
 fn bind_mount(source: &File, target: &Path) -> io::Result<()> {

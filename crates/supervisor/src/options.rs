@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
-use rashomon_core::{KernelBehaviors, Time};
+use rashomon_core::{KernelBehavior, KernelBehaviors, Rng, Time};
 use serde::{Deserialize, Serialize};
+
+/// Each core makes runtimes start more threads, and so makes a run more expensive.
+const CORE_COUNTS: [u32; 3] = [2, 2, 4];
 
 /// The options of [`supervise`](crate::supervise). Points in time count from
 /// [`Control::start_clock`](crate::Control::start_clock).
@@ -38,6 +41,11 @@ impl Options {
             spin_limit: Duration::from_secs(10),
             records_messages: false,
         }
+    }
+
+    /// How many cores programs see. A branch does not change that.
+    pub(crate) fn cores(&self) -> u32 {
+        if self.kernel.has(KernelBehavior::ManyCores) { Rng::stream(self.seed, "cores").pick(&CORE_COUNTS) } else { 1 }
     }
 }
 

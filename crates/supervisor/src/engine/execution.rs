@@ -49,11 +49,14 @@ impl Supervisor {
             Ok(Action::Return(result)) => self.set_result(&mut call, result)?,
             Err(errno) => self.set_result(&mut call, raw_error(errno))?,
             Ok(Action::Wait(wait)) => {
-                if !self.is_interrupted(&call, &wait) {
+                if self.is_interrupted(&call, &wait) {
+                    self.interrupt(&mut call, wait.on_signal)?;
+                } else if let Some(result) = self.spurious_wakeup(&call) {
+                    self.set_result(&mut call, result)?;
+                } else {
                     self.block(call, wait);
                     return Ok(Attempt::Waiting);
                 }
-                self.interrupt(&mut call, wait.on_signal)?;
             }
         }
         Ok(Attempt::Finished)

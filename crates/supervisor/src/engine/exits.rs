@@ -66,12 +66,13 @@ impl Supervisor {
 
     /// A thread has executed a program. It is now the only one, and has the number of its process.
     pub(super) fn replace_threads(&mut self, id: Pid, process: Pid) {
-        let host = self.threads[&id].host;
+        let Thread { host, affinity, .. } = self.threads[&id];
+        self.descriptors.remove_process(process);
         for other in self.threads_of(process) {
             self.remove_thread(other);
             self.unhandled.remove(&other);
         }
-        self.threads.insert(process, Thread { may_have_signals: true, ..Thread::new(process, host) });
+        self.threads.insert(process, Thread { affinity, may_have_signals: true, ..Thread::new(process, host) });
         self.release_vfork_parent(process);
     }
 
@@ -93,6 +94,7 @@ impl Supervisor {
     fn remove_process(&mut self, id: Pid, host: HostId, status: i32) {
         self.release_vfork_parent(id);
         let Some(mut process) = self.processes.remove(&id) else { return };
+        self.descriptors.remove_process(id);
         self.timers.retain(|(owner, _), _| *owner != id);
         self.completions.retain(|(owner, _), _| *owner != id);
         if id == self.first {

@@ -113,6 +113,11 @@ impl Supervisor {
         &mut self.hosts[usize::from(host.0)]
     }
 
+    /// If there are other hosts, the first one only has their clients.
+    pub(super) fn is_under_test(&self, host: HostId) -> bool {
+        host != HostId::FIRST || self.hosts.len() == 1
+    }
+
     pub(super) fn host_name(&self, host: HostId) -> &str {
         &self.trace.hosts[usize::from(host.0)]
     }

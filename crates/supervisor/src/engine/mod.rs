@@ -18,6 +18,7 @@ mod procfs;
 mod random;
 mod scheduler;
 mod seccomp;
+mod spurious_wakeups;
 mod stops;
 mod threads;
 mod watchdog;
@@ -36,7 +37,7 @@ use rashomon_core::Time;
 use crate::sys::{self, CpuidResult};
 use crate::{Ending, Exit, Options, Report, SupervisorError, Trace};
 pub(crate) use calls::name as call_name;
-use calls::{Completions, FutexWaiter, Timer, TimerId, VirtualMetadata};
+use calls::{Completions, DescriptorCache, FutexWaiter, Timer, TimerId, VirtualMetadata};
 #[cfg(target_arch = "x86_64")]
 pub(crate) use clock::CLOCK_ADDRESS;
 use clock::{Clock, START, after};
@@ -69,6 +70,7 @@ struct Supervisor {
     timers: BTreeMap<(Pid, TimerId), Timer>,
     /// By process and context of Linux AIO.
     completions: BTreeMap<(Pid, u64), Completions>,
+    descriptors: DescriptorCache,
     metadata: VirtualMetadata,
     /// By the child of the first process from which they descend.
     exits: BTreeMap<Pid, VecDeque<Exit>>,
@@ -119,6 +121,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
     let host = Host::create().map_err(SupervisorError::context("create a network namespace"))?;
     let network = Network::new(options).map_err(SupervisorError::context("create an epoll"))?;
 
+    crate::isolation::list_processors(options.cores());
     sys::trace_from_start(command);
     let doing = format!("start {} with ptrace", command.get_program().display());
     let first = command.spawn().map_err(SupervisorError::context(&doing))?.id();
@@ -142,6 +145,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         futexes: Vec::new(),
         timers: BTreeMap::new(),
         completions: BTreeMap::new(),
+        descriptors: DescriptorCache::default(),
         metadata: VirtualMetadata::new(),
         exits: BTreeMap::new(),
         unhandled: BTreeMap::new(),

@@ -1,11 +1,14 @@
 //! Reads the real `/proc`. See proc(5).
 
+use std::fs::File;
+use std::io::Read;
 use std::path::Path;
 
 use nix::unistd::Pid;
 
 /// The number of the first field after the name in proc_pid_stat(5).
 pub(super) const STATE_FIELD: usize = 3;
+const TYPICAL_BYTES: usize = 4096;
 const USER_TIME_FIELD: usize = 14;
 const SYSTEM_TIME_FIELD: usize = 15;
 
@@ -44,7 +47,11 @@ impl Activity {
 
 /// The text of a file; empty if its process has ended. Names of threads need not be UTF-8.
 pub(super) fn read(path: impl AsRef<Path>) -> String {
-    let bytes = std::fs::read(path).unwrap_or_default();
+    // These files report no size, so `fs::read` would start with many tiny reads.
+    let mut bytes = Vec::with_capacity(TYPICAL_BYTES);
+    if File::open(path).and_then(|file| file.take(u64::MAX).read_to_end(&mut bytes)).is_err() {
+        return String::new();
+    }
     String::from_utf8_lossy(&bytes).into_owned()
 }
 

@@ -14,6 +14,7 @@ pub(super) enum Purpose {
     /// The bytes that programs get.
     Entropy,
     Scheduling,
+    Wakeups,
     Disk,
 }
 

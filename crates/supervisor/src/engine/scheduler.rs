@@ -120,8 +120,7 @@ impl Supervisor {
             self.host_mut(host).starved += 1;
             return Some(after(now, delay));
         }
-        // The first host watches the others, and is not under test.
-        if host == HostId::FIRST && self.hosts.len() > 1 {
+        if !self.is_under_test(host) {
             return None;
         }
         let switch_per_mille = self.random.switch_per_mille;

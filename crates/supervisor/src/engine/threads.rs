@@ -10,7 +10,7 @@ use nix::unistd::Pid;
 use rashomon_core::Time;
 
 use super::Supervisor;
-use super::calls::{Call, Wait, errno_of};
+use super::calls::{Call, CoreSet, Wait, errno_of};
 use super::stops::Watch;
 use crate::sys::Tracee;
 use crate::{HostId, Origin};
@@ -41,6 +41,8 @@ pub(super) struct Process {
 pub(super) struct Thread {
     pub(super) process: Pid,
     pub(super) host: HostId,
+    /// The cores that a program has chosen for it.
+    pub(super) affinity: Option<CoreSet>,
     /// The system call that it has not finished. It is tried again when the thread runs.
     pub(super) call: Option<Box<Call>>,
     /// What that call waits for; `None` once the thread is woken.
@@ -86,6 +88,7 @@ impl Thread {
             wait: None,
             runs_at: Time::MAX,
             busy_calls: 0,
+            affinity: None,
             yields: 0,
             reads_left: None,
             may_have_signals: false,
@@ -101,7 +104,7 @@ impl Supervisor {
         if self.unhandled.remove(&id).is_none() {
             self.wait_for_stop(id, Watch::Thread)?;
         }
-        let Thread { process: parent_process, host, may_have_signals, .. } = self.threads[&parent];
+        let Thread { process: parent_process, host, affinity, may_have_signals, .. } = self.threads[&parent];
         let is_thread = Path::new(&format!("/proc/{parent_process}/task/{id}")).exists();
         if !is_thread {
             let inherited = &self.processes[&parent_process];
@@ -119,7 +122,7 @@ impl Supervisor {
         }
         let process = if is_thread { parent_process } else { id };
         // A signal that is pending for the process may go to the new thread.
-        self.add_thread(id, Thread { may_have_signals, ..Thread::new(process, host) });
+        self.add_thread(id, Thread { affinity, may_have_signals, ..Thread::new(process, host) });
         Ok(())
     }
 

@@ -1,6 +1,7 @@
 //! Copies of the descriptors of programs, and waiting for one of them.
 
 use std::os::fd::{AsRawFd, OwnedFd, RawFd};
+use std::rc::Rc;
 use std::time::Duration;
 
 use nix::Result;
@@ -26,10 +27,14 @@ pub(super) struct FileId {
     pub(super) inode: u64,
 }
 
+/// The copy of a descriptor, which the cache and waiting calls share.
+pub(in crate::engine) type SharedFd = Rc<OwnedFd>;
+
 /// An open file of a program.
+#[derive(Clone)]
 pub(super) struct File {
     /// The copy in the supervisor. It shares the offset and the flags.
-    pub(super) fd: OwnedFd,
+    pub(super) fd: SharedFd,
     program_fd: RawFd,
     /// `S_IFREG`, `S_IFSOCK` and so on.
     pub(super) kind: u32,
@@ -71,18 +76,23 @@ impl File {
 
 impl Supervisor {
     /// Copies a descriptor of the caller.
-    pub(super) fn descriptor(&self, call: &Call, fd: RawFd) -> Result<OwnedFd> {
-        pidfd_getfd(&self.processes[&call.process].handle, fd, PidfdGetfdFlags::empty()).map_err(errno_of)
+    pub(super) fn descriptor(&self, call: &Call, fd: RawFd) -> Result<SharedFd> {
+        Ok(self.file(call, fd)?.fd)
     }
 
-    pub(super) fn file(&self, call: &Call, program_fd: RawFd) -> Result<File> {
-        let fd = self.descriptor(call, program_fd)?;
+    pub(super) fn file(&self, call: &Call, fd: RawFd) -> Result<File> {
+        self.descriptors.get_or_copy(call.process, fd, || self.copy_file(call, fd))
+    }
+
+    fn copy_file(&self, call: &Call, program_fd: RawFd) -> Result<File> {
+        let process = &self.processes[&call.process].handle;
+        let fd = pidfd_getfd(process, program_fd, PidfdGetfdFlags::empty()).map_err(errno_of)?;
         // The cached status is enough, and needs no request to a disk with FUSE.
         let flags = AtFlags::EMPTY_PATH | AtFlags::STATX_DONT_SYNC;
         let status = rustix::fs::statx(&fd, c"", flags, StatxFlags::TYPE | StatxFlags::INO).map_err(errno_of)?;
         let device = libc::makedev(status.stx_dev_major, status.stx_dev_minor);
         Ok(File {
-            fd,
+            fd: fd.into(),
             program_fd,
             kind: u32::from(status.stx_mode) & libc::S_IFMT,
             id: FileId { device, inode: status.stx_ino },
@@ -117,8 +127,7 @@ impl Supervisor {
         if self.clock.now() >= wait.until {
             return result_so_far;
         }
-        let copy = file.fd.try_clone().map_err(|_| Errno::ENFILE)?;
-        wait.files.push((copy, events));
+        wait.files.push((Rc::clone(&file.fd), events));
         call.file = Some(file);
         Ok(Action::Wait(wait))
     }

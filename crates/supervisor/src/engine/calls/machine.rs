@@ -1,10 +1,8 @@
-//! The machine that programs see: one core, 16 GiB of memory, no load, and random bytes that the seed determines.
+//! The machine that programs see: 16 GiB of memory, no load, and random bytes that the seed determines.
 
 use std::mem::offset_of;
 
-use nix::errno::Errno;
 use nix::libc::{rusage, sysinfo, tms};
-use nix::unistd::Pid;
 
 use super::{Action, Call, DONE, Handled, Ptr, Supervisor};
 use crate::engine::clock::{NS_PER_SECOND, TICK, nanoseconds};
@@ -14,8 +12,6 @@ use crate::sys::{Plain, Unpadded};
 pub(super) const TOTAL_MEMORY_BYTES: u64 = 16 << 30;
 pub(super) const FREE_MEMORY_BYTES: u64 = TOTAL_MEMORY_BYTES / 2;
 const PROCESS_COUNT: u16 = 100;
-/// A set of cores, with one bit for each.
-const ONLY_FIRST_CORE: u64 = 1;
 
 impl Supervisor {
     pub(super) fn getrandom(&mut self, call: &mut Call, target: Ptr<u8>, len: usize) -> Handled {
@@ -47,27 +43,6 @@ impl Supervisor {
         set_field(&mut bytes, offset_of!(sysinfo, mem_unit), 1u32);
         call.memory.write(target.cast(), bytes)?;
         DONE
-    }
-
-    pub(super) fn getcpu(&mut self, call: &mut Call, core: Ptr<u32>, numa_node: Ptr<u32>) -> Handled {
-        call.memory.write(core, 0)?;
-        call.memory.write(numa_node, 0)?;
-        DONE
-    }
-
-    pub(super) fn sched_getaffinity(
-        &mut self,
-        call: &mut Call,
-        _thread: Pid,
-        capacity: i32,
-        target: Ptr<u64>,
-    ) -> Handled {
-        let len = size_of_val(&ONLY_FIRST_CORE) as i32;
-        if capacity < len {
-            return Err(Errno::EINVAL);
-        }
-        call.memory.write(target, ONLY_FIRST_CORE)?;
-        Ok(Action::Return(len.into()))
     }
 }
 

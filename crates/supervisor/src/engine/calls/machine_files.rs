@@ -9,6 +9,7 @@ use super::{Action, Call, File, Handled, Supervisor, errno_of};
 use crate::HostId;
 use crate::engine::memory::{Buffers, MAX_BYTES, PAGE_BYTES};
 use crate::engine::procfs::{self, STATE_FIELD};
+use crate::isolation::core_list;
 
 const DEV_RANDOM: libc::dev_t = libc::makedev(1, 8);
 const DEV_URANDOM: libc::dev_t = libc::makedev(1, 9);
@@ -41,8 +42,6 @@ const PROCESSOR_LINES: [&str; 7] = ["vendor_id", "cpu family", "model", "steppin
 
 /// `btime` is the wall clock minus the monotonic clock, in seconds.
 const MACHINE_STAT: &str = "\
-cpu  0 0 0 0 0 0 0 0 0 0
-cpu0 0 0 0 0 0 0 0 0 0 0
 ctxt 0
 btime 1799999000
 processes 1
@@ -85,15 +84,15 @@ impl Supervisor {
     fn proc_file(&mut self, host: HostId, path: &str) -> Option<String> {
         let (folder, name) = path.rsplit_once('/')?;
         if folder.ends_with(|last: char| last.is_ascii_digit()) {
-            return process_file(name, path);
+            return process_file(name, path, self.options.cores());
         }
         if folder.ends_with("/pressure") {
             return Some(String::new());
         }
         Some(match name {
-            "stat" => MACHINE_STAT.into(),
+            "stat" => machine_stat(self.options.cores()),
             "meminfo" => meminfo(),
-            "cpuinfo" => cpuinfo(&procfs::read(path))?,
+            "cpuinfo" => cpuinfo(&procfs::read(path), self.options.cores())?,
             "loadavg" => "0.00 0.00 0.00 1/100 100\n".into(),
             "uptime" => format!("{:.2} 0.00\n", self.clock.now().as_secs_f64()),
             "file-nr" => "100\t0\t1000000\n".into(),
@@ -107,10 +106,10 @@ impl Supervisor {
 }
 
 /// A file in the folder of a process or of a thread.
-fn process_file(name: &str, path: &str) -> Option<String> {
+fn process_file(name: &str, path: &str, cores: u32) -> Option<String> {
     Some(match name {
         "stat" => process_stat(&procfs::read(path))?,
-        "status" => process_status(&procfs::read(path)),
+        "status" => process_status(&procfs::read(path), cores),
         "statm" => format!("{PROCESS_PAGES} {PROCESS_PAGES} 0 0 0 0 0\n"),
         "schedstat" => "0 0 0\n".into(),
         "io" => PROCESS_IO.into(),
@@ -141,10 +140,10 @@ fn process_stat(real: &str) -> Option<String> {
     Some(format!("{id_and_name}) {}\n", fields.join(" ")))
 }
 
-fn process_status(real: &str) -> String {
+fn process_status(real: &str, cores: u32) -> String {
     let mut text = lines_starting_with(real, &STATUS_LINES);
     text += "State:\tS (sleeping)\n";
-    text += "Cpus_allowed_list:\t0\n";
+    text += &format!("Cpus_allowed_list:\t{}\n", core_list(cores));
     text += "Mems_allowed_list:\t0\n";
     for name in ["VmPeak", "VmSize", "VmHWM", "VmRSS", "RssAnon"] {
         text += &format!("{name}:\t{:8} kB\n", PROCESS_BYTES / KIB);
@@ -165,14 +164,27 @@ fn meminfo() -> String {
     sizes.map(|(name, bytes)| format!("{name}: {} kB\n", bytes / KIB)).concat()
 }
 
-fn cpuinfo(real: &str) -> Option<String> {
+fn machine_stat(cores: u32) -> String {
+    const NO_TIMES: &str = "0 0 0 0 0 0 0 0 0 0";
+    let mut text = format!("cpu  {NO_TIMES}\n");
+    for core in 0..cores {
+        text += &format!("cpu{core} {NO_TIMES}\n");
+    }
+    text + MACHINE_STAT
+}
+
+/// Each core is a processor of its own, as `cpuid` reports it.
+fn cpuinfo(real: &str, cores: u32) -> Option<String> {
     let first_processor = real.split_inclusive("\n\n").next()?;
-    let mut text = String::from("processor\t: 0\n");
-    text += &lines_starting_with(first_processor, &PROCESSOR_LINES);
-    text += "cpu MHz\t\t: 2000.000\n";
-    text += "physical id\t: 0\n";
-    text += "core id\t\t: 0\n";
-    text += "cpu cores\t: 1\n\n";
+    let mut text = String::new();
+    for core in 0..cores {
+        text += &format!("processor\t: {core}\n");
+        text += &lines_starting_with(first_processor, &PROCESSOR_LINES);
+        text += "cpu MHz\t\t: 2000.000\n";
+        text += &format!("physical id\t: {core}\n");
+        text += "core id\t\t: 0\n";
+        text += "cpu cores\t: 1\n\n";
+    }
     Some(text)
 }
 

@@ -8,6 +8,8 @@
 
 mod arguments;
 mod async_io;
+mod cores;
+mod descriptor_cache;
 mod descriptors;
 mod epoll;
 mod file_status;
@@ -35,8 +37,6 @@ mod timers;
 mod transfer;
 mod write;
 
-use std::os::fd::OwnedFd;
-
 use nix::errno::Errno;
 use nix::poll::PollFlags;
 use nix::unistd::Pid;
@@ -47,7 +47,9 @@ use super::memory::{Memory, Ptr};
 use crate::sys::Registers;
 use crate::{Ending, HostId};
 pub(super) use async_io::Completions;
-use descriptors::File;
+pub(super) use cores::CoreSet;
+pub(super) use descriptor_cache::DescriptorCache;
+use descriptors::{File, SharedFd};
 pub(super) use futex::FutexWaiter;
 pub(super) use metadata::VirtualMetadata;
 use signals::SignalSet;
@@ -96,7 +98,7 @@ pub(super) struct Wait {
     /// [`Time::MAX`] if there is no deadline.
     pub(super) until: Time,
     /// It ends if one of these files has one of its events.
-    pub(super) files: Vec<(OwnedFd, PollFlags)>,
+    pub(super) files: Vec<(SharedFd, PollFlags)>,
     /// Whether the end of a process or thread ends it.
     pub(super) is_for_exit: bool,
     pub(super) on_signal: OnSignal,

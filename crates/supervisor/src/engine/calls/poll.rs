@@ -1,13 +1,13 @@
 //! poll(2). The supervisor polls copies of the descriptors.
 
-use std::os::fd::{AsFd, OwnedFd, RawFd};
+use std::os::fd::{AsFd, RawFd};
 
 use nix::libc::{pollfd, timespec};
 use nix::poll::{PollFd, PollFlags};
 use rashomon_core::Time;
 
 use super::descriptors::is_signalfd;
-use super::{Action, Call, Handled, OnSignal, Ptr, SignalSet, Supervisor, Wait};
+use super::{Action, Call, Handled, OnSignal, Ptr, SharedFd, SignalSet, Supervisor, Wait};
 use crate::engine::scheduler::poll_now;
 
 /// A descriptor of a program, and the events that the program waits for.
@@ -21,7 +21,7 @@ pub(super) struct Polled {
     /// The events that were found, for each interest.
     pub(super) events: Vec<PollFlags>,
     /// What to wait for if there are none.
-    pub(super) files: Vec<(OwnedFd, PollFlags)>,
+    pub(super) files: Vec<(SharedFd, PollFlags)>,
 }
 
 impl Supervisor {
@@ -97,7 +97,7 @@ impl Supervisor {
 /// `mask` has the signals that are blocked meanwhile, or is null.
 pub(super) fn wait_for_files(
     call: &Call,
-    files: Vec<(OwnedFd, PollFlags)>,
+    files: Vec<(SharedFd, PollFlags)>,
     until: Time,
     mask: Ptr<SignalSet>,
 ) -> Handled {

@@ -99,7 +99,7 @@ impl Supervisor {
         self.network.attach(connection, doorbell)?;
         let Socket { peer, is_ipv6, has_timeout, .. } = *self.network.socket(connection);
         if has_timeout {
-            copy_timeouts(&file.fd, &self.descriptor(call, new_fd)?)?;
+            copy_timeouts(&file.fd, &self.file(call, new_fd)?.fd)?;
         }
         call.write_socket_address(address, address_len, peer, is_ipv6)?;
         Ok(Action::Return(new_fd.into()))

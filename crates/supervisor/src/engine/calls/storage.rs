@@ -25,12 +25,19 @@ pub(super) struct PendingSync {
 }
 
 impl Supervisor {
-    pub(super) fn fsync(&mut self, call: &mut Call) -> Handled {
-        self.sync_unchanged(call)
+    pub(super) fn fsync(&mut self, call: &mut Call, fd: RawFd) -> Handled {
+        if self.host(call.host).disk.is_some() {
+            return self.sync_unchanged(call);
+        }
+        // The files are in memory, so only the errors matter. With the copy of the descriptor, the thread stops once less.
+        self.timed_sync(call, |supervisor, call| {
+            let synced = supervisor.descriptor(call, fd).and_then(nix::unistd::fsync);
+            Ok(synced.map_or_else(raw_error, |()| 0))
+        })
     }
 
-    pub(super) fn fdatasync(&mut self, call: &mut Call) -> Handled {
-        self.sync_unchanged(call)
+    pub(super) fn fdatasync(&mut self, call: &mut Call, fd: RawFd) -> Handled {
+        self.fsync(call, fd)
     }
 
     pub(super) fn msync(&mut self, call: &mut Call) -> Handled {

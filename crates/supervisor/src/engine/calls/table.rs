@@ -71,6 +71,8 @@ table! {
         read 0, pread64 17, readv 19, preadv 295, preadv2 327, recvfrom 45, recvmsg 47, recvmmsg 299,
         // write.rs
         write 1, pwrite64 18, writev 20, pwritev 296, pwritev2 328, sendto 44, sendmsg 46, sendmmsg 307, sendfile 40,
+        // descriptor_cache.rs
+        close 3, close_range 436, dup2 33, dup3 292,
         // storage.rs
         fsync 74, fdatasync 75, msync 26, sync 162, syncfs 306, sync_file_range 277, fallocate 285,
         // locks.rs
@@ -107,13 +109,15 @@ table! {
         // processes.rs
         clone 56, unshare 272, setns 308, exit 60, wait4 61, waitid 247,
         // machine.rs
-        getrandom 318, getrusage 98, times 100, sysinfo 99, getcpu 309, sched_getaffinity 204,
+        getrandom 318, getrusage 98, times 100, sysinfo 99,
+        // cores.rs
+        getcpu 309, sched_getaffinity 204, sched_setaffinity 203,
         // requests.rs
         control 4000,
     }
     // They return 0 and do nothing: the supervisor schedules the threads, and reading ahead would run in real time.
     ignored {
-        timer_getoverrun 225, sched_setaffinity 203, sched_setscheduler 144, sched_setattr 314, setpriority 141,
+        timer_getoverrun 225, sched_setscheduler 144, sched_setattr 314, setpriority 141,
         readahead 187, fadvise64 221,
     }
     // The kernel makes them, but the supervisor must know before that other threads may end, or which file is used.
@@ -143,8 +147,8 @@ table! {
     }
     // They don't wait for other threads, and their results only depend on earlier calls and on files.
     passed {
-        close 3, lseek 8, mmap 9, mprotect 10, munmap 11, brk 12, rt_sigaction 13, rt_sigprocmask 14, rt_sigreturn 15,
-        pipe 22, mremap 25, mincore 27, madvise 28, shmget 29, shmat 30, shmctl 31, dup 32, dup2 33,
+        lseek 8, mmap 9, mprotect 10, munmap 11, brk 12, rt_sigaction 13, rt_sigprocmask 14, rt_sigreturn 15,
+        pipe 22, mremap 25, mincore 27, madvise 28, shmget 29, shmat 30, shmctl 31, dup 32,
         getpid 39, socketpair 53, fork 57, vfork 58, uname 63, semget 64, semctl 66, shmdt 67, msgget 68, msgctl 71,
         getdents 78, getcwd 79, chdir 80, fchdir 81, chown 92, fchown 93, lchown 94,
         umask 95, getrlimit 97, getuid 102, getgid 104, setuid 105, setgid 106, geteuid 107, getegid 108, setpgid 109,
@@ -162,11 +166,11 @@ table! {
         request_key 249, keyctl 250, ioprio_set 251, ioprio_get 252, inotify_init 253, inotify_add_watch 254,
         inotify_rm_watch 255, migrate_pages 256, mknodat 259, fchownat 260,
         set_robust_list 273, get_robust_list 274, move_pages 279, eventfd 284, eventfd2 290,
-        epoll_create1 291, dup3 292, pipe2 293, inotify_init1 294, prlimit64 302, name_to_handle_at 303,
+        epoll_create1 291, pipe2 293, inotify_init1 294, prlimit64 302, name_to_handle_at 303,
         open_by_handle_at 304, process_vm_readv 310, process_vm_writev 311, kcmp 312, sched_getattr 315, seccomp 317,
         memfd_create 319, membarrier 324, mlock2 325, copy_file_range 326, pkey_mprotect 329, pkey_alloc 330,
         pkey_free 331, open_tree 428, move_mount 429, fsopen 430, fsconfig 431, fsmount 432, fspick 433, pidfd_open 434,
-        close_range 436, pidfd_getfd 438, process_madvise 440, mount_setattr 442,
+        pidfd_getfd 438, process_madvise 440, mount_setattr 442,
         landlock_create_ruleset 444, landlock_add_rule 445, landlock_restrict_self 446, memfd_secret 447,
         process_mrelease 448, set_mempolicy_home_node 450, fchmodat2 452, mseal 462,
     }
@@ -188,6 +192,10 @@ pub(in crate::engine) fn is_recorded(number: u64) -> bool {
             | nr::open
             | nr::openat
             | nr::openat2
+            | nr::close
+            | nr::close_range
+            | nr::dup2
+            | nr::dup3
             | nr::mkdir
             | nr::mkdirat
             | nr::access

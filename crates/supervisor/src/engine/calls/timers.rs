@@ -160,7 +160,7 @@ impl Supervisor {
     }
 
     pub(super) fn timerfd_create(&mut self, call: &mut Call, clock: clockid_t, flags: i32) -> Handled {
-        // The supervisor does not see `close`, so it removes old timers here.
+        // Nothing reports that the last descriptor of a timer is closed, so old timers are removed here.
         self.timers.retain(|_, timer| !timer.is_closed());
         // The flags have the same values as those of sockets.
         let (fd, doorbell) = self.new_doorbell(call, flags)?;
