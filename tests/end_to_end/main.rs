@@ -29,6 +29,7 @@ mod hosts;
 mod images;
 mod install;
 mod kafka;
+mod kernel_behavior;
 mod known_servers;
 mod layers;
 mod leftovers;

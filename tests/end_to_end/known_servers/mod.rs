@@ -8,15 +8,23 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use rashomon_testing::{not_run, shifted_seed};
 use serde_json::Value;
+use tempfile::TempDir;
 
 use crate::once::once;
 use crate::rashomon::{BINARY, Run, has};
 use crate::unprivileged::OrdinaryUser;
 
+const DESCRIPTION_FILE: &str = "known.toml";
 const FOLDER: &str = "tests/end_to_end/known_servers";
 /// A time between faults in which a server also restarts on a busy machine.
 const LONG_GAP_SECONDS: usize = 5;
+
+/// Whether this is `make known-servers`.
+fn is_complete() -> bool {
+    std::env::var_os("RASHOMON_ALL_SEEDS").is_some()
+}
 
 fn build_go_server() -> PathBuf {
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("server");
@@ -70,6 +78,8 @@ macro_rules! cases {
         fn $name() {
             $case.check(stringify!($name));
         })*
+
+        const CASES: &[(&str, Case)] = &[$((stringify!($name), $case)),*];
     };
 }
 
@@ -131,11 +141,33 @@ cases! {
     killed_from_outside: case("killed", "supervised", "none").is("unknown", &["SIGKILL"]);
 }
 
+#[test]
+fn virtual_time_finds_each_violation_within_20_seeds() {
+    if !cfg!(target_arch = "x86_64") {
+        return not_run("virtual time needs x86-64");
+    }
+    // The guide names new PID namespaces as a limit.
+    let cases = CASES.iter().filter(|(_, case)| case.verdict == "invalid" && case.launch != "nested");
+    // Starting a process takes no virtual time, so this loop costs minutes.
+    let cases = cases.filter(|(name, _)| *name != "stuck_in_a_restart_loop" || is_complete());
+    for (name, case) in cases {
+        let Some(folder) = case.project() else { continue };
+        let description = folder.path().join(DESCRIPTION_FILE);
+        let finds_it = |seed| {
+            let run = Run::by(case.command(None, &description, shifted_seed(seed), 1), &["--simulate"]);
+            println!("{name}, seed {seed}: {}", run.output.stdout.lines().next().unwrap_or(&run.output.stderr));
+            run.output.code == Some(1) && case.texts.iter().all(|text| run.verdict().to_string().contains(text))
+        };
+        assert!((1..=20).any(finds_it), "{name}");
+    }
+}
+
 impl Case {
-    fn check(self, name: &str) {
+    /// A folder with the server and its description; `None` if a program is missing.
+    fn project(self) -> Option<TempDir> {
         let go_behavior = self.behavior.strip_prefix("go-");
         if !has(&["/usr/bin/python3"]) || go_behavior.is_some() && !has(&["go"]) {
-            return;
+            return None;
         }
         let folder = tempfile::tempdir_in("/var/tmp").unwrap();
         fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
@@ -145,27 +177,30 @@ impl Case {
             .args(["launch.sh", "server.py"])
             .args(go_behavior.map(|_| once("go-server", build_go_server)));
         assert!(copy.arg(folder.path()).status().unwrap().success());
-        let description = folder.path().join("known.toml");
-        fs::write(&description, self.description(go_behavior)).unwrap();
+        fs::write(folder.path().join(DESCRIPTION_FILE), self.description(go_behavior)).unwrap();
+        Some(folder)
+    }
 
-        let is_complete = std::env::var_os("RASHOMON_ALL_SEEDS").is_some();
-        let users = if is_complete { vec![false, true] } else { vec![name.len().is_multiple_of(2)] };
+    fn check(self, name: &str) {
+        let Some(folder) = self.project() else { return };
+        let description = folder.path().join(DESCRIPTION_FILE);
+        let users = if is_complete() { vec![false, true] } else { vec![name.len().is_multiple_of(2)] };
         for is_ordinary in users {
             let user = is_ordinary.then(OrdinaryUser::new).flatten();
-            for seed in if is_complete { 1..=3 } else { 1..=1 } {
+            for seed in if is_complete() { 1..=3 } else { 1..=1 } {
                 println!("seed {seed}, as {}", if user.is_some() { "an ordinary user" } else { "this user" });
-                let mut run = self.run(user.as_ref(), &description, seed, 1);
+                let mut run = Run::by(self.command(user.as_ref(), &description, seed, 1), &[]);
                 // On a busy machine, a restart may take so long that all later faults miss the server. The verdict says so.
                 let summary = run.verdict()["summary"].to_string();
                 if summary.contains("had not finished starting: increase --fault-gap") {
-                    run = self.run(user.as_ref(), &description, seed, LONG_GAP_SECONDS);
+                    run = Run::by(self.command(user.as_ref(), &description, seed, LONG_GAP_SECONDS), &[]);
                 }
                 self.check_run(&run);
             }
         }
     }
 
-    fn run(self, user: Option<&OrdinaryUser>, description: &Path, seed: u64, gap_seconds: usize) -> Run {
+    fn command(self, user: Option<&OrdinaryUser>, description: &Path, seed: u64, gap_seconds: usize) -> Command {
         let mut command = user.map_or_else(|| Command::new(BINARY), OrdinaryUser::rashomon);
         command.arg("test").arg(description).args(["--workload", self.workload, "--nemesis", self.nemesis]);
         // In a cluster, faults must also hit followers, and operations must succeed meanwhile.
@@ -179,7 +214,7 @@ impl Case {
         if self.nemesis != "none" {
             command.args(["--fault-gap", &format!("{gap_seconds}s"), "--fault-duration", duration]);
         }
-        Run::by(command, &[])
+        command
     }
 
     fn description(self, go_behavior: Option<&str>) -> String {
