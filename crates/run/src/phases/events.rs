@@ -20,6 +20,8 @@ impl Run<'_> {
     /// See [`Nemesis::run`](rashomon_nemesis::Nemesis::run). Lines in logs and new leaders count at any node, other events only at
     /// the targets.
     pub(super) fn watch_for(&self, event: &Event, targets: Option<Targets>) -> EventPoll<'_> {
+        // A fault that pauses clients has no nodes, so the event of any node counts.
+        let targets = targets.filter(|targets| !targets.nodes.is_empty());
         let servers = NodeId::all(self.plan.layout().servers);
         let nodes = NodeId::all(self.plan.layout().servers)
             .filter(|node| targets.as_ref().is_none_or(|targets| targets.nodes.contains(node)));
