@@ -50,6 +50,8 @@ pub struct FinishedRun {
     pub exits_and_restarts: Vec<NodeEvent>,
     /// Processes that failed, but are not known to be servers.
     pub failed_helpers: Vec<String>,
+    /// The options of sockets that had no effect in virtual time, such as `TCP_CORK of nginx`.
+    pub ignored_options: Vec<String>,
     /// The nodes that no client was known to use, directly or through another node, when faults hit nodes.
     pub idle_nodes: Vec<NodeId>,
     /// For each node that clients use, if the faults need disks.
@@ -108,6 +110,7 @@ impl FinishedRun {
             unexpected_exits: Vec::new(),
             exits_and_restarts: Vec::new(),
             failed_helpers: Vec::new(),
+            ignored_options: Vec::new(),
             idle_nodes: Vec::new(),
             missed_files: Vec::new(),
             bypassed_nodes: Vec::new(),

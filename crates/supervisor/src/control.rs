@@ -155,6 +155,7 @@ pub(crate) enum Request {
     Disturb(BTreeMap<Link, Disturbance>),
     AffectedPackets(BTreeSet<Link>),
     Connections,
+    ForgetConnections(HostId),
     OutsideWrites(HostId),
 }
 
@@ -257,6 +258,12 @@ impl Control {
     /// The links on which a host has ever opened a connection or sent a datagram.
     pub fn connections(self) -> io::Result<BTreeSet<Link>> {
         self.request(&Request::Connections)
+    }
+
+    /// Ends the connections of a paused host without FIN or RST, as a power loss does. A peer only notices that when it
+    /// sends something. The connections of clients stay until the processes are killed.
+    pub fn forget_connections(self, host: HostId) -> io::Result<()> {
+        self.request(&Request::ForgetConnections(host))
     }
 
     fn request<T: DeserializeOwned>(self, request: &Request) -> io::Result<T> {

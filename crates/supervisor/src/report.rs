@@ -31,6 +31,8 @@ pub struct Report {
     /// The system calls of other hosts than the first that failed only because of the supervisor, such as
     /// `io_uring_setup of node`.
     pub rejected: Vec<String>,
+    /// The options of sockets that servers have set, but that have no effect here, such as `TCP_CORK of nginx`.
+    pub ignored_options: Vec<String>,
 }
 
 impl Report {

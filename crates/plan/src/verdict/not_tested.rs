@@ -152,6 +152,10 @@ fn unknown_dequeues(run: &FinishedRun) -> Option<Gap> {
 
 fn of_nodes(run: &FinishedRun) -> Vec<Gap> {
     let mut gaps = Vec::new();
+    if !run.ignored_options.is_empty() {
+        let text = format!("socket options that have no effect in virtual time: {}", run.ignored_options.join(", "));
+        gaps.push(Gap::named(AnyRun, "ignored socket options", text));
+    }
     if !run.failed_helpers.is_empty() {
         let helpers = run.failed_helpers.join(", ");
         let text =

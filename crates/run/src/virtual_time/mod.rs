@@ -92,7 +92,9 @@ pub(crate) fn simulate(
     let log = text(CONTROLLER_LOG);
     let report = take(REPORT_FILE);
     ensure!(!children.is_stopped() || status.success(), "the run was stopped");
-    let Some(Report { ending, ended_at, hash, trace, messages, opened, rejected }) = Report::from_bytes(&report) else {
+    let Some(Report { ending, ended_at, hash, trace, messages, opened, rejected, ignored_options }) =
+        Report::from_bytes(&report)
+    else {
         bail!("the supervisor failed ({status})");
     };
     let rejected = Some(rejected.join(", ")).filter(|calls| !calls.is_empty());
@@ -114,6 +116,7 @@ pub(crate) fn simulate(
     let hash = hash.with(&history.context("reading back what was recorded")?);
     observe_children(folder.path(), false);
     let mut checked = observations.check(plan, folder, started_at)?;
+    checked.run.ignored_options = ignored_options;
     checked.run.lamport = messages::diagram(&checked, &messages);
     checked.rows.push(("virtual time".into(), ended_at.to_string()));
     checked.rows.extend(rejected.map(|calls| ("rejected system calls".into(), calls)));

@@ -62,11 +62,14 @@ impl NodeDisk {
         self.request(DiskRequest::ClearWriteErrors);
     }
 
-    /// From now until [`Node::power_off`], no sync finishes.
+    /// From now until [`Node::power_off`], no sync finishes. In virtual time, other nodes are left with half-open connections.
     pub fn begin_power_loss(&self) {
         match &self.0 {
             Owner::ThisProcess(disk) => disk.set_power(Power::Failing),
-            Owner::Supervisor(host) => drop(host.control.signal(host.id, Signal::SIGSTOP as i32)),
+            Owner::Supervisor(host) => {
+                let _ = host.control.signal(host.id, Signal::SIGSTOP as i32);
+                let _ = host.control.forget_connections(host.id);
+            }
         }
     }
 

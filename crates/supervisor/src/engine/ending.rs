@@ -67,6 +67,7 @@ impl Supervisor {
             messages,
             opened: self.opened,
             rejected: Vec::from_iter(self.rejected),
+            ignored_options: Vec::from_iter(self.network.ignored_options),
         }
     }
 }

@@ -186,7 +186,7 @@ impl Supervisor {
         {
             self.options.branch = None;
             self.random = Random::new(branch.seed);
-            self.network.links.reseed(branch.seed);
+            self.network.reseed(branch.seed);
         }
         self.set_time(now);
         match event {

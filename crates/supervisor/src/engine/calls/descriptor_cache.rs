@@ -38,7 +38,7 @@ impl DescriptorCache {
     }
 
     /// It applies to all processes, because some share their descriptors (`CLONE_FILES`).
-    fn remove_range(&mut self, first: u32, last: u32) {
+    pub(super) fn remove_range(&mut self, first: u32, last: u32) {
         self.0.get_mut().retain(|(fd, _), _| !(first..=last).contains(&fd.cast_unsigned()));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::os::fd::{AsFd, RawFd};
 
-use nix::libc::{pollfd, timespec};
+use nix::libc::{POLLRDHUP, pollfd, timespec};
 use nix::poll::{PollFd, PollFlags};
 use rashomon_core::Time;
 
@@ -66,12 +66,17 @@ impl Supervisor {
     /// Negative descriptors are ignored.
     pub(super) fn poll_files(&mut self, call: &Call, interests: &[Interest]) -> Polled {
         let has_signal = self.has_signalfd_input(call);
+        let has_hidden_events = self.network.has_hidden_events(call.host);
         let mut events = vec![PollFlags::empty(); interests.len()];
         let mut files = Vec::new();
         // For each file, the index of its interest.
         let mut indexes = Vec::new();
         for (index, interest) in interests.iter().enumerate() {
             if interest.fd < 0 {
+                continue;
+            }
+            if has_hidden_events && let Some(found) = self.hidden_events(call, interest.fd) {
+                events[index] = found & (interest.events | PollFlags::POLLERR | PollFlags::POLLHUP);
                 continue;
             }
             match self.descriptor(call, interest.fd) {
@@ -86,12 +91,28 @@ impl Supervisor {
 
         let mut entries: Vec<_> = files.iter().map(|(file, wanted)| PollFd::new(file.as_fd(), *wanted)).collect();
         poll_now(&mut entries);
-        for (entry, index) in entries.iter().zip(indexes) {
-            // `nix` returns no events if POLLRDHUP is among them. The file then counts as ready, without urgent data.
-            events[index] = entry.revents().unwrap_or(interests[index].events - PollFlags::POLLPRI);
+        for (entry, &index) in entries.iter().zip(&indexes) {
+            events[index] = found_events(entry, interests[index].events);
         }
+        // select(2) may ignore a hang-up, which must not end its wait again and again.
+        let quiet = files.into_iter().zip(indexes).filter(|(_, index)| events[*index].is_empty());
+        let files = quiet.map(|(file, _)| file).collect();
         Polled { events, files }
     }
+
+    fn hidden_events(&mut self, call: &Call, fd: RawFd) -> Option<PollFlags> {
+        let id = self.simulated_socket(call, fd).ok()??;
+        self.network.socket(id).hidden_events()
+    }
+}
+
+/// `nix` returns no events if POLLRDHUP is among them, so the others need another call.
+fn found_events(entry: &PollFd<'_>, wanted: PollFlags) -> PollFlags {
+    entry.revents().unwrap_or_else(|| {
+        let mut known = [PollFd::new(entry.as_fd(), wanted & PollFlags::all())];
+        poll_now(&mut known);
+        known[0].revents().unwrap_or(PollFlags::empty()) | PollFlags::from_bits_retain(POLLRDHUP)
+    })
 }
 
 /// `mask` has the signals that are blocked meanwhile, or is null.

@@ -9,6 +9,7 @@ use nix::libc::{self, iovec, mmsghdr, msghdr, sockaddr, socklen_t};
 use nix::poll::PollFlags;
 
 use super::descriptors::{NO_FLAGS, is_signalfd};
+use super::socket_messages::control_messages;
 use super::transfer::{Layout, Transfer};
 use super::{Action, Call, File, Handled, Ptr, Supervisor};
 use crate::engine::memory::MAX_BYTES;
@@ -96,6 +97,13 @@ impl Supervisor {
         let file = self.original_file(call, fd)?;
         let transfer = Transfer::load(call.memory, layout)?;
         if let Some(socket) = self.socket_of(&file) {
+            if transfer.has_flag(libc::MSG_ERRQUEUE) {
+                return self.read_error_queue(call, socket, &file);
+            }
+            // Unlike recv(2), read(2) returns at once if it has no space.
+            if transfer.buffers.len() == 0 && matches!(layout, Layout::Buffer { .. } | Layout::Vector { .. }) {
+                return Ok(Action::Return(0));
+            }
             return match self.receive(call, socket, &file, &transfer) {
                 Ok(len) => Ok(Action::Return(len as i64)),
                 Err(Errno::EAGAIN) => self.wait_if_blocking(call, file, transfer.flags, PollFlags::POLLIN),
@@ -129,6 +137,16 @@ impl Supervisor {
         self.wait_if_blocking(call, file, transfer.flags, PollFlags::POLLIN)
     }
 
+    /// The queue of a simulated socket is always empty. Reading it still ends `POLLERR` of UDP.
+    fn read_error_queue(&mut self, call: &Call, id: SocketId, file: &File) -> Handled {
+        let socket = self.network.socket(id);
+        if socket.is_datagram {
+            socket.take_error(file.fd.as_fd());
+            self.note_ignored_option(call, "MSG_ERRQUEUE");
+        }
+        Err(Errno::EAGAIN)
+    }
+
     /// Reads from a simulated socket. Fails with EAGAIN until the call is complete.
     fn receive(&mut self, call: &mut Call, id: SocketId, file: &File, transfer: &Transfer) -> Result<usize> {
         if transfer.has_flag(libc::MSG_OOB) || transfer.has_flag(libc::MSG_ERRQUEUE) {
@@ -137,9 +155,9 @@ impl Supervisor {
         let is_peek = transfer.has_flag(libc::MSG_PEEK);
         let fills_buffers = transfer.has_flag(libc::MSG_WAITALL) && !is_peek && !self.network.socket(id).is_datagram;
         let mut result_flags = NO_FLAGS;
-        let sender = loop {
+        let header = loop {
             let rest = transfer.buffers.after(call.done);
-            let Received { sender, bytes } = match self.network.receive(id, file.fd.as_fd(), rest.len(), is_peek) {
+            let Received { header, bytes } = match self.network.receive(id, file.fd.as_fd(), rest.len(), is_peek) {
                 Err(errno) if errno != Errno::EAGAIN && call.done > 0 => {
                     self.network.socket(id).postpone(errno);
                     break None;
@@ -155,13 +173,16 @@ impl Supervisor {
             }
             let is_end_of_stream = len == 0;
             if !fills_buffers || is_end_of_stream || len == rest.len() {
-                break sender;
+                break header;
             }
         };
-        call.write_socket_address(transfer.address, transfer.address_len, sender, self.network.socket(id).is_ipv6)?;
+        let wall_offset_ns = self.wall_offset_ns(call.host);
+        let socket = self.network.socket(id);
+        let sender = header.map(|header| header.sender);
+        call.write_socket_address(transfer.address, transfer.address_len, sender, socket.is_ipv6)?;
         if !transfer.header.is_null() {
-            // Simulated sockets have no control data.
-            call.memory.write(transfer.header.field(offset_of!(msghdr, msg_controllen)), 0usize)?;
+            let messages = header.map(|header| control_messages(socket, header, wall_offset_ns)).unwrap_or_default();
+            result_flags |= call.write_control_messages(transfer.header, &messages)?;
             call.memory.write(transfer.header.field(offset_of!(msghdr, msg_flags)), result_flags)?;
         }
         Ok(call.done)

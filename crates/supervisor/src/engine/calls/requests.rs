@@ -104,6 +104,10 @@ impl Supervisor {
                 self.network.links.disturbances = links;
                 response.send(Ok(()))
             }
+            Request::ForgetConnections(host) => {
+                self.network.forget_connections(host);
+                response.send(Ok(()))
+            }
             Request::Connections => response.send(Ok(&self.network.links.connections)),
             Request::AffectedPackets(links) => response.send(Ok(self.network.links.affected_packets(&links))),
         }

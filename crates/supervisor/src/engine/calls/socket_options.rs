@@ -1,6 +1,6 @@
-//! The options and ioctls of simulated sockets. Most options are only stored, so that programs can read them again.
+//! The options and ioctls of simulated sockets. `network/option_table.rs` lists the options.
 
-use std::os::fd::{AsFd, OwnedFd, RawFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd, RawFd};
 
 use nix::Result;
 use nix::errno::Errno;
@@ -9,17 +9,20 @@ use nix::sys::socket::{getsockopt, setsockopt, sockopt};
 
 use super::{Action, Call, DONE, Handled, Ptr, Supervisor};
 use crate::engine::network::{Socket, State};
-use crate::sys;
+use crate::sys::{self, Unpadded};
 
-/// The default of `net.core.rmem_default` and `wmem_default`.
-const BUFFER_BYTES: i32 = 212_992;
-/// That of TCP with timestamps over Ethernet.
-const SEGMENT_BYTES: i32 = 1448;
+// The defaults of `net.ipv4.tcp_wmem` and `tcp_rmem`.
+const TCP_SEND_BUFFER: i32 = 16_384;
+const TCP_RECEIVE_BUFFER: i32 = 131_072;
+const ETHERNET_MTU: i32 = 1500;
 const MAX_OPTION_BYTES: usize = 256;
 
 // From `netinet/tcp.h`.
 const TCP_ESTABLISHED: i32 = 1;
+const TCP_SYN_SENT: i32 = 2;
 const TCP_CLOSE: i32 = 7;
+const TCP_CLOSE_WAIT: i32 = 8;
+const TCP_LISTEN: i32 = 10;
 
 impl Supervisor {
     pub(super) fn setsockopt(
@@ -37,12 +40,31 @@ impl Supervisor {
             socket.has_timeout = true;
             return Ok(Action::Pass);
         }
-        if changes_other_calls(level, name) {
-            return Err(Errno::ENOPROTOOPT);
+        let value = call.memory.read_bytes(value, MAX_OPTION_BYTES.min(checked_len(len)?))?;
+        check_settable(socket, level, name)?;
+        match socket.options.set(level, name, &value) {
+            Ok(None) => {}
+            Ok(Some(option)) => self.note_ignored_option(call, option),
+            // Linux may have it.
+            Err(Errno::ENOPROTOOPT) => return self.reject(call, Errno::ENOPROTOOPT),
+            Err(errno) => return Err(errno),
         }
-        let value = call.memory.read_bytes(value, MAX_OPTION_BYTES.min(len as usize))?;
-        socket.options.insert((level, name), value);
+        match (level, name) {
+            (libc::SOL_SOCKET, libc::SO_KEEPALIVE) | (libc::SOL_TCP, libc::TCP_KEEPIDLE) => {
+                self.network.restart_keepalive(id)
+            }
+            (libc::SOL_SOCKET, libc::SO_TIMESTAMP | libc::SO_TIMESTAMPNS) if !self.network.socket(id).is_datagram => {
+                self.note_ignored_option(call, "SO_TIMESTAMP");
+            }
+            _ => {}
+        }
         DONE
+    }
+
+    pub(super) fn note_ignored_option(&mut self, call: &Call, option: &str) {
+        if self.network.is_under_test(call.host) {
+            self.network.ignored_options.insert(format!("{option} of {}", self.processes[&call.process].name));
+        }
     }
 
     pub(super) fn getsockopt(
@@ -54,28 +76,25 @@ impl Supervisor {
         target: Ptr<u8>,
         target_len: Ptr<socklen_t>,
     ) -> Handled {
-        let Some(id) = self.simulated_socket(call, fd)? else { return Ok(Action::Pass) };
+        let file = self.file(call, fd)?;
+        let Some(id) = self.socket_of(&file) else { return Ok(Action::Pass) };
         if is_timeout(level, name) {
             return Ok(Action::Pass);
         }
-        if level == libc::SOL_UDP {
-            return Err(Errno::ENOPROTOOPT);
-        }
+        let capacity = checked_len(call.memory.read(target_len)?)?;
         let socket = self.network.socket(id);
-        let mut value = match socket.options.get(&(level, name)) {
-            Some(stored) => stored.clone(),
-            None => default_value(socket, level, name).to_le_bytes().to_vec(),
-        };
-        match (level, name) {
-            // An error is only reported once.
-            (libc::SOL_SOCKET, libc::SO_ERROR) => socket.error = None,
-            (libc::SOL_IP, libc::IP_OPTIONS) => value.clear(),
-            // These are structs, whose other fields are 0.
-            (libc::SOL_TCP, libc::TCP_INFO) | (libc::SOL_SOCKET, libc::SO_LINGER) => value.resize(MAX_OPTION_BYTES, 0),
-            _ => {}
+        if !has_level(socket, level) {
+            return Err(if socket.is_ipv6 { Errno::ENOPROTOOPT } else { Errno::EOPNOTSUPP });
         }
-        let capacity = call.memory.read(target_len)?;
-        value.truncate(capacity as usize);
+        let mut value = match computed_value(socket, file.fd.as_fd(), level, name) {
+            Some(number) => number.as_bytes().to_vec(),
+            None => socket.options.get(level, name)?,
+        };
+        if (level, name) == (libc::SOL_TCP, libc::TCP_INFO) {
+            // The other fields of the struct are 0.
+            value.resize(MAX_OPTION_BYTES, 0);
+        }
+        value.truncate(capacity);
         call.memory.write_array(target, &value)?;
         call.memory.write(target_len, value.len() as socklen_t)?;
         DONE
@@ -85,12 +104,15 @@ impl Supervisor {
     pub(super) fn ioctl(&mut self, call: &mut Call, fd: RawFd, request: u32, argument: Ptr<u8>) -> Handled {
         let Some(id) = self.simulated_socket(call, fd)? else { return Ok(Action::Pass) };
         match libc::Ioctl::from(request) {
+            libc::FIONREAD | libc::TIOCOUTQ if self.network.socket(id).is_listening() => return Err(Errno::EINVAL),
             libc::FIONREAD => {
                 let len = self.network.socket(id).readable_len();
                 call.memory.write(argument.cast(), len as u32)?;
             }
-            // The bytes that were not sent yet. Here all leave at once.
-            libc::TIOCOUTQ => call.memory.write(argument.cast(), 0u32)?,
+            libc::TIOCOUTQ => {
+                let len = self.network.socket(id).unacknowledged_len();
+                call.memory.write(argument.cast(), len as u32)?;
+            }
             request => {
                 let mut interface = call.memory.read(argument.cast())?;
                 sys::interface_request(self.host(call.host).interfaces.as_fd(), request, &mut interface)?;
@@ -101,10 +123,11 @@ impl Supervisor {
     }
 }
 
-/// The value of an option that the program has not set.
-fn default_value(socket: &Socket, level: i32, name: i32) -> i32 {
-    match (level, name) {
-        (libc::SOL_SOCKET, libc::SO_ERROR) => socket.error.map_or(0, |errno| errno as i32),
+/// The value of an option that follows from the state of the socket.
+fn computed_value(socket: &mut Socket, program_end: BorrowedFd<'_>, level: i32, name: i32) -> Option<i32> {
+    let is_automatic = !socket.is_datagram && socket.options.chosen(level, name).is_none();
+    Some(match (level, name) {
+        (libc::SOL_SOCKET, libc::SO_ERROR) => socket.take_error(program_end).map_or(0, |errno| errno as i32),
         (libc::SOL_SOCKET, libc::SO_TYPE) if socket.is_datagram => libc::SOCK_DGRAM,
         (libc::SOL_SOCKET, libc::SO_TYPE) => libc::SOCK_STREAM,
         (libc::SOL_SOCKET, libc::SO_PROTOCOL) if socket.is_datagram => libc::IPPROTO_UDP,
@@ -112,22 +135,48 @@ fn default_value(socket: &Socket, level: i32, name: i32) -> i32 {
         (libc::SOL_SOCKET, libc::SO_DOMAIN) if socket.is_ipv6 => libc::AF_INET6,
         (libc::SOL_SOCKET, libc::SO_DOMAIN) => libc::AF_INET,
         (libc::SOL_SOCKET, libc::SO_ACCEPTCONN) => socket.is_listening().into(),
-        (libc::SOL_SOCKET, libc::SO_SNDBUF | libc::SO_RCVBUF) => BUFFER_BYTES,
-        (libc::SOL_TCP, libc::TCP_MAXSEG) => SEGMENT_BYTES,
+        (libc::SOL_SOCKET, libc::SO_SNDLOWAT) => 1,
+        (libc::SOL_SOCKET, libc::SO_SNDBUF) if is_automatic && socket.peer.is_none() => TCP_SEND_BUFFER,
+        (libc::SOL_SOCKET, libc::SO_SNDBUF) if is_automatic => socket.send_capacity() as i32,
+        (libc::SOL_SOCKET, libc::SO_RCVBUF) if is_automatic => TCP_RECEIVE_BUFFER,
+        (libc::SOL_IP, libc::IP_MTU) | (libc::SOL_IPV6, libc::IPV6_MTU) => ETHERNET_MTU,
         // The first byte of `struct tcp_info` is the state.
-        (libc::SOL_TCP, libc::TCP_INFO) if matches!(socket.state, State::Connected(_)) => TCP_ESTABLISHED,
-        (libc::SOL_TCP, libc::TCP_INFO) => TCP_CLOSE,
-        _ => 0,
+        (libc::SOL_TCP, libc::TCP_INFO) => match socket.state {
+            State::Connected(_) if socket.has_peer_finished => TCP_CLOSE_WAIT,
+            State::Connected(_) => TCP_ESTABLISHED,
+            State::Connecting => TCP_SYN_SENT,
+            State::Listening(_) => TCP_LISTEN,
+            State::New | State::Failed => TCP_CLOSE,
+        },
+        _ => return None,
+    })
+}
+
+/// For the kernel, the length has a sign.
+fn checked_len(len: socklen_t) -> Result<usize> {
+    len.cast_signed().try_into().map_err(|_| Errno::EINVAL)
+}
+
+fn has_level(socket: &Socket, level: i32) -> bool {
+    match level {
+        libc::SOL_SOCKET | libc::SOL_IP => true,
+        libc::SOL_IPV6 => socket.is_ipv6,
+        libc::SOL_TCP => !socket.is_datagram,
+        libc::SOL_UDP => socket.is_datagram,
+        _ => false,
     }
 }
 
-/// These options can't be ignored, so they fail as on an older kernel.
-fn changes_other_calls(level: i32, name: i32) -> bool {
-    match level {
-        libc::SOL_UDP => true,
-        libc::SOL_SOCKET => name == libc::SO_ZEROCOPY,
-        libc::SOL_TCP => matches!(name, libc::TCP_FASTOPEN_CONNECT | libc::TCP_ULP),
-        _ => false,
+/// The errors that don't depend on the value.
+fn check_settable(socket: &Socket, level: i32, name: i32) -> Result<()> {
+    match (level, name) {
+        _ if !has_level(socket, level) => Err(Errno::ENOPROTOOPT),
+        // They need privileges outside of the user namespace.
+        (libc::SOL_SOCKET, libc::SO_SNDBUFFORCE | libc::SO_RCVBUFFORCE) => Err(Errno::EPERM),
+        (libc::SOL_IPV6, libc::IPV6_V6ONLY) if socket.local.is_some() => Err(Errno::EINVAL),
+        (libc::SOL_IP, libc::IP_MULTICAST_TTL | libc::IP_MULTICAST_IF) if !socket.is_datagram => Err(Errno::EINVAL),
+        (libc::SOL_IP, libc::IP_ADD_MEMBERSHIP | libc::IP_DROP_MEMBERSHIP) if !socket.is_datagram => Err(Errno::EPROTO),
+        _ => Ok(()),
     }
 }
 

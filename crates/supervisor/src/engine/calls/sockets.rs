@@ -31,7 +31,7 @@ impl Supervisor {
         };
         let (fd, doorbell) = self.new_doorbell(call, kind_and_flags)?;
         let id = self.network.add(Socket::new(call.host, is_datagram, is_ipv6));
-        self.network.attach(id, doorbell)?;
+        self.network.attach(id, doorbell, self.descriptor(call, fd)?.as_fd())?;
         Ok(Action::Return(fd.into()))
     }
 
@@ -45,9 +45,11 @@ impl Supervisor {
         DONE
     }
 
-    pub(super) fn listen(&mut self, call: &mut Call, fd: RawFd) -> Handled {
-        let Some(id) = self.simulated_socket(call, fd)? else { return Ok(Action::Pass) };
-        let address = self.network.listen(id)?;
+    pub(super) fn listen(&mut self, call: &mut Call, fd: RawFd, backlog: u32) -> Handled {
+        let file = self.file(call, fd)?;
+        let Some(id) = self.socket_of(&file) else { return Ok(Action::Pass) };
+        let file = self.renew_if_hung_up(call, id, fd, file)?;
+        let address = self.network.listen(id, file.fd.as_fd(), backlog)?;
         if !address.ip().is_loopback()
             && let Some(process) = self.processes.get_mut(&call.process)
         {
@@ -96,10 +98,11 @@ impl Supervisor {
                 return Err(errno);
             }
         };
-        self.network.attach(connection, doorbell)?;
+        let program_end = self.descriptor(call, new_fd)?;
+        self.network.attach(connection, doorbell, program_end.as_fd())?;
         let Socket { peer, is_ipv6, has_timeout, .. } = *self.network.socket(connection);
         if has_timeout {
-            copy_timeouts(&file.fd, &self.file(call, new_fd)?.fd)?;
+            copy_timeouts(&file.fd, &program_end)?;
         }
         call.write_socket_address(address, address_len, peer, is_ipv6)?;
         Ok(Action::Return(new_fd.into()))
@@ -108,6 +111,7 @@ impl Supervisor {
     pub(super) fn connect(&mut self, call: &mut Call, fd: RawFd, address: Ptr<sockaddr>) -> Handled {
         let file = self.original_file(call, fd)?;
         let Some(id) = self.socket_of(&file) else { return Ok(Action::Pass) };
+        let file = self.renew_if_hung_up(call, id, fd, file)?;
         let socket = self.network.socket(id);
         let error_if_nonblocking = match socket.state {
             State::New => {
@@ -119,9 +123,12 @@ impl Supervisor {
                 Errno::EINPROGRESS
             }
             State::Connecting => Errno::EALREADY,
-            State::Connected(_) if call.has_waited => return DONE,
-            State::Connected(_) | State::Listening(_) => return Err(Errno::EISCONN),
-            State::Failed => return Err(socket.report_failure(file.fd.as_fd())),
+            State::Connected(_) if socket.is_connect_pending => {
+                socket.is_connect_pending = false;
+                return DONE;
+            }
+            State::Failed if socket.is_connect_pending => return Err(socket.report_failure(file.fd.as_fd())),
+            State::Connected(_) | State::Listening(_) | State::Failed => return Err(Errno::EISCONN),
         };
         if self.network.socket(id).is_datagram {
             return DONE;
@@ -138,7 +145,8 @@ impl Supervisor {
         let direction = match how {
             libc::SHUT_RD => Shutdown::Read,
             libc::SHUT_WR => Shutdown::Write,
-            _ => Shutdown::Both,
+            libc::SHUT_RDWR => Shutdown::Both,
+            _ => return Err(Errno::EINVAL),
         };
         self.network.shut_down(id, direction)?;
         DONE

@@ -217,7 +217,7 @@ fn is_32_bit(call: &Call) -> bool {
 
 impl Supervisor {
     /// Also notes the call for the report, since it may be the reason why a server does not start.
-    fn reject(&mut self, call: &Call, errno: Errno) -> Handled {
+    pub(super) fn reject(&mut self, call: &Call, errno: Errno) -> Handled {
         // The C library tries these in each process.
         if !matches!(call.number, nr::clone3 | nr::rseq) && call.host != HostId::FIRST {
             self.rejected.insert(format!("{} of {}", name(call.number), self.processes[&call.process].name));

@@ -16,7 +16,7 @@ use super::storage::is_synchronous;
 use super::transfer::{Layout, Transfer};
 use super::{Action, Call, File, Handled, Ptr, Supervisor, errno_of};
 use crate::engine::memory::MAX_BYTES;
-use crate::engine::network::{Sent, SocketId};
+use crate::engine::network::{DatagramOptions, Outgoing, Sent, SocketId};
 use crate::{HostId, sys};
 
 impl Supervisor {
@@ -86,7 +86,7 @@ impl Supervisor {
             let header = message.field(offset_of!(mmsghdr, msg_hdr));
             let transfer = Transfer::load(call.memory, Layout::Message { header, flags })?;
             let bytes = call.memory.gather(&transfer.buffers, MAX_BYTES)?;
-            let len = match self.send(call, socket, &file, transfer.address, &bytes) {
+            let len = match self.send(call, socket, &file, Some(&transfer), &bytes) {
                 // The call only fails if nothing was sent.
                 Err(_) if index > 0 => return Ok(Action::Return(index.into())),
                 result => result?,
@@ -115,9 +115,9 @@ impl Supervisor {
             Some(start) => start,
             None => rustix::fs::tell(&source).map_err(errno_of)?,
         };
-        let mut bytes = vec![0; max.min(MAX_BYTES)];
+        let mut bytes = vec![0; max.min(self.network.max_send_len(socket))];
         let len = rustix::io::pread(&source, bytes.as_mut_slice(), start).map_err(errno_of)?;
-        let sent = match self.send(call, socket, &target, Ptr::NULL, &bytes[..len]) {
+        let sent = match self.send(call, socket, &target, None, &bytes[..len]) {
             Err(Errno::EAGAIN) => return self.wait_if_blocking(call, target, NO_FLAGS, PollFlags::POLLOUT),
             result => result?,
         };
@@ -180,10 +180,12 @@ impl Supervisor {
     /// The supervisor writes as much as fits. The thread waits between the parts.
     fn write_in_parts(&mut self, call: &mut Call, file: File, transfer: &Transfer) -> Handled {
         let socket = self.socket_of(&file);
+        let is_datagram = socket.is_some_and(|socket| self.network.socket(socket).is_datagram);
         loop {
-            let bytes = call.memory.gather(&transfer.buffers.after(call.done), MAX_BYTES)?;
+            let max = socket.map_or(MAX_BYTES, |socket| self.network.max_send_len(socket));
+            let bytes = call.memory.gather(&transfer.buffers.after(call.done), max)?;
             let written = match socket {
-                Some(socket) => self.send(call, socket, &file, transfer.address, &bytes),
+                Some(socket) => self.send(call, socket, &file, Some(transfer), &bytes),
                 None => write_without_waiting(&file, &bytes),
             };
             match written {
@@ -195,7 +197,7 @@ impl Supervisor {
                     }
                     break;
                 }
-                Err(Errno::EPIPE) if !transfer.has_flag(libc::MSG_NOSIGNAL) => {
+                Err(Errno::EPIPE) if !is_datagram && !transfer.has_flag(libc::MSG_NOSIGNAL) => {
                     sys::queue_signal(call.process, Some(call.thread), libc::SIGPIPE)?;
                     self.notify(call.thread, Duration::ZERO);
                     return Err(Errno::EPIPE);
@@ -210,11 +212,23 @@ impl Supervisor {
     }
 
     /// Writes to a simulated socket, and returns how many bytes it has taken.
-    fn send(&mut self, call: &Call, id: SocketId, file: &File, to: Ptr<sockaddr>, bytes: &[u8]) -> Result<usize> {
-        let to = if to.is_null() { None } else { Some(call.read_socket_address(to)?) };
-        let Sent { len, receiver } = self.network.send(id, file.fd.as_fd(), bytes, to)?;
+    fn send(
+        &mut self,
+        call: &Call,
+        id: SocketId,
+        file: &File,
+        transfer: Option<&Transfer>,
+        bytes: &[u8],
+    ) -> Result<usize> {
+        let socket = self.network.socket(id);
+        let options = match transfer {
+            Some(transfer) if socket.is_datagram => call.read_datagram_options(transfer, socket.peer)?,
+            _ => DatagramOptions::default(),
+        };
+        let outgoing = Outgoing { bytes, options, is_continuation: call.done > 0 };
+        let Sent { len, receiver } = self.network.send(id, file.fd.as_fd(), &outgoing)?;
         self.trace.record_bytes(&bytes[..len]);
-        if receiver != call.host && call.host != HostId::FIRST {
+        if receiver != call.host && call.host != HostId::FIRST && !outgoing.is_continuation {
             let now = self.clock.now();
             self.host_mut(call.host).note_message(receiver, now);
         }

@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use nix::Result;
 use nix::errno::Errno;
+use nix::libc::{self, SOL_IP, SOL_IPV6, SOL_SOCKET};
 
 use super::packets::{Endpoint, Route};
 use super::{Network, Socket, SocketId};
@@ -12,22 +13,49 @@ use crate::HostId;
 
 /// The ports that Linux chooses from by default.
 const EPHEMERAL_PORTS: std::ops::Range<u16> = 32768..61000;
+/// The bits of an address that differ within the network of the sandbox, which is a /23.
+const HOST_BITS: Ipv4Addr = Ipv4Addr::new(0, 0, 1, 255);
+const LOOPBACK_BROADCAST: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 255);
+pub(super) const LOOPBACK_INDEX: i32 = 1;
+const ETHERNET_INDEX: i32 = 2;
+
+/// That of the interface that has this address.
+pub(in crate::engine) fn interface_index(local: IpAddr) -> i32 {
+    if local.is_loopback() { LOOPBACK_INDEX } else { ETHERNET_INDEX }
+}
 
 impl Network {
     pub(in crate::engine) fn assign_address(&mut self, host: HostId, address: Ipv4Addr) {
+        // With several hosts, the first one has the clients. It passes its addresses on to the hosts of client programs.
+        if host != HostId::FIRST {
+            self.behaviors.clients.insert(HostId::FIRST);
+            if self.addresses.contains(&(address, HostId::FIRST)) {
+                self.behaviors.clients.insert(host);
+            }
+        }
         self.addresses.retain(|(other, _)| *other != address);
         self.addresses.push((address, host));
     }
 
     /// The host that gets what this one sends to the address.
-    fn destination(&self, from: HostId, to: IpAddr) -> Option<HostId> {
+    pub(super) fn destination(&self, from: HostId, to: IpAddr) -> Option<HostId> {
         if to.is_loopback() || to.is_unspecified() {
             return Some(from);
         }
         self.addresses.iter().find(|(address, _)| *address == to).map(|(_, host)| *host)
     }
 
-    fn first_address(&self, host: HostId) -> Option<IpAddr> {
+    fn is_broadcast(&self, ip: IpAddr) -> bool {
+        let is_of_network = self.addresses.iter().any(|(address, _)| *address | HOST_BITS == ip);
+        is_of_network || ip == Ipv4Addr::BROADCAST || ip == LOOPBACK_BROADCAST
+    }
+
+    /// Whether it is an address for multicast or broadcast.
+    pub(super) fn is_group(&self, ip: IpAddr) -> bool {
+        ip.is_multicast() || self.is_broadcast(ip)
+    }
+
+    pub(super) fn first_address(&self, host: HostId) -> Option<IpAddr> {
         self.addresses.iter().find(|(_, owner)| *owner == host).map(|(address, _)| IpAddr::V4(*address))
     }
 
@@ -42,7 +70,10 @@ impl Network {
         if socket.local.is_some() {
             return Err(Errno::EINVAL);
         }
-        if self.destination(socket.host, address.ip()) != Some(socket.host) {
+        let is_own = self.destination(socket.host, address.ip()) == Some(socket.host);
+        let takes_any =
+            socket.options.is_on(SOL_IP, libc::IP_FREEBIND) || socket.options.is_on(SOL_IPV6, libc::IPV6_FREEBIND);
+        if !is_own && !takes_any && !self.is_group(address.ip()) {
             return Err(Errno::EADDRNOTAVAIL);
         }
         if address.port() == 0 {
@@ -71,37 +102,48 @@ impl Network {
         }
     }
 
-    /// The route of what a socket sends to this address.
-    pub(super) fn route(&mut self, id: SocketId, to: SocketAddr) -> Result<Route> {
-        let sender = self.socket(id).host;
-        let receiver = self.destination(sender, to.ip()).ok_or(Errno::ENETUNREACH)?;
-        let mut from = self.bind_if_needed(id)?;
-        if from.ip().is_unspecified() {
-            // Within a host, a packet comes from the address that it goes to.
-            let ip = if sender == receiver { to.ip() } else { self.first_address(sender).unwrap_or(to.ip()) };
-            from.set_ip(ip);
+    /// Where the packets of a socket to this address come from.
+    pub(super) fn source(&mut self, id: SocketId, to: IpAddr) -> Result<Endpoint> {
+        let socket = &self.sockets[&id];
+        let host = socket.host;
+        let is_local_multicast = to.is_ipv4() && to.is_multicast() && socket.options.multicasts_on_loopback();
+        let default_ip = if is_local_multicast || (to.is_ipv4() && to.is_loopback()) {
+            Ipv4Addr::LOCALHOST.into()
+        } else if self.destination(host, to) == Some(host) {
+            to
+        } else {
+            // Only IPv4 has a default route.
+            self.first_address(host).filter(|_| to.is_ipv4()).ok_or(Errno::ENETUNREACH)?
+        };
+        if socket.is_datagram && self.is_broadcast(to) && !socket.options.is_on(SOL_SOCKET, libc::SO_BROADCAST) {
+            return Err(Errno::EACCES);
         }
-        Ok(Route { from: Endpoint { host: sender, address: from }, to: Endpoint { host: receiver, address: to } })
+        let mut address = self.bind_if_needed(id)?;
+        if address.ip().is_unspecified() || self.is_group(address.ip()) {
+            address.set_ip(default_ip);
+        }
+        if self.destination(host, address.ip()) != Some(host) {
+            return Err(Errno::ENETUNREACH);
+        }
+        if address.ip().is_loopback() && !self.is_group(to) && self.destination(host, to) != Some(host) {
+            return Err(Errno::EINVAL);
+        }
+        Ok(Endpoint { host, address })
     }
 
-    /// The socket that gets a new connection.
-    pub(super) fn listener(&self, to: Endpoint) -> Option<SocketId> {
-        self.receiver(to, Socket::is_listening)
-    }
-
-    pub(super) fn datagram_receiver(&self, route: Route) -> Option<SocketId> {
-        self.receiver(route.to, |socket| {
-            socket.is_datagram && socket.peer.is_none_or(|peer| peer == route.from.address)
-        })
-    }
-
-    fn receiver(&self, to: Endpoint, is_candidate: impl Fn(&Socket) -> bool) -> Option<SocketId> {
-        let is_bound = |socket: &Socket| socket.local.is_some_and(|local| socket.accepts(local, to.address));
-        let sockets = self
-            .sockets
-            .iter()
-            .filter(|(_, socket)| socket.host == to.host && is_candidate(socket) && is_bound(socket));
-        // If several share the port, a connected one comes first, and then the oldest one.
-        sockets.min_by_key(|(_, socket)| socket.peer.is_none()).map(|(id, _)| *id)
+    /// The socket that gets a new connection or a datagram.
+    pub(super) fn receiver(&mut self, route: Route, is_candidate: impl Fn(&Socket) -> bool) -> Option<SocketId> {
+        let Endpoint { host, address } = route.to;
+        let matches = |socket: &Socket| socket.host == host && is_candidate(socket) && socket.is_bound_to(address);
+        let mut candidates = Vec::from_iter(self.sockets.iter().filter(|(_, socket)| matches(socket)));
+        // Linux prefers the closest match, and then the newest socket.
+        let rank = |socket: &Socket| (socket.local == Some(address), socket.peer.is_some(), !socket.is_ipv6);
+        let (&best_id, best) = *candidates.iter().max_by_key(|(_, socket)| rank(socket))?;
+        candidates.retain(|(_, socket)| rank(socket) == rank(best));
+        if candidates.len() == 1 || !best.options.is_on(SOL_SOCKET, libc::SO_REUSEPORT) {
+            return Some(best_id);
+        }
+        let index = self.behaviors.listener_index(host, route.from.address, candidates.len());
+        Some(*candidates[index].0)
     }
 }

@@ -1,129 +1,143 @@
 //! Opens and closes connections.
 
-use std::collections::VecDeque;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr};
+use std::net::{Shutdown, SocketAddr};
 use std::os::fd::BorrowedFd;
 
 use nix::Result;
 use nix::errno::Errno;
 
-use super::packets::{Endpoint, Payload, Segment};
-use super::{Doorbell, Network, Socket, SocketId, State};
+use super::buffers::SendBuffer;
+use super::packets::{Endpoint, Payload, Route, Segment};
+use super::{Network, Socket, SocketId, State};
 use crate::HostId;
 
 impl Network {
-    /// Returns the address on which the socket listens.
-    pub(in crate::engine) fn listen(&mut self, id: SocketId) -> Result<SocketAddr> {
-        let address = self.bind_if_needed(id)?;
-        let socket = &self.sockets[&id];
-        if socket.is_datagram {
-            return Err(Errno::EOPNOTSUPP);
-        }
-        // With `SO_REUSEADDR`, several sockets can be bound to a port, but only one can listen.
-        if let Some(other) = self.listener(Endpoint { host: socket.host, address })
-            && other != id
-            && !socket.shares_port(&self.sockets[&other])
-        {
-            return Err(Errno::EADDRINUSE);
-        }
-        match socket.state {
-            State::New => self.socket(id).state = State::Listening(VecDeque::new()),
-            State::Listening(_) => {}
-            State::Connecting | State::Connected(_) | State::Failed => return Err(Errno::EINVAL),
-        }
-        Ok(address)
-    }
-
-    pub(in crate::engine) fn accept(&mut self, id: SocketId, program_end: BorrowedFd<'_>) -> Result<SocketId> {
-        let State::Listening(backlog) = &mut self.socket(id).state else { return Err(Errno::EINVAL) };
-        let connection = backlog.pop_front();
-        if backlog.is_empty() {
-            Doorbell::make_unreadable(program_end);
-        }
-        connection.ok_or(Errno::EAGAIN)
-    }
-
     /// For TCP, it only starts to connect: the socket is writable when that is done.
     pub(in crate::engine) fn connect(
         &mut self,
         id: SocketId,
         program_end: BorrowedFd<'_>,
-        mut to: SocketAddr,
+        to: SocketAddr,
     ) -> Result<()> {
-        if to.ip().is_unspecified() {
-            let localhost =
-                if to.is_ipv4() { IpAddr::V4(Ipv4Addr::LOCALHOST) } else { IpAddr::V6(Ipv6Addr::LOCALHOST) };
-            to.set_ip(localhost);
-        }
-        let route = self.route(id, to)?;
+        let socket = &self.sockets[&id];
+        let to = socket.resolve(to);
+        // UDP sends nothing yet, so the default route is enough.
+        let server = if socket.is_datagram {
+            None
+        } else {
+            Some(self.destination(socket.host, to.ip()).ok_or(Errno::ENETUNREACH)?)
+        };
+        let from = self.source(id, to.ip())?;
         let socket = self.socket(id);
-        socket.local = Some(route.from.address);
+        socket.local = Some(from.address);
         socket.peer = Some(to);
-        if !socket.is_datagram {
+        if let Some(host) = server {
             socket.state = State::Connecting;
+            socket.is_connect_pending = true;
             socket.make_unwritable(program_end);
-            self.transmit(id, route, Payload::Connect);
+            self.transmit(id, Route { from, to: Endpoint { host, address: to } }, Payload::Connect);
+            self.start_connect_timer(id);
         }
         Ok(())
     }
 
     pub(in crate::engine) fn shut_down(&mut self, id: SocketId, direction: Shutdown) -> Result<()> {
         let socket = self.socket(id);
-        if direction != Shutdown::Write {
-            socket.has_received_all = true;
-        }
-        socket.announce();
         match socket.state {
+            State::Listening(_) if direction == Shutdown::Write => {}
             // Programs end a waiting `accept` or `connect` this way.
-            State::Listening(ref mut backlog) => {
-                let backlog = std::mem::take(backlog);
-                socket.state = State::Failed;
-                for connection in backlog {
-                    self.close(connection);
+            State::Listening(_) => {
+                self.abort(id);
+                self.socket(id).announce();
+                self.socket(id).state = State::New;
+            }
+            State::Connecting => self.fail(id, Errno::ECONNRESET),
+            State::New | State::Failed if !socket.is_datagram => return Err(Errno::ENOTCONN),
+            _ if socket.has_sent_all && socket.has_peer_finished && socket.unacknowledged_len() == 0 => {
+                return Err(Errno::ENOTCONN);
+            }
+            _ => {
+                let finishes = direction != Shutdown::Read && !socket.has_sent_all;
+                socket.has_sent_all |= finishes;
+                socket.has_received_all |= direction != Shutdown::Write;
+                socket.announce();
+                // For UDP, the call has its effect although it fails.
+                socket.peer.ok_or(Errno::ENOTCONN)?;
+                if finishes {
+                    self.send_segment(id, Segment::Finish);
                 }
             }
-            State::Connecting => socket.fail(Errno::ECONNRESET),
-            State::Connected(peer) => {
-                if direction != Shutdown::Read && !socket.has_sent_all {
-                    socket.has_sent_all = true;
-                    socket.announce();
-                    self.send_segment(id, peer, Segment::Finish);
-                }
-            }
-            State::New | State::Failed => return Err(Errno::ENOTCONN),
         }
         Ok(())
     }
 
     pub(in crate::engine) fn close(&mut self, id: SocketId) {
         let Some(socket) = self.sockets.get(&id) else { return };
-        if let State::Connected(peer) = socket.state
-            && socket.resets_on_close()
-        {
-            self.send_segment(id, peer, Segment::Reset);
-        } else {
-            // It only fails if there is no connection to end.
-            let _ = self.shut_down(id, Shutdown::Write);
+        if !matches!(socket.state, State::Connected(_)) || socket.resets_on_close() {
+            self.send_segment(id, Segment::Reset);
+            self.abort(id);
+        } else if !socket.has_sent_all {
+            self.send_segment(id, Segment::Finish);
         }
-        if let Some(socket) = self.sockets.remove(&id)
-            && let Some(doorbell) = socket.doorbell
-        {
-            self.by_inode.remove(&doorbell.inode);
+        self.stop_timer(id);
+        self.detach(id);
+        self.sockets.remove(&id);
+    }
+
+    /// Ends what a socket does, without a packet to its peer.
+    fn abort(&mut self, id: SocketId) {
+        self.stop_timer(id);
+        self.abort_flow(id);
+        let socket = self.socket(id);
+        socket.send_buffer = SendBuffer::EMPTY;
+        match std::mem::replace(&mut socket.state, State::Failed) {
+            State::Connected(peer) => self.resume_flow(peer),
+            State::Listening(queue) => queue.connections.into_iter().for_each(|connection| self.close(connection)),
+            State::New | State::Connecting | State::Failed => {}
         }
     }
 
-    /// A fault resets the connection of this socket at both ends.
-    pub(super) fn reset(&mut self, id: SocketId) {
-        let Some(&Socket { state: State::Connected(peer), .. }) = self.sockets.get(&id) else { return };
-        self.send_segment(id, peer, Segment::Reset);
-        self.socket(id).fail(Errno::ECONNRESET);
+    /// Ends the connection of a socket, if it still has one, and reports that to its program.
+    pub(super) fn fail(&mut self, id: SocketId, error: Errno) {
+        if let Some(Socket { state: State::Connecting | State::Connected(_), .. }) = self.sockets.get(&id) {
+            self.abort(id);
+            let socket = self.socket(id);
+            socket.error = Some(error);
+            socket.announce();
+        }
     }
 
-    /// Returns the host that gets it; `None` if no host has the address of the peer.
-    pub(super) fn send_segment(&mut self, id: SocketId, peer: SocketId, segment: Segment) -> Option<HostId> {
-        let address = self.socket(id).peer?;
-        let route = self.route(id, address).ok()?;
-        self.transmit(id, route, Payload::Segment(peer, segment));
-        Some(route.to.host)
+    /// See [`Control::forget_connections`](crate::Control::forget_connections).
+    pub(in crate::engine) fn forget_connections(&mut self, host: HostId) {
+        let is_forgotten = |route: Route| route.from.host == host && self.is_under_test(route.to.host);
+        let mut sockets = Vec::from_iter(self.sockets.keys().copied());
+        sockets.retain(|id| self.connection(*id).is_some_and(|(_, route)| is_forgotten(route)));
+        // Sockets that are closed may still be sending.
+        let mut flows = Vec::from_iter(self.flows.keys().copied());
+        flows.retain(|id| self.flows[id].packets.front().is_some_and(|packet| is_forgotten(packet.route)));
+        sockets.into_iter().for_each(|id| self.abort(id));
+        flows.into_iter().for_each(|id| self.abort_flow(id));
+    }
+
+    /// The socket, if it is open and has a connection to this peer.
+    pub(super) fn connected(&self, id: SocketId, peer: SocketId) -> Option<&Socket> {
+        self.sockets.get(&id).filter(|socket| socket.state == State::Connected(peer))
+    }
+
+    /// The peer of a connected socket of TCP, and the route to it.
+    pub(super) fn connection(&self, id: SocketId) -> Option<(SocketId, Route)> {
+        let socket = self.sockets.get(&id)?;
+        let State::Connected(peer) = socket.state else { return None };
+        let from = Endpoint { host: socket.host, address: socket.local? };
+        let address = socket.peer?;
+        let to = Endpoint { host: self.destination(socket.host, address.ip())?, address };
+        Some((peer, Route { from, to }))
+    }
+
+    /// Does nothing without a connection.
+    pub(super) fn send_segment(&mut self, id: SocketId, segment: Segment) {
+        if let Some((peer, route)) = self.connection(id) {
+            self.transmit(id, route, Payload::Segment(peer, segment));
+        }
     }
 }

@@ -1,18 +1,23 @@
 //! Sends and receives the bytes of programs.
 
-use std::net::SocketAddr;
 use std::os::fd::BorrowedFd;
 
 use nix::Result;
 use nix::errno::Errno;
 
-use super::packets::{Payload, Segment};
-use super::socket::WINDOW;
-use super::{Doorbell, Network, Socket, SocketId, State};
+use super::datagrams::MAX_IPV6_BYTES;
+use super::packets::{Packet, Payload, Segment};
+use super::{DatagramHeader, DatagramOptions, Network, Socket, SocketId, State};
 use crate::HostId;
+use crate::engine::clock::after;
 
-/// The largest packet of IPv4 without its header and that of UDP.
-const MAX_DATAGRAM_BYTES: usize = 65_507;
+pub(in crate::engine) struct Outgoing<'a> {
+    pub(in crate::engine) bytes: &'a [u8],
+    /// Whether the same system call has sent bytes before.
+    pub(in crate::engine) is_continuation: bool,
+    /// A stream ignores them.
+    pub(in crate::engine) options: DatagramOptions,
+}
 
 pub(in crate::engine) struct Sent {
     /// A stream may take only a part of the bytes.
@@ -24,61 +29,88 @@ pub(in crate::engine) struct Sent {
 #[derive(Default)]
 pub(in crate::engine) struct Received {
     /// Only a datagram has one.
-    pub(in crate::engine) sender: Option<SocketAddr>,
+    pub(in crate::engine) header: Option<DatagramHeader>,
     pub(in crate::engine) bytes: Vec<u8>,
 }
 
 impl Network {
-    /// A stream ignores the address.
+    /// Further bytes would not change the result of [`Self::send`], so they need not be copied.
+    pub(in crate::engine) fn max_send_len(&self, id: SocketId) -> usize {
+        let socket = &self.sockets[&id];
+        let fitting = if socket.is_datagram { MAX_IPV6_BYTES } else { socket.send_space() };
+        fitting + 1
+    }
+
     pub(in crate::engine) fn send(
         &mut self,
         id: SocketId,
         program_end: BorrowedFd<'_>,
-        bytes: &[u8],
-        to: Option<SocketAddr>,
+        outgoing: &Outgoing<'_>,
     ) -> Result<Sent> {
         let socket = self.socket(id);
-        if let Some(error) = socket.error.take() {
+        if let Some(error) = socket.take_error(program_end) {
             return Err(error);
         }
         if socket.is_datagram {
-            let to = to.or(socket.peer).ok_or(Errno::EDESTADDRREQ)?;
-            self.send_datagram(id, bytes, to)
+            self.send_datagram(id, outgoing.bytes, outgoing.options)
         } else {
-            self.send_to_stream(id, program_end, bytes)
+            self.send_to_stream(id, program_end, outgoing)
         }
     }
 
-    fn send_datagram(&mut self, id: SocketId, bytes: &[u8], to: SocketAddr) -> Result<Sent> {
-        if bytes.len() > MAX_DATAGRAM_BYTES {
-            return Err(Errno::EMSGSIZE);
+    fn send_to_stream(&mut self, id: SocketId, program_end: BorrowedFd<'_>, outgoing: &Outgoing<'_>) -> Result<Sent> {
+        let socket = &self.sockets[&id];
+        if socket.state == State::Connecting {
+            return Err(Errno::EAGAIN);
         }
-        let route = self.route(id, to)?;
-        self.transmit(id, route, Payload::Datagram(bytes.into()));
-        Ok(Sent { len: bytes.len(), receiver: route.to.host })
-    }
-
-    fn send_to_stream(&mut self, id: SocketId, program_end: BorrowedFd<'_>, bytes: &[u8]) -> Result<Sent> {
+        let (peer, route) = self.connection(id).filter(|_| !socket.has_sent_all).ok_or(Errno::EPIPE)?;
+        if outgoing.bytes.is_empty() {
+            return Ok(Sent { len: 0, receiver: socket.host });
+        }
+        self.shrink_send_buffer(id);
         let socket = self.socket(id);
-        let peer = match socket.state {
-            State::Connected(peer) if !socket.has_sent_all => peer,
-            State::Connecting => return Err(Errno::EAGAIN),
-            _ => return Err(Errno::EPIPE),
-        };
-        let len = bytes.len().min(WINDOW - socket.in_flight);
-        socket.in_flight += len;
-        if socket.in_flight == WINDOW {
+        let queued = socket.send_buffer.len;
+        let len = outgoing.bytes.len().min(socket.send_space());
+        socket.send_buffer.len += len;
+        if !socket.is_writable() {
             socket.make_unwritable(program_end);
-        }
-        let own_host = socket.host;
-        if bytes.is_empty() {
-            return Ok(Sent { len, receiver: own_host });
         }
         if len == 0 {
             return Err(Errno::EAGAIN);
         }
-        let receiver = self.send_segment(id, peer, Segment::Data(bytes[..len].into()));
-        Ok(Sent { len, receiver: receiver.unwrap_or(own_host) })
+
+        let bytes = &outgoing.bytes[..len];
+        let message = match socket.last_message {
+            Some(end) if outgoing.is_continuation => self.extend_message(end, bytes),
+            _ => self.record_message(route, bytes),
+        };
+        self.socket(id).last_message = message;
+        let packet = self.new_packet(id, route, Payload::Segment(peer, Segment::Data(bytes.into())));
+        self.transmit_data(Packet { message, is_continuation: outgoing.is_continuation, ..packet }, queued);
+        Ok(Sent { len, receiver: route.to.host })
+    }
+
+    /// May join the packet with the `queued` bytes before it, and may split it.
+    fn transmit_data(&mut self, mut packet: Packet, queued: usize) {
+        let receiver = packet.route.to.host;
+        if let Some(delay) = self.behaviors.hold(receiver) {
+            packet.arrives_at = after(packet.arrives_at, delay);
+        }
+        let joins = queued > 0 && self.behaviors.joins(receiver);
+        let splits = self.behaviors.splits(receiver, queued, packet.payload.bytes().len());
+        self.change_flow(packet.sender, |flow| {
+            if joins {
+                flow.join(&packet);
+            }
+            let mut start = 0;
+            for (end, gap) in splits {
+                let mut rest = packet.split_off(end - start);
+                rest.arrives_at = after(packet.arrives_at, gap);
+                flow.packets.push_back(std::mem::replace(&mut packet, rest));
+                start = end;
+            }
+            flow.packets.push_back(packet);
+        });
     }
 
     /// Returns up to `max` bytes of a stream, or a whole datagram.
@@ -90,40 +122,32 @@ impl Network {
         is_peek: bool,
     ) -> Result<Received> {
         let socket = self.socket(id);
-        let Some((first_sender, first_packet)) = socket.inbox.front() else {
-            return receive_from_empty(socket, program_end, max);
-        };
-        let sender = socket.is_datagram.then_some(*first_sender);
+        // A stream reports an error after its data, and never after its orderly end.
+        let reports_error = socket.is_datagram || (socket.inbox.is_empty() && !socket.has_peer_finished);
+        if reports_error && let Some(error) = socket.take_error(program_end) {
+            return Err(error);
+        }
+        let Some(&(header, ref first_packet)) = socket.inbox.front() else { return receive_from_empty(socket) };
         let len = if socket.is_datagram { first_packet.len() } else { max.min(socket.inbox_len) };
         if is_peek {
-            return Ok(Received { sender, bytes: socket.peek(len) });
+            return Ok(Received { header, bytes: socket.peek(len) });
         }
         let bytes = socket.pop(len);
-        if socket.inbox.is_empty() {
-            Doorbell::make_unreadable(program_end);
-        }
-        // Acknowledgements are not simulated: the peer can send more at once.
+        socket.announce_if_empty(program_end);
         if let State::Connected(peer) = socket.state
-            && let Some(peer) = self.sockets.get_mut(&peer)
+            && self.is_window_open(&self.sockets[&id])
         {
-            peer.open_window(len);
+            self.resume_flow(peer);
         }
-        Ok(Received { sender, bytes })
+        Ok(Received { header, bytes })
     }
 }
 
-fn receive_from_empty(socket: &mut Socket, program_end: BorrowedFd<'_>, max: usize) -> Result<Received> {
-    if socket.is_datagram {
-        // An error may have made it readable, and it can still be used afterwards.
-        Doorbell::make_unreadable(program_end);
-    }
-    if let Some(error) = socket.error.take() {
-        return Err(error);
-    }
+fn receive_from_empty(socket: &Socket) -> Result<Received> {
     if !socket.is_datagram && matches!(socket.state, State::New | State::Listening(_)) {
         return Err(Errno::ENOTCONN);
     }
-    if socket.state == State::Failed || socket.has_received_all || max == 0 {
+    if socket.state == State::Failed || socket.has_received_all {
         return Ok(Received::default());
     }
     Err(Errno::EAGAIN)

@@ -46,7 +46,7 @@ impl Links {
         links
     }
 
-    pub(in crate::engine) fn reseed(&mut self, seed: u64) {
+    pub(super) fn reseed(&mut self, seed: u64) {
         self.seed = seed;
         self.max_latency_ns = Rng::stream(seed, "network").pick(&MAX_LATENCIES_NS);
         for state in self.states.values_mut() {

@@ -1,19 +1,17 @@
-//! Packets on their way. A lost packet of TCP is sent again, and holds up the later ones of its connection.
+//! Packets, and when they arrive.
 
-use std::collections::VecDeque;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use rashomon_core::Time;
 
+use super::datagrams::Datagram;
+use super::timeouts::{MAX_RETRANSMISSION, MIN_RETRANSMISSION};
 use super::{Network, SocketId};
 use crate::engine::clock::after;
-use crate::{HostId, Link, Message};
+use crate::{Disturbance, HostId, Link, Message};
 
 const LOOPBACK_LATENCY: Duration = Duration::from_micros(10);
-/// The shortest timeout of Linux, and the longest one of the sandbox.
-const MIN_RETRANSMISSION: Duration = Duration::from_millis(200);
-const MAX_RETRANSMISSION: Duration = Duration::from_secs(1);
 const RECORDED_BYTES: usize = 160;
 const MAX_MESSAGES: usize = 1 << 20;
 
@@ -29,44 +27,58 @@ pub(super) struct Route {
     pub(super) to: Endpoint,
 }
 
-#[derive(Clone)]
 pub(super) enum Payload {
     /// SYN of TCP.
     Connect,
     /// With the socket that gets it.
     Segment(SocketId, Segment),
-    Datagram(Vec<u8>),
+    Datagram(Datagram),
 }
 
 /// A packet of TCP after the first one.
-#[derive(Clone)]
 pub(super) enum Segment {
     /// SYN-ACK.
     Accept,
     Data(Vec<u8>),
+    /// This many bytes that the receiver already has. The sender only needs the acknowledgement.
+    Repeat(usize),
     /// FIN.
     Finish,
-    /// RST.
+    /// RST of a socket that gives up. It is only sent once.
     Reset,
+    /// RST in response to a packet. If it is lost, the peer repeats that packet and gets another one.
+    Reject,
 }
 
-#[derive(Clone)]
 pub(super) struct Packet {
-    sender: SocketId,
-    route: Route,
-    payload: Payload,
-    arrives_at: Time,
+    pub(super) sender: SocketId,
+    pub(super) route: Route,
+    pub(super) payload: Payload,
+    pub(super) sent_at: Time,
+    pub(super) arrives_at: Time,
     /// How long the sender waits if it is lost.
-    timeout: Duration,
-    /// Its index in the recorded messages.
-    message: Option<usize>,
+    pub(super) timeout: Duration,
+    pub(super) obstacle: Option<Obstacle>,
+    /// When the connection times out because of the obstacle.
+    pub(super) gives_up_at: Time,
+    /// Whether random faults have had their chance. They hit a write equally often, however it is split.
+    pub(super) is_continuation: bool,
+    /// The recorded message that is complete with it.
+    pub(super) message: Option<MessageEnd>,
 }
 
-/// What the faults of its link do to a packet.
-enum Outcome {
-    Delivered,
+/// Why a packet is late.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Obstacle {
     Lost,
-    ConnectionReset,
+    FullWindow,
+}
+
+/// A recorded message so far. It grows if its write continues after a wait.
+#[derive(Clone, Copy)]
+pub(super) struct MessageEnd {
+    index: usize,
+    len: usize,
 }
 
 impl Endpoint {
@@ -85,49 +97,89 @@ impl Route {
     }
 
     /// `None` within a host.
-    fn link(self) -> Option<Link> {
+    pub(super) fn link(self) -> Option<Link> {
         (self.from.host != self.to.host).then(|| (self.from.ipv4(), self.to.ipv4()))
     }
 }
 
 impl Payload {
-    fn bytes(&self) -> &[u8] {
+    pub(super) fn bytes(&self) -> &[u8] {
         match self {
-            Self::Segment(_, Segment::Data(bytes)) | Self::Datagram(bytes) => bytes,
+            Self::Segment(_, Segment::Data(bytes)) | Self::Datagram(Datagram { bytes, .. }) => bytes,
             Self::Connect | Self::Segment(..) => &[],
         }
     }
 }
 
-impl Network {
-    pub(super) fn transmit(&mut self, sender: SocketId, route: Route, payload: Payload) {
-        let is_datagram = matches!(payload, Payload::Datagram(_));
-        let len = payload.bytes().len();
-        let arrives_at = after(self.now, LOOPBACK_LATENCY);
-        let mut packet = Packet { sender, route, payload, arrives_at, timeout: MIN_RETRANSMISSION, message: None };
-        if let Some(link) = route.link() {
-            packet.message = self.record_message(route, packet.payload.bytes());
-            if !matches!(packet.payload, Payload::Segment(..)) {
-                self.links.connections.insert(link);
-            }
-            // TCP would hide a duplicate from the program.
-            if is_datagram && self.links.hits(link, |faults| faults.duplicate_per_mille) {
-                let flow = self.new_id();
-                let arrives_at = self.links.choose_arrival(link, len, self.now);
-                self.enqueue(flow, Packet { arrives_at, ..packet.clone() });
-            }
-            packet.arrives_at = self.links.choose_arrival(link, len, self.now);
+impl Packet {
+    /// Keeps the first bytes of the data, and returns a packet with the others.
+    pub(super) fn split_off(&mut self, len: usize) -> Self {
+        let Payload::Segment(receiver, Segment::Data(bytes)) = &mut self.payload else {
+            unreachable!("only the data of a stream is split");
+        };
+        let rest = bytes.split_off(len);
+        bytes.shrink_to_fit();
+        Self {
+            payload: Payload::Segment(*receiver, Segment::Data(rest)),
+            message: self.message.take(),
+            is_continuation: true,
+            obstacle: None,
+            gives_up_at: Time::MAX,
+            ..*self
         }
-        // Datagrams may overtake each other, so each has its own flow.
-        let flow = if is_datagram { self.new_id() } else { sender };
-        self.enqueue(flow, packet);
     }
 
-    /// Returns the index of the message, if it is recorded.
-    fn record_message(&mut self, route: Route, bytes: &[u8]) -> Option<usize> {
+    /// Whether it still arrives after an obstacle if its socket has given up. A client that connects must get a response.
+    pub(super) fn outlives_sender(&self) -> bool {
+        matches!(self.payload, Payload::Segment(_, Segment::Accept | Segment::Reset | Segment::Reject))
+    }
+}
+
+impl Network {
+    /// Sends a packet of TCP without data.
+    pub(super) fn transmit(&mut self, sender: SocketId, route: Route, payload: Payload) {
+        let packet = self.new_packet(sender, route, payload);
+        self.change_flow(sender, |flow| flow.packets.push_back(packet));
+    }
+
+    pub(super) fn new_packet(&mut self, sender: SocketId, route: Route, payload: Payload) -> Packet {
+        if !matches!(payload, Payload::Segment(..)) {
+            self.links.connections.extend(route.link());
+        }
+        let arrives_at = match route.link() {
+            Some(link) => self.links.choose_arrival(link, payload.bytes().len(), self.now),
+            None => after(self.now, LOOPBACK_LATENCY),
+        };
+        let is_handshake = matches!(payload, Payload::Connect | Payload::Segment(_, Segment::Accept));
+        Packet {
+            sender,
+            route,
+            payload,
+            sent_at: self.now,
+            arrives_at,
+            timeout: if is_handshake { MAX_RETRANSMISSION } else { MIN_RETRANSMISSION },
+            obstacle: None,
+            gives_up_at: Time::MAX,
+            is_continuation: false,
+            message: None,
+        }
+    }
+
+    /// Returns whether a partition cuts the route, and counts a dropped packet if so.
+    pub(super) fn drop_if_cut(&mut self, route: Route) -> bool {
+        route.link().is_some_and(|link| self.links.drop_if_cut(link))
+    }
+
+    /// Decides whether a fault with this probability hits a packet.
+    pub(super) fn hits(&mut self, route: Route, per_mille: impl Fn(&Disturbance) -> u16) -> bool {
+        route.link().is_some_and(|link| self.links.hits(link, per_mille))
+    }
+
+    /// `None` if it is not recorded.
+    pub(super) fn record_message(&mut self, route: Route, bytes: &[u8]) -> Option<MessageEnd> {
         let messages = self.messages.as_mut()?;
         let index = messages.len();
-        if bytes.is_empty() || index >= MAX_MESSAGES {
+        if route.link().is_none() || bytes.is_empty() || index >= MAX_MESSAGES {
             return None;
         }
         messages.push(Message {
@@ -138,85 +190,24 @@ impl Network {
             len: bytes.len(),
             start: bytes[..bytes.len().min(RECORDED_BYTES)].into(),
         });
-        Some(index)
+        Some(MessageEnd { index, len: bytes.len() })
     }
 
-    fn enqueue(&mut self, flow: SocketId, packet: Packet) {
-        let packets = self.flows.entry(flow).or_default();
-        if packets.is_empty() {
-            self.arrivals.insert((packet.arrives_at, flow));
-        }
-        packets.push_back(packet);
+    pub(super) fn extend_message(&mut self, end: MessageEnd, bytes: &[u8]) -> Option<MessageEnd> {
+        let message = &mut self.messages.as_mut()?[end.index];
+        message.start.extend(bytes.iter().take(RECORDED_BYTES - message.start.len()));
+        message.len += bytes.len();
+        message.received_at = None;
+        Some(MessageEnd { len: message.len, ..end })
     }
 
-    pub(in crate::engine) fn next_arrival(&self) -> Option<Time> {
-        self.arrivals.first().map(|(at, _)| *at)
-    }
-
-    pub(in crate::engine) fn deliver_next(&mut self) {
-        let Some((_, flow)) = self.arrivals.pop_first() else { return };
-        let Some(mut packets) = self.flows.remove(&flow) else { return };
-        let Some(mut packet) = packets.pop_front() else { return };
-        match self.apply_faults(&packet) {
-            Outcome::Delivered => {
-                // The flow must be back first, because the arrival may add a packet to it.
-                self.continue_flow(flow, packets);
-                if let Some(messages) = &mut self.messages
-                    && let Some(index) = packet.message
-                {
-                    // Of a duplicated datagram, the first copy counts.
-                    messages[index].received_at.get_or_insert(self.now);
-                }
-                self.arrive(packet.sender, packet.route, packet.payload);
-            }
-            Outcome::Lost => {
-                if self.is_retransmitted(&packet) {
-                    packet.arrives_at = after(self.now, packet.timeout);
-                    packet.timeout = MAX_RETRANSMISSION.min(packet.timeout * 2);
-                    packets.push_front(packet);
-                }
-                self.continue_flow(flow, packets);
-            }
-            // The rest of the flow is lost, too.
-            Outcome::ConnectionReset => self.reset(packet.sender),
-        }
-    }
-
-    fn apply_faults(&mut self, packet: &Packet) -> Outcome {
-        let Some(link @ (from, to)) = packet.route.link() else { return Outcome::Delivered };
-        if self.links.drop_if_cut(link) {
-            return Outcome::Lost;
-        }
-        // The response is lost if only the way back is cut. Data still gets through, but no new connection.
-        if matches!(packet.payload, Payload::Connect) && self.links.drop_if_cut((to, from)) {
-            return Outcome::Lost;
-        }
-        if self.links.hits(link, |faults| faults.loss_per_mille) {
-            return Outcome::Lost;
-        }
-        let is_data = matches!(packet.payload, Payload::Segment(_, Segment::Data(_)));
-        let is_reset = is_data && self.links.hits(link, |faults| faults.reset_per_mille);
-        // A socket that is closed could not pass the reset on to its peer.
-        if is_reset && self.sockets.contains_key(&packet.sender) {
-            return Outcome::ConnectionReset;
-        }
-        Outcome::Delivered
-    }
-
-    fn is_retransmitted(&self, packet: &Packet) -> bool {
-        match packet.payload {
-            Payload::Connect => self.sockets.contains_key(&packet.sender),
-            // As in Linux, this goes on after the socket is closed.
-            Payload::Segment(..) => true,
-            Payload::Datagram(_) => false,
-        }
-    }
-
-    /// Schedules the next packet of a flow, which may have been held up by the one before it.
-    fn continue_flow(&mut self, flow: SocketId, packets: VecDeque<Packet>) {
-        if let Some(next) = packets.front() {
-            self.arrivals.insert((next.arrives_at.max(self.now), flow));
-            self.flows.insert(flow, packets);
+    pub(super) fn record_arrival(&mut self, packet: &Packet) {
+        if let Some(messages) = &mut self.messages
+            && let Some(MessageEnd { index, len }) = packet.message
+            && messages[index].len == len
+        {
+            // Of a duplicated datagram, the first copy counts.
+            messages[index].received_at.get_or_insert(self.now);
         }
     }
 }

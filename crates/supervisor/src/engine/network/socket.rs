@@ -1,20 +1,20 @@
 //! The state of one socket.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::BorrowedFd;
 
 use nix::errno::Errno;
 use nix::libc;
+use nix::poll::PollFlags;
 
-use super::Doorbell;
+use super::buffers::SendBuffer;
+use super::listeners::AcceptQueue;
+use super::options::SocketOptions;
+use super::packets::MessageEnd;
+use super::timeouts::SocketTimer;
+use super::{DatagramHeader, Doorbell};
 use crate::HostId;
-use crate::sys::Unpadded;
-
-/// The bytes that a socket may have sent, but its peer has not read. For UDP, the bytes that it keeps.
-pub(super) const WINDOW: usize = 1 << 20;
-/// A full socket is writable again when no more than this is in flight.
-const LOW_WATERMARK: usize = WINDOW / 2;
 
 /// Numbers are never used again.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -23,12 +23,11 @@ pub(in crate::engine) struct SocketId(pub(super) u64);
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(in crate::engine) enum State {
     New,
-    /// With the connections that were not accepted yet.
-    Listening(VecDeque<SocketId>),
+    Listening(AcceptQueue),
     Connecting,
     /// With the socket at the other end, which may be closed.
     Connected(SocketId),
-    /// The connection was refused or reset.
+    /// The connection was refused or reset, or has timed out.
     Failed,
 }
 
@@ -43,19 +42,23 @@ pub(in crate::engine) struct Socket {
     pub(in crate::engine) bound_ip: Option<IpAddr>,
     pub(in crate::engine) peer: Option<SocketAddr>,
     /// It is reported once.
-    pub(in crate::engine) error: Option<Errno>,
-    /// By level and name. Most have no effect.
-    pub(in crate::engine) options: BTreeMap<(i32, i32), Vec<u8>>,
+    pub(super) error: Option<Errno>,
+    pub(in crate::engine) options: SocketOptions,
+    /// Whether `connect` has started a handshake, and has not returned its result yet.
+    pub(in crate::engine) is_connect_pending: bool,
     /// Whether a program has set `SO_RCVTIMEO` or `SO_SNDTIMEO`.
     pub(in crate::engine) has_timeout: bool,
     /// `None` until a program has accepted the connection.
     pub(super) doorbell: Option<Doorbell>,
-    /// The packets that have arrived, with their senders.
-    pub(super) inbox: VecDeque<(SocketAddr, VecDeque<u8>)>,
+    /// The packets that have arrived. Only datagrams have a header.
+    pub(super) inbox: VecDeque<(Option<DatagramHeader>, VecDeque<u8>)>,
     /// In bytes.
     pub(super) inbox_len: usize,
-    /// See [`WINDOW`].
-    pub(super) in_flight: usize,
+    pub(super) send_buffer: SendBuffer,
+    pub(super) timer: SocketTimer,
+    pub(super) last_message: Option<MessageEnd>,
+    /// Whether FIN has arrived.
+    pub(in crate::engine) has_peer_finished: bool,
     /// Whether the stream ends after the inbox.
     pub(super) has_received_all: bool,
     /// Whether the program has shut it down for writing.
@@ -73,12 +76,16 @@ impl Socket {
             bound_ip: None,
             peer: None,
             error: None,
-            options: BTreeMap::new(),
+            options: SocketOptions::default(),
+            is_connect_pending: false,
             has_timeout: false,
             doorbell: None,
             inbox: VecDeque::new(),
             inbox_len: 0,
-            in_flight: 0,
+            send_buffer: SendBuffer::EMPTY,
+            timer: SocketTimer::default(),
+            last_message: None,
+            has_peer_finished: false,
             has_received_all: false,
             has_sent_all: false,
         }
@@ -105,13 +112,21 @@ impl Socket {
         if self.is_datagram { self.inbox.front().map_or(0, |(_, bytes)| bytes.len()) } else { self.inbox_len }
     }
 
-    fn is_on(&self, level: i32, name: i32) -> bool {
-        self.options.get(&(level, name)).is_some_and(|value| value.iter().any(|byte| *byte != 0))
+    /// As a destination, the unspecified address stands for the own host.
+    pub(super) fn resolve(&self, to: SocketAddr) -> SocketAddr {
+        let bound_ip = self.bound_ip.filter(|ip| ip.is_ipv4() && !ip.is_unspecified());
+        let ip = match to.ip() {
+            IpAddr::V4(Ipv4Addr::UNSPECIFIED) => bound_ip.unwrap_or(Ipv4Addr::LOCALHOST.into()),
+            IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Ipv6Addr::LOCALHOST.into(),
+            ip => ip,
+        };
+        SocketAddr::new(ip, to.port())
     }
 
     /// Whether it may have the same address as the other one, which has it already.
     pub(super) fn shares_port(&self, other: &Self) -> bool {
-        let have_both = |name| self.is_on(libc::SOL_SOCKET, name) && other.is_on(libc::SOL_SOCKET, name);
+        let have_both =
+            |name| self.options.is_on(libc::SOL_SOCKET, name) && other.options.is_on(libc::SOL_SOCKET, name);
         have_both(libc::SO_REUSEPORT) || (have_both(libc::SO_REUSEADDR) && !other.is_listening())
     }
 
@@ -129,57 +144,103 @@ impl Socket {
 
     /// Whether closing it sends RST instead of FIN.
     pub(super) fn resets_on_close(&self) -> bool {
-        let abort = libc::linger { l_onoff: 1, l_linger: 0 };
-        let linger = self.options.get(&(libc::SOL_SOCKET, libc::SO_LINGER));
-        let is_requested = linger.is_some_and(|linger| linger == abort.as_bytes());
+        if self.has_sent_all && self.has_peer_finished {
+            return false;
+        }
         let has_unread_bytes = self.inbox_len > 0;
         let was_never_accepted = self.doorbell.is_none();
-        is_requested || has_unread_bytes || was_never_accepted
+        self.options.aborts_on_close() || has_unread_bytes || was_never_accepted
     }
 
     /// For a call that has transferred something before this error. The next call reports it.
     pub(in crate::engine) fn postpone(&mut self, error: Errno) {
         // Other errors follow from the state, and happen again anyway.
-        self.error = (error == Errno::ECONNRESET).then_some(error);
+        self.error = matches!(error, Errno::ECONNRESET | Errno::ETIMEDOUT).then_some(error);
     }
 
-    /// The error of `connect` for a socket that has failed. One that was refused can try again afterwards.
+    pub(in crate::engine) fn take_error(&mut self, program_end: BorrowedFd<'_>) -> Option<Errno> {
+        let error = self.error.take()?;
+        Doorbell::clear_error(program_end);
+        self.announce_if_empty(program_end);
+        Some(error)
+    }
+
+    /// The error of `connect` for a socket that has failed. It can try again afterwards.
     pub(in crate::engine) fn report_failure(&mut self, program_end: BorrowedFd<'_>) -> Errno {
-        if !self.has_received_all {
-            self.state = State::New;
-            self.peer = None;
-            Doorbell::make_unreadable(program_end);
-        }
-        self.error.take().unwrap_or(Errno::ECONNABORTED)
+        let error = self.take_error(program_end);
+        self.disconnect();
+        *self = Self {
+            local: self.local,
+            bound_ip: self.bound_ip,
+            has_timeout: self.has_timeout,
+            options: std::mem::take(&mut self.options),
+            doorbell: self.doorbell.take(),
+            ..Self::new(self.host, self.is_datagram, self.is_ipv6)
+        };
+        error.unwrap_or(Errno::ECONNABORTED)
+    }
+
+    pub(super) fn is_bound_to(&self, address: SocketAddr) -> bool {
+        self.local.is_some_and(|local| self.accepts(local, address))
     }
 
     /// Whether it gets what is sent to an address, if it is bound to `local`.
-    pub(super) fn accepts(&self, local: SocketAddr, to: SocketAddr) -> bool {
+    fn accepts(&self, local: SocketAddr, to: SocketAddr) -> bool {
         if local.port() != to.port() {
             return false;
         }
         if local.ip() == to.ip() {
             return true;
         }
-        let is_dual_stack = local.is_ipv6() && !self.is_on(libc::IPPROTO_IPV6, libc::IPV6_V6ONLY);
+        let is_dual_stack = local.is_ipv6() && !self.options.is_on(libc::IPPROTO_IPV6, libc::IPV6_V6ONLY);
         local.ip().is_unspecified() && (local.is_ipv4() == to.is_ipv4() || is_dual_stack)
     }
 
     /// Shows the program what has changed.
     pub(super) fn announce(&mut self) {
-        let can_accept = matches!(&self.state, State::Listening(backlog) if !backlog.is_empty());
+        let can_accept = matches!(&self.state, State::Listening(queue) if !queue.connections.is_empty());
+        // After a hang-up, `close` is noticed late. So it must not have to send anything.
+        let is_over = !self.is_datagram && self.has_received_all && self.has_sent_all && !self.resets_on_close();
         let Some(doorbell) = &mut self.doorbell else { return };
-        if self.has_received_all {
+        if self.state == State::Failed || is_over {
+            doorbell.hang_up(self.error.is_some());
+        } else if self.has_received_all {
             doorbell.make_readable_forever();
         } else if can_accept || !self.inbox.is_empty() || self.error.is_some() {
             doorbell.make_readable();
         }
-        let can_send = self.state != State::Connecting && self.in_flight <= LOW_WATERMARK;
+        self.announce_space();
+    }
+
+    pub(super) fn announce_space(&mut self) {
         // A write that fails does not wait either.
-        let sending_fails = self.state == State::Failed || self.has_sent_all;
-        if can_send || sending_fails {
+        if matches!(self.state, State::Connected(_))
+            && (self.is_writable() || self.has_sent_all)
+            && let Some(doorbell) = &mut self.doorbell
+        {
             doorbell.make_writable();
         }
+    }
+
+    pub(super) fn announce_if_empty(&self, program_end: BorrowedFd<'_>) {
+        if self.inbox.is_empty() && self.error.is_none() {
+            Doorbell::make_unreadable(program_end);
+        }
+    }
+
+    pub(in crate::engine) fn has_hung_up(&self) -> bool {
+        self.doorbell.as_ref().is_some_and(|doorbell| doorbell.own_end.is_none())
+    }
+
+    /// All its events for poll(2), if its doorbell can't show them: that could not take them back.
+    pub(in crate::engine) fn hidden_events(&self) -> Option<PollFlags> {
+        let writable = PollFlags::POLLOUT | PollFlags::POLLWRNORM;
+        if !self.is_datagram {
+            return (self.state == State::New).then_some(writable | PollFlags::POLLHUP);
+        }
+        let mut events = writable | PollFlags::POLLERR;
+        events.set(PollFlags::POLLIN | PollFlags::POLLRDNORM, !self.inbox.is_empty());
+        self.error.map(|_| events)
     }
 
     pub(super) fn make_unwritable(&mut self, program_end: BorrowedFd<'_>) {
@@ -188,27 +249,9 @@ impl Socket {
         }
     }
 
-    /// The peer has read this many bytes.
-    pub(super) fn open_window(&mut self, len: usize) {
-        self.in_flight = self.in_flight.saturating_sub(len);
-        if self.in_flight <= LOW_WATERMARK
-            && let Some(doorbell) = &mut self.doorbell
-        {
-            doorbell.make_writable();
-        }
-    }
-
-    pub(super) fn fail(&mut self, error: Errno) {
-        self.state = State::Failed;
-        self.error = Some(error);
-        // A socket that was refused can connect again, so its doorbell must not become readable forever.
-        self.has_received_all = error != Errno::ECONNREFUSED;
-        self.announce();
-    }
-
-    pub(super) fn push(&mut self, from: SocketAddr, bytes: Vec<u8>) {
+    pub(super) fn push(&mut self, header: Option<DatagramHeader>, bytes: Vec<u8>) {
         self.inbox_len += bytes.len();
-        self.inbox.push_back((from, bytes.into()));
+        self.inbox.push_back((header, bytes.into()));
         self.announce();
     }
 
