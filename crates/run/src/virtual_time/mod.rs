@@ -100,7 +100,7 @@ pub(crate) fn simulate(
     let rejected = Some(rejected.join(", ")).filter(|calls| !calls.is_empty());
     let hint = rejected.iter().map(|calls| format!("\nthese system calls failed because of virtual time: {calls}"));
     let hint = String::from_iter(hint);
-    let observations = match ending {
+    let mut observations = match ending {
         Ending::Exited { status: 0 } => {
             serde_json::from_str(&observations).context("reading the results of the controller")?
         }
@@ -108,6 +108,7 @@ pub(crate) fn simulate(
         Ending::Exited { .. } => bail!("{ending}"),
         _ => Observations::of_aborted(format!("{ending}; leave out --simulate")),
     };
+    observations.ignored_options = ignored_options;
     let history = fs::OpenOptions::new()
         .append(true)
         .create(true)
@@ -116,7 +117,6 @@ pub(crate) fn simulate(
     let hash = hash.with(&history.context("reading back what was recorded")?);
     observe_children(folder.path(), false);
     let mut checked = observations.check(plan, folder, started_at)?;
-    checked.run.ignored_options = ignored_options;
     checked.run.lamport = messages::diagram(&checked, &messages);
     checked.rows.push(("virtual time".into(), ended_at.to_string()));
     checked.rows.extend(rejected.map(|calls| ("rejected system calls".into(), calls)));
