@@ -69,6 +69,7 @@ mod stop;
 mod unprivileged;
 mod values;
 mod verdicts;
+mod virtual_network;
 mod virtual_swarm;
 mod virtual_time;
 mod zookeeper;

@@ -1,6 +1,7 @@
 //! Each test starts this test binary again in new namespaces, where it supervises a Python program.
 
 mod disks;
+mod network;
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -16,6 +17,8 @@ const DIFFERENCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tests/differ
 /// The seed, the spin limit in milliseconds and the arguments of Python, one on each line.
 const JOB: &str = "SUPERVISED_JOB";
 const REPORT: &str = "SUPERVISED_REPORT";
+/// An argument of Python that starts with this chooses the behaviors of the kernel.
+const KERNEL_ARGUMENT: &str = "kernel-behavior=";
 
 /// It only does something in a process of [`run`].
 #[test]
@@ -25,7 +28,8 @@ fn supervise_the_job() {
     let mut arguments = job.lines();
     let seed = arguments.next().unwrap().parse().unwrap();
     let spin_limit = Duration::from_millis(arguments.next().unwrap().parse().unwrap());
-    let options = Options { spin_limit, ..Options::new(seed) };
+    let kernel = job.lines().find_map(|line| line.strip_prefix(KERNEL_ARGUMENT)).unwrap_or("none").parse().unwrap();
+    let options = Options { spin_limit, kernel, records_messages: true, ..Options::new(seed) };
     let mut files = PrivateFiles::default();
     files.keep_named_in(&job);
     files.mount().unwrap();
