@@ -255,7 +255,7 @@ def hosts_time_out_in_a_partition():
     for end, seconds in [(impatient, 2.5), (patient, 254.4)]:
         end.send(b"x")
         fails_after(seconds, errno.ETIMEDOUT, end.recv, 1)
-    fails_after(11, errno.ETIMEDOUT, socket_on(FIRST).connect, (SECOND, 9))
+    fails_after(7, errno.ETIMEDOUT, socket_on(FIRST).connect, (SECOND, 9))
     request("heal")
     assert is_silent(forgotten, 60)
 

@@ -16,8 +16,6 @@ pub(super) const MIN_RETRANSMISSION: Duration = Duration::from_millis(200);
 pub(super) const MAX_RETRANSMISSION: Duration = Duration::from_secs(1);
 /// The time for all retransmissions of a packet.
 pub(super) const DATA_TIMEOUT: Duration = Duration::from_millis(254_400);
-/// Besides those of `TCP_SYNCNT`: the first one, and `tcp_syn_linear_timeouts`.
-const EXTRA_CONNECT_ATTEMPTS: u32 = 5;
 
 /// The timeout of a socket that connects, and later its keepalive.
 #[derive(Default)]
@@ -56,7 +54,7 @@ impl Network {
 
     pub(super) fn start_connect_timer(&mut self, id: SocketId) {
         let retries = self.socket(id).options.number(SOL_TCP, libc::TCP_SYNCNT) as u32;
-        let timeout = MAX_RETRANSMISSION * (retries + EXTRA_CONNECT_ATTEMPTS);
+        let timeout = MAX_RETRANSMISSION * (retries + 1);
         let timeout = timeout.min(self.user_timeout(id).unwrap_or(timeout));
         self.set_timer(id, after(self.now, timeout));
     }
