@@ -10,13 +10,15 @@ use crate::faults::scheduled;
 use crate::rashomon::Run;
 use crate::virtual_time::server_with;
 
-/// The nodes share no data, so there is one client.
-const CLUSTER: &str = "--nodes 2 --clients 1";
+/// The nodes share no data, so clients only use the first one.
+const ROLES: &str = "[[role]]\nname = 'sender'\nnodes = 1\n[[role]]\nname = 'receiver'\nnodes = 1\nclients = false\n";
 
 /// The arguments are those of `start` in `virtual_network.py`.
 fn server(subject: &str, bug: &str) -> (TempDir, String) {
     let (folder, description) = server_with(&format!("import bugs; bugs.start({subject:?}, {bug:?})"));
     fs::copy("tests/end_to_end/virtual_network.py", folder.path().join("bugs.py")).unwrap();
+    let text = fs::read_to_string(&description).unwrap().replace("nodes = 1\n", "");
+    fs::write(&description, text + ROLES).unwrap();
     (folder, description)
 }
 
@@ -36,7 +38,7 @@ fn rare_behavior_shows_bugs_but_does_not_harm_correct_servers() {
         ("id", "none", "all"),
     ] {
         let (_folder, description) = server(subject, bug);
-        let options = format!("{description} {CLUSTER} --nemesis none --time-limit 3s --kernel-behavior {behavior}");
+        let options = format!("{description} --clients 2 --nemesis none --time-limit 3s --kernel-behavior {behavior}");
         expect_bug(&Run::in_virtual_time(&options), bug != "none");
     }
 }
@@ -46,7 +48,7 @@ fn only_keepalive_shows_that_the_peer_gave_up_in_a_partition() {
     for bug in ["no-keepalive", "none"] {
         let (_folder, description) = server("heartbeats", bug);
         let partition = (2.0, 1.5, "partition", "target = 'n2'");
-        let run = scheduled(&format!("{description} {CLUSTER} --simulate --time-limit 6s"), &[partition]);
+        let run = scheduled(&format!("{description} --clients 2 --simulate --time-limit 6s"), &[partition]);
         expect_bug(&run, bug != "none");
     }
 }
