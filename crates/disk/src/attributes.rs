@@ -5,6 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use fuser::{FileAttr, FileType, INodeNo, Request};
 use nix::libc::{S_IFDIR, S_IFIFO, S_IFLNK, S_IFMT, S_IFSOCK};
+use rashomon_core::Time;
 
 use crate::folder::Folder;
 use crate::model::{Attributes, FileSystem, Inode};
@@ -15,16 +16,17 @@ const PREFERRED_IO_BYTES: u32 = 4096;
 
 /// A file without an owner belongs to the user of the request: servers check that they own their data.
 pub(crate) fn attributes(request: &Request, files: &FileSystem<Folder>, inode: Inode) -> io::Result<FileAttr> {
-    let Attributes { mode, len, links, modified, user, group } = files.attributes(inode)?;
-    let time = UNIX_EPOCH + Duration::from_nanos(modified.0);
+    let Attributes { mode, len, links, accessed, modified, changed, user, group } = files.attributes(inode)?;
+    let system_time = |time: Time| UNIX_EPOCH + Duration::from_nanos(time.0);
     Ok(FileAttr {
         ino: INodeNo(inode.0),
         size: len,
         blocks: len.div_ceil(STAT_BLOCK_BYTES),
-        atime: time,
-        mtime: time,
-        ctime: time,
-        crtime: time,
+        atime: system_time(accessed),
+        mtime: system_time(modified),
+        ctime: system_time(changed),
+        // Only macOS has it.
+        crtime: UNIX_EPOCH,
         kind: file_type(mode),
         perm: (mode & !S_IFMT) as u16,
         nlink: links,

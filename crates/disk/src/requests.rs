@@ -115,6 +115,10 @@ impl RequestHandler {
 
 impl Filesystem for RequestHandler {
     fn lookup(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
+        // The kernel also looks up each name before it creates it.
+        if name.len() > MAX_NAME_BYTES as usize {
+            return reply.error(fuser::Errno::ENAMETOOLONG);
+        }
         self.serve_entry(request, reply, Need::Nothing, |files| files.lookup(Inode(parent.0), name));
     }
 
@@ -138,7 +142,7 @@ impl Filesystem for RequestHandler {
         user: Option<u32>,
         group: Option<u32>,
         len: Option<u64>,
-        _accessed: Option<TimeOrNow>,
+        accessed: Option<TimeOrNow>,
         modified: Option<TimeOrNow>,
         _: Option<SystemTime>,
         _: Option<FileHandle>,
@@ -149,15 +153,19 @@ impl Filesystem for RequestHandler {
         reply: ReplyAttr,
     ) {
         let inode = Inode(inode.0);
-        let modified = modified.map(|time| match time {
+        let now = self.shared.lock().now();
+        let resolve = |time| match time {
             TimeOrNow::SpecificTime(time) => since_epoch(time),
-            TimeOrNow::Now => self.shared.lock().now(),
-        });
+            TimeOrNow::Now => now,
+        };
         let changed = self.serve(Need::Access, |files| {
             if let Some(len) = len {
                 files.set_len(inode, len)?;
             }
-            files.set_attributes(inode, mode, modified)?;
+            if let Some(mode) = mode {
+                files.set_permissions(inode, mode)?;
+            }
+            files.set_times(inode, accessed.map(resolve), modified.map(resolve))?;
             files.set_owner(inode, user, group)?;
             attributes(request, files, inode)
         });

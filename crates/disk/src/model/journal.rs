@@ -42,7 +42,10 @@ impl<S: Storage> FileSystem<S> {
             self.update_node(directory, |node| node.modified = time);
             // A sync of any of these commits the transaction.
             for involved in [Some(directory), inode, old_inode].into_iter().flatten() {
-                self.update_node(involved, |node| node.journal_end = number);
+                self.update_node(involved, |node| {
+                    node.journal_end = number;
+                    node.changed = time;
+                });
             }
             if let Some(old_inode) = old_inode {
                 self.update_node(old_inode, |node| node.links_in_journal += 1);
@@ -93,10 +96,18 @@ impl<S: Storage> FileSystem<S> {
             // A replaced name keeps its position, so that a listing in progress does not return it twice.
             let position = old_entry.map_or(self.last_number, |entry| entry.position);
             entries.insert(name.into(), Entry { inode, position });
-            self.update_node(inode, |node| node.links += 1);
+            self.count_link(directory, inode, 1);
         }
         let old_inode = old_entry?.inode;
-        self.update_node(old_inode, |node| node.links -= 1);
+        self.count_link(directory, old_inode, -1);
         Some(old_inode)
+    }
+
+    fn count_link(&mut self, directory: Inode, inode: Inode, change: i32) {
+        let Some(node) = self.nodes.get_mut(&inode) else { return };
+        node.links = node.links.saturating_add_signed(change);
+        if node.is_directory() {
+            self.update_node(directory, |node| node.subdirectories = node.subdirectories.saturating_add_signed(change));
+        }
     }
 }

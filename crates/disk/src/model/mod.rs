@@ -98,19 +98,25 @@ impl<S: Storage> FileSystem<S> {
         let node = self.nodes.get_mut(&inode).ok_or(Errno::ENOENT)?;
         node.user = user.or(node.user);
         node.group = group.or(node.group);
+        node.changed = self.now;
         Ok(())
     }
 
-    /// Like `chmod` and `utimes`. These changes are durable at once.
-    pub fn set_attributes(&mut self, inode: Inode, permissions: Option<u32>, modified: Option<Time>) -> io::Result<()> {
+    /// Like `chmod`. It is durable at once.
+    pub fn set_permissions(&mut self, inode: Inode, permissions: u32) -> io::Result<()> {
         let node = self.nodes.get_mut(&inode).ok_or(Errno::ENOENT)?;
-        if let Some(permissions) = permissions {
-            let file_type = node.mode & S_IFMT;
-            node.mode = file_type | (permissions & !S_IFMT);
-        }
-        if let Some(modified) = modified {
-            node.modified = modified;
-        }
+        let file_type = node.mode & S_IFMT;
+        node.mode = file_type | (permissions & !S_IFMT);
+        node.changed = self.now;
+        Ok(())
+    }
+
+    /// Like `utimensat`: `None` keeps a time. It is durable at once.
+    pub fn set_times(&mut self, inode: Inode, accessed: Option<Time>, modified: Option<Time>) -> io::Result<()> {
+        let node = self.nodes.get_mut(&inode).ok_or(Errno::ENOENT)?;
+        node.accessed = accessed.unwrap_or(node.accessed);
+        node.modified = modified.unwrap_or(node.modified);
+        node.changed = self.now;
         Ok(())
     }
 
@@ -132,7 +138,7 @@ impl<S: Storage> FileSystem<S> {
     /// Like `ftruncate`.
     pub fn set_len(&mut self, inode: Inode, len: u64) -> io::Result<()> {
         if file_of(&mut self.nodes, inode)?.len == len {
-            return self.set_attributes(inode, None, Some(self.now));
+            return self.set_times(inode, None, Some(self.now));
         }
         let transaction = self.log_resize();
         self.change_file(inode, |file, storage| file.set_len(storage, inode, len, transaction))
@@ -148,7 +154,7 @@ impl<S: Storage> FileSystem<S> {
         change(file, &mut self.storage)?;
         let journal_end = self.last_number;
         self.update_node(inode, |node| node.modified_after = journal_end);
-        self.set_attributes(inode, None, Some(self.now))
+        self.set_times(inode, None, Some(self.now))
     }
 
     fn next_number(&mut self) -> u64 {

@@ -29,10 +29,14 @@ pub struct Attributes {
     pub mode: u32,
     /// In bytes.
     pub len: u64,
-    /// The number of its names.
+    /// The number of its names. For a directory, these include its `.` and the `..` of its subdirectories.
     pub links: u32,
-    /// The time of [`FileSystem::advance`](super::FileSystem::advance) at the last change.
+    /// Reads don't change it, as with the mount option `noatime`.
+    pub accessed: Time,
+    /// The time of [`FileSystem::advance`](super::FileSystem::advance) at the last change of its content.
     pub modified: Time,
+    /// The same for any change, also of its names or attributes.
+    pub changed: Time,
     /// The owner's user ID, if it was set.
     pub user: Option<u32>,
     /// The owner's group ID, if it was set.
@@ -51,10 +55,13 @@ pub struct Entry {
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) mode: u32,
+    pub(super) accessed: Time,
     pub(super) modified: Time,
+    pub(super) changed: Time,
     pub(super) user: Option<u32>,
     pub(super) group: Option<u32>,
     pub(super) links: u32,
+    pub(super) subdirectories: u32,
     /// The number of its removed names that a power loss can bring back.
     pub(super) links_in_journal: u32,
     /// See [`FileSystem::retain`](super::FileSystem::retain).
@@ -76,7 +83,7 @@ pub(super) enum Content {
 
 impl Node {
     /// `target` is only for symbolic links.
-    pub(super) fn new(mode: u32, modified: Time, target: &OsStr) -> Self {
+    pub(super) fn new(mode: u32, now: Time, target: &OsStr) -> Self {
         let content = match mode & S_IFMT {
             S_IFREG => Content::File(File::default()),
             S_IFDIR => Content::Directory(BTreeMap::new()),
@@ -85,10 +92,13 @@ impl Node {
 
         Self {
             mode,
-            modified,
+            accessed: now,
+            modified: now,
+            changed: now,
             user: None,
             group: None,
             links: 0,
+            subdirectories: 0,
             links_in_journal: 0,
             references: 0,
             journal_end: 0,
@@ -103,14 +113,21 @@ impl Node {
             Content::Directory(_) => DIRECTORY_BYTES,
             Content::Other(target) => target.len() as u64,
         };
+        let dots = if self.is_directory() && self.links > 0 { 1 + self.subdirectories } else { 0 };
         Attributes {
             mode: self.mode,
             len,
-            links: self.links,
+            links: self.links + dots,
+            accessed: self.accessed,
             modified: self.modified,
+            changed: self.changed,
             user: self.user,
             group: self.group,
         }
+    }
+
+    pub(super) fn is_directory(&self) -> bool {
+        matches!(self.content, Content::Directory(_))
     }
 
     /// Whether no program can reach the node again, not even after a power loss.
