@@ -36,7 +36,7 @@ const WALL_START_NS: i64 = 1_800_000_000_000_000_000;
 /// How often a thread may read the time before it must yield.
 const READS_BEFORE_YIELD: u64 = 2000;
 /// How long a read takes, here and in `vdso.s`. Without it, a loop that waits for the time would never end.
-const READ_NS: u64 = 50;
+pub(super) const READ_NS: u64 = 50;
 
 /// The monotonic clock of all hosts.
 pub(super) struct Clock {

@@ -66,13 +66,13 @@ impl Supervisor {
 
     /// A thread has executed a program. It is now the only one, and has the number of its process.
     pub(super) fn replace_threads(&mut self, id: Pid, process: Pid) {
-        let Thread { host, affinity, .. } = self.threads[&id];
+        let Thread { host, affinity, nice, .. } = self.threads[&id];
         self.descriptors.remove_process(process);
         for other in self.threads_of(process) {
             self.remove_thread(other);
             self.unhandled.remove(&other);
         }
-        self.threads.insert(process, Thread { affinity, may_have_signals: true, ..Thread::new(process, host) });
+        self.threads.insert(process, Thread { affinity, nice, may_have_signals: true, ..Thread::new(process, host) });
         self.release_vfork_parent(process);
     }
 

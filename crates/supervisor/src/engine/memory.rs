@@ -39,6 +39,11 @@ impl<T> Ptr<T> {
         self.address == 0
     }
 
+    /// For a result that is not optional.
+    pub(super) fn required(self) -> Result<Self> {
+        if self.is_null() { Err(Errno::EFAULT) } else { Ok(self) }
+    }
+
     pub(super) fn cast<U>(self) -> Ptr<U> {
         Ptr::new(self.address)
     }

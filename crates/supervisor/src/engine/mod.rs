@@ -36,6 +36,8 @@ use rashomon_core::Time;
 
 use crate::sys::{self, CpuidResult};
 use crate::{Ending, Exit, Options, Report, SupervisorError, Trace};
+#[cfg(test)]
+pub(crate) use calls::EMULATED;
 pub(crate) use calls::name as call_name;
 use calls::{Completions, DescriptorCache, FutexWaiter, Timer, TimerId, VirtualMetadata};
 #[cfg(target_arch = "x86_64")]

@@ -113,7 +113,9 @@ impl Supervisor {
         thread.busy_calls += 1;
         if thread.busy_calls.is_multiple_of(CALLS_PER_TURN) {
             let turns = thread.busy_calls / CALLS_PER_TURN;
-            return Some(after(now, PAUSE_PER_TURN * turns.min(MAX_TURNS)));
+            let pause = PAUSE_PER_TURN * turns.min(MAX_TURNS);
+            self.add_processor_time(id, pause);
+            return Some(after(now, pause));
         }
         let host = thread.host;
         if let Some(delay) = self.starve(id, host) {

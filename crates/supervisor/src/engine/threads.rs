@@ -32,6 +32,8 @@ pub(super) struct Process {
     pub(super) origin: Origin,
     /// When it was created or last loaded a program.
     pub(super) started_at: Time,
+    /// That of all its threads, also of those that have ended.
+    pub(super) processor_time: Time,
     /// The signals that it reads from a signalfd, one bit each.
     pub(super) signalfd_mask: u64,
     /// Whether a fault or another process has sent it SIGSTOP.
@@ -49,6 +51,10 @@ pub(super) struct Thread {
     pub(super) wait: Option<Wait>,
     /// Its time in the queue; [`Time::MAX`] if it is not in it.
     pub(super) runs_at: Time,
+    /// What `CLOCK_THREAD_CPUTIME_ID` shows.
+    pub(super) processor_time: Time,
+    /// What getpriority(2) shows.
+    pub(super) nice: i32,
     /// Its system calls since it last had to wait.
     pub(super) busy_calls: u32,
     /// Its calls of `sched_yield` since then.
@@ -73,6 +79,7 @@ impl Process {
             has_accepted: false,
             origin: Origin::default(),
             started_at: Time::ZERO,
+            processor_time: Time::ZERO,
             signalfd_mask: 0,
             is_stopped: false,
         })
@@ -87,6 +94,8 @@ impl Thread {
             call: None,
             wait: None,
             runs_at: Time::MAX,
+            processor_time: Time::ZERO,
+            nice: 0,
             busy_calls: 0,
             affinity: None,
             yields: 0,
@@ -104,7 +113,7 @@ impl Supervisor {
         if self.unhandled.remove(&id).is_none() {
             self.wait_for_stop(id, Watch::Thread)?;
         }
-        let Thread { process: parent_process, host, affinity, may_have_signals, .. } = self.threads[&parent];
+        let Thread { process: parent_process, host, affinity, nice, may_have_signals, .. } = self.threads[&parent];
         let is_thread = Path::new(&format!("/proc/{parent_process}/task/{id}")).exists();
         if !is_thread {
             let inherited = &self.processes[&parent_process];
@@ -122,7 +131,7 @@ impl Supervisor {
         }
         let process = if is_thread { parent_process } else { id };
         // A signal that is pending for the process may go to the new thread.
-        self.add_thread(id, Thread { affinity, may_have_signals, ..Thread::new(process, host) });
+        self.add_thread(id, Thread { affinity, nice, may_have_signals, ..Thread::new(process, host) });
         Ok(())
     }
 

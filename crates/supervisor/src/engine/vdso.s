@@ -73,17 +73,24 @@ RASHOMON_VDSO:
     ret
 
 .Lvdso_clock_gettime:
-    # The bits of CLOCK_REALTIME, CLOCK_REALTIME_COARSE, CLOCK_REALTIME_ALARM and CLOCK_TAI.
-    xor r8d, r8d
+    # The supervisor handles the clocks of processor time (2, 3 and negative ones), and those that don't exist.
     cmp edi, 11
     ja 2f
+    mov eax, 0x40c
+    bt eax, edi
+    jc 2f
+    # The bits of CLOCK_REALTIME, CLOCK_REALTIME_COARSE, CLOCK_REALTIME_ALARM and CLOCK_TAI.
+    xor r8d, r8d
     mov eax, 0x921
     bt eax, edi
     setc r8b
-2:  call .Lvdso_now
+    call .Lvdso_now
     mov qword ptr [rsi], rax
     mov qword ptr [rsi + 8], rdx
     xor eax, eax
+    ret
+2:  mov eax, 228
+    syscall
     ret
 
 .Lvdso_gettimeofday:

@@ -10,6 +10,7 @@ use super::run;
 use crate::control::Request;
 use crate::{DiskRequest, Ending, HostId, Report};
 
+pub(super) const MOUNT_POINT: &str = "/tmp/test-disk";
 /// A named pipe. Opening it stands for a request to a disk whose thread gets no processor.
 pub(super) const SLOW_REQUEST: &str = "/tmp/slow-request";
 
@@ -31,12 +32,12 @@ fn send(request: &Request) -> String {
     format!("libc.syscall(4000, bytes({bytes:?}), {}, ctypes.create_string_buffer(999), 999)", bytes.len())
 }
 
-fn run_with_disk(statements: &[&str]) -> Option<(Report, String)> {
+pub(super) fn run_with_disk(statements: &[&str]) -> Option<(Report, String)> {
     if let Err(error) = File::options().read(true).write(true).open("/dev/fuse") {
         not_run(format!("/dev/fuse can't be opened: {error}"));
         return None;
     }
-    let mount = send(&Request::MountDisk(HostId::FIRST, "/tmp/test-disk".into(), "/tmp/test-storage".into()));
+    let mount = send(&Request::MountDisk(HostId::FIRST, MOUNT_POINT.into(), "/tmp/test-storage".into()));
     let start = [
         "import ctypes, mmap, os; libc = ctypes.CDLL(None); os.mkdir('/tmp/test-disk')",
         mount.as_str(),
@@ -67,6 +68,19 @@ fn sync_file_range_waits_for_its_writes_but_makes_nothing_durable() {
         "pages.close(); os.close(file)",
         power_loss.as_str(),
         "assert open('/tmp/test-disk/file', 'rb').read() == bytes(SIZE), 'the writes have survived'",
+    ];
+    let Some((report, printed)) = run_with_disk(&statements) else { return };
+    assert_eq!(report.ending, Ending::Exited { status: 0 }, "{printed}");
+}
+
+#[test]
+fn sync_makes_earlier_writes_durable() {
+    let power_loss = send(&Request::Disk(HostId::FIRST, DiskRequest::LoseUnsynced { tear_seed: None }));
+    let statements = [
+        "file = open('/tmp/test-disk/file', 'wb', 0); file.write(b'kept')",
+        "os.sync(); file.write(b'lost'); file.close()",
+        power_loss.as_str(),
+        "assert open('/tmp/test-disk/file').read() == 'kept'",
     ];
     let Some((report, printed)) = run_with_disk(&statements) else { return };
     assert_eq!(report.ending, Ending::Exited { status: 0 }, "{printed}");

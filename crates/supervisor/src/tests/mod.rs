@@ -1,6 +1,7 @@
 //! Each test starts this test binary again in new namespaces, where it supervises a Python program.
 
 mod disks;
+mod linux;
 mod network;
 
 use std::fs::{self, File};
@@ -12,7 +13,6 @@ use rashomon_testing::{not_run, shifted_seed};
 
 use crate::{Ending, Options, PrivateFiles, Report, supervise};
 
-const LINUX: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tests/linux.py");
 const DIFFERENCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tests/differences.py");
 /// The seed, the spin limit in milliseconds and the arguments of Python, one on each line.
 const JOB: &str = "SUPERVISED_JOB";
@@ -73,18 +73,6 @@ fn run_with_spin_limit(seed: u64, limit_ms: u64, arguments: &[&str]) -> Option<(
     let printed = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{printed}");
     Some((Report::from_bytes(&output.stderr).unwrap(), printed.split("\ntest result").next().unwrap().into()))
-}
-
-#[test]
-fn programs_get_what_they_get_from_linux() {
-    let Some(real) = unshare("-Urpfmi", |command| command.args(["sh", "-c", "python3 -S -B $0; exit", LINUX])) else {
-        return;
-    };
-    assert!(real.status.success(), "the checks are wrong: {real:?}");
-    let (first, printed) = run(1, &[LINUX]).unwrap();
-    let (second, _) = run(1, &[LINUX]).unwrap();
-    assert_eq!(first.ending, Ending::Exited { status: 0 }, "{printed}");
-    assert_eq!(first.trace.first_difference(&second.trace), None);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use nix::errno::Errno;
 use nix::libc::{self, iocb, iovec, timespec};
 
 use super::storage::is_synchronous;
-use super::{Action, Call, DONE, Handled, OnSignal, Ptr, Supervisor, Wait, nr};
+use super::{Action, Call, DONE, Handled, OnSignal, Ptr, Supervisor, Wait, nr, raw_error};
 use crate::engine::clock::SCRATCH;
 use crate::sys::IoEvent;
 
@@ -26,7 +26,10 @@ const IOCB_CMD_PWRITEV: u16 = 8;
 const IOCB_FLAG_RESFD: u32 = 1;
 
 impl Supervisor {
-    pub(super) fn io_setup(&mut self, call: &mut Call, _capacity: u32, context_target: Ptr<u64>) -> Handled {
+    pub(super) fn io_setup(&mut self, call: &mut Call, capacity: u32, context_target: Ptr<u64>) -> Handled {
+        if call.memory.read(context_target)? != 0 || capacity == 0 {
+            return Err(Errno::EINVAL);
+        }
         // The id of a context must be a readable address. libaio makes system calls if it finds no ring there.
         let is_free = |context: &u64| !self.completions.contains_key(&(call.process, *context));
         let context = (SCRATCH..SCRATCH + MAX_CONTEXTS).find(is_free).ok_or(Errno::EAGAIN)?;
@@ -43,6 +46,9 @@ impl Supervisor {
 
     /// `requests` is an array of the addresses of `struct iocb`.
     pub(super) fn io_submit(&mut self, call: &mut Call, context: u64, count: usize, requests: Ptr<u64>) -> Handled {
+        if count.cast_signed() < 0 {
+            return Err(Errno::EINVAL);
+        }
         while call.done < count {
             match self.submit(call, context, requests.element(call.done)) {
                 Ok(Action::Return(_)) => call.done += 1,
@@ -64,6 +70,9 @@ impl Supervisor {
         timeout: Ptr<timespec>,
     ) -> Handled {
         let until = call.deadline(timeout)?;
+        if min > max || max.cast_signed() < 0 {
+            return Err(Errno::EINVAL);
+        }
         let completions = self.completions.get_mut(&(call.process, context)).ok_or(Errno::EINVAL)?;
         if completions.len() < min && self.clock.now() < until {
             return Ok(Action::Wait(Wait::until(until, OnSignal::Fail)));
@@ -129,6 +138,10 @@ impl Supervisor {
             return self.timed_sync(call, |supervisor, call| supervisor.execute(call, number, &arguments));
         }
         let result = self.execute(call, number, &arguments)?;
+        // Linux checks the access mode before it accepts a request.
+        if result == raw_error(Errno::EBADF) {
+            return Err(Errno::EBADF);
+        }
         Ok(Action::Return(result))
     }
 

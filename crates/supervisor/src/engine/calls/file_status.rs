@@ -1,6 +1,6 @@
 //! The status of files and file systems. The kernel makes the call, and the supervisor then corrects the result.
 //!
-//! Reads are not tracked, so the time of the last access is always that of the last modification.
+//! Reads are not tracked, so all file systems behave as with the mount option `noatime`.
 
 use std::os::fd::RawFd;
 
@@ -50,6 +50,7 @@ impl Supervisor {
         let mut status = Status {
             id: FileId { device: libc::makedev(raw.stx_dev_major, raw.stx_dev_minor), inode: raw.stx_ino },
             mode: raw.stx_mode.into(),
+            accessed: from_statx(raw.stx_atime),
             modified: from_statx(raw.stx_mtime),
             changed: from_statx(raw.stx_ctime),
             created: Some(from_statx(raw.stx_btime)),
@@ -59,7 +60,7 @@ impl Supervisor {
         raw.stx_dev_minor = libc::minor(status.id.device);
         raw.stx_mnt_id = raw.stx_dev_minor.into();
         raw.stx_ino = status.id.inode;
-        raw.stx_atime = to_statx(status.modified);
+        raw.stx_atime = to_statx(status.accessed);
         raw.stx_mtime = to_statx(status.modified);
         raw.stx_ctime = to_statx(status.changed);
         raw.stx_btime = to_statx(status.created.unwrap_or_default());
@@ -84,6 +85,7 @@ impl Supervisor {
         let mut status = Status {
             id: FileId { device: raw.st_dev, inode: raw.st_ino },
             mode: raw.st_mode,
+            accessed: Timestamp { seconds: raw.st_atime, ns: raw.st_atime_nsec },
             modified: Timestamp { seconds: raw.st_mtime, ns: raw.st_mtime_nsec },
             changed: Timestamp { seconds: raw.st_ctime, ns: raw.st_ctime_nsec },
             created: None,
@@ -91,8 +93,8 @@ impl Supervisor {
         self.metadata.replace(&mut status, self.wall_time(call.host));
         raw.st_dev = status.id.device;
         raw.st_ino = status.id.inode;
-        raw.st_atime = status.modified.seconds;
-        raw.st_atime_nsec = status.modified.ns;
+        raw.st_atime = status.accessed.seconds;
+        raw.st_atime_nsec = status.accessed.ns;
         raw.st_mtime = status.modified.seconds;
         raw.st_mtime_nsec = status.modified.ns;
         raw.st_ctime = status.changed.seconds;

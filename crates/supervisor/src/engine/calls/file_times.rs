@@ -6,10 +6,12 @@ use std::os::fd::RawFd;
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
-use nix::libc;
+use nix::libc::{self, timespec};
 
 use super::metadata::Change;
 use super::{Action, Call, Handled, Ptr, Supervisor};
+
+const BOTH_TIMES: Change = Change::Times { accessed: true, modified: true };
 
 /// How a call names a file.
 #[derive(Clone, Copy)]
@@ -18,6 +20,8 @@ enum Location {
     Descriptor(RawFd),
     /// A path relative to a folder, as in openat(2).
     PathAt(RawFd, Ptr<u8>),
+    /// The same, but a symbolic link at the end of the path is not followed.
+    LinkAt(RawFd, Ptr<u8>),
 }
 
 impl Supervisor {
@@ -42,19 +46,34 @@ impl Supervisor {
     }
 
     pub(super) fn utime(&mut self, call: &mut Call, path: Ptr<u8>) -> Handled {
-        self.change_files(call, Change::Content, &[Location::Path(path)])
+        self.change_files(call, BOTH_TIMES, &[Location::Path(path)])
     }
 
     pub(super) fn utimes(&mut self, call: &mut Call, path: Ptr<u8>) -> Handled {
-        self.change_files(call, Change::Content, &[Location::Path(path)])
+        self.change_files(call, BOTH_TIMES, &[Location::Path(path)])
     }
 
-    pub(super) fn utimensat(&mut self, call: &mut Call, folder: RawFd, path: Ptr<u8>) -> Handled {
-        self.change_files(call, Change::Content, &[Location::PathAt(folder, path)])
+    pub(super) fn utimensat(
+        &mut self,
+        call: &mut Call,
+        folder: RawFd,
+        path: Ptr<u8>,
+        times: Ptr<[timespec; 2]>,
+        flags: i32,
+    ) -> Handled {
+        let is_set = |time: timespec| time.tv_nsec != libc::UTIME_OMIT;
+        let change = match call.memory.read_optional(times)?.map(|times| times.map(is_set)) {
+            Some([false, false]) => return Ok(Action::Pass),
+            Some([accessed, modified]) => Change::Times { accessed, modified },
+            None => BOTH_TIMES,
+        };
+        let follows_link = flags & libc::AT_SYMLINK_NOFOLLOW == 0;
+        let location = if follows_link { Location::PathAt(folder, path) } else { Location::LinkAt(folder, path) };
+        self.change_files(call, change, &[location])
     }
 
     pub(super) fn futimesat(&mut self, call: &mut Call, folder: RawFd, path: Ptr<u8>) -> Handled {
-        self.change_files(call, Change::Content, &[Location::PathAt(folder, path)])
+        self.change_files(call, BOTH_TIMES, &[Location::PathAt(folder, path)])
     }
 
     pub(super) fn chmod(&mut self, call: &mut Call, path: Ptr<u8>) -> Handled {
@@ -115,6 +134,29 @@ impl Supervisor {
         self.change_files(call, Change::Name, &[Location::PathAt(old_folder, old), Location::PathAt(new_folder, new)])
     }
 
+    pub(super) fn link(&mut self, call: &mut Call, _old: Ptr<u8>, new: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Name, &[Location::Path(new)])
+    }
+
+    pub(super) fn linkat(
+        &mut self,
+        call: &mut Call,
+        _old_folder: RawFd,
+        _old: Ptr<u8>,
+        new_folder: RawFd,
+        new: Ptr<u8>,
+    ) -> Handled {
+        self.change_files(call, Change::Name, &[Location::PathAt(new_folder, new)])
+    }
+
+    pub(super) fn symlink(&mut self, call: &mut Call, _target: Ptr<u8>, path: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Name, &[Location::Path(path)])
+    }
+
+    pub(super) fn symlinkat(&mut self, call: &mut Call, _target: Ptr<u8>, folder: RawFd, path: Ptr<u8>) -> Handled {
+        self.change_files(call, Change::Name, &[Location::PathAt(folder, path)])
+    }
+
     fn open_file(&mut self, call: &mut Call, location: Location, flags: i32) -> Handled {
         if flags & (libc::O_CREAT | libc::O_TRUNC) == 0 {
             return Ok(Action::Pass);
@@ -125,18 +167,28 @@ impl Supervisor {
 
     /// Makes the call, and notes the time of the change if it succeeds.
     fn change_files(&mut self, call: &mut Call, change: Change, locations: &[Location]) -> Handled {
+        let paths: Vec<PathBuf> = locations.iter().map(|location| location.resolve(call)).collect();
+        // A file that loses a name may have another one.
+        let mut unlinked = Vec::new();
+        if change == Change::Name {
+            unlinked.extend(paths.iter().flat_map(rustix::fs::lstat));
+        }
         let result = self.execute_unchanged(call)?;
         if result < 0 {
             return Ok(Action::Return(result));
         }
         let now = self.wall_time(call.host);
-        for location in locations {
-            let path = location.resolve(call);
-            let is_new = self.metadata.note_change(&path, change, now);
+        for status in unlinked {
+            self.metadata.note_change(&status, change, now);
+        }
+        for (location, path) in locations.iter().zip(paths) {
+            let follows_link = change != Change::Name && !matches!(location, Location::LinkAt(..));
+            let status = if follows_link { rustix::fs::stat(&path) } else { rustix::fs::lstat(&path) };
+            let is_new = status.is_ok_and(|status| self.metadata.note_change(&status, change, now));
             // The names of its files are the content of a folder.
             let changes_folder = is_new || change == Change::Name;
-            if changes_folder && let Some(folder) = path.parent() {
-                self.metadata.note_change(folder, Change::Content, now);
+            if changes_folder && let Some(Ok(folder)) = path.parent().map(rustix::fs::stat) {
+                self.metadata.note_change(&folder, Change::Content, now);
             }
         }
         Ok(Action::Return(result))
@@ -148,10 +200,10 @@ impl Location {
     fn resolve(self, call: &Call) -> PathBuf {
         let fd = match self {
             Self::Path(_) => libc::AT_FDCWD,
-            Self::Descriptor(fd) | Self::PathAt(fd, _) => fd,
+            Self::Descriptor(fd) | Self::PathAt(fd, _) | Self::LinkAt(fd, _) => fd,
         };
         let path = match self {
-            Self::Path(path) | Self::PathAt(_, path) => call.memory.read_string(path),
+            Self::Path(path) | Self::PathAt(_, path) | Self::LinkAt(_, path) => call.memory.read_string(path),
             Self::Descriptor(_) => Vec::new(),
         };
         let thread = call.thread;

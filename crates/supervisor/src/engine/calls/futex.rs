@@ -55,6 +55,10 @@ impl Supervisor {
         value3: u32,
     ) -> Handled {
         let command = operation & libc::FUTEX_CMD_MASK;
+        let has_bits = matches!(command, libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET);
+        if !word.address.is_multiple_of(size_of::<u32>() as u64) || (has_bits && value3 == 0) {
+            return Err(Errno::EINVAL);
+        }
         let is_shared = operation & libc::FUTEX_PRIVATE_FLAG == 0;
         let futex = Futex { process: call.process, word, shared_on: is_shared.then_some(call.host) };
         match command {
@@ -71,7 +75,8 @@ impl Supervisor {
             }
             libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => {
                 let bits = if command == libc::FUTEX_WAKE { ALL_BITS } else { value3 };
-                let woken = self.futex_wake(futex, value, bits);
+                // Linux wakes one thread even if the maximum is 0.
+                let woken = self.futex_wake(futex, value.max(1), bits);
                 Ok(Action::Return(woken.into()))
             }
             libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
@@ -111,8 +116,6 @@ impl Supervisor {
 
     /// Returns the number of threads that it has woken in the process of the caller.
     fn futex_wake(&mut self, futex: Futex, max: u32, bits: u32) -> u32 {
-        // Linux wakes one thread even if the maximum is 0.
-        let max = max.max(1);
         let mut count = 0;
         let mut woken = Vec::new();
         for waiter in &self.futexes {

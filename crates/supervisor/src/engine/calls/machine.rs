@@ -2,11 +2,12 @@
 
 use std::mem::offset_of;
 
-use nix::libc::{rusage, sysinfo, tms};
+use nix::errno::Errno;
+use nix::libc::{self, rusage, sysinfo, tms};
 
 use super::{Action, Call, DONE, Handled, Ptr, Supervisor};
 use crate::engine::clock::{NS_PER_SECOND, TICK, nanoseconds};
-use crate::engine::memory::MAX_BYTES;
+use crate::engine::memory::{Buffers, MAX_BYTES};
 use crate::sys::{Plain, Unpadded};
 
 pub(super) const TOTAL_MEMORY_BYTES: u64 = 16 << 30;
@@ -14,15 +15,20 @@ pub(super) const FREE_MEMORY_BYTES: u64 = TOTAL_MEMORY_BYTES / 2;
 const PROCESS_COUNT: u16 = 100;
 
 impl Supervisor {
-    pub(super) fn getrandom(&mut self, call: &mut Call, target: Ptr<u8>, len: usize) -> Handled {
+    pub(super) fn getrandom(&mut self, call: &mut Call, target: Ptr<u8>, len: usize, flags: u32) -> Handled {
+        if !matches!(flags & !libc::GRND_NONBLOCK, 0 | libc::GRND_RANDOM | libc::GRND_INSECURE) {
+            return Err(Errno::EINVAL);
+        }
         let bytes = self.random.bytes(call.host, len.min(MAX_BYTES));
-        call.memory.write_array(target, &bytes)?;
-        Ok(Action::Return(bytes.len() as i64))
+        call.return_bytes(&Buffers::one(target, len), &bytes)
     }
 
     /// Computing takes no time.
-    pub(super) fn getrusage(&mut self, call: &mut Call, _who: i32, target: Ptr<rusage>) -> Handled {
-        call.memory.write(target, rusage::zeroed())?;
+    pub(super) fn getrusage(&mut self, call: &mut Call, who: i32, target: Ptr<rusage>) -> Handled {
+        if !matches!(who, libc::RUSAGE_SELF | libc::RUSAGE_CHILDREN | libc::RUSAGE_THREAD) {
+            return Err(Errno::EINVAL);
+        }
+        call.memory.write(target.required()?, rusage::zeroed())?;
         DONE
     }
 
@@ -41,7 +47,7 @@ impl Supervisor {
         set_field(&mut bytes, offset_of!(sysinfo, freeram), FREE_MEMORY_BYTES);
         set_field(&mut bytes, offset_of!(sysinfo, procs), PROCESS_COUNT);
         set_field(&mut bytes, offset_of!(sysinfo, mem_unit), 1u32);
-        call.memory.write(target.cast(), bytes)?;
+        call.memory.write(target.required()?.cast(), bytes)?;
         DONE
     }
 }

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use nix::libc::{self, dev_t};
 use nix::time::ClockId;
 use rashomon_core::Time;
+use rustix::fs::Stat;
 
 use super::descriptors::FileId;
 use crate::HostId;
@@ -23,6 +25,8 @@ pub(super) enum Change {
     Content,
     /// It only changes `st_ctime`.
     Status,
+    /// It sets these times, and changes `st_ctime`.
+    Times { accessed: bool, modified: bool },
     /// A name was added or removed.
     Name,
     /// The file is new, or else unchanged.
@@ -40,14 +44,18 @@ pub(super) struct Timestamp {
 pub(super) struct Status {
     pub(super) id: FileId,
     pub(super) mode: u32,
+    pub(super) accessed: Timestamp,
     pub(super) modified: Timestamp,
     pub(super) changed: Timestamp,
     pub(super) created: Option<Timestamp>,
 }
 
-/// When the content and the status of a file last changed, by the wall clock of the host that changed it.
+/// The times of a file, by the wall clock of the host that changed it.
 #[derive(Clone, Copy)]
 struct FileTimes {
+    created: Time,
+    /// The kernel's would depend on the real time of reads.
+    accessed: Timestamp,
     modified: Time,
     changed: Time,
 }
@@ -73,7 +81,7 @@ impl From<Time> for Timestamp {
 
 impl FileTimes {
     fn at(now: Time) -> Self {
-        Self { modified: now, changed: now }
+        Self { created: now, accessed: now.into(), modified: now, changed: now }
     }
 }
 
@@ -97,19 +105,33 @@ impl VirtualMetadata {
     }
 
     pub(super) fn note_write(&mut self, file: FileId, now: Time) {
-        self.times.insert(file, FileTimes::at(now));
+        let times = self.times_of(file, now);
+        times.modified = now;
+        times.changed = now;
     }
 
     /// Returns whether the file is new.
-    pub(super) fn note_change(&mut self, path: &Path, change: Change, now: Time) -> bool {
-        let Ok(status) = rustix::fs::stat(path) else { return false };
+    pub(super) fn note_change(&mut self, status: &Stat, change: Change, now: Time) -> bool {
         let file = FileId { device: status.st_dev, inode: status.st_ino };
         let is_new = !self.times.contains_key(&file);
-        let times = self.times_of(file, now);
         match change {
-            Change::Content => *times = FileTimes::at(now),
-            Change::Status | Change::Name => times.changed = now,
-            Change::Creation => {}
+            Change::Content => self.note_write(file, now),
+            Change::Status | Change::Name => self.times_of(file, now).changed = now,
+            Change::Times { accessed, modified } => {
+                let real_access = Timestamp { seconds: status.st_atime, ns: status.st_atime_nsec as i64 };
+                let is_set_to_now = self.real_run().contains(&real_access);
+                let times = self.times_of(file, now);
+                times.changed = now;
+                if modified {
+                    times.modified = now;
+                }
+                if accessed {
+                    times.accessed = if is_set_to_now { now.into() } else { real_access };
+                }
+            }
+            Change::Creation => {
+                self.times_of(file, now);
+            }
         }
         is_new
     }
@@ -125,7 +147,7 @@ impl VirtualMetadata {
         }
 
         // Other times of stored files are older than the run, or a program has set them. A socket may have any time.
-        let real_run = self.started_at..real_time_upper_bound();
+        let real_run = self.real_run();
         let differs_between_runs = |time: Timestamp| !is_stored || real_run.contains(&time);
         if differs_between_runs(status.modified) {
             status.modified = self.times_of(file, now).modified.into();
@@ -134,8 +156,18 @@ impl VirtualMetadata {
             status.changed = self.times_of(file, now).changed.into();
         }
         if status.created.is_some_and(differs_between_runs) {
-            status.created = Some(self.times_of(file, now).modified.into());
+            status.created = Some(self.times_of(file, now).created.into());
         }
+        // A disk keeps virtual times itself. Any process of the machine may have read the other files.
+        let is_on_disk = libc::minor(status.id.device) >= FIRST_DISK;
+        if !is_on_disk {
+            status.accessed = self.times.get(&file).map_or(status.modified, |times| times.accessed);
+        }
+    }
+
+    /// The real times that the kernel may have given to files of this run.
+    fn real_run(&self) -> Range<Timestamp> {
+        self.started_at..real_time_upper_bound()
     }
 
     fn virtual_device(&mut self, real: dev_t) -> dev_t {

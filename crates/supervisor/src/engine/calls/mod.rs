@@ -21,7 +21,9 @@ mod machine;
 mod machine_files;
 mod metadata;
 mod poll;
+mod priorities;
 mod processes;
+mod processor_time;
 mod read;
 mod requests;
 mod select;
@@ -31,6 +33,7 @@ mod socket_messages;
 mod socket_options;
 mod socket_reuse;
 mod sockets;
+mod splice;
 mod storage;
 mod table;
 mod time;
@@ -57,6 +60,8 @@ pub(super) use metadata::VirtualMetadata;
 use signals::SignalSet;
 pub(super) use socket_addresses::ipv4_sockaddr;
 use storage::PendingSync;
+#[cfg(test)]
+pub(crate) use table::EMULATED;
 pub(crate) use table::name;
 pub(super) use table::{PASSED, is_recorded, nr};
 pub(super) use timers::{Timer, TimerId};
@@ -137,6 +142,11 @@ impl Call {
             sync: None,
             file: None,
         }
+    }
+
+    /// In many calls, the id 0 stands for the caller.
+    fn thread_or_caller(&self, id: i32) -> Pid {
+        if id == 0 { self.thread } else { Pid::from_raw(id) }
     }
 }
 

@@ -7,6 +7,7 @@ use nix::libc::{self, rusage, siginfo_t};
 
 use super::{Action, Call, Handled, OnSignal, Ptr, Supervisor, Wait, nr};
 use crate::HostId;
+use crate::engine::clock::SCRATCH;
 use crate::engine::host::Host;
 use crate::sys::Plain;
 
@@ -68,8 +69,10 @@ impl Supervisor {
         if result == 0 && options & libc::WNOHANG == 0 {
             return Ok(Action::Wait(Wait::for_exit(OnSignal::Restart)));
         }
-        // The real usage differs between runs.
-        call.memory.write(usage, rusage::zeroed())?;
+        if result > 0 {
+            // The real usage differs between runs.
+            call.memory.write(usage, rusage::zeroed())?;
+        }
         Ok(Action::Return(result))
     }
 
@@ -83,10 +86,11 @@ impl Supervisor {
         usage: Ptr<rusage>,
     ) -> Handled {
         let without_waiting = options | libc::WNOHANG;
+        let info = if info.is_null() { Ptr::new(SCRATCH) } else { info };
         let arguments = [id_type.into(), id.into(), info.address, without_waiting as u64];
         let result = self.execute(call, nr::waitid, &arguments)?;
         // The result is 0 whether or not a child has changed. Only `si_pid` shows the difference.
-        if result == 0 && options & libc::WNOHANG == 0 && !info.is_null() {
+        if result == 0 && options & libc::WNOHANG == 0 {
             let child: libc::pid_t = call.memory.read(info.field(SI_PID_OFFSET))?;
             if child == 0 {
                 return Ok(Action::Wait(Wait::for_exit(OnSignal::Restart)));

@@ -36,7 +36,10 @@ impl Supervisor {
         Ok(Action::Wait(Wait::until(Time::MAX, OnSignal::Pass)))
     }
 
-    pub(super) fn rt_sigsuspend(&mut self, call: &mut Call, mask: Ptr<SignalSet>) -> Handled {
+    pub(super) fn rt_sigsuspend(&mut self, call: &mut Call, mask: Ptr<SignalSet>, set_bytes: usize) -> Handled {
+        if set_bytes != size_of::<SignalSet>() {
+            return Err(Errno::EINVAL);
+        }
         let signal_mask = Some(call.memory.read(mask)?);
         Ok(Action::Wait(Wait { signal_mask, ..Wait::until(Time::MAX, OnSignal::Pass) }))
     }
@@ -47,7 +50,11 @@ impl Supervisor {
         wanted: Ptr<SignalSet>,
         _info: Ptr<siginfo_t>,
         timeout: Ptr<timespec>,
+        set_bytes: usize,
     ) -> Handled {
+        if set_bytes != size_of::<SignalSet>() {
+            return Err(Errno::EINVAL);
+        }
         let wanted = call.memory.read(wanted)?;
         let until = call.deadline(timeout)?;
         // The kernel may have sent one, such as SIGPIPE.

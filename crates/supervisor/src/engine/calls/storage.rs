@@ -52,7 +52,10 @@ impl Supervisor {
         })
     }
 
-    pub(super) fn syncfs(&mut self, call: &mut Call) -> Handled {
+    pub(super) fn syncfs(&mut self, call: &mut Call, fd: RawFd) -> Handled {
+        if !call.has_waited {
+            self.descriptor(call, fd)?;
+        }
         self.timed_sync(call, |supervisor, call| {
             let is_durable = supervisor.sync_disk(call.host);
             Ok(if is_durable { 0 } else { raw_error(Errno::EIO) })
@@ -68,17 +71,23 @@ impl Supervisor {
 
     /// A hole reads the same, and is far faster than memory that is filled with zeros.
     pub(super) fn fallocate(&mut self, call: &mut Call, fd: RawFd, mode: i32, offset: u64, len: u64) -> Handled {
-        let file = self.descriptor(call, fd)?;
-        let is_in_memory = rustix::fs::fstatfs(&file).is_ok_and(|status| status.f_type == libc::TMPFS_MAGIC);
+        let file = self.file(call, fd)?;
+        let end = offset.saturating_add(len);
+        let is_writable = file.kind == libc::S_IFREG && file.flags().intersects(OFlags::WRONLY | OFlags::RDWR);
+        if !is_writable || len == 0 || i64::try_from(end).is_err() {
+            // The kernel chooses the error.
+            return Ok(Action::Pass);
+        }
+        self.metadata.note_write(file.id, self.wall_time(call.host));
+        let is_in_memory = rustix::fs::fstatfs(&file.fd).is_ok_and(|status| status.f_type == libc::TMPFS_MAGIC);
         if !is_in_memory {
             return Ok(Action::Pass);
         }
         match mode {
             FALLOC_FL_ALLOCATE_RANGE => {
-                let size = rustix::fs::fstat(&file).map_err(errno_of)?.st_size.cast_unsigned();
-                let end = offset.saturating_add(len);
+                let size = rustix::fs::fstat(&file.fd).map_err(errno_of)?.st_size.cast_unsigned();
                 if size < end {
-                    rustix::fs::ftruncate(&file, end).map_err(errno_of)?;
+                    rustix::fs::ftruncate(&file.fd, end).map_err(errno_of)?;
                 }
                 DONE
             }

@@ -30,6 +30,10 @@ macro_rules! table {
         /// The calls at which a thread does not stop.
         pub(in crate::engine) const PASSED: &[u32] = &[$($passed_number),*];
 
+        /// The names of the calls that have a handler.
+        #[cfg(test)]
+        pub(crate) const EMULATED: &[&str] = &[$(stringify!($emulated)),*];
+
         /// The name of a call in the manual, or its number.
         pub(crate) fn name(number: u64) -> String {
             match number {
@@ -65,12 +69,14 @@ macro_rules! table {
 }
 
 table! {
-    // Each has a handler with its name.
+    // Each has a handler with its name, and tests in `tests/linux`.
     emulated {
         // read.rs
         read 0, pread64 17, readv 19, preadv 295, preadv2 327, recvfrom 45, recvmsg 47, recvmmsg 299,
         // write.rs
         write 1, pwrite64 18, writev 20, pwritev 296, pwritev2 328, sendto 44, sendmsg 46, sendmmsg 307, sendfile 40,
+        // splice.rs
+        splice 275,
         // descriptor_cache.rs
         close 3, close_range 436, dup2 33, dup3 292,
         // storage.rs
@@ -82,7 +88,7 @@ table! {
         // file_times.rs
         open 2, openat 257, creat 85, truncate 76, ftruncate 77, utime 132, utimes 235, utimensat 280, futimesat 261,
         chmod 90, fchmod 91, fchmodat 268, mkdir 83, mkdirat 258, rmdir 84, unlink 87, unlinkat 263, rename 82,
-        renameat 264, renameat2 316,
+        renameat 264, renameat2 316, link 86, linkat 265, symlink 88, symlinkat 266,
         // async_io.rs
         io_setup 206, io_destroy 207, io_submit 209, io_getevents 208,
         // poll.rs
@@ -106,6 +112,8 @@ table! {
         kill 62, tkill 200, tgkill 234, rt_sigqueueinfo 129, rt_tgsigqueueinfo 297, pidfd_send_signal 424,
         // signals.rs
         pause 34, rt_sigsuspend 130, rt_sigtimedwait 128, signalfd 282, signalfd4 289,
+        // priorities.rs
+        setpriority 141, getpriority 140, sched_setscheduler 144,
         // processes.rs
         clone 56, unshare 272, setns 308, exit 60, wait4 61, waitid 247,
         // machine.rs
@@ -117,13 +125,12 @@ table! {
     }
     // They return 0 and do nothing: the supervisor schedules the threads, and reading ahead would run in real time.
     ignored {
-        timer_getoverrun 225, sched_setscheduler 144, sched_setattr 314, setpriority 141,
-        readahead 187, fadvise64 221,
+        timer_getoverrun 225, sched_setattr 314, readahead 187, fadvise64 221,
     }
     // The kernel makes them, but the supervisor must know before that other threads may end, or which file is used.
     watched {
-        execve 59, execveat 322, exit_group 231, openat2 437, access 21, faccessat 269, faccessat2 439, link 86,
-        linkat 265, symlink 88, symlinkat 266, readlink 89, readlinkat 267,
+        execve 59, execveat 322, exit_group 231, openat2 437, access 21, faccessat 269, faccessat2 439, readlink 89,
+        readlinkat 267,
     }
     // Programs have another way if these fail, or are not allowed to make them in a container either.
     rejected {
@@ -134,7 +141,7 @@ table! {
             afs_syscall 183, tuxcall 184, security 185, lookup_dcookie 212, epoll_ctl_old 214, epoll_wait_old 215,
             vserver 236;
         EINVAL:
-            splice 275, tee 276, vmsplice 278, io_cancel 210;
+            tee 276, vmsplice 278, io_cancel 210;
         EPERM:
             ptrace 101, settimeofday 164, clock_settime 227, adjtimex 159, clock_adjtime 305, reboot 169, swapon 167,
             swapoff 168, acct 163, syslog 103, vhangup 153, iopl 172, ioperm 173, init_module 175, finit_module 313,
@@ -155,7 +162,7 @@ table! {
         getppid 110, getpgrp 111, setsid 112, setreuid 113, setregid 114, getgroups 115, setgroups 116, setresuid 117,
         getresuid 118, setresgid 119, getresgid 120, getpgid 121, setfsuid 122, setfsgid 123, getsid 124, capget 125,
         capset 126, rt_sigpending 127, sigaltstack 131, mknod 133, personality 135, ustat 136, sysfs 139,
-        getpriority 140, sched_setparam 142, sched_getparam 143, sched_getscheduler 145, sched_get_priority_max 146,
+        sched_setparam 142, sched_getparam 143, sched_getscheduler 145, sched_get_priority_max 146,
         sched_get_priority_min 147, sched_rr_get_interval 148, mlock 149, munlock 150, mlockall 151, munlockall 152,
         modify_ldt 154, pivot_root 155, prctl 157, arch_prctl 158, setrlimit 160, chroot 161, mount 165, umount2 166,
         sethostname 170, setdomainname 171, gettid 186, setxattr 188, lsetxattr 189, fsetxattr 190, getxattr 191,

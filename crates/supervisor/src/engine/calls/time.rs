@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
+use nix::Result;
+use nix::errno::Errno;
 use nix::libc::{self, clockid_t, timespec, timeval};
 use rashomon_core::Time;
 
 use super::descriptors::NO_FLAGS;
+use super::processor_time::ProcessorClock;
 use super::time_structs::TimeStruct;
 use super::{Action, Call, DONE, Handled, OnSignal, Ptr, Supervisor, Wait};
-use crate::engine::clock::{NS_PER_SECOND, after, nanoseconds};
+use crate::engine::clock::{NS_PER_SECOND, READ_NS, after, nanoseconds};
 
 /// The monitor thread of Go sleeps for 20 µs at a time, which would take most of the processor time of a run.
 pub(super) const MIN_SLEEP: Duration = Duration::from_millis(1);
@@ -22,20 +25,20 @@ const UTC: TimeZone = [0, 0];
 
 impl Supervisor {
     pub(super) fn clock_gettime(&mut self, call: &mut Call, clock: clockid_t, target: Ptr<timespec>) -> Handled {
-        let now = self.read_clock(call, clock);
-        call.memory.write(target, timespec::from_ns(now.0))?;
+        let now = self.read_clock(call, clock)?;
+        call.memory.write(target.required()?, timespec::from_ns(now.0))?;
         DONE
     }
 
     pub(super) fn gettimeofday(&mut self, call: &mut Call, target: Ptr<timeval>, zone: Ptr<TimeZone>) -> Handled {
-        let now = self.read_clock(call, libc::CLOCK_REALTIME);
+        let now = self.read_clock(call, libc::CLOCK_REALTIME)?;
         call.memory.write(target, timeval::from_ns(now.0))?;
         call.memory.write(zone, UTC)?;
         DONE
     }
 
     pub(super) fn time(&mut self, call: &mut Call, target: Ptr<libc::time_t>) -> Handled {
-        let now = self.read_clock(call, libc::CLOCK_REALTIME);
+        let now = self.read_clock(call, libc::CLOCK_REALTIME)?;
         let seconds = (now.0 / NS_PER_SECOND).cast_signed();
         call.memory.write(target, seconds)?;
         Ok(Action::Return(seconds))
@@ -53,6 +56,10 @@ impl Supervisor {
         time: Ptr<timespec>,
         remaining: Ptr<timespec>,
     ) -> Handled {
+        // Linux can't sleep on the clock of the calling thread. The others are as rare.
+        if self.timer_clock(call, clock)?.is_some() {
+            return self.reject(call, Errno::EOPNOTSUPP);
+        }
         let time = call.memory.read(time)?.to_duration()?;
         let is_absolute = flags & libc::TIMER_ABSTIME != 0;
         let until = if is_absolute {
@@ -84,10 +91,23 @@ impl Supervisor {
         Ok(Action::Wait(Wait::until(until, OnSignal::Continue)))
     }
 
-    fn read_clock(&mut self, call: &Call, clock: clockid_t) -> Time {
+    fn read_clock(&mut self, call: &Call, clock: clockid_t) -> Result<Time> {
         // A read of any clock takes time.
         let monotonic = self.clock.read();
-        if is_wall(clock) { self.wall_time(call.host) } else { monotonic }
+        self.add_processor_time(call.thread, Duration::from_nanos(READ_NS));
+        Ok(match self.processor_clock(call, clock)? {
+            Some(clock) => self.processor_time(clock),
+            None if is_wall(clock) => self.wall_time(call.host),
+            None => monotonic,
+        })
+    }
+
+    /// Like [`Self::processor_clock`], but also fails for the clocks that can only be read.
+    pub(super) fn timer_clock(&self, call: &Call, clock: clockid_t) -> Result<Option<ProcessorClock>> {
+        if matches!(clock, libc::CLOCK_MONOTONIC_RAW | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_MONOTONIC_COARSE) {
+            return Err(Errno::EOPNOTSUPP);
+        }
+        self.processor_clock(call, clock)
     }
 
     /// When a clock of the caller shows this time. After a jump of the wall clock, waiting threads compute it again.
@@ -100,7 +120,7 @@ impl Supervisor {
     }
 }
 
-/// All other clocks show the monotonic time. `vdso.s` has the same list.
+/// The other clocks of elapsed time show the monotonic time. `vdso.s` has the same list.
 fn is_wall(clock: clockid_t) -> bool {
     matches!(clock, libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_REALTIME_ALARM | libc::CLOCK_TAI)
 }

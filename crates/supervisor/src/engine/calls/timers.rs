@@ -11,19 +11,22 @@ use nix::unistd::Pid;
 use rashomon_core::Time;
 
 use super::descriptors::NO_FLAGS;
+use super::processor_time::ProcessorClock;
 use super::time_structs::TimeStruct;
 use super::{Action, Call, DONE, File, Handled, Ptr, Supervisor};
 use crate::engine::clock::{NS_PER_SECOND, NS_PER_US, after, nanoseconds};
 use crate::engine::memory::Buffers;
 use crate::engine::network::Doorbell;
-use crate::sys::{self, Plain};
+use crate::sys;
 
 /// With a shorter interval, a run would consist of nothing but expirations.
 const MIN_INTERVAL: Duration = Duration::from_micros(10);
+const MAX_SIGNAL: i32 = 64;
 
 /// `struct itimerspec` or `struct itimerval`: the interval, and the time of the next expiration.
 type RawSetting<T> = [T; 2];
 
+#[derive(Default)]
 struct Setting {
     /// Zero if the timer expires only once.
     interval: Duration,
@@ -33,8 +36,8 @@ struct Setting {
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::engine) enum TimerId {
-    /// That of alarm(2) and setitimer(2).
-    Alarm,
+    /// One of setitimer(2), such as `ITIMER_REAL`, which alarm(2) also uses.
+    Alarm(i32),
     Posix(i32),
     /// A timerfd. It belongs to the first process, because it lasts until any process closes its last descriptor.
     File(u32),
@@ -45,6 +48,8 @@ pub(in crate::engine) struct Timer {
     expires_at: Time,
     interval: Duration,
     clock: clockid_t,
+    /// The clock of `expires_at`, if that is not the monotonic one.
+    processor_clock: Option<ProcessorClock>,
     effect: Effect,
 }
 
@@ -55,9 +60,39 @@ enum Effect {
     MakeReadable { doorbell: Doorbell, unread_expirations: u64 },
 }
 
+impl Setting {
+    fn read(call: &Call, source: Ptr<RawSetting<impl TimeStruct>>) -> Result<Self> {
+        let [interval, value] = call.memory.read(source)?;
+        Ok(Self { interval: interval.to_duration()?, value: value.to_duration()? })
+    }
+}
+
 impl Timer {
     fn new(clock: clockid_t, effect: Effect) -> Self {
-        Self { expires_at: Time::MAX, interval: Duration::ZERO, clock, effect }
+        Self { expires_at: Time::MAX, interval: Duration::ZERO, clock, processor_clock: None, effect }
+    }
+
+    fn alarm(process: Pid, which: i32) -> Result<Self> {
+        let (signal, processor_clock) = match which {
+            libc::ITIMER_REAL => (libc::SIGALRM, None),
+            libc::ITIMER_VIRTUAL => (libc::SIGVTALRM, Some(ProcessorClock::Process(process))),
+            libc::ITIMER_PROF => (libc::SIGPROF, Some(ProcessorClock::Process(process))),
+            _ => return Err(Errno::EINVAL),
+        };
+        let effect = Effect::Signal { signal, thread: None, value: 0 };
+        Ok(Self { processor_clock, ..Self::new(libc::CLOCK_MONOTONIC, effect) })
+    }
+
+    /// Moves a timer that is due to its next expiration, and returns how many have passed.
+    fn advance(&mut self, now: Time) -> u64 {
+        if self.interval.is_zero() {
+            self.expires_at = Time::MAX;
+            return 1;
+        }
+        let interval_ns = nanoseconds(self.interval.max(MIN_INTERVAL));
+        let count = now.0.saturating_sub(self.expires_at.0) / interval_ns + 1;
+        self.expires_at = after(self.expires_at, Duration::from_nanos(interval_ns.saturating_mul(count)));
+        count
     }
 
     fn setting(&self, now: Time) -> Setting {
@@ -80,21 +115,29 @@ impl Timer {
 }
 
 impl Effect {
-    fn requested_by(event: &libc::sigevent) -> Self {
+    /// `threads` are those of the calling process.
+    fn requested_by(event: &libc::sigevent, threads: &[Pid]) -> Result<Self> {
+        let receiver = Pid::from_raw(event.sigev_notify_thread_id);
         let thread = match event.sigev_notify {
-            libc::SIGEV_NONE => return Self::Nothing,
-            libc::SIGEV_THREAD_ID => Some(Pid::from_raw(event.sigev_notify_thread_id)),
-            _ => None,
+            libc::SIGEV_NONE => return Ok(Self::Nothing),
+            libc::SIGEV_SIGNAL | libc::SIGEV_THREAD => None,
+            libc::SIGEV_THREAD_ID if threads.contains(&receiver) => Some(receiver),
+            _ => return Err(Errno::EINVAL),
         };
-        Self::Signal { signal: event.sigev_signo, thread, value: event.sigev_value.sival_ptr.addr() as u64 }
+        if !(1..=MAX_SIGNAL).contains(&event.sigev_signo) {
+            return Err(Errno::EINVAL);
+        }
+        Ok(Self::Signal { signal: event.sigev_signo, thread, value: event.sigev_value.sival_ptr.addr() as u64 })
     }
 }
 
 impl Supervisor {
     pub(super) fn alarm(&mut self, call: &mut Call, seconds: u32) -> Handled {
         let new = Setting { interval: Duration::ZERO, value: Duration::from_secs(seconds.into()) };
-        let old = self.replace_setting(call, TimerId::Alarm, NO_FLAGS, Some(new))?;
-        let remaining_seconds = nanoseconds(old.value).div_ceil(NS_PER_SECOND);
+        let old = self.replace_setting(call, TimerId::Alarm(libc::ITIMER_REAL), NO_FLAGS, Some(new))?;
+        let rounded_seconds = nanoseconds(old.value).saturating_add(NS_PER_SECOND / 2) / NS_PER_SECOND;
+        // 0 means that there was no alarm.
+        let remaining_seconds = if old.value.is_zero() { 0 } else { rounded_seconds.max(1) };
         Ok(Action::Return(remaining_seconds.cast_signed()))
     }
 
@@ -105,16 +148,15 @@ impl Supervisor {
         new: Ptr<RawSetting<timeval>>,
         old: Ptr<RawSetting<timeval>>,
     ) -> Handled {
-        if which != libc::ITIMER_REAL {
-            // The timers for processor time never expire: computing takes no time.
-            call.memory.write(old, RawSetting::zeroed())?;
-            return DONE;
+        let mut new = if new.is_null() { Setting::default() } else { Setting::read(call, new)? };
+        if which == libc::ITIMER_REAL && new.value.is_zero() {
+            new.interval = Duration::ZERO;
         }
-        self.exchange_setting(call, TimerId::Alarm, NO_FLAGS, new, old)
+        self.exchange_setting(call, TimerId::Alarm(which), NO_FLAGS, Some(new), old)
     }
 
     pub(super) fn getitimer(&mut self, call: &mut Call, which: i32, target: Ptr<RawSetting<timeval>>) -> Handled {
-        self.setitimer(call, which, Ptr::NULL, target)
+        self.exchange_setting(call, TimerId::Alarm(which), NO_FLAGS, None, target.required()?)
     }
 
     pub(super) fn timer_create(
@@ -127,15 +169,13 @@ impl Supervisor {
         let event = call.memory.read_optional(event)?;
         let is_free = |id: &i32| !self.timers.contains_key(&(call.process, TimerId::Posix(*id)));
         let id = (0..).find(is_free).ok_or(Errno::EAGAIN)?;
-        let effect = if !measures_elapsed_time(clock) {
-            Effect::Nothing
-        } else if let Some(event) = event {
-            Effect::requested_by(&event)
-        } else {
-            Effect::Signal { signal: libc::SIGALRM, thread: None, value: id as u64 }
+        let processor_clock = self.timer_clock(call, clock)?;
+        let effect = match event {
+            Some(event) => Effect::requested_by(&event, &self.threads_of(call.process))?,
+            None => Effect::Signal { signal: libc::SIGALRM, thread: None, value: id as u64 },
         };
-        self.timers.insert((call.process, TimerId::Posix(id)), Timer::new(clock, effect));
-        call.memory.write(id_target, id)?;
+        call.memory.write(id_target.required()?, id)?;
+        self.timers.insert((call.process, TimerId::Posix(id)), Timer { processor_clock, ..Timer::new(clock, effect) });
         DONE
     }
 
@@ -147,11 +187,15 @@ impl Supervisor {
         new: Ptr<RawSetting<timespec>>,
         old: Ptr<RawSetting<timespec>>,
     ) -> Handled {
-        self.exchange_setting(call, TimerId::Posix(id), flags, new, old)
+        if new.is_null() {
+            return Err(Errno::EINVAL);
+        }
+        let new = Setting::read(call, new)?;
+        self.exchange_setting(call, TimerId::Posix(id), flags, Some(new), old)
     }
 
     pub(super) fn timer_gettime(&mut self, call: &mut Call, id: i32, target: Ptr<RawSetting<timespec>>) -> Handled {
-        self.exchange_setting(call, TimerId::Posix(id), NO_FLAGS, Ptr::NULL, target)
+        self.exchange_setting(call, TimerId::Posix(id), NO_FLAGS, None, target.required()?)
     }
 
     pub(super) fn timer_delete(&mut self, call: &mut Call, id: i32) -> Handled {
@@ -160,6 +204,13 @@ impl Supervisor {
     }
 
     pub(super) fn timerfd_create(&mut self, call: &mut Call, clock: clockid_t, flags: i32) -> Handled {
+        let has_timers = matches!(
+            clock,
+            libc::CLOCK_REALTIME | libc::CLOCK_MONOTONIC | libc::CLOCK_BOOTTIME..=libc::CLOCK_BOOTTIME_ALARM
+        );
+        if !has_timers || flags & !(libc::TFD_NONBLOCK | libc::TFD_CLOEXEC) != 0 {
+            return Err(Errno::EINVAL);
+        }
         // Nothing reports that the last descriptor of a timer is closed, so old timers are removed here.
         self.timers.retain(|_, timer| !timer.is_closed());
         // The flags have the same values as those of sockets.
@@ -179,17 +230,21 @@ impl Supervisor {
         new: Ptr<RawSetting<timespec>>,
         old: Ptr<RawSetting<timespec>>,
     ) -> Handled {
+        let new = Setting::read(call, new)?;
+        if flags & !(libc::TFD_TIMER_ABSTIME | libc::TFD_TIMER_CANCEL_ON_SET) != 0 {
+            return Err(Errno::EINVAL);
+        }
         let file = self.file(call, fd)?;
         let id = self.timer_of(&file).ok_or(Errno::EINVAL)?;
         // A new setting discards them.
         self.take_expirations(id, &file);
-        self.exchange_setting(call, id, flags, new, old)
+        self.exchange_setting(call, id, flags, Some(new), old)
     }
 
     pub(super) fn timerfd_gettime(&mut self, call: &mut Call, fd: RawFd, target: Ptr<RawSetting<timespec>>) -> Handled {
         let file = self.file(call, fd)?;
         let id = self.timer_of(&file).ok_or(Errno::EINVAL)?;
-        self.exchange_setting(call, id, NO_FLAGS, Ptr::NULL, target)
+        self.exchange_setting(call, id, NO_FLAGS, None, target.required()?)
     }
 
     /// `None` if the file is not a timerfd.
@@ -225,19 +280,15 @@ impl Supervisor {
         std::mem::take(unread_expirations)
     }
 
-    /// Reads the new setting and writes the old one. Both pointers may be null.
+    /// Writes the old setting, unless its pointer is null.
     fn exchange_setting<T: TimeStruct>(
         &mut self,
         call: &Call,
         id: TimerId,
         flags: i32,
-        new: Ptr<RawSetting<T>>,
+        new: Option<Setting>,
         old: Ptr<RawSetting<T>>,
     ) -> Handled {
-        let new = match call.memory.read_optional(new)? {
-            Some([interval, value]) => Some(Setting { interval: interval.to_duration()?, value: value.to_duration()? }),
-            None => None,
-        };
         let Setting { interval, value } = self.replace_setting(call, id, flags, new)?;
         call.memory.write(old, [T::from_ns(nanoseconds(interval)), T::from_ns(nanoseconds(value))])?;
         DONE
@@ -245,15 +296,14 @@ impl Supervisor {
 
     /// Returns the old setting.
     fn replace_setting(&mut self, call: &Call, id: TimerId, flags: i32, new: Option<Setting>) -> Result<Setting> {
-        let now = self.clock.now();
-        let timer = self.timer_mut(call, id)?;
-        let clock = timer.clock;
-        let old = timer.setting(now);
+        let Timer { clock, processor_clock, .. } = *self.timer_mut(call, id)?;
+        let now = self.timer_now(processor_clock);
+        let old = self.timer_mut(call, id)?.setting(now);
         let Some(new) = new else { return Ok(old) };
         let expires_at = if new.value.is_zero() {
             Time::MAX
         } else if flags & libc::TIMER_ABSTIME != 0 {
-            self.to_monotonic(call, clock, new.value).max(now)
+            self.to_monotonic(call, clock, new.value)
         } else {
             after(now, new.value)
         };
@@ -265,10 +315,10 @@ impl Supervisor {
 
     fn timer_mut(&mut self, call: &Call, id: TimerId) -> Result<&mut Timer> {
         match id {
-            // Each process has an alarm without creating it.
-            TimerId::Alarm => {
-                let effect = Effect::Signal { signal: libc::SIGALRM, thread: None, value: 0 };
-                Ok(self.timers.entry((call.process, id)).or_insert(Timer::new(libc::CLOCK_MONOTONIC, effect)))
+            // Each process has its alarms without creating them.
+            TimerId::Alarm(which) => {
+                let unused = Timer::alarm(call.process, which)?;
+                Ok(self.timers.entry((call.process, id)).or_insert(unused))
             }
             TimerId::Posix(_) => self.timers.get_mut(&(call.process, id)).ok_or(Errno::EINVAL),
             TimerId::File(_) => self.timers.get_mut(&(self.first, id)).ok_or(Errno::EINVAL),
@@ -278,27 +328,37 @@ impl Supervisor {
     /// When the next timer expires, its owner, and its id.
     pub(in crate::engine) fn next_timer(&self) -> Option<(Time, Pid, TimerId)> {
         let running = self.timers.iter().filter(|(_, timer)| timer.expires_at != Time::MAX);
-        running.map(|(&(owner, id), timer)| (timer.expires_at, owner, id)).min()
+        running.filter_map(|(&(owner, id), timer)| Some((self.due_at(timer)?, owner, id))).min()
+    }
+
+    /// On the monotonic clock; `None` if it depends on processor time that was not used yet.
+    fn due_at(&self, timer: &Timer) -> Option<Time> {
+        match timer.processor_clock {
+            Some(clock) => (self.processor_time(clock) >= timer.expires_at).then_some(self.clock.now()),
+            None => Some(timer.expires_at),
+        }
+    }
+
+    fn timer_now(&self, processor_clock: Option<ProcessorClock>) -> Time {
+        processor_clock.map_or(self.clock.now(), |clock| self.processor_time(clock))
     }
 
     pub(in crate::engine) fn expire(&mut self, owner: Pid, id: TimerId) {
+        let processor_clock = self.timers.get(&(owner, id)).and_then(|timer| timer.processor_clock);
+        let now = self.timer_now(processor_clock);
         let Some(timer) = self.timers.get_mut(&(owner, id)) else { return };
         if timer.is_closed() {
             self.timers.remove(&(owner, id));
             return;
         }
-        if timer.interval.is_zero() {
-            timer.expires_at = Time::MAX;
-        } else {
-            timer.expires_at = after(timer.expires_at, timer.interval.max(MIN_INTERVAL));
-        }
+        let expirations = timer.advance(now);
         match &mut timer.effect {
             Effect::Nothing => {}
             Effect::MakeReadable { doorbell, unread_expirations } => {
                 if *unread_expirations == 0 {
                     doorbell.make_readable();
                 }
-                *unread_expirations += 1;
+                *unread_expirations += expirations;
             }
             Effect::Signal { signal, thread, value } => {
                 let number = if let TimerId::Posix(number) = id { number } else { 0 };
@@ -310,9 +370,4 @@ impl Supervisor {
             }
         }
     }
-}
-
-/// The other clocks measure processor time, or have no timers in Linux.
-fn measures_elapsed_time(clock: clockid_t) -> bool {
-    matches!(clock, libc::CLOCK_REALTIME | libc::CLOCK_MONOTONIC | libc::CLOCK_BOOTTIME..=libc::CLOCK_TAI)
 }

@@ -1,0 +1,110 @@
+//! Runs the programs of this folder natively and below the supervisor, and compares what they print.
+
+use std::collections::BTreeSet;
+
+use rashomon_testing::shifted_seed;
+
+use super::disks::{MOUNT_POINT, run_with_disk};
+use super::{run_with_spin_limit, unshare};
+use crate::engine::EMULATED;
+use crate::{Ending, Report};
+
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tests/linux");
+const SPIN_LIMIT_MS: u64 = 20_000;
+const DEFAULT_SEQUENCES: &str = "60";
+/// How many equal lines a failure shows before the first difference.
+const CONTEXT_LINES: usize = 12;
+
+/// Linux does not have the first. The second would natively flush all disks of the machine, also those of other tests.
+/// `disks.rs` tests both.
+const NOT_COMPARED: [&str; 2] = ["control", "sync"];
+const NEVER_FAIL: [&str; 3] = ["alarm", "exit", "sched_yield"];
+const ALWAYS_FAIL: [&str; 2] = ["pause", "rt_sigsuspend"];
+
+/// Defines a test for each program.
+macro_rules! areas {
+    ($($area:ident),*) => {
+        const AREAS: &[&str] = &[$(stringify!($area)),*];
+
+        $(#[test]
+        fn $area() {
+            compare(&[&program(stringify!($area))]);
+        })*
+    };
+}
+
+areas!(clocks, files, locks, polling, processes, signals, sockets, storage, transfers);
+
+#[test]
+fn random_sequences() {
+    let count = std::env::var("RASHOMON_SEQUENCES").unwrap_or_else(|_| DEFAULT_SEQUENCES.into());
+    compare(&[&program("sequences"), &shifted_seed(0).to_string(), &count]);
+}
+
+#[test]
+fn files_on_a_disk() {
+    let program = program("files");
+    let Some(expected) = run_natively(&[&program]) else { return };
+    let choose_folder = format!("os.environ['CHECKED_FOLDER'] = '{MOUNT_POINT}'");
+    let execute = format!("import sys; os.execv(sys.executable, [sys.executable, '-S', '-B', {program:?}])");
+    let Some((report, printed)) = run_with_disk(&[&choose_folder, &execute]) else { return };
+    assert_same(&expected, &report, &printed);
+}
+
+#[test]
+fn each_emulated_call_is_compared_with_a_success_and_an_error() {
+    let mut missing = BTreeSet::new();
+    for name in EMULATED.iter().filter(|name| !NOT_COMPARED.contains(name)) {
+        if !ALWAYS_FAIL.contains(name) {
+            missing.insert(format!("success of {name}"));
+        }
+        if !NEVER_FAIL.contains(name) {
+            missing.insert(format!("error of {name}"));
+        }
+    }
+    for area in AREAS {
+        let Some((_, printed)) = run_with_spin_limit(1, SPIN_LIMIT_MS, &[&program(area)]) else { return };
+        for line in printed.lines() {
+            if let [_location, name, "=", result] = Vec::from_iter(line.split(' '))[..] {
+                let outcome = if result.starts_with('E') { "error" } else { "success" };
+                missing.remove(&format!("{outcome} of {name}"));
+            }
+        }
+    }
+    assert!(missing.is_empty(), "add checks to {FOLDER} for: {missing:?}");
+}
+
+fn program(name: &str) -> String {
+    format!("{FOLDER}/{name}.py")
+}
+
+fn compare(arguments: &[&str]) {
+    let Some(expected) = run_natively(arguments) else { return };
+    let (first, printed) = run_with_spin_limit(1, SPIN_LIMIT_MS, arguments).unwrap();
+    assert_same(&expected, &first, &printed);
+    let (second, _) = run_with_spin_limit(1, SPIN_LIMIT_MS, arguments).unwrap();
+    assert_eq!(first.trace.first_difference(&second.trace), None);
+}
+
+fn run_natively(arguments: &[&str]) -> Option<String> {
+    // The first process of a namespace gets signals in another way, so it is not Python.
+    let python = ["timeout", "--foreground", "15m", "python3", "-S", "-B"];
+    let output = unshare("-Urpfmin", |command| command.args(python).args(arguments))?;
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "the checks fail natively: {printed}{}", String::from_utf8_lossy(&output.stderr));
+    Some(printed.into())
+}
+
+fn assert_same(expected: &str, report: &Report, printed: &str) {
+    let is_heading = |line: &&str| line.starts_with("check_");
+    let expected = Vec::from_iter(expected.lines());
+    // The test harness prints its own lines before and after those of the program.
+    let actual = Vec::from_iter(printed.lines().skip_while(|line| !is_heading(line)));
+    if let Some(index) = (0..expected.len()).find(|index| expected.get(*index) != actual.get(*index)) {
+        let heading = expected[..=index].iter().copied().rfind(is_heading).unwrap();
+        let before = expected[index.saturating_sub(CONTEXT_LINES)..index].join("\n");
+        let rest = actual[index..actual.len().min(index + CONTEXT_LINES)].join("\n");
+        panic!("{heading}:\n{before}\n\nnatively:\n{}\n\nsupervised:\n{rest}\n\n{}", expected[index], report.ending);
+    }
+    assert_eq!(report.ending, Ending::Exited { status: 0 }, "{printed}");
+}
