@@ -8,7 +8,7 @@ use nix::Result;
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::PollFlags;
-use nix::sys::socket::{getsockopt, sockopt};
+use nix::sys::socket::{SockType, getsockopt, sockopt};
 use rashomon_core::Time;
 use rustix::fs::{AtFlags, OFlags, StatxFlags};
 use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
@@ -58,6 +58,10 @@ impl File {
         matches!(self.kind, libc::S_IFREG | libc::S_IFCHR)
     }
 
+    pub(super) fn is_stream_socket(&self) -> bool {
+        getsockopt(&self.fd, sockopt::SockType) == Ok(SockType::Stream)
+    }
+
     pub(super) fn is_ready(&self, events: PollFlags) -> bool {
         scheduler::is_ready(&self.fd, events)
     }
@@ -85,6 +89,9 @@ impl Supervisor {
     }
 
     fn copy_file(&self, call: &Call, program_fd: RawFd) -> Result<File> {
+        if program_fd < 0 {
+            return Err(Errno::EBADF);
+        }
         let process = &self.processes[&call.process].handle;
         let fd = pidfd_getfd(process, program_fd, PidfdGetfdFlags::empty()).map_err(errno_of)?;
         // The cached status is enough, and needs no request to a disk with FUSE.

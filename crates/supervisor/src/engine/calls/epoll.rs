@@ -2,6 +2,7 @@
 
 use std::os::fd::RawFd;
 
+use nix::errno::Errno;
 use nix::libc::{epoll_event, timespec};
 use nix::poll::PollFlags;
 use rashomon_core::Time;
@@ -55,6 +56,9 @@ impl Supervisor {
         until: Time,
         mask: Ptr<SignalSet>,
     ) -> Handled {
+        if max <= 0 {
+            return Err(Errno::EINVAL);
+        }
         let has_timed_out = self.clock.now() >= until;
         // Only the thread itself sees the event of a signalfd. After such an attempt the call can't be passed to the
         // kernel any more, so later attempts also go this way, and the mask can't be applied.

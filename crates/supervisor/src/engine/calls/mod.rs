@@ -8,6 +8,7 @@
 
 mod arguments;
 mod async_io;
+mod batches;
 mod cores;
 mod descriptor_cache;
 mod descriptors;
@@ -86,7 +87,7 @@ pub(super) struct Call {
     pub(super) has_waited: bool,
     /// Whether [`Supervisor::execute`] has made a system call in its place.
     pub(super) is_executed: bool,
-    /// The bytes that it has transferred so far; for `io_submit`, the requests.
+    /// The bytes that it has transferred so far; for `io_submit` and batches, the requests or messages.
     pub(super) done: usize,
     sync: Option<PendingSync>,
     /// The file for which it waits. Another thread may close the descriptor meanwhile, and use its number again.

@@ -7,6 +7,7 @@ use nix::poll::{PollFd, PollFlags};
 use rashomon_core::Time;
 
 use super::descriptors::is_signalfd;
+use super::time_structs::TimeStruct;
 use super::{Action, Call, Handled, OnSignal, Ptr, SharedFd, SignalSet, Supervisor, Wait};
 use crate::engine::scheduler::poll_now;
 
@@ -37,7 +38,22 @@ impl Supervisor {
         timeout: Ptr<timespec>,
         mask: Ptr<SignalSet>,
     ) -> Handled {
-        self.poll_until(call, array, count, call.deadline(timeout)?, mask)
+        let until = call.deadline(timeout)?;
+        let action = self.poll_until(call, array, count, until, mask)?;
+        self.update_timeout(call, &action, timeout, until);
+        Ok(action)
+    }
+
+    /// Replaces the timeout by the remaining time, if the call ends with this action.
+    pub(super) fn update_timeout<T: TimeStruct>(&mut self, call: &Call, action: &Action, timeout: Ptr<T>, until: Time) {
+        let is_ending = match action {
+            Action::Wait(wait) => wait.on_signal == OnSignal::Fail && self.is_interrupted(call, wait),
+            Action::Return(_) | Action::Pass => true,
+        };
+        if is_ending {
+            // Linux accepts a timeout in read-only memory.
+            let _ = call.memory.write(timeout, T::from_ns(until.0.saturating_sub(self.clock.now().0)));
+        }
     }
 
     fn poll_until(

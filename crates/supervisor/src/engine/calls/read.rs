@@ -1,22 +1,24 @@
 //! The calls that read, for all kinds of files.
 
 use std::mem::offset_of;
-use std::os::fd::{AsFd, RawFd};
+use std::os::fd::{AsFd, AsRawFd, RawFd};
 
 use nix::Result;
 use nix::errno::Errno;
-use nix::libc::{self, iovec, mmsghdr, msghdr, sockaddr, socklen_t};
+use nix::libc::{self, iovec, msghdr, sockaddr, socklen_t};
 use nix::poll::PollFlags;
+use nix::sys::socket::{MsgFlags, recv};
+use rustix::fs::OFlags;
 
 use super::descriptors::{NO_FLAGS, is_signalfd};
 use super::socket_messages::control_messages;
-use super::transfer::{Layout, Transfer};
+use super::transfer::{CURRENT_OFFSET, Layout, Transfer};
 use super::{Action, Call, File, Handled, Ptr, Supervisor};
 use crate::engine::memory::MAX_BYTES;
 use crate::engine::network::{Received, SocketId};
 
-/// With the offset -1, preadv2(2) uses and advances the offset of the file.
-const CURRENT_OFFSET: u64 = u64::MAX;
+/// The kind of an eventfd, a signalfd and the like.
+const ANONYMOUS: u32 = 0;
 
 impl Supervisor {
     pub(super) fn read(&mut self, call: &mut Call, fd: RawFd, start: Ptr<u8>, len: usize) -> Handled {
@@ -71,30 +73,11 @@ impl Supervisor {
         self.read_any(call, fd, Layout::Message { header, flags }, None)
     }
 
-    /// It may return fewer messages than requested; here it is always one.
-    pub(super) fn recvmmsg(
-        &mut self,
-        call: &mut Call,
-        fd: RawFd,
-        messages: Ptr<mmsghdr>,
-        _count: u32,
-        flags: i32,
-    ) -> Handled {
-        let file = self.original_file(call, fd)?;
-        let header = messages.field(offset_of!(mmsghdr, msg_hdr));
-        let transfer = Transfer::load(call.memory, Layout::Message { header, flags })?;
-        // Programs fall back to `recvmsg`.
-        let socket = self.socket_of(&file).ok_or(Errno::ENOSYS)?;
-        let len = match self.receive(call, socket, &file, &transfer) {
-            Err(Errno::EAGAIN) => return self.wait_if_blocking(call, file, flags, PollFlags::POLLIN),
-            result => result?,
-        };
-        call.memory.write(messages.field(offset_of!(mmsghdr, msg_len)), len as u32)?;
-        Ok(Action::Return(1))
-    }
-
     fn read_any(&mut self, call: &mut Call, fd: RawFd, layout: Layout, offset: Option<u64>) -> Handled {
         let file = self.original_file(call, fd)?;
+        if !layout.suits(&file, offset.is_some()) {
+            return Ok(Action::Pass);
+        }
         let transfer = Transfer::load(call.memory, layout)?;
         if let Some(socket) = self.socket_of(&file) {
             if transfer.has_flag(libc::MSG_ERRQUEUE) {
@@ -122,6 +105,10 @@ impl Supervisor {
     /// For pipes, Unix sockets, eventfds and the like. The kernel makes the call as soon as that would not wait.
     fn read_kernel_stream(&mut self, call: &mut Call, file: File, transfer: &Transfer) -> Handled {
         let max = transfer.buffers.len();
+        let fills_buffers = transfer.has_flag(libc::MSG_WAITALL) && !transfer.has_flag(libc::MSG_PEEK);
+        if fills_buffers && !transfer.has_control_data && file.is_blocking(transfer.flags) && file.is_stream_socket() {
+            return self.read_in_parts(call, file, transfer);
+        }
         if self.is_replaced(call, &file) && file.is_ready(PollFlags::POLLIN) {
             // Only the supervisor still has the right file.
             let mut bytes = vec![0; max.min(MAX_BYTES)];
@@ -134,7 +121,33 @@ impl Supervisor {
         if self.has_signalfd_input(call) && is_signalfd(&file.fd) {
             return Ok(Action::Pass);
         }
-        self.wait_if_blocking(call, file, transfer.flags, PollFlags::POLLIN)
+        match file.kind {
+            libc::S_IFIFO if file.flags().contains(OFlags::WRONLY) => Err(Errno::EBADF),
+            // An eventfd has the shortest records of all such files.
+            ANONYMOUS if max < size_of::<u64>() => Err(Errno::EINVAL),
+            _ => self.wait_if_blocking(call, file, transfer.flags, PollFlags::POLLIN),
+        }
+    }
+
+    /// Fills the buffers from a Unix socket. The kernel would wait after the first part.
+    fn read_in_parts(&self, call: &mut Call, file: File, transfer: &Transfer) -> Handled {
+        call.write_socket_address(transfer.address, transfer.address_len, None, false)?;
+        if !transfer.header.is_null() {
+            call.memory.write(transfer.header.field(offset_of!(msghdr, msg_flags)), NO_FLAGS)?;
+        }
+        while call.done < transfer.buffers.len() {
+            let rest = transfer.buffers.after(call.done);
+            let mut bytes = vec![0; rest.len().min(MAX_BYTES)];
+            let len = match recv(file.fd.as_raw_fd(), &mut bytes, MsgFlags::MSG_DONTWAIT) {
+                Err(Errno::EAGAIN) => return self.wait_if_blocking(call, file, transfer.flags, PollFlags::POLLIN),
+                Err(errno) if call.done == 0 => return Err(errno),
+                Ok(0) | Err(_) => break,
+                Ok(len) => len,
+            };
+            call.memory.scatter(&rest, &bytes[..len])?;
+            call.done += len;
+        }
+        Ok(Action::Return(call.done as i64))
     }
 
     /// The queue of a simulated socket is always empty. Reading it still ends `POLLERR` of UDP.
@@ -148,7 +161,7 @@ impl Supervisor {
     }
 
     /// Reads from a simulated socket. Fails with EAGAIN until the call is complete.
-    fn receive(&mut self, call: &mut Call, id: SocketId, file: &File, transfer: &Transfer) -> Result<usize> {
+    pub(super) fn receive(&mut self, call: &mut Call, id: SocketId, file: &File, transfer: &Transfer) -> Result<usize> {
         if transfer.has_flag(libc::MSG_OOB) || transfer.has_flag(libc::MSG_ERRQUEUE) {
             return Err(Errno::EINVAL);
         }
@@ -165,7 +178,10 @@ impl Supervisor {
                 result => result?,
             };
             let len = bytes.len().min(rest.len());
-            call.memory.scatter(&rest, &bytes[..len])?;
+            let discards = transfer.has_flag(libc::MSG_TRUNC) && header.is_none();
+            if !discards {
+                call.memory.scatter(&rest, &bytes[..len])?;
+            }
             // With this flag, the result is the full length of a datagram that does not fit.
             call.done += if transfer.has_flag(libc::MSG_TRUNC) { bytes.len() } else { len };
             if len < bytes.len() {

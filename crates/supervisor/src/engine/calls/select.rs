@@ -6,6 +6,7 @@ use nix::Result;
 use nix::errno::Errno;
 use nix::libc::{self, timespec, timeval};
 use nix::poll::PollFlags;
+use rashomon_core::Time;
 
 use super::poll::{Interest, wait_for_files};
 use super::time::MIN_SLEEP;
@@ -31,7 +32,11 @@ impl Supervisor {
         exceptional: SetPtr,
         timeout: Ptr<timeval>,
     ) -> Handled {
-        self.select_sets(call, count, [readable, writable, exceptional], timeout, Ptr::NULL)
+        let until = match call.memory.read_optional(timeout)? {
+            Some(timeout) => after(call.started_at, carry_seconds(timeout).to_duration()?),
+            None => Time::MAX,
+        };
+        self.select_sets(call, count, [readable, writable, exceptional], timeout, until, Ptr::NULL)
     }
 
     /// The last argument points to a struct that starts with the address of the signal mask.
@@ -46,7 +51,7 @@ impl Supervisor {
         mask_address: Ptr<u64>,
     ) -> Handled {
         let mask = call.memory.read_optional(mask_address)?.map_or(Ptr::NULL, Ptr::new);
-        self.select_sets(call, count, [readable, writable, exceptional], timeout, mask)
+        self.select_sets(call, count, [readable, writable, exceptional], timeout, call.deadline(timeout)?, mask)
     }
 
     fn select_sets<T: TimeStruct>(
@@ -55,11 +60,11 @@ impl Supervisor {
         count: i32,
         sets: [SetPtr; 3],
         timeout: Ptr<T>,
+        mut until: Time,
         mask: Ptr<SignalSet>,
     ) -> Handled {
         let count = effective_count(call, count)?;
         let interests = read_sets(call, sets, count)?;
-        let mut until = call.deadline(timeout)?;
         // Without descriptors, the call is a sleep.
         if count == 0 && until > call.started_at {
             until = until.max(after(call.started_at, MIN_SLEEP));
@@ -75,16 +80,21 @@ impl Supervisor {
                 ready.push(interest);
             }
         }
-        let now = self.clock.now();
-        if ready.is_empty() && now < until {
-            return wait_for_files(call, polled.files, until, mask);
-        }
-
-        write_sets(call, sets, count, &ready)?;
-        // Linux replaces the timeout by the remaining time.
-        call.memory.write(timeout, T::from_ns(until.0.saturating_sub(now.0)))?;
-        Ok(Action::Return(ready.len() as i64))
+        let action = if ready.is_empty() && self.clock.now() < until {
+            wait_for_files(call, polled.files, until, mask)?
+        } else {
+            write_sets(call, sets, count, &ready)?;
+            Action::Return(ready.len() as i64)
+        };
+        self.update_timeout(call, &action, timeout, until);
+        Ok(action)
     }
+}
+
+/// Only select(2) accepts a second or more in the fraction.
+fn carry_seconds(time: timeval) -> timeval {
+    const US_PER_SECOND: i64 = 1_000_000;
+    timeval { tv_sec: time.tv_sec.saturating_add(time.tv_usec / US_PER_SECOND), tv_usec: time.tv_usec % US_PER_SECOND }
 }
 
 /// Programs pass their limit of descriptors with a small set. Linux stops at the end of their table.

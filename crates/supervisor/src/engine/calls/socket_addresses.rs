@@ -7,6 +7,7 @@ use nix::Result;
 use nix::errno::Errno;
 use nix::libc::{self, in6_addr, sa_family_t, sockaddr, sockaddr_in, sockaddr_in6, socklen_t};
 
+use super::socket_options::checked_len;
 use super::{Call, Ptr};
 use crate::sys::{Plain, Unpadded};
 
@@ -14,6 +15,15 @@ impl Call {
     pub(super) fn read_family(&self, source: Ptr<sockaddr>) -> Result<i32> {
         let family: sa_family_t = self.memory.read(source.field(offset_of!(sockaddr, sa_family)))?;
         Ok(family.into())
+    }
+
+    pub(super) fn check_address_len(&self, source: Ptr<sockaddr>, len: socklen_t) -> Result<()> {
+        let min = match self.read_family(source)? {
+            libc::AF_INET => size_of::<sockaddr_in>(),
+            libc::AF_INET6 => offset_of!(sockaddr_in6, sin6_scope_id),
+            _ => size_of::<sa_family_t>(),
+        };
+        if (min..=size_of::<libc::sockaddr_storage>()).contains(&(len as usize)) { Ok(()) } else { Err(Errno::EINVAL) }
     }
 
     /// An address such as `::ffff:10.0.0.1` becomes one of IPv4.
@@ -43,7 +53,7 @@ impl Call {
             return Ok(());
         }
         let bytes = address.map(|address| encode(address, is_ipv6)).unwrap_or_default();
-        let capacity = self.memory.read(target_len)? as usize;
+        let capacity = checked_len(self.memory.read(target_len)?)?;
         self.memory.write_array(target.cast(), &bytes[..bytes.len().min(capacity)])?;
         self.memory.write(target_len, bytes.len() as socklen_t)
     }

@@ -153,7 +153,7 @@ fn computed_value(socket: &mut Socket, program_end: BorrowedFd<'_>, level: i32, 
 }
 
 /// For the kernel, the length has a sign.
-fn checked_len(len: socklen_t) -> Result<usize> {
+pub(super) fn checked_len(len: socklen_t) -> Result<usize> {
     len.cast_signed().try_into().map_err(|_| Errno::EINVAL)
 }
 

@@ -7,6 +7,7 @@ use nix::Result;
 use nix::errno::Errno;
 use nix::libc::{self, sockaddr, socklen_t};
 use nix::poll::PollFlags;
+use nix::sys::socket::{getsockopt, sockopt};
 
 use super::descriptors::NO_FLAGS;
 use super::socket_options::copy_timeouts;
@@ -14,10 +15,14 @@ use super::{Action, Call, DONE, File, Handled, Ptr, Supervisor, nr};
 use crate::engine::network::{Doorbell, Socket, SocketId, State};
 
 const FILE_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
+const SOCK_TYPE_MASK: i32 = 0xf;
 const DEFAULT_PROTOCOL: i32 = 0;
 
 impl Supervisor {
     pub(super) fn socket(&mut self, call: &mut Call, family: i32, kind_and_flags: i32, protocol: i32) -> Handled {
+        if kind_and_flags & !(SOCK_TYPE_MASK | FILE_FLAGS) != 0 {
+            return Err(Errno::EINVAL);
+        }
         let is_ipv6 = match family {
             libc::AF_UNIX | libc::AF_NETLINK => return Ok(Action::Pass),
             libc::AF_INET => false,
@@ -35,8 +40,9 @@ impl Supervisor {
         Ok(Action::Return(fd.into()))
     }
 
-    pub(super) fn bind(&mut self, call: &mut Call, fd: RawFd, address: Ptr<sockaddr>) -> Handled {
+    pub(super) fn bind(&mut self, call: &mut Call, fd: RawFd, address: Ptr<sockaddr>, len: socklen_t) -> Handled {
         let Some(id) = self.simulated_socket(call, fd)? else { return Ok(Action::Pass) };
+        call.check_address_len(address, len)?;
         // The port may have been closed since this thread started to run.
         self.network.handle_closed_sockets();
         let address = call.read_socket_address(address)?;
@@ -76,13 +82,16 @@ impl Supervisor {
         address_len: Ptr<socklen_t>,
         flags: i32,
     ) -> Handled {
+        if flags & !FILE_FLAGS != 0 {
+            return Err(Errno::EINVAL);
+        }
         let file = self.original_file(call, fd)?;
         if let Some(process) = self.processes.get_mut(&call.process) {
             process.has_accepted = true;
         }
         let Some(listener) = self.socket_of(&file) else {
             // A Unix socket must not wait in the kernel either.
-            if file.is_ready(PollFlags::POLLIN) {
+            if file.is_ready(PollFlags::POLLIN) || !getsockopt(&file.fd, sockopt::AcceptConn)? {
                 return Ok(Action::Pass);
             }
             return self.wait_if_blocking(call, file, NO_FLAGS, PollFlags::POLLIN);
@@ -108,9 +117,10 @@ impl Supervisor {
         Ok(Action::Return(new_fd.into()))
     }
 
-    pub(super) fn connect(&mut self, call: &mut Call, fd: RawFd, address: Ptr<sockaddr>) -> Handled {
+    pub(super) fn connect(&mut self, call: &mut Call, fd: RawFd, address: Ptr<sockaddr>, len: socklen_t) -> Handled {
         let file = self.original_file(call, fd)?;
         let Some(id) = self.socket_of(&file) else { return Ok(Action::Pass) };
+        call.check_address_len(address, len)?;
         let file = self.renew_if_hung_up(call, id, fd, file)?;
         let socket = self.network.socket(id);
         let error_if_nonblocking = match socket.state {
@@ -175,7 +185,7 @@ impl Supervisor {
     ) -> Handled {
         let Some(id) = self.simulated_socket(call, fd)? else { return Ok(Action::Pass) };
         let socket = self.network.socket(id);
-        if socket.peer.is_none() || matches!(socket.state, State::Connecting | State::Failed) {
+        if socket.peer.is_none() || socket.is_finished() || matches!(socket.state, State::Connecting | State::Failed) {
             return Err(Errno::ENOTCONN);
         }
         call.write_socket_address(address, address_len, socket.peer, socket.is_ipv6)?;

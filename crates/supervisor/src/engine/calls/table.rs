@@ -72,9 +72,11 @@ table! {
     // Each has a handler with its name, and tests in `tests/linux`.
     emulated {
         // read.rs
-        read 0, pread64 17, readv 19, preadv 295, preadv2 327, recvfrom 45, recvmsg 47, recvmmsg 299,
+        read 0, pread64 17, readv 19, preadv 295, preadv2 327, recvfrom 45, recvmsg 47,
         // write.rs
-        write 1, pwrite64 18, writev 20, pwritev 296, pwritev2 328, sendto 44, sendmsg 46, sendmmsg 307, sendfile 40,
+        write 1, pwrite64 18, writev 20, pwritev 296, pwritev2 328, sendto 44, sendmsg 46, sendfile 40,
+        // batches.rs
+        recvmmsg 299, sendmmsg 307,
         // splice.rs
         splice 275,
         // descriptor_cache.rs

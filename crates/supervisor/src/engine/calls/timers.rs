@@ -214,7 +214,8 @@ impl Supervisor {
         // Nothing reports that the last descriptor of a timer is closed, so old timers are removed here.
         self.timers.retain(|_, timer| !timer.is_closed());
         // The flags have the same values as those of sockets.
-        let (fd, doorbell) = self.new_doorbell(call, flags)?;
+        let (fd, mut doorbell) = self.new_doorbell(call, flags)?;
+        doorbell.make_unwritable(self.descriptor(call, fd)?.as_fd());
         let is_free = |id: &TimerId| !self.timers.contains_key(&(self.first, *id));
         let id = (0..).map(TimerId::File).find(is_free).ok_or(Errno::ENFILE)?;
         let effect = Effect::MakeReadable { doorbell, unread_expirations: 0 };

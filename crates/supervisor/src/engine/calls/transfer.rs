@@ -3,11 +3,14 @@
 use std::mem::offset_of;
 
 use nix::Result;
-use nix::libc::{iovec, msghdr, sockaddr, socklen_t};
+use nix::libc::{self, iovec, msghdr, sockaddr, socklen_t};
 
 use super::descriptors::NO_FLAGS;
-use super::{Action, Call, Handled, Memory, Ptr};
+use super::{Action, Call, File, Handled, Memory, Ptr};
 use crate::engine::memory::Buffers;
+
+/// With the offset -1, preadv2(2) and pwritev2(2) use and advance the offset of the file.
+pub(super) const CURRENT_OFFSET: u64 = u64::MAX;
 
 /// The ways in which a call describes its buffers.
 #[derive(Clone, Copy)]
@@ -30,6 +33,18 @@ pub(super) struct Transfer {
     pub(super) header: Ptr<msghdr>,
     /// Whether a message also carries descriptors or the like.
     pub(super) has_control_data: bool,
+}
+
+impl Layout {
+    /// If it is false, the kernel fails the call at once.
+    pub(super) fn suits(self, file: &File, has_offset: bool) -> bool {
+        match self {
+            Self::Addressed { .. } | Self::Message { .. } => file.kind == libc::S_IFSOCK,
+            Self::Buffer { .. } | Self::Vector { .. } => {
+                !has_offset || !matches!(file.kind, libc::S_IFSOCK | libc::S_IFIFO)
+            }
+        }
+    }
 }
 
 impl Transfer {

@@ -1,40 +1,49 @@
 //! The calls that write, for all kinds of files. The bytes become part of the hash of the run.
 
-use std::mem::offset_of;
 use std::os::fd::{AsFd, AsRawFd, RawFd};
 use std::time::Duration;
 
 use nix::Result;
 use nix::errno::Errno;
-use nix::libc::{self, iovec, mmsghdr, msghdr, sockaddr};
+use nix::libc::{self, iovec, msghdr, sockaddr};
 use nix::poll::PollFlags;
 use nix::sys::socket::MsgFlags;
 use rustix::fs::{OFlags, SeekFrom};
 
 use super::descriptors::NO_FLAGS;
 use super::storage::is_synchronous;
-use super::transfer::{Layout, Transfer};
+use super::transfer::{CURRENT_OFFSET, Layout, Transfer};
 use super::{Action, Call, File, Handled, Ptr, Supervisor, errno_of};
 use crate::engine::memory::MAX_BYTES;
 use crate::engine::network::{DatagramOptions, Outgoing, Sent, SocketId};
 use crate::{HostId, sys};
 
+/// What pwritev2(2) has beyond writev(2).
+#[derive(Clone, Copy)]
+struct FileOptions {
+    /// Its value only matters for regular files, which the kernel writes.
+    has_offset: bool,
+    flags: i32,
+}
+
+const SEQUENTIAL: FileOptions = FileOptions { has_offset: false, flags: NO_FLAGS };
+const AT_OFFSET: FileOptions = FileOptions { has_offset: true, flags: NO_FLAGS };
+
 impl Supervisor {
     pub(super) fn write(&mut self, call: &mut Call, fd: RawFd, start: Ptr<u8>, len: usize) -> Handled {
-        self.write_any(call, fd, Layout::Buffer { start, len }, NO_FLAGS)
+        self.write_any(call, fd, Layout::Buffer { start, len }, SEQUENTIAL)
     }
 
-    /// The offset only matters for regular files, which the kernel writes.
     pub(super) fn pwrite64(&mut self, call: &mut Call, fd: RawFd, start: Ptr<u8>, len: usize) -> Handled {
-        self.write(call, fd, start, len)
+        self.write_any(call, fd, Layout::Buffer { start, len }, AT_OFFSET)
     }
 
     pub(super) fn writev(&mut self, call: &mut Call, fd: RawFd, parts: Ptr<iovec>, count: usize) -> Handled {
-        self.write_any(call, fd, Layout::Vector { parts, count }, NO_FLAGS)
+        self.write_any(call, fd, Layout::Vector { parts, count }, SEQUENTIAL)
     }
 
     pub(super) fn pwritev(&mut self, call: &mut Call, fd: RawFd, parts: Ptr<iovec>, count: usize) -> Handled {
-        self.writev(call, fd, parts, count)
+        self.write_any(call, fd, Layout::Vector { parts, count }, AT_OFFSET)
     }
 
     pub(super) fn pwritev2(
@@ -43,11 +52,12 @@ impl Supervisor {
         fd: RawFd,
         parts: Ptr<iovec>,
         count: usize,
-        _offset_low: u64,
+        offset: u64,
         _offset_high: u64,
         flags: i32,
     ) -> Handled {
-        self.write_any(call, fd, Layout::Vector { parts, count }, flags)
+        let options = FileOptions { has_offset: offset != CURRENT_OFFSET, flags };
+        self.write_any(call, fd, Layout::Vector { parts, count }, options)
     }
 
     pub(super) fn sendto(
@@ -59,41 +69,11 @@ impl Supervisor {
         flags: i32,
         address: Ptr<sockaddr>,
     ) -> Handled {
-        self.write_any(call, fd, Layout::Addressed { start, len, flags, address, address_len: Ptr::NULL }, NO_FLAGS)
+        self.write_any(call, fd, Layout::Addressed { start, len, flags, address, address_len: Ptr::NULL }, SEQUENTIAL)
     }
 
     pub(super) fn sendmsg(&mut self, call: &mut Call, fd: RawFd, header: Ptr<msghdr>, flags: i32) -> Handled {
-        self.write_any(call, fd, Layout::Message { header, flags }, NO_FLAGS)
-    }
-
-    /// Only for UDP, which never waits. For other sockets, programs fall back to `sendmsg`.
-    pub(super) fn sendmmsg(
-        &mut self,
-        call: &mut Call,
-        fd: RawFd,
-        messages: Ptr<mmsghdr>,
-        count: i32,
-        flags: i32,
-    ) -> Handled {
-        let file = self.file(call, fd)?;
-        let socket = self.socket_of(&file).ok_or(Errno::ENOSYS)?;
-        if !self.network.socket(socket).is_datagram {
-            return Err(Errno::ENOSYS);
-        }
-        let count = count.clamp(0, libc::UIO_MAXIOV);
-        for index in 0..count {
-            let message = messages.element(index as usize);
-            let header = message.field(offset_of!(mmsghdr, msg_hdr));
-            let transfer = Transfer::load(call.memory, Layout::Message { header, flags })?;
-            let bytes = call.memory.gather(&transfer.buffers, MAX_BYTES)?;
-            let len = match self.send(call, socket, &file, Some(&transfer), &bytes) {
-                // The call only fails if nothing was sent.
-                Err(_) if index > 0 => return Ok(Action::Return(index.into())),
-                result => result?,
-            };
-            call.memory.write(message.field(offset_of!(mmsghdr, msg_len)), len as u32)?;
-        }
-        Ok(Action::Return(count.into()))
+        self.write_any(call, fd, Layout::Message { header, flags }, SEQUENTIAL)
     }
 
     /// Without `offset`, it uses and advances the offset of the source.
@@ -106,40 +86,60 @@ impl Supervisor {
         max: usize,
     ) -> Handled {
         let target = self.original_file(call, target)?;
-        let source = self.descriptor(call, source)?;
-        let Some(socket) = self.socket_of(&target) else {
-            // A pipe could block. After EINVAL, programs fall back to `read` and `write`.
-            return if target.kind == libc::S_IFREG { Ok(Action::Pass) } else { Err(Errno::EINVAL) };
-        };
+        let source = self.file(call, source)?;
+        if target.kind == libc::S_IFREG {
+            self.metadata.note_write(target.id, self.wall_time(call.host));
+            return Ok(Action::Pass);
+        }
+        // The supervisor would read the real `/dev/urandom` or `/proc`. Programs fall back to `read` and `write`.
+        if source.kind != libc::S_IFREG || source.id.device == self.metadata.proc_device {
+            return Err(Errno::EINVAL);
+        }
+        let socket = self.socket_of(&target);
+        let capacity = socket.map_or(MAX_BYTES, |socket| self.network.max_send_len(socket));
         let start = match call.memory.read_optional(offset)? {
             Some(start) => start,
-            None => rustix::fs::tell(&source).map_err(errno_of)?,
+            None => rustix::fs::tell(&source.fd).map_err(errno_of)?,
         };
-        let mut bytes = vec![0; max.min(self.network.max_send_len(socket))];
-        let len = rustix::io::pread(&source, bytes.as_mut_slice(), start).map_err(errno_of)?;
-        let sent = match self.send(call, socket, &target, None, &bytes[..len]) {
+        let mut bytes = vec![0; max.min(capacity)];
+        let len = rustix::io::pread(&source.fd, bytes.as_mut_slice(), start).map_err(errno_of)?;
+        let written = match socket {
+            Some(socket) => self.send(call, socket, &target, None, &bytes[..len]),
+            None => write_without_waiting(&target, &bytes[..len]),
+        };
+        let sent = match written {
+            Err(Errno::EPIPE) => return self.fail_with_sigpipe(call),
             Err(Errno::EAGAIN) => return self.wait_if_blocking(call, target, NO_FLAGS, PollFlags::POLLOUT),
             result => result?,
         };
         let end = start + sent as u64;
         if offset.is_null() {
-            rustix::fs::seek(&source, SeekFrom::Start(end)).map_err(errno_of)?;
+            rustix::fs::seek(&source.fd, SeekFrom::Start(end)).map_err(errno_of)?;
         } else {
             call.memory.write(offset, end)?;
         }
         Ok(Action::Return(sent as i64))
     }
 
-    /// `file_flags` are those of pwritev2(2).
-    fn write_any(&mut self, call: &mut Call, fd: RawFd, layout: Layout, file_flags: i32) -> Handled {
+    fn write_any(&mut self, call: &mut Call, fd: RawFd, layout: Layout, options: FileOptions) -> Handled {
         if let Some(sync) = call.sync {
             // The bytes are written, and the call only waits for the disk.
             return self.finish_sync(call, sync);
         }
         let file = self.original_file(call, fd)?;
+        if !layout.suits(&file, options.has_offset) {
+            return Ok(Action::Pass);
+        }
         let transfer = Transfer::load(call.memory, layout)?;
         if self.socket_of(&file).is_some() {
+            // Unlike the other calls, an empty writev(2) does not reach the socket.
+            if matches!(layout, Layout::Vector { .. }) && transfer.buffers.len() == 0 {
+                return Ok(Action::Return(0));
+            }
             return self.write_in_parts(call, file, &transfer);
+        }
+        if self.timer_of(&file).is_some() {
+            return Err(Errno::EINVAL);
         }
         // The first process writes paths of the machine to its files.
         let depends_on_machine = call.process == self.first && file.is_always_ready();
@@ -148,7 +148,7 @@ impl Supervisor {
             self.trace.record_bytes(&bytes);
         }
         if file.is_always_ready() {
-            self.write_file(call, &file, file_flags)
+            self.write_file(call, &file, options.flags)
         } else {
             self.write_kernel_stream(call, file, &transfer)
         }
@@ -167,14 +167,19 @@ impl Supervisor {
         }
         // A file that is ready may only have space for a small write. Control data and addresses can't be sent from
         // here, because they mean something else in the supervisor.
-        let is_atomic = len <= libc::PIPE_BUF || transfer.has_control_data || !transfer.address.is_null();
+        let needs_kernel = transfer.has_control_data || !transfer.address.is_null();
+        let is_atomic = len <= libc::PIPE_BUF || needs_kernel;
         if !is_atomic || self.is_replaced(call, &file) {
             return self.write_in_parts(call, file, transfer);
         }
         if file.is_ready(PollFlags::POLLOUT) {
             return Ok(Action::Pass);
         }
-        self.wait_if_blocking(call, file, transfer.flags, PollFlags::POLLOUT)
+        if needs_kernel {
+            return self.wait_if_blocking(call, file, transfer.flags, PollFlags::POLLOUT);
+        }
+        // A file that is not ready may still have space, or fail at once.
+        self.write_in_parts(call, file, transfer)
     }
 
     /// The supervisor writes as much as fits. The thread waits between the parts.
@@ -198,9 +203,7 @@ impl Supervisor {
                     break;
                 }
                 Err(Errno::EPIPE) if !is_datagram && !transfer.has_flag(libc::MSG_NOSIGNAL) => {
-                    sys::queue_signal(call.process, Some(call.thread), libc::SIGPIPE)?;
-                    self.notify(call.thread, Duration::ZERO);
-                    return Err(Errno::EPIPE);
+                    return self.fail_with_sigpipe(call);
                 }
                 Err(errno) => return Err(errno),
             }
@@ -211,8 +214,14 @@ impl Supervisor {
         Ok(Action::Return(call.done as i64))
     }
 
+    fn fail_with_sigpipe(&mut self, call: &Call) -> Handled {
+        sys::queue_signal(call.process, Some(call.thread), libc::SIGPIPE)?;
+        self.notify(call.thread, Duration::ZERO);
+        Err(Errno::EPIPE)
+    }
+
     /// Writes to a simulated socket, and returns how many bytes it has taken.
-    fn send(
+    pub(super) fn send(
         &mut self,
         call: &Call,
         id: SocketId,

@@ -142,9 +142,14 @@ impl Socket {
         other.local.is_some_and(|taken| other.accepts(taken, address) || self.accepts(address, taken))
     }
 
+    /// Whether both ends have sent FIN.
+    pub(in crate::engine) fn is_finished(&self) -> bool {
+        self.has_sent_all && self.has_peer_finished
+    }
+
     /// Whether closing it sends RST instead of FIN.
     pub(super) fn resets_on_close(&self) -> bool {
-        if self.has_sent_all && self.has_peer_finished {
+        if self.is_finished() {
             return false;
         }
         let has_unread_bytes = self.inbox_len > 0;
@@ -155,7 +160,7 @@ impl Socket {
     /// For a call that has transferred something before this error. The next call reports it.
     pub(in crate::engine) fn postpone(&mut self, error: Errno) {
         // Other errors follow from the state, and happen again anyway.
-        self.error = matches!(error, Errno::ECONNRESET | Errno::ETIMEDOUT).then_some(error);
+        self.error = matches!(error, Errno::ECONNREFUSED | Errno::ECONNRESET | Errno::ETIMEDOUT).then_some(error);
     }
 
     pub(in crate::engine) fn take_error(&mut self, program_end: BorrowedFd<'_>) -> Option<Errno> {

@@ -104,11 +104,16 @@ class Socket(File):
         else:
             show(hex(flags), call.recvmsg(self.fd, header, flags), unpack("48xi", header))
 
+    def unread_bytes(self):
+        return unpack("i", fcntl.ioctl(self.fd, FIONREAD, bytes(4)))[0]
+
+    def take_error(self):
+        error = buffer(4)
+        quiet.getsockopt(self.fd, socket.SOL_SOCKET, socket.SO_ERROR, error, record("i", 4))
+        return unpack("i", error)[0]
+
     def step_status(self):
-        value = buffer(4)
-        show(call.ioctl(self.fd, FIONREAD, value), unpack("i", value))
-        call.getsockopt(self.fd, socket.SOL_SOCKET, socket.SO_ERROR, value, record("i", 4))
-        show(unpack("i", value))
+        show(self.unread_bytes(), self.take_error())
         call.getpeername(self.fd, buffer(16), record("i", 16))
 
 
@@ -127,9 +132,6 @@ class InternetSocket(Socket):
 
 
 class TcpSocket(InternetSocket):
-    def unread_bytes(self):
-        return unpack("i", fcntl.ioctl(self.fd, FIONREAD, bytes(4)))[0]
-
     def write(self, content):
         before = self.peer.unread_bytes() if self.peer.is_open else 0
         if super().write(content) != len(content) or not content:
@@ -167,7 +169,8 @@ class UdpSocket(InternetSocket):
         if self.peer.is_open:
             wait_for(self.peer.fd)
         else:
-            wait_for(self.fd, POLLERR)
+            # The error must not stay: in virtual time, epoll shows it as EPOLLIN.
+            wait_until(lambda: self.take_error() == errno.ECONNREFUSED)
 
 
 def unix_pair():

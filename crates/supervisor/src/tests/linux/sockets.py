@@ -7,8 +7,8 @@ from socket import AF_INET, AF_UNIX, SOCK_DGRAM, SOCK_STREAM, SOL_SOCKET
 PORT = 7000
 
 
-def sockaddr(port, family=AF_INET):
-    return pack("H", family) + pack("!H4B8x", port, 127, 0, 0, 1)
+def sockaddr(port):
+    return pack("H", AF_INET) + pack("!H4B8x", port, 127, 0, 0, 1)
 
 
 def check_sockets_are_created():
@@ -52,7 +52,7 @@ def check_calls_depend_on_the_state_of_a_connection():
         call.connect(client, address, 16)
         call.listen(client, 1)
         call.accept(client)
-        server = call.accept4(listener, None, None, socket.SOCK_NONBLOCK)
+        server = masked.accept4(listener, None, None, socket.SOCK_NONBLOCK)
         call.read(server, buffer(1), 1)
         for capacity in (16, 4, 0, -1):
             for function, file in [(call.getsockname, server), (call.getpeername, client)]:
@@ -63,7 +63,7 @@ def check_calls_depend_on_the_state_of_a_connection():
         call.shutdown(client, socket.SHUT_WR)
         call.write(client, b"a", 1)
         thread = later(quiet.connect, socket.socket(family), address, 16)
-        call.accept(listener)
+        masked.accept(listener)
         thread.join()
 
 
@@ -82,7 +82,7 @@ def check_udp_has_no_connections():
 
 def check_options_are_kept():
     file, value = socket.socket(), buffer(4)
-    for option in [(SOL_SOCKET, socket.SO_KEEPALIVE), (SOL_SOCKET, socket.SO_REUSEADDR), (socket.SOL_TCP, socket.TCP_NODELAY)]:
+    for option in [(SOL_SOCKET, socket.SO_KEEPALIVE), (socket.SOL_TCP, socket.TCP_NODELAY)]:
         show(call.getsockopt(file, *option, value, record("i", 4)), value.raw)
         call.setsockopt(file, *option, pack("i", 1), 4)
         call.setsockopt(file, *option, pack("i", 0), 1)

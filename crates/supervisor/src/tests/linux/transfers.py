@@ -11,6 +11,7 @@ def check_files_are_read_at_offsets():
         show(read(file, second, 2, 9), second.raw, os.lseek(file, 0, os.SEEK_CUR))
         read(file, BAD_ADDRESS, 1)
         read(BAD_FD, first, 1)
+        read(-42, first, 1)
         read(os.open(".", os.O_RDONLY), first, 1)
     for read in (call.readv, call.preadv, call.preadv2):
         show(read(file, iovec(first, second), 2, 1), first.raw, second.raw, os.lseek(file, 0, os.SEEK_CUR))
@@ -109,7 +110,12 @@ def check_several_messages_are_sent_and_received():
 
 def check_a_file_ends_with_its_last_descriptor():
     other = new_file()
-    for close in [call.close, lambda fd: call.close_range(fd, fd), lambda fd: call.dup2(other, fd), lambda fd: call.dup3(other, fd)]:
+    for close in [
+        call.close,
+        lambda fd: call.close_range(fd, fd),
+        lambda fd: call.dup2(other, fd),
+        lambda fd: call.dup3(other, fd),
+    ]:
         reader, writer = os.pipe()
         for fd in (writer, os.dup(writer)):
             call.write(fd, b"a", 1)
