@@ -88,6 +88,12 @@ def check_random_bytes_are_returned():
     call.getrandom(None, 1)
 
 
+def check_the_kernel_has_a_name():
+    names = buffer(6 * 65)
+    show(call.uname(names), names.value)
+    call.uname(BAD_ADDRESS)
+
+
 def check_the_usage_is_reported():
     result = buffer(256)
     for target in (result, None, BAD_ADDRESS):
