@@ -17,7 +17,7 @@ const REPEATED_MATCHES_MAX: usize = 20;
 
 /// What runtimes, sanitizers and PostgreSQL write when a program crashes. Log levels such as FATAL are no crashes: servers also
 /// use them for rejected connections.
-const PATTERNS: [&str; 13] = [
+const PATTERNS: [&str; 16] = [
     "^panic: ",
     "^fatal error: ",
     "http: panic serving ",
@@ -29,9 +29,14 @@ const PATTERNS: [&str; 13] = [
     ") panicked at ",
     "ERROR: AddressSanitizer: ",
     "WARNING: ThreadSanitizer: ",
+    "WARNING: MemorySanitizer: ",
+    "ERROR: LeakSanitizer: ",
+    UNDEFINED_BEHAVIOR,
     ": Assertion `",
     " PANIC:  ",
 ];
+/// It only counts after a position such as `kv.c:3:5`. Go has the same words for panics from which a server recovers.
+const UNDEFINED_BEHAVIOR: &str = ": runtime error: ";
 
 /// A line that contains one of the texts.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -82,11 +87,7 @@ pub fn scan_with(
         }
         line += 1;
         let text = String::from_utf8_lossy(&bytes);
-        if !skipped.iter().any(|range| range.contains(&at))
-            && patterns.iter().any(|pattern| {
-                pattern.strip_prefix('^').map_or_else(|| text.contains(pattern), |start| text.starts_with(start))
-            })
-        {
+        if !skipped.iter().any(|range| range.contains(&at)) && patterns.iter().any(|pattern| is_match(&text, pattern)) {
             let text = shortened(masked(text.trim_end()), 500);
             let found = LogMatch { line, offset: at, text };
             let is_repeated = |earlier: &LogMatch| words(&earlier.text).eq(words(&found.text));
@@ -99,6 +100,18 @@ pub fn scan_with(
         }
     }
     Ok(matches)
+}
+
+fn is_match(line: &str, pattern: &str) -> bool {
+    if pattern == UNDEFINED_BEHAVIOR {
+        return line.split_once(pattern).is_some_and(|(start, _)| is_source_position(start));
+    }
+    pattern.strip_prefix('^').map_or_else(|| line.contains(pattern), |start| line.starts_with(start))
+}
+
+fn is_source_position(text: &str) -> bool {
+    let [file, line, column] = Vec::from_iter(text.split(':'))[..] else { return false };
+    file.contains('.') && !file.contains(' ') && line.parse::<u32>().is_ok() && column.parse::<u32>().is_ok()
 }
 
 /// The words of a line that are no numbers or ids.
@@ -142,6 +155,9 @@ mod tests {
             "2026/01/01 10:00:00 http: panic serving 10.0.0.1:4711: assignment to entry in nil map",
             "server: db.c:7: put: Assertion `size > 0' failed.",
             "==7==ERROR: AddressSanitizer: heap-use-after-free",
+            "==7==WARNING: MemorySanitizer: use-of-uninitialized-value",
+            "==7==ERROR: LeakSanitizer: detected memory leaks",
+            "src/kv.c:3:5: runtime error: division by zero",
             "2026-01-01 10:00:00.000 UTC [7] PANIC:  could not locate a valid checkpoint record",
         ];
         let harmless = [
@@ -152,6 +168,9 @@ mod tests {
             "non-fatal error: connection reset",
             "built with AddressSanitizer, and without data race detection",
             "installing a handler for Segmentation fault",
+            "==7==LeakSanitizer has encountered a fatal error.",
+            "kv.go:12: recovered: runtime error: index out of range [1] with length 1",
+            "10:00:00: runtime error: the script of a client failed",
         ];
         let log = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&log, [harmless, crashes].concat().join("\n")).unwrap();

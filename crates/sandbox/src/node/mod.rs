@@ -316,6 +316,10 @@ impl Shared {
         if let Some(user) = &command.user {
             identity::set_user(&mut process, user, &self.folder)?;
         }
+        if !command.is_untraced || crate::is_in_virtual_time() {
+            // Each build with AddressSanitizer would fail at its exit: the search for leaks needs ptrace for itself.
+            process.env("LSAN_OPTIONS", "detect_leaks=0");
+        }
         if command.inherits_environment {
             process.envs(rashomon_command::inherited_variables());
         }

@@ -22,8 +22,9 @@ const MONOTONIC_NS: usize = 0;
 const WALL_OFFSET_NS: usize = 1;
 const READS_LEFT: usize = 2;
 
-/// Where each process has the shared memory. Without address randomization, nothing else is there.
-pub(crate) const CLOCK_ADDRESS: u64 = 0x6f00_0000_0000;
+/// Where each process has the shared memory. Without address randomization, nothing else is there. Sanitizers only
+/// allow some ranges, and all of them allow this one, below position-independent programs.
+pub(crate) const CLOCK_ADDRESS: u64 = 0x5510_0000_0000;
 /// The address of an empty `timespec` in each process.
 pub(super) const ZERO_TIMEOUT: u64 = CLOCK_ADDRESS + 64;
 /// Free for the arguments of system calls that the supervisor makes in a process.
