@@ -98,6 +98,7 @@ impl Supervisor {
             "file-nr" => "100\t0\t1000000\n".into(),
             "boot_id" => "00000000-0000-4000-8000-000000000000\n".into(),
             "uuid" => uuid(&self.random.bytes(host, UUID_BYTES)),
+            "tcp" | "tcp6" => self.network.listener_table(host, name == "tcp6"),
             "vmstat" | "diskstats" | "cgroups" | "schedstat" | "interrupts" | "zoneinfo" | "locks" | "unix"
             | "sockstat" => String::new(),
             _ => return None,

@@ -24,6 +24,8 @@ impl Supervisor {
             return Err(Errno::EINVAL);
         }
         let is_ipv6 = match family {
+            // The kernel does not know the simulated sockets. Without this protocol, `ss` reads `/proc/net/tcp`.
+            libc::AF_NETLINK if protocol == libc::NETLINK_SOCK_DIAG => return Err(Errno::EPROTONOSUPPORT),
             libc::AF_UNIX | libc::AF_NETLINK => return Ok(Action::Pass),
             libc::AF_INET => false,
             libc::AF_INET6 => true,

@@ -16,6 +16,7 @@ mod links;
 mod listeners;
 mod option_table;
 mod options;
+mod listener_table;
 mod packets;
 mod socket;
 mod timeouts;
