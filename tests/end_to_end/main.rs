@@ -70,6 +70,8 @@ mod unprivileged;
 mod values;
 mod verdicts;
 mod virtual_network;
+#[cfg(target_arch = "x86_64")]
+mod virtual_code;
 mod virtual_swarm;
 mod virtual_time;
 mod zookeeper;

@@ -80,6 +80,9 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     /// The rare behavior of Linux that the servers get; only in virtual time.
     #[serde(rename = "kernel_behavior", default, skip_serializing_if = "KernelBehaviors::is_empty")]
     pub kernel: KernelBehaviors,
+    /// The instructions at which threads that wait in a loop let others run. A run in virtual time adds those that it needs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub spin_loops: Vec<String>,
     /// How many keys the clients use at a time, if fewer than the default of the workload.
     #[serde(rename = "most_keys", default, skip_serializing_if = "Option::is_none")]
     pub max_keys: Option<u16>,
@@ -123,6 +126,7 @@ impl SavedPlan {
             script,
             simulation,
             kernel: self.kernel,
+            spin_loops: self.spin_loops,
             max_keys,
             command,
         })

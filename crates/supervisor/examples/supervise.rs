@@ -4,7 +4,8 @@
 //! unshare -Urpfmi --mount-proc target/debug/examples/supervise SEED PROGRAM ARGUMENT...
 //! ```
 //!
-//! The variable `KERNEL_BEHAVIOR` may have a value of `--kernel-behavior`.
+//! The variable `KERNEL_BEHAVIOR` may have a value of `--kernel-behavior`, and `SPIN_LOOPS` sites with spaces between
+//! them.
 
 use std::error::Error;
 use std::process::Command;
@@ -21,6 +22,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut options = Options::new(seed.parse()?);
     if let Ok(names) = std::env::var("KERNEL_BEHAVIOR") {
         options.kernel = names.parse()?;
+    }
+    for site in std::env::var("SPIN_LOOPS").unwrap_or_default().split_whitespace() {
+        options.spin_loops.push(site.parse()?);
     }
     let report = supervise(Command::new(program).args(arguments), &options)?;
     println!("{} after {}; hash {}", report.ending, report.ended_at, report.hash);

@@ -16,8 +16,8 @@
 //! # Ok::<(), rashomon_supervisor::SupervisorError>(())
 //! ```
 //!
-//! `engine/calls/table.rs` lists every system call. Threads only switch at system calls, and computing takes no time.
-//! So races on memory stay hidden, and a thread that spins on memory ends the run.
+//! `engine/calls/table.rs` lists every system call. Threads only switch at system calls and in spin loops, and
+//! computing takes no time. So races on memory stay hidden.
 
 mod control;
 mod engine;
@@ -25,6 +25,7 @@ mod isolation;
 mod options;
 mod origin;
 mod report;
+mod site;
 mod sys;
 mod trace;
 mod wall_clock;
@@ -35,6 +36,7 @@ pub use isolation::{Core, PrivateFiles};
 pub use options::{Branch, Options};
 pub use origin::Origin;
 pub use report::{Ending, Message, Report, SupervisorError};
+pub use site::CodeSite;
 pub use trace::{RunHash, Trace};
 pub use wall_clock::WallClock;
 

@@ -5,6 +5,8 @@ use std::time::Duration;
 use rashomon_core::{KernelBehavior, KernelBehaviors, Rng, Time};
 use serde::{Deserialize, Serialize};
 
+use crate::CodeSite;
+
 /// Each core makes runtimes start more threads, and so makes a run more expensive.
 const CORE_COUNTS: [u32; 3] = [2, 2, 4];
 
@@ -24,6 +26,8 @@ pub struct Options {
     pub time_limit: Duration,
     /// The processor time that a thread may use between two system calls, and the real time that it may wait in one.
     pub spin_limit: Duration,
+    /// The loops with which earlier runs have [ended](crate::Ending::NewSpinLoop). Those of other builds are ignored.
+    pub spin_loops: Vec<CodeSite>,
     /// Whether to record [messages](crate::Report::messages). It does not change the run.
     pub records_messages: bool,
 }
@@ -39,6 +43,7 @@ impl Options {
             until: None,
             time_limit: Duration::from_secs(24 * 3600),
             spin_limit: Duration::from_secs(10),
+            spin_loops: Vec::new(),
             records_messages: false,
         }
     }

@@ -10,7 +10,7 @@ use rashomon_command::OpenedFiles;
 use rashomon_core::Time;
 use serde::{Deserialize, Serialize};
 
-use crate::{RunHash, Trace};
+use crate::{CodeSite, RunHash, Trace};
 
 /// A finished run.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -33,6 +33,8 @@ pub struct Report {
     pub rejected: Vec<String>,
     /// The options of sockets that servers have set, but that have no effect here, such as `TCP_CORK of nginx`.
     pub ignored_options: Vec<String>,
+    /// Whether the processor has trapped each `cpuid`. Otherwise a program may have found `rdrand`.
+    pub has_cpuid_faults: bool,
 }
 
 impl Report {
@@ -63,6 +65,9 @@ pub enum Ending {
     /// A thread has computed for this many seconds without a system call.
     /// If its host is starved, it may wait for the spinlock of a thread that is held back.
     Spinning { thread: String, seconds: u64, is_starved: bool },
+    /// A thread waits in a loop that counts its laps. Start the run again, with the site in
+    /// [`Options::spin_loops`](crate::Options::spin_loops).
+    NewSpinLoop { thread: String, site: CodeSite },
     /// The processes have computed for this many seconds, far longer than the virtual time so far. The thread is the
     /// first one of the busiest process.
     Overloaded { thread: String, seconds: u64 },
@@ -87,6 +92,9 @@ impl fmt::Display for Ending {
             Self::Spinning { thread, seconds, is_starved } => {
                 let hint = if *is_starved { ", perhaps only because of the fault starve" } else { "" };
                 write!(f, "{thread} computed for {seconds} s without a system call{hint}")
+            }
+            Self::NewSpinLoop { thread, site } => {
+                write!(f, "{thread} waits in a loop without a system call, at {site}")
             }
             Self::Overloaded { thread, seconds } => {
                 write!(f, "{thread} never rests: time has hardly passed in {seconds} CPU s")

@@ -195,6 +195,7 @@ impl TestOptions {
             script: None,
             simulation: None,
             kernel: self.kernel.clone().unwrap_or_default(),
+            spin_loops: Vec::new(),
             max_keys: None,
             long_run: self.long_run,
             command: None,

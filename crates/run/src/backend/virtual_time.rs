@@ -52,7 +52,7 @@ impl VirtualTime {
             return Ok(run.checked.into());
         }
         if request.branch.is_none() && request.reference.is_none() && request.stop_at.is_none() {
-            run = run.repeat_if_invalid(&self.children, plan, folder);
+            run = run.repeat_if_invalid(&self.children, folder);
         }
         let written = run.save(folder);
         Ok(CheckedRun::from(run.checked).with_files(Some(folder.clone()), written))

@@ -28,7 +28,7 @@ use rashomon_supervisor::{Branch, Ending, Message, Options, Report, RunHash, Tra
 use crate::loaded::loaded_by;
 use crate::phases::{Observations, ObservedRun};
 use crate::process::{ChildRuns, command_with_input};
-use crate::results::RunFolder;
+use crate::results::{RunFolder, no_links};
 pub use controller::control;
 pub(crate) use controller::control_plan;
 pub use replay::Reference;
@@ -43,6 +43,8 @@ const OBSERVATIONS_FILE: &str = ".observations";
 const CONTROLLER_LOG: &str = ".controller";
 /// Each phase has a deadline of its own. This one only ends a run if the harness has a bug.
 const EXTRA_TIME: Duration = Duration::from_secs(2 * 3600);
+/// A run is started again for each new spin loop, up to this number.
+const MAX_SPIN_LOOPS: usize = 16;
 
 /// How a plan is simulated. Times are those of the history.
 #[derive(Default)]
@@ -65,9 +67,12 @@ pub(crate) struct VirtualRun {
     pub(crate) trace: Trace,
     /// When the run ended.
     pub(crate) ended_at: Time,
+    /// See [`Report::has_cpuid_faults`].
+    has_cpuid_faults: bool,
 }
 
 /// Simulates a [prepared](Plan::prepare) plan in a child process, on one core, and checks it. The history and the logs go to `folder`.
+/// The plan of the result also has the spin loops that were found.
 /// Several threads may call this at the same time.
 pub(crate) fn simulate(
     children: &ChildRuns,
@@ -92,7 +97,7 @@ pub(crate) fn simulate(
     let log = text(CONTROLLER_LOG);
     let report = take(REPORT_FILE);
     ensure!(!children.is_stopped() || status.success(), "the run was stopped");
-    let Some(Report { ending, ended_at, hash, trace, messages, opened, rejected, ignored_options }) =
+    let Some(Report { ending, ended_at, hash, trace, messages, opened, rejected, ignored_options, has_cpuid_faults }) =
         Report::from_bytes(&report)
     else {
         bail!("the supervisor failed ({status})");
@@ -106,6 +111,14 @@ pub(crate) fn simulate(
         }
         Ending::Exited { .. } if !log.is_empty() => bail!("{}{hint}", log.trim().trim_start_matches("rashomon: ")),
         Ending::Exited { .. } => bail!("{ending}"),
+        Ending::NewSpinLoop { site, .. } if plan.spin_loops.len() < MAX_SPIN_LOOPS => {
+            let mut plan = plan.clone();
+            plan.spin_loops.push(site.to_string());
+            // They may not exist. The next run overwrites all other files.
+            let _ = no_links::remove_folder(&folder.nodes());
+            let _ = no_links::remove_file(&folder.history());
+            return simulate(children, &plan, options, folder);
+        }
         _ => Observations::of_aborted(format!("{ending}; leave out --simulate")),
     };
     observations.ignored_options = ignored_options;
@@ -121,7 +134,7 @@ pub(crate) fn simulate(
     checked.rows.push(("virtual time".into(), ended_at.to_string()));
     checked.rows.extend(rejected.map(|calls| ("rejected system calls".into(), calls)));
     checked.loaded = loaded_by(plan, &all_opened(opened), Path::new(RUN_FOLDER), started_at.into());
-    Ok(VirtualRun { checked, hash, trace, ended_at })
+    Ok(VirtualRun { checked, hash, trace, ended_at, has_cpuid_faults })
 }
 
 /// The files that were opened below the supervisor, with the paths that they have here, and those of the models.
@@ -144,6 +157,8 @@ fn all_opened(supervised: OpenedFiles) -> OpenedFiles {
 fn supervisor_command(children: &ChildRuns, plan: &Plan, options: &RunOptions, folder: &RunFolder) -> Result<Command> {
     // This writes the package to the cache, which is read-only for the run.
     rashomon_description::provide_python_package(&mut Command::new("python3"));
+    let spin_loops: Result<_, String> = plan.spin_loops.iter().map(|site| site.parse()).collect();
+    let spin_loops = spin_loops.map_err(anyhow::Error::msg).context("reading spin_loops of the plan")?;
     let job = Job {
         plan: match &children.restart {
             Some(restart) => serde_json::to_string(&(plan, OsStr::new(RUN_FOLDER), &restart.state))?,
@@ -155,6 +170,7 @@ fn supervisor_command(children: &ChildRuns, plan: &Plan, options: &RunOptions, f
             branch: options.branch,
             until: options.until,
             time_limit: Duration::from_millis(plan.time_limit_ms) * 2 + EXTRA_TIME,
+            spin_loops,
             records_messages: options.keeps_details,
             ..Options::new(plan.seed)
         },

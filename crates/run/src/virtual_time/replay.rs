@@ -9,7 +9,6 @@ use anyhow::{Context, Result};
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
-use rashomon_plan::Plan;
 use rashomon_report::{Replay, Verdict};
 
 use super::{RunOptions, Trace, VirtualRun, simulate};
@@ -23,6 +22,10 @@ const TRACE_FILE: &str = "trace.gz";
 const REPETITION: &str = "repetition";
 /// Traces may come from others.
 const MAX_TRACE_BYTES: u64 = 1 << 30;
+
+const RDRAND_IS_POSSIBLE: &str = "a program may use the instruction rdrand or rdseed";
+const RDRAND_IS_LIKELY: &str =
+    "the likely reason is the instruction rdrand or rdseed, which this processor can't hide from all programs";
 
 /// The run with which repetitions of its plan are compared. By default it is the first run that ends with this reference, or with a clone.
 #[derive(Clone, Default)]
@@ -58,24 +61,27 @@ impl VirtualRun {
     fn compare(&self, other: &Fingerprint) -> Replay {
         let hash = self.hash.to_string();
         let trace = other.trace.as_ref().filter(|_| other.hash != hash);
-        let first_difference = trace.and_then(|trace| self.trace.first_difference(trace));
+        let hint = if self.has_cpuid_faults { RDRAND_IS_POSSIBLE } else { RDRAND_IS_LIKELY };
+        let step = trace.and_then(|trace| self.trace.first_difference(trace));
+        let first_difference = step.map(|step| format!("{step}; if no input has changed, {hint}"));
         Replay { hash, other_hash: Some(other.hash.clone()), first_difference }
     }
 
     /// Runs the plan once more if this run is invalid, and notes in the verdict whether the hashes match. If they do, the result has
     /// the [details](RunOptions::keeps_details) of the second run. The violation counts even if the second run fails.
-    pub(crate) fn repeat_if_invalid(mut self, children: &ChildRuns, plan: &Plan, folder: &RunFolder) -> Self {
+    pub(crate) fn repeat_if_invalid(mut self, children: &ChildRuns, folder: &RunFolder) -> Self {
         if self.checked.verdict.verdict == Verdict::Invalid
-            && let Err(error) = self.repeat(children, plan, folder)
+            && let Err(error) = self.repeat(children, folder)
             && !children.is_stopped()
         {
-            errln!("seed {}: repeating the failure failed: {error:#}", plan.seed);
+            errln!("seed {}: repeating the failure failed: {error:#}", self.checked.run.plan.seed);
         }
         self
     }
 
-    fn repeat(&mut self, children: &ChildRuns, plan: &Plan, folder: &RunFolder) -> Result<()> {
+    fn repeat(&mut self, children: &ChildRuns, folder: &RunFolder) -> Result<()> {
         let second = RunFolder::create_at(&folder.path().join(REPETITION))?;
+        let plan = &self.checked.run.plan;
         let again = simulate(children, plan, &RunOptions { keeps_details: true, ..RunOptions::default() }, &second);
         if children.is_stopped() {
             return second.remove();

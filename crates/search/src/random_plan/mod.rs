@@ -122,6 +122,7 @@ fn simulation_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
         script: None,
         simulation: Some(Simulation { network, disk, consensus, traffic, worst_majority, tuning, triggers, batch_us }),
         kernel: rashomon_core::KernelBehaviors::default(),
+        spin_loops: Vec::new(),
         max_keys: None,
         long_run: options.long_run,
         command: Some(options.command(seed)),

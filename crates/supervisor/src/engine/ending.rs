@@ -65,6 +65,7 @@ impl Supervisor {
             hash: self.trace.hash,
             trace: self.trace,
             messages,
+            has_cpuid_faults: self.has_cpuid_faults,
             opened: self.opened,
             rejected: Vec::from_iter(self.rejected),
             ignored_options: Vec::from_iter(self.network.ignored_options),

@@ -10,7 +10,7 @@ use crate::sys::{self, CpuidResult, Registers, Tracee};
 /// The processor runs at 2 GHz.
 const TICKS_PER_NS: u64 = 2;
 
-const CPUID: [u8; 2] = [0x0f, 0xa2];
+pub(super) const CPUID: [u8; 2] = [0x0f, 0xa2];
 const RDTSC: [u8; 2] = [0x0f, 0x31];
 const RDTSCP: [u8; 3] = [0x0f, 0x01, 0xf9];
 
@@ -57,6 +57,14 @@ impl Supervisor {
         }
         Tracee(id).set_registers(registers)?;
         Ok(true)
+    }
+
+    /// For a thread that has hit the trap in place of the instruction.
+    pub(super) fn emulate_cpuid(&mut self, id: Pid) -> Result<()> {
+        let mut registers = Tracee(id).registers()?;
+        self.cpuid(&mut registers);
+        registers.rip += CPUID.len() as u64;
+        Tracee(id).set_registers(registers)
     }
 
     fn cpuid(&mut self, registers: &mut Registers) {

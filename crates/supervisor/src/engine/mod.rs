@@ -6,6 +6,7 @@
 
 mod calls;
 mod clock;
+mod code;
 mod ending;
 mod execution;
 mod exits;
@@ -18,6 +19,7 @@ mod procfs;
 mod random;
 mod scheduler;
 mod seccomp;
+mod spin;
 mod spurious_wakeups;
 mod stops;
 mod threads;
@@ -43,15 +45,18 @@ use calls::{Completions, DescriptorCache, FutexWaiter, Timer, TimerId, VirtualMe
 #[cfg(target_arch = "x86_64")]
 pub(crate) use clock::CLOCK_ADDRESS;
 use clock::{Clock, START, after};
+use code::TrapsByFile;
 use host::Host;
 use network::Network;
 use random::Random;
 use threads::{Process, Thread};
+use watchdog::Watchdog;
 
 /// A run in progress. All threads but the one that runs are stopped by ptrace.
 struct Supervisor {
     options: Options,
     traps: sys::OwnTraps,
+    watchdog: Watchdog,
     clock: Clock,
     random: Random,
     hosts: Vec<Host>,
@@ -80,6 +85,9 @@ struct Supervisor {
     unhandled: BTreeMap<Pid, i32>,
     /// The results of `cpuid` by its two inputs.
     cpuid_cache: BTreeMap<(u32, u32), CpuidResult>,
+    /// See [`Report::has_cpuid_faults`].
+    has_cpuid_faults: bool,
+    traps_by_file: TrapsByFile,
     /// See [`Report::opened`].
     opened: OpenedFiles,
     /// See [`Report::rejected`].
@@ -117,7 +125,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
     }
     // Otherwise another process would remove orphans, at times that the seed does not determine.
     nix::sys::prctl::set_child_subreaper(true).map_err(SupervisorError::context("adopt orphans"))?;
-    let _watchdog = watchdog::start().map_err(SupervisorError::context("start a timer"))?;
+    let watchdog = Watchdog::start().map_err(SupervisorError::context("start a timer"))?;
     let traps = sys::OwnTraps::new().map_err(SupervisorError::context("handle SIGSEGV"))?;
     let clock = Clock::new().map_err(SupervisorError::context("create shared memory"))?;
     let host = Host::create().map_err(SupervisorError::context("create a network namespace"))?;
@@ -134,6 +142,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
     let mut supervisor = Supervisor {
         options: options.clone(),
         traps,
+        watchdog,
         clock,
         random: Random::new(options.seed),
         hosts: vec![host],
@@ -152,6 +161,8 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         exits: BTreeMap::new(),
         unhandled: BTreeMap::new(),
         cpuid_cache: BTreeMap::new(),
+        has_cpuid_faults: true,
+        traps_by_file: TrapsByFile::new(),
         opened: OpenedFiles::default(),
         rejected: BTreeSet::new(),
         trace,

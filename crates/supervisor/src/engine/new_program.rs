@@ -96,7 +96,9 @@ impl Supervisor {
 
         self.execute_checked(&mut call, nr::shmat, &[self.clock.memory_id as u64, CLOCK_ADDRESS])?;
         // Not every processor can trap `cpuid`.
-        let _ = self.execute(&mut call, nr::arch_prctl, &[sys::ARCH_SET_CPUID, false.into()]);
+        let result = self.execute(&mut call, nr::arch_prctl, &[sys::ARCH_SET_CPUID, false.into()]);
+        self.has_cpuid_faults &= result == Ok(0);
+        self.set_traps(id, 0..u64::MAX);
         Ok(call)
     }
 }

@@ -43,9 +43,11 @@ const RULES: [Rule; 4] = [
     Rule { call: nr::epoll_pwait, argument: 3, stops_if: TIMEOUT_IS_NOT_ZERO },
 ];
 
+const LOADS_CODE: Rule = Rule { call: nr::mmap, argument: 2, stops_if: &[only(libc::PROT_READ | libc::PROT_EXEC)] };
+
 impl Supervisor {
     pub(super) fn install_seccomp_filter(&mut self, call: &mut Call) -> Result<()> {
-        let filter = filter();
+        let filter = filter(self.uses_traps());
         let header = Ptr::<sock_fprog>::new(SCRATCH);
         let instructions = Ptr::new(SCRATCH + size_of::<sock_fprog>() as u64);
         call.memory.write(header.field(offset_of!(sock_fprog, len)), filter.len() as u16)?;
@@ -61,13 +63,13 @@ impl Supervisor {
     }
 }
 
-fn filter() -> Vec<sock_filter> {
+fn filter(uses_traps: bool) -> Vec<sock_filter> {
     // The calls of 32-bit programs have other numbers.
     let mut filter = vec![load(offset_of!(seccomp_data, arch))];
     filter.extend(unless(BPF_JEQ, AUDIT_ARCH_X86_64, &[STOP]));
 
     filter.push(load(offset_of!(seccomp_data, nr)));
-    for rule in RULES {
+    for rule in RULES.into_iter().chain(uses_traps.then_some(LOADS_CODE)) {
         filter.extend(when(BPF_JEQ, rule.call as u32, &rule.instructions()));
     }
     for number in PASSED {

@@ -8,9 +8,11 @@ use nix::libc;
 use nix::unistd::Pid;
 use rashomon_core::Time;
 
-use super::calls::{Call, is_recorded, nr};
+use super::calls::{Call, is_32_bit, is_recorded, nr};
 use super::clock::after;
+use super::code::TrapPurpose;
 use super::execution::Attempt;
+use super::spin::{Computation, SpinState};
 use super::{Supervisor, Thread};
 use crate::Ending;
 use crate::sys::{self, Tracee};
@@ -19,7 +21,7 @@ use crate::sys::{self, Tracee};
 const CALL_BOUNDARY_SIGNAL: i32 = libc::SIGTRAP | 0x80;
 /// A status of waitpid(2) has the event of ptrace above these bits.
 const EVENT_SHIFT: u32 = 16;
-const NO_SIGNAL: i32 = 0;
+pub(super) const NO_SIGNAL: i32 = 0;
 
 /// A thread that looks for files this often in a row may wait for another one to create them.
 const MAX_UNRECORDED_CALLS: u32 = 2000;
@@ -40,6 +42,10 @@ pub(super) enum Stop {
     Vfork,
     /// It only gets the signal if it is resumed with it.
     Signal(i32),
+    /// The supervisor has executed an instruction for it.
+    Emulated,
+    /// It waits in a loop, and must let others run.
+    Spin,
 }
 
 /// The threads whose changes the supervisor accepts while it waits for one.
@@ -122,7 +128,12 @@ impl Supervisor {
             let Thread { process, host, .. } = *self.threads.get(&id).ok_or(Errno::ESRCH)?;
             match stop {
                 Stop::Call => {
-                    let call = Box::new(Call::new(id, process, host, Tracee(id).registers()?, self.clock.now()));
+                    let mut call = Box::new(Call::new(id, process, host, Tracee(id).registers()?, self.clock.now()));
+                    if call.number == nr::mmap && !is_32_bit(&call) {
+                        self.load_code(&mut call)?;
+                        continue;
+                    }
+                    *self.spin_state(id)? = SpinState::default();
                     unrecorded_calls = if is_recorded(call.number) { 0 } else { unrecorded_calls + 1 };
                     let preempted_until = match unrecorded_calls {
                         0 => self.preemption(id),
@@ -144,11 +155,9 @@ impl Supervisor {
                 Stop::Clone => self.adopt_child(id, false)?,
                 // The parent would wait in the kernel, so it stays stopped until the child releases it.
                 Stop::Vfork => return self.adopt_child(id, true),
-                Stop::Signal(libc::SIGSEGV) => {
-                    let is_emulated = self.emulate_instruction(id)?;
-                    if !is_emulated {
-                        pending_signal = Some(libc::SIGSEGV);
-                    } else if let Some(until) = self.preemption(id) {
+                Stop::Spin => return self.yield_in_loop(id),
+                Stop::Emulated => {
+                    if let Some(until) = self.preemption(id) {
                         self.schedule(id, until);
                         return Ok(());
                     }
@@ -167,8 +176,7 @@ impl Supervisor {
         let thread = self.threads.get(&id).ok_or(Errno::ESRCH)?;
         self.clock.publish(self.wall_offset_ns(thread.host), thread.reads_left);
         self.traps.renew();
-        Tracee(id).resume(signal)?;
-        let stop = self.wait_for_stop(id, watch);
+        let stop = self.run_through_traps(id, signal, watch);
 
         // Its reads of the clock have taken time, also if it has ended.
         let reads = self.clock.collect();
@@ -177,11 +185,49 @@ impl Supervisor {
         {
             *reads_left = reads_left.saturating_sub(reads);
         }
-        stop
+        match stop? {
+            Stop::Signal(libc::SIGSEGV) if self.emulate_instruction(id)? => Ok(Stop::Emulated),
+            stop => Ok(stop),
+        }
+    }
+
+    /// Only returns for a trap if that has an effect on the run.
+    fn run_through_traps(&mut self, id: Pid, mut signal: i32, watch: Watch) -> Result<Stop> {
+        if let Some(stop) = self.stop_if_still_idle(id)? {
+            return Ok(stop);
+        }
+        loop {
+            Tracee(id).resume(signal)?;
+            signal = NO_SIGNAL;
+            let mut computation = Computation::default();
+            let stop = self.wait_and_check(id, watch, |this| this.check_for_spin_loop(id, &mut computation))?;
+            match self.hit_trap(id, stop)? {
+                None => return Ok(stop),
+                Some(TrapPurpose::Cpuid) => {
+                    self.emulate_cpuid(id)?;
+                    return Ok(Stop::Emulated);
+                }
+                Some(TrapPurpose::SpinLoop) => {
+                    if let Some(stop) = self.count_lap(id)? {
+                        return Ok(stop);
+                    }
+                }
+            }
+        }
     }
 
     /// Fails if the thread ends instead, or the run.
     pub(super) fn wait_for_stop(&mut self, id: Pid, watch: Watch) -> Result<Stop> {
+        self.wait_and_check(id, watch, |_| Ok(None))
+    }
+
+    /// Calls `check` from time to time, which may stop the thread.
+    fn wait_and_check(
+        &mut self,
+        id: Pid,
+        watch: Watch,
+        mut check: impl FnMut(&mut Self) -> Result<Option<Stop>>,
+    ) -> Result<Stop> {
         let watched = match watch {
             Watch::Thread => Some(id),
             Watch::AllThreads => None,
@@ -192,6 +238,9 @@ impl Supervisor {
                 // The timer of the watchdog has expired.
                 Err(Errno::EINTR) => {
                     self.check_progress(id, &mut progress)?;
+                    if let Some(stop) = check(self)? {
+                        return Ok(stop);
+                    }
                     continue;
                 }
                 result => result?,

@@ -11,6 +11,8 @@ use rashomon_core::Time;
 
 use super::Supervisor;
 use super::calls::{Call, CoreSet, Wait, errno_of};
+use super::code::ProcessTraps;
+use super::spin::SpinState;
 use super::stops::Watch;
 use crate::sys::Tracee;
 use crate::{HostId, Origin};
@@ -38,6 +40,7 @@ pub(super) struct Process {
     pub(super) signalfd_mask: u64,
     /// Whether a fault or another process has sent it SIGSTOP.
     pub(super) is_stopped: bool,
+    pub(super) traps: ProcessTraps,
 }
 
 pub(super) struct Thread {
@@ -59,6 +62,7 @@ pub(super) struct Thread {
     pub(super) busy_calls: u32,
     /// Its calls of `sched_yield` since then.
     pub(super) yields: u32,
+    pub(super) spin: SpinState,
     /// How often it may still read the clock before it is starved.
     pub(super) reads_left: Option<u64>,
     /// If it is false, the supervisor saves the time to read the pending signals from `/proc`.
@@ -82,6 +86,7 @@ impl Process {
             processor_time: Time::ZERO,
             signalfd_mask: 0,
             is_stopped: false,
+            traps: ProcessTraps::default(),
         })
     }
 }
@@ -99,6 +104,7 @@ impl Thread {
             busy_calls: 0,
             affinity: None,
             yields: 0,
+            spin: SpinState::default(),
             reads_left: None,
             may_have_signals: false,
         }
@@ -125,6 +131,7 @@ impl Supervisor {
                 origin: inherited.origin.of_child(inherited.has_accepted && parent_process != self.first),
                 started_at: self.clock.now(),
                 signalfd_mask: inherited.signalfd_mask,
+                traps: inherited.traps.clone(),
                 ..Process::new(id, parent_process)?
             };
             self.processes.insert(id, child);

@@ -17,6 +17,7 @@ use super::{Supervisor, call_name};
 use crate::{Ending, sys};
 
 const INTERVAL: Duration = Duration::from_millis(250);
+const SPIN_INTERVAL: Duration = Duration::from_millis(5);
 /// All processes together may compute for this many [spin limits](crate::Options::spin_limit), and then this much
 /// longer than virtual time passes.
 const START_LIMITS: u32 = 12;
@@ -31,18 +32,45 @@ pub(super) struct Progress {
     sleeps: u32,
 }
 
-/// Interrupts the waits of this thread, until the timer is dropped.
-pub(super) fn start() -> Result<Timer> {
-    sys::interrupt_with(Signal::SIGALRM)?;
-    let event = SigevNotify::SigevThreadId { signal: Signal::SIGALRM, thread_id: gettid().as_raw(), si_value: 0 };
-    let mut timer = Timer::new(ClockId::CLOCK_MONOTONIC, SigEvent::new(event))?;
-    timer.set(Expiration::Interval(INTERVAL.into()), TimerSetTimeFlags::empty())?;
-    Ok(timer)
+/// Interrupts the waits of the thread that has started it.
+pub(super) struct Watchdog {
+    timer: Timer,
+    period: Duration,
+    since_check: Duration,
+}
+
+impl Watchdog {
+    pub(super) fn start() -> Result<Self> {
+        sys::interrupt_with(Signal::SIGALRM)?;
+        let event = SigevNotify::SigevThreadId { signal: Signal::SIGALRM, thread_id: gettid().as_raw(), si_value: 0 };
+        let timer = Timer::new(ClockId::CLOCK_MONOTONIC, SigEvent::new(event))?;
+        let mut watchdog = Self { timer, period: Duration::ZERO, since_check: Duration::ZERO };
+        watchdog.set_period(INTERVAL)?;
+        Ok(watchdog)
+    }
+
+    /// A run with one spin loop often has many, and each one lasts until the supervisor is interrupted.
+    pub(super) fn speed_up(&mut self) -> Result<()> {
+        self.set_period(SPIN_INTERVAL)
+    }
+
+    fn set_period(&mut self, period: Duration) -> Result<()> {
+        if self.period == period {
+            return Ok(());
+        }
+        self.period = period;
+        self.timer.set(Expiration::Interval(period.into()), TimerSetTimeFlags::empty())
+    }
 }
 
 impl Supervisor {
     /// Fails if it has ended the run.
     pub(super) fn check_progress(&mut self, id: Pid, progress: &mut Option<Progress>) -> Result<()> {
+        self.watchdog.since_check += self.watchdog.period;
+        if self.watchdog.since_check < INTERVAL {
+            return Ok(());
+        }
+        self.watchdog.since_check = Duration::ZERO;
         let Some(ending) = self.diagnose(id, progress) else { return Ok(()) };
         self.end(ending);
         // The thread still runs, but the end of a run needs all threads to be stopped.

@@ -13,6 +13,8 @@ use nix::sys::signal::{SigHandler, Signal};
 use nix::sys::stat::{Mode, umask};
 use nix::unistd::Pid;
 
+use super::Plain;
+
 // `libc` only has these requests and the registers for some processors, but the crate must compile for all.
 const PTRACE_GETREGS: c_uint = 12;
 const PTRACE_SETREGS: c_uint = 13;
@@ -22,7 +24,7 @@ const LIMITS: [(Resource, libc::rlim_t); 3] =
     [(Resource::RLIMIT_STACK, 8 << 20), (Resource::RLIMIT_NOFILE, 16_384), (Resource::RLIMIT_CORE, 0)];
 
 /// `struct user_regs_struct` of x86-64.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 #[repr(C)]
 pub(crate) struct Registers {
     r15: u64,
@@ -45,11 +47,11 @@ pub(crate) struct Registers {
     pub(crate) orig_rax: u64,
     pub(crate) rip: u64,
     pub(crate) cs: u64,
-    eflags: u64,
-    rsp: u64,
+    pub(crate) eflags: u64,
+    pub(crate) rsp: u64,
     ss: u64,
-    fs_base: u64,
-    gs_base: u64,
+    pub(crate) fs_base: u64,
+    pub(crate) gs_base: u64,
     ds: u64,
     es: u64,
     fs: u64,
@@ -63,6 +65,12 @@ impl Registers {
     /// The arguments of a system call.
     pub(crate) fn arguments(&self) -> [u64; 6] {
         [self.rdi, self.rsi, self.rdx, self.r10, self.r8, self.r9]
+    }
+
+    /// In the order of their numbers in instructions.
+    pub(crate) fn general(&self) -> [u64; 16] {
+        let Self { rax, rcx, rdx, rbx, rsp, rbp, rsi, rdi, r8, r9, r10, r11, r12, r13, r14, r15, .. } = *self;
+        [rax, rcx, rdx, rbx, rsp, rbp, rsi, rdi, r8, r9, r10, r11, r12, r13, r14, r15]
     }
 
     /// Missing arguments are 0.
@@ -88,6 +96,10 @@ impl Tracee {
         self.request(libc::PTRACE_SYSCALL, 0)
     }
 
+    pub(crate) fn resume_for_one_instruction(self) -> Result<()> {
+        self.request(libc::PTRACE_SINGLESTEP, 0)
+    }
+
     pub(crate) fn detach(self) -> Result<()> {
         self.request(libc::PTRACE_DETACH, 0)
     }
@@ -102,6 +114,22 @@ impl Tracee {
 
     pub(crate) fn set_registers(self, registers: Registers) -> Result<()> {
         self.exchange(PTRACE_SETREGS, 0, registers).map(drop)
+    }
+
+    /// All that the instruction `xsave` stores.
+    pub(crate) fn vector_registers(self) -> Result<Vec<u8>> {
+        const NT_X86_XSTATE: usize = 0x202;
+        const MAX_BYTES: usize = 16 << 10;
+        let mut bytes = vec![0u8; MAX_BYTES];
+        let buffer = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() };
+        let filled = self.exchange(libc::PTRACE_GETREGSET, NT_X86_XSTATE, buffer)?;
+        bytes.truncate(filled.iov_len);
+        Ok(bytes)
+    }
+
+    /// `si_code` of the signal for which it has stopped.
+    pub(crate) fn signal_code(self) -> Result<c_int> {
+        Ok(self.exchange(libc::PTRACE_GETSIGINFO, 0, libc::siginfo_t::zeroed())?.si_code)
     }
 
     /// The detail of the last event. It fails as soon as the thread is being killed.

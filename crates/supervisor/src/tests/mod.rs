@@ -1,5 +1,6 @@
 //! Each test starts this test binary again in new namespaces, where it supervises a Python program.
 
+mod code;
 mod disks;
 mod linux;
 mod network;
@@ -94,7 +95,7 @@ fn the_seed_determines_all_that_a_program_sees() {
 fn what_is_not_simulated_ends_the_run_with_its_name() {
     for (program, reason) in [
         ("import ctypes; ctypes.CDLL(None).msgrcv(0, 0, 0, 0, 0)", "used the system call msgrcv"),
-        ("while True: pass", "computed for 1 s without a system call"),
+        ("sum(range(10**15))", "computed for 1 s without a system call"),
         ("import os; os.read(os.pipe()[0], 1)", "all threads wait for each other"),
         ("import os; os.mkfifo('/tmp/fifo'); open('/tmp/fifo')", "waits in the system call openat"),
     ] {

@@ -64,7 +64,8 @@ use storage::PendingSync;
 #[cfg(test)]
 pub(crate) use table::EMULATED;
 pub(crate) use table::name;
-pub(super) use table::{PASSED, is_recorded, nr};
+pub(super) use table::{PASSED, is_32_bit, is_recorded, nr};
+pub(super) use time::yield_duration;
 pub(super) use timers::{Timer, TimerId};
 
 /// An error is the result for the program.

@@ -220,7 +220,7 @@ pub(in crate::engine) fn is_recorded(number: u64) -> bool {
 }
 
 /// The instruction `syscall` leaves its return address in rcx; `int 0x80` does not.
-fn is_32_bit(call: &Call) -> bool {
+pub(in crate::engine) fn is_32_bit(call: &Call) -> bool {
     call.registers.rcx != call.registers.rip
 }
 

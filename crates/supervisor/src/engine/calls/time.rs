@@ -86,8 +86,8 @@ impl Supervisor {
         }
         let Some(thread) = self.threads.get_mut(&call.thread) else { return DONE };
         let has_made_other_calls = thread.busy_calls > 1;
-        thread.yields = if has_made_other_calls { 0 } else { MAX_YIELD_DOUBLINGS.min(thread.yields + 1) };
-        let until = after(self.clock.now(), FIRST_YIELD * 2u32.pow(thread.yields));
+        thread.yields = if has_made_other_calls { 0 } else { thread.yields.saturating_add(1) };
+        let until = after(self.clock.now(), yield_duration(thread.yields));
         Ok(Action::Wait(Wait::until(until, OnSignal::Continue)))
     }
 
@@ -118,6 +118,11 @@ impl Supervisor {
         }
         Time(time.0.saturating_add_signed(-self.wall_offset_ns(call.host)))
     }
+}
+
+/// How long a thread waits that has yielded this often in a row.
+pub(in crate::engine) fn yield_duration(yields: u32) -> Duration {
+    FIRST_YIELD * 2u32.pow(yields.min(MAX_YIELD_DOUBLINGS))
 }
 
 /// The other clocks of elapsed time show the monotonic time. `vdso.s` has the same list.

@@ -1,0 +1,74 @@
+//! The files from which a process has loaded its code. See proc_pid_maps(5).
+
+use std::fs::{self, File};
+use std::ops::Range;
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use nix::libc;
+use nix::unistd::Pid;
+
+use crate::engine::procfs;
+use crate::{CodeSite, RunHash};
+
+/// The code that the checksum of a site covers.
+const CHECKED_BYTES: usize = 256;
+
+/// A part of a file that is executable, read-only and private. So a write through `/proc` never reaches the file.
+pub(super) struct CodeMapping {
+    pub(super) addresses: Range<u64>,
+    /// Of the first address, in the file.
+    offset: u64,
+    inode: u64,
+    path: PathBuf,
+}
+
+impl CodeMapping {
+    pub(super) fn all_of(id: Pid) -> Vec<Self> {
+        procfs::read(format!("/proc/{id}/maps")).lines().filter_map(Self::parse).collect()
+    }
+
+    fn parse(line: &str) -> Option<Self> {
+        let fields = Vec::from_iter(line.splitn(6, ' '));
+        let [addresses, "r-xp", offset, _device, inode, path] = fields[..] else { return None };
+        let hexadecimal = |digits| u64::from_str_radix(digits, 16).ok();
+        let (start, end) = addresses.split_once('-')?;
+        Some(Self {
+            addresses: hexadecimal(start)?..hexadecimal(end)?,
+            offset: hexadecimal(offset)?,
+            inode: inode.parse().ok()?,
+            path: path.trim_start().into(),
+        })
+    }
+
+    /// `None` for generated code, and if the file was deleted or replaced.
+    pub(super) fn open(&self, id: Pid) -> Option<File> {
+        // The process may be in a container.
+        let root = format!("/proc/{id}/root");
+        let below_root = self.path.strip_prefix(fs::read_link(&root).ok()?).ok()?;
+        let path = Path::new(&root).join(below_root);
+        let file = File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path).ok()?;
+        let status = file.metadata().ok()?;
+        (status.is_file() && status.ino() == self.inode).then_some(file)
+    }
+
+    /// `None` if that part of the file is not in this mapping.
+    pub(super) fn address_of(&self, offset: u64) -> Option<u64> {
+        let address = self.addresses.start.checked_add(offset.checked_sub(self.offset)?)?;
+        self.addresses.contains(&address).then_some(address)
+    }
+
+    /// The site at an offset in the file of this mapping.
+    pub(super) fn site(&self, file: &File, offset: u64) -> Option<CodeSite> {
+        let mut code = [0; CHECKED_BYTES];
+        let len = file.read_at(&mut code, offset).ok()?;
+        let file_name = self.path.file_name()?.to_string_lossy().into();
+        Some(CodeSite { file_name, offset, checksum: RunHash(offset).with(&code[..len]) })
+    }
+}
+
+/// `None` if the code at this address is not from a file.
+pub(in crate::engine) fn site_at(id: Pid, address: u64) -> Option<CodeSite> {
+    let mapping = CodeMapping::all_of(id).into_iter().find(|mapping| mapping.addresses.contains(&address))?;
+    mapping.site(&mapping.open(id)?, address - mapping.addresses.start + mapping.offset)
+}

@@ -1,0 +1,166 @@
+//! Traps are breakpoints: `int3` replaces the first byte of an instruction, in the memory of one process.
+//!
+//! They are set whenever a process loads code from a file, and a fork inherits them. Setting or hitting one is not a step
+//! of the trace, takes no time, and uses no random number. Only its [purpose](TrapPurpose) may change the run.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::ops::Range;
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::rc::Rc;
+
+use nix::Result;
+use nix::errno::Errno;
+use nix::libc;
+use nix::unistd::Pid;
+
+use super::cpuid_sites;
+use super::mappings::CodeMapping;
+use crate::engine::Supervisor;
+use crate::engine::calls::Call;
+use crate::engine::stops::Stop;
+use crate::sys::Tracee;
+
+const INT3: u8 = 0xcc;
+
+#[derive(Clone, Copy)]
+pub(in crate::engine) enum TrapPurpose {
+    /// The processor can't trap this `cpuid`.
+    Cpuid,
+    /// It is one of [`Options::spin_loops`](crate::Options::spin_loops).
+    SpinLoop,
+}
+
+#[derive(Clone, Copy)]
+pub(in crate::engine) struct Trap {
+    purpose: TrapPurpose,
+    replaced_byte: u8,
+}
+
+/// The traps of a process by their address. Forks share them until one loads code.
+pub(in crate::engine) type ProcessTraps = Rc<BTreeMap<u64, Trap>>;
+/// The traps of a file by their offset.
+type FileTraps = Rc<BTreeMap<u64, Trap>>;
+/// Each file is only searched once in a run.
+pub(in crate::engine) type TrapsByFile = BTreeMap<FileVersion, FileTraps>;
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::engine) struct FileVersion {
+    device: u64,
+    inode: u64,
+    len: u64,
+    /// Seconds and nanoseconds.
+    changed_at: (i64, i64),
+}
+
+impl Supervisor {
+    /// Otherwise a thread does not even stop when it loads code.
+    pub(in crate::engine) fn uses_traps(&self) -> bool {
+        !self.has_cpuid_faults || !self.options.spin_loops.is_empty()
+    }
+
+    /// Makes a call of mmap(2) for executable memory, and sets the traps there.
+    pub(in crate::engine) fn load_code(&mut self, call: &mut Call) -> Result<()> {
+        let [_, len, ..] = call.registers.arguments();
+        if let Ok(start) = u64::try_from(self.execute_unchanged(call)?) {
+            self.set_traps(call.process, start..start.saturating_add(len));
+        }
+        Ok(())
+    }
+
+    /// These addresses have new code. Code that can't be read or changed runs without traps.
+    pub(in crate::engine) fn set_traps(&mut self, id: Pid, addresses: Range<u64>) {
+        if !self.uses_traps() {
+            return;
+        }
+        let mut wanted = Vec::new();
+        for mapping in CodeMapping::all_of(id) {
+            let is_new = mapping.addresses.start < addresses.end && addresses.start < mapping.addresses.end;
+            if is_new && let Some(traps) = self.traps_of_file(id, &mapping) {
+                wanted.extend(traps.iter().filter_map(|(offset, trap)| Some((mapping.address_of(*offset)?, *trap))));
+            }
+        }
+        let Some(process) = self.processes.get_mut(&id) else { return };
+        let traps = Rc::make_mut(&mut process.traps);
+        traps.retain(|address, _| !addresses.contains(address));
+        let Ok(memory) = open_memory(id) else { return };
+        for (address, trap) in wanted {
+            if byte_at(&memory, address) == Some(trap.replaced_byte) && write_byte(&memory, address, INT3).is_ok() {
+                traps.insert(address, trap);
+            }
+        }
+    }
+
+    fn traps_of_file(&mut self, id: Pid, mapping: &CodeMapping) -> Option<FileTraps> {
+        let file = mapping.open(id)?;
+        let status = file.metadata().ok()?;
+        let changed_at = (status.ctime(), status.ctime_nsec());
+        let version = FileVersion { device: status.dev(), inode: status.ino(), len: status.len(), changed_at };
+        if let Some(traps) = self.traps_by_file.get(&version) {
+            return Some(Rc::clone(traps));
+        }
+        let mut traps = BTreeMap::new();
+        for (offset, purpose) in self.choose_sites(&file, mapping) {
+            traps.extend(byte_at(&file, offset).map(|replaced_byte| (offset, Trap { purpose, replaced_byte })));
+        }
+        Some(Rc::clone(self.traps_by_file.entry(version).or_insert(traps.into())))
+    }
+
+    /// The offsets in a file that get a trap.
+    fn choose_sites(&self, file: &File, mapping: &CodeMapping) -> Vec<(u64, TrapPurpose)> {
+        let mut sites = Vec::new();
+        for site in &self.options.spin_loops {
+            if mapping.site(file, site.offset).as_ref() == Some(site) {
+                sites.push((site.offset, TrapPurpose::SpinLoop));
+            }
+        }
+        if !self.has_cpuid_faults {
+            sites.extend(cpuid_sites::find(file).into_iter().flatten().map(|offset| (offset, TrapPurpose::Cpuid)));
+        }
+        sites
+    }
+
+    /// If the thread has hit a trap, this moves it back to the start of the instruction. Programs may have their own
+    /// `int3`, or send SIGTRAP.
+    pub(in crate::engine) fn hit_trap(&self, id: Pid, stop: Stop) -> Result<Option<TrapPurpose>> {
+        if stop != Stop::Signal(libc::SIGTRAP) || Tracee(id).signal_code()? != libc::SI_KERNEL {
+            return Ok(None);
+        }
+        let mut registers = Tracee(id).registers()?;
+        registers.rip = registers.rip.wrapping_sub(size_of_val(&INT3) as u64);
+        let Some(trap) = self.trap_at(id, registers.rip) else { return Ok(None) };
+        Tracee(id).set_registers(registers)?;
+        Ok(Some(trap.purpose))
+    }
+
+    /// Like [`Self::step`], for a thread that has hit a trap. No other thread runs while the trap is missing.
+    pub(in crate::engine) fn step_over_trap(&mut self, id: Pid, instructions: usize) -> Result<Option<Stop>> {
+        let address = Tracee(id).registers()?.rip;
+        let Some(trap) = self.trap_at(id, address) else { return Ok(None) };
+        let memory = open_memory(id)?;
+        write_byte(&memory, address, trap.replaced_byte)?;
+        let stop = self.step(id, instructions)?;
+        write_byte(&memory, address, INT3)?;
+        Ok(stop)
+    }
+
+    fn trap_at(&self, id: Pid, address: u64) -> Option<Trap> {
+        let process = self.processes.get(&self.threads.get(&id)?.process)?;
+        process.traps.get(&address).copied()
+    }
+}
+
+/// This file can also change read-only pages.
+fn open_memory(id: Pid) -> Result<File> {
+    File::options().read(true).write(true).open(format!("/proc/{id}/mem")).map_err(|_| Errno::EPERM)
+}
+
+fn byte_at(file: &File, offset: u64) -> Option<u8> {
+    let mut byte = [0];
+    file.read_exact_at(&mut byte, offset).ok()?;
+    Some(byte[0])
+}
+
+fn write_byte(memory: &File, address: u64, byte: u8) -> Result<()> {
+    memory.write_all_at(&[byte], address).map_err(|_| Errno::EFAULT)
+}

@@ -1,0 +1,95 @@
+//! Distinguishes a loop that waits and counts from real work. Work gets closer to its end: it compares other values, or
+//! uses other addresses, than a moment ago.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use iced_x86::{InstructionInfo, InstructionInfoFactory, OpAccess, RflagsBits};
+use nix::unistd::Pid;
+
+use super::accesses::{Access, memory_accesses};
+use crate::engine::code::{NextInstruction, register_value};
+use crate::engine::memory::{Memory, Ptr};
+
+/// The instructions that are watched. Longer laps are not recognized.
+const STEPS: usize = 5000;
+
+/// What a thread has done in [`STEPS`] instructions.
+pub(super) struct Decisions {
+    memory: Memory,
+    factory: InstructionInfoFactory,
+    steps: usize,
+    /// The stack pointers and the addresses of the instructions. The outermost function is first.
+    positions: BTreeSet<(Reverse<u64>, u64)>,
+    used_addresses: BTreeSet<u64>,
+    /// Those whose result was used.
+    comparisons: BTreeSet<Comparison>,
+    last_comparison: Option<Comparison>,
+}
+
+/// Any instruction that sets flags.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Comparison {
+    address: u64,
+    /// `None` if they are not known, as in a vector register.
+    inputs: Option<Vec<u8>>,
+}
+
+impl Decisions {
+    pub(super) fn new(thread: Pid) -> Self {
+        Self {
+            memory: Memory(thread),
+            factory: InstructionInfoFactory::new(),
+            steps: 0,
+            positions: BTreeSet::new(),
+            used_addresses: BTreeSet::new(),
+            comparisons: BTreeSet::new(),
+            last_comparison: None,
+        }
+    }
+
+    pub(super) fn goes_on_with(&mut self, next: &NextInstruction) -> bool {
+        let NextInstruction { instruction, registers } = next;
+        // These decide without flags.
+        if instruction.is_loop() || instruction.is_loopcc() || instruction.is_jcx_short() {
+            return false;
+        }
+        let info = self.factory.info(instruction);
+        let Some(accesses) = memory_accesses(next, info) else { return false };
+        self.positions.insert((Reverse(registers.rsp), registers.rip));
+        self.used_addresses.extend(accesses.iter().map(|access| access.address));
+        if instruction.rflags_read() != RflagsBits::NONE {
+            self.comparisons.extend(self.last_comparison.take());
+        }
+        if instruction.rflags_modified() != RflagsBits::NONE {
+            let inputs = inputs(self.memory, next, info, &accesses);
+            self.last_comparison = Some(Comparison { address: registers.rip, inputs });
+        }
+        self.steps += 1;
+        self.steps < STEPS
+    }
+
+    /// An address in the loop, if the thread has made no progress. It does not depend on where the watching has started.
+    pub(super) fn loop_shared_with(&self, earlier: &Self) -> Option<u64> {
+        let is_known = self.steps == STEPS && self.comparisons.iter().all(|comparison| comparison.inputs.is_some());
+        let is_same = self.positions == earlier.positions
+            && self.used_addresses == earlier.used_addresses
+            && self.comparisons == earlier.comparisons;
+        let (_, address) = self.positions.first()?;
+        (is_known && is_same).then_some(*address)
+    }
+}
+
+/// The bytes of all registers and memory that the instruction reads.
+fn inputs(memory: Memory, next: &NextInstruction, info: &InstructionInfo, accesses: &[Access]) -> Option<Vec<u8>> {
+    let mut bytes = Vec::new();
+    for used in info.used_registers() {
+        if !matches!(used.access(), OpAccess::Write | OpAccess::CondWrite) {
+            bytes.extend(register_value(&next.registers, used.register())?.to_le_bytes());
+        }
+    }
+    for access in accesses {
+        bytes.extend(memory.read_bytes(Ptr::new(access.address), access.len).ok()?);
+    }
+    Some(bytes)
+}

@@ -1,0 +1,91 @@
+//! Proves that a loop is idle: after a lap, all registers and all memory are as before.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use iced_x86::InstructionInfoFactory;
+use nix::unistd::Pid;
+
+use super::accesses::memory_accesses;
+use crate::engine::code::NextInstruction;
+use crate::engine::memory::{Memory, PAGE_BYTES, Ptr};
+use crate::sys::{Registers, Tracee};
+
+/// Watches the instructions of a thread until it is back in the state in which it started.
+pub(super) struct LapSearch {
+    thread: Pid,
+    max_steps: usize,
+    factory: InstructionInfoFactory,
+    /// Before each instruction so far.
+    states: Vec<Registers>,
+    first_vector_registers: Option<Vec<u8>>,
+    /// The content that the written pages had at the start, by their number.
+    first_pages: BTreeMap<u64, Vec<u8>>,
+    is_complete: bool,
+}
+
+pub(super) struct IdleLap {
+    /// In instructions.
+    pub(super) len: usize,
+    /// The instructions up to each state in which the thread can yield; never empty. These states and their order don't
+    /// depend on where the search has started.
+    pub(super) distances: Vec<usize>,
+}
+
+impl LapSearch {
+    pub(super) fn new(thread: Pid, max_steps: usize) -> Self {
+        Self {
+            thread,
+            max_steps,
+            factory: InstructionInfoFactory::new(),
+            states: Vec::new(),
+            first_vector_registers: Tracee(thread).vector_registers().ok(),
+            first_pages: BTreeMap::new(),
+            is_complete: false,
+        }
+    }
+
+    pub(super) fn goes_on_with(&mut self, next: &NextInstruction) -> bool {
+        self.is_complete = self.states.first() == Some(&next.registers) && self.is_rest_unchanged();
+        if self.is_complete || self.states.len() == self.max_steps {
+            return false;
+        }
+        self.states.push(next.registers);
+        self.save_written_pages(next).is_some()
+    }
+
+    pub(super) fn finish(self) -> Option<IdleLap> {
+        if !self.is_complete {
+            return None;
+        }
+        let mut distances = BTreeMap::new();
+        for (distance, registers) in self.states.iter().enumerate() {
+            // States that only differ in memory have no order, so they are left out.
+            distances.entry((registers.rip, registers)).and_modify(|first| *first = None).or_insert(Some(distance));
+        }
+        let distances = Vec::from_iter(distances.into_values().flatten());
+        (!distances.is_empty()).then_some(IdleLap { len: self.states.len(), distances })
+    }
+
+    fn save_written_pages(&mut self, next: &NextInstruction) -> Option<()> {
+        let accesses = memory_accesses(next, self.factory.info(&next.instruction))?;
+        for write in accesses.iter().filter(|access| access.may_write) {
+            let last_address = write.address.checked_add(write.len as u64 - 1)?;
+            for page in write.address / PAGE_BYTES..=last_address / PAGE_BYTES {
+                if let Entry::Vacant(entry) = self.first_pages.entry(page) {
+                    entry.insert(read_page(self.thread, page)?);
+                }
+            }
+        }
+        Some(())
+    }
+
+    fn is_rest_unchanged(&self) -> bool {
+        self.first_pages.iter().all(|(page, first)| read_page(self.thread, *page).as_ref() == Some(first))
+            && Tracee(self.thread).vector_registers().is_ok_and(|now| Some(now) == self.first_vector_registers)
+    }
+}
+
+fn read_page(thread: Pid, page: u64) -> Option<Vec<u8>> {
+    Memory(thread).read_bytes(Ptr::new(page * PAGE_BYTES), PAGE_BYTES as usize).ok()
+}

@@ -1,0 +1,114 @@
+// Programs for code.rs. The first argument selects one. It is also built as a library.
+#include <cpuid.h>
+#include <dlfcn.h>
+#include <errno.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { ARCH_SET_CPUID = 0x1012 };
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static volatile int is_set;
+
+static void *set_later(void *unused) {
+    usleep(3000);
+    pthread_mutex_lock(&lock);
+    is_set = 1;
+    pthread_mutex_unlock(&lock);
+    return unused;
+}
+
+static void print_with_time(unsigned long value) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    printf("%lu at %ld\n", value, now.tv_nsec);
+}
+
+// With an increment of 0, the loop is idle.
+void spin(unsigned long increment) {
+    pthread_t thread;
+    volatile unsigned long laps = 0;
+    is_set = 0;
+    pthread_create(&thread, NULL, set_later, NULL);
+    for (int is_done = 0; !is_done; laps += increment) {
+        pthread_mutex_lock(&lock);
+        is_done = is_set;
+        pthread_mutex_unlock(&lock);
+    }
+    print_with_time(laps);
+}
+
+// Each part only shows its progress in one way: in memory, or in a vector register.
+static void work(void) {
+    for (int round = 0; round < 10; round++) {
+        unsigned long left = 4000000;
+        __asm__ volatile("1: decq %0; jnz 1b" : "+m"(left));
+        double sum = 0;
+        __asm__ volatile("1: addsd %1, %0; ucomisd %2, %0; jb 1b" : "+&x"(sum) : "x"(1.0), "x"(8e6));
+        print_with_time(usleep(1000));
+    }
+}
+
+void print_features(void) {
+    unsigned a, b, c, d, constant;
+    const unsigned short *data;
+    // Both have the bytes of `cpuid`.
+    __asm__ volatile("mov $0xa20f, %0" : "=r"(constant));
+    __asm__ volatile("lea 1f(%%rip), %0; jmp 2f; 1: .short 0xa20f; 2:" : "=r"(data));
+    __cpuid(1, a, b, c, d);
+    printf("rdrand %d, constant %x, data %x\n", (c & bit_RDRND) != 0, constant, *data);
+}
+
+static void on_trap(int signal) { printf("own signal %d\n", signal); }
+
+// Runs a command as on a processor that can't trap `cpuid`.
+static int without_cpuid_faults(char **command) {
+    struct sock_filter filter[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ, SYS_arch_prctl, 0, 3),
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ, ARCH_SET_CPUID, 0, 1),
+        BPF_STMT(BPF_RET, SECCOMP_RET_ERRNO | ENODEV),
+        BPF_STMT(BPF_RET, SECCOMP_RET_ALLOW),
+    };
+    struct sock_fprog program = {sizeof filter / sizeof *filter, filter};
+    prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
+    prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program);
+    return execvp(command[0], command);
+}
+
+int main(int count, char **words) {
+    if (!strcmp(words[1], "without-cpuid-faults")) return without_cpuid_faults(words + 2);
+    setbuf(stdout, NULL);
+    void *library = dlopen(words[2], RTLD_NOW);
+    // The child needs the traps of its parent.
+    if (fork()) {
+        int status;
+        wait(&status);
+        return status != 0;
+    }
+    if (!strcmp(words[1], "idle")) {
+        for (int round = 0; round < 3; round++) spin(0);
+        work();
+    } else if (!strcmp(words[1], "count")) {
+        ((void (*)(unsigned long))dlsym(library, "spin"))(1);
+    } else if (!strcmp(words[1], "work-forever")) {
+        for (volatile unsigned long count = 1; count != 0; count++) {}
+    } else {
+        print_features();
+        ((void (*)(void))dlsym(library, "print_features"))();
+        signal(SIGTRAP, on_trap);
+        __asm__ volatile("int3");
+    }
+    return 0;
+}
