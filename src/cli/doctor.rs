@@ -6,7 +6,7 @@ use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
+use std::process::{Command, ExitCode, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -20,13 +20,15 @@ use rashomon_sandbox::{
     Entered, Inside, Node, NodeCommand, SUBORDINATE_IDS_ADVICE, Sandbox, SandboxError, enter_with_subordinate_ids,
     has_several_users,
 };
-use rashomon_supervisor::{Ending, Options, supervise};
+use rashomon_supervisor::{Ending, Machine, Options, RunHash, supervise};
 
 use super::Failure;
 use rashomon_run::SandboxInjector;
 
 /// The exit code if something is missing.
 const MISSING: u8 = 255;
+/// Its output depends on the clock, on random bytes, and on the order of two processes.
+const SIMULATED_SCRIPT: &str = "head -c 16 /dev/urandom & date +%N && sleep 3600";
 
 /// Checks the prerequisites and prints the findings. Exit code 0 if tests can run, 255 if something is missing.
 ///
@@ -41,7 +43,7 @@ pub(crate) fn command() -> Result<ExitCode, Failure> {
         Ok(Entered::Inside(inside)) => {
             let virtual_time = virtual_time();
             let mut findings = try_sandbox(&inside, &folder);
-            findings.extend([images(), virtual_time]);
+            findings.extend([images(), virtual_time, replay()]);
             let is_ok = findings.iter().all(|finding| finding.state != State::Missing);
             findings.iter().for_each(|finding| outln!("{finding}"));
             Ok(ExitCode::from(if is_ok { 0 } else { MISSING }))
@@ -138,17 +140,45 @@ fn images() -> Finding {
 /// Must be called in a sandbox, while this process has no children.
 fn virtual_time() -> Finding {
     let start = Instant::now();
-    // The supervisor moves its thread to another network namespace.
-    let sleep = || supervise(Command::new("sleep").arg("3600"), &Options::new(0)).map(|report| report.ending);
-    let problem = match std::thread::spawn(sleep).join() {
-        Ok(Ok(Ending::Exited { status: 0 })) => {
-            return Finding::ok("simulate", format!("`sleep 3600` took {:.0?} in virtual time", start.elapsed()));
+    match simulate_script().and_then(|first| Ok(first == simulate_script()?)) {
+        Ok(true) => {
+            let detail =
+                format!("two runs of an hour in virtual time had the same hash, and took {:.0?}", start.elapsed());
+            Finding::ok("simulate", detail)
         }
-        Ok(Ok(ending)) => ending.to_string(),
-        Ok(Err(error)) => error.to_string(),
-        Err(_) => "the supervisor crashed".into(),
-    };
-    Finding::note("simulate", format!("real servers can't run in virtual time: {problem}"))
+        Ok(false) => {
+            Finding::note("simulate", "two runs in virtual time had different hashes: failures may not repeat")
+        }
+        Err(problem) => Finding::note("simulate", format!("real servers can't run in virtual time: {problem}")),
+    }
+}
+
+fn simulate_script() -> Result<RunHash, String> {
+    // The hash covers the ids of processes, so both runs must get the same. Nearly all kernels have this file.
+    let _ = fs::write("/proc/sys/kernel/ns_last_pid", "1000");
+    let mut command = Command::new("sh");
+    command.args(["-c", SIMULATED_SCRIPT]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    // The supervisor moves its thread to another network namespace.
+    let result = std::thread::spawn(move || supervise(&mut command, &Options::new(0))).join();
+    let report = result.map_err(|_| "the supervisor crashed")?.map_err(|error| error.to_string())?;
+    match report.ending {
+        Ending::Exited { status: 0 } => Ok(report.hash),
+        ending => Err(ending.to_string()),
+    }
+}
+
+/// What may give a seed another run here than on other machines.
+fn replay() -> Finding {
+    let Machine { kernel, processor, traps_cpuid, low_limits } = Machine::current();
+    let mut problems = Vec::from_iter(low_limits.iter().map(|(name, value)| format!("the {name} is only {value}")));
+    if !traps_cpuid {
+        problems.push("the processor can't trap cpuid".into());
+    }
+    let detail = format!("Linux {kernel} on {processor}");
+    if problems.is_empty() {
+        return Finding::ok("replay", format!("{detail}; it traps cpuid, and the limits are high enough"));
+    }
+    Finding::note("replay", format!("{detail}; runs of other machines may differ here: {}", problems.join(", ")))
 }
 
 fn machine() -> Finding {
@@ -270,7 +300,7 @@ fn try_sandbox(inside: &Inside, folder: &Path) -> Vec<Finding> {
     findings.push(Finding::of_injector("partition", built.try_partition().map_err(Into::into)));
     let has_disk = built.node(NodeId(1)).and_then(Node::mount_disk);
     let has_queues = built.start_packet_queues(0);
-    findings.push(match launch(&built) {
+    findings.push(match built.separate_files(|files| files.share(folder)).and_then(|()| launch(&built)) {
         Ok(()) => Finding::ok("nodes", "processes run in their namespaces"),
         Err(error) => Finding::missing("nodes", &error),
     });

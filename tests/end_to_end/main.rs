@@ -36,6 +36,7 @@ mod leftovers;
 mod library;
 mod load_balancing;
 mod long_runs;
+mod machines;
 mod maelstrom;
 mod models;
 mod once;

@@ -66,7 +66,8 @@ impl PreparedProbe {
             let target = if description.is_host_command(&argv) { Target::Machine } else { target };
             let command = Command { argv, environment: BTreeMap::new(), target };
             let node = NodeId(u16::try_from(config.assigned_node + 1)?);
-            Ok::<_, SystemError>(Program::new(description, tools, &on_machine(command, node)?.argv, config))
+            let program = Program::new(description, tools, &on_machine(command, node)?.argv, config);
+            Ok::<_, SystemError>(program.with_node_files(config))
         };
         Ok(match probe {
             Probe::Url(_) => {

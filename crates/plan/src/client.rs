@@ -155,6 +155,8 @@ pub struct ClientConfig {
     pub access: Arc<Access>,
     /// The network namespace for programs that the client starts, if it matters.
     pub namespace: Option<Arc<dyn Namespace>>,
+    /// The mount namespace of the assigned node, for its probes.
+    pub node_files: Option<Arc<dyn Namespace>>,
     /// Pauses the client.
     pub pause_gate: Arc<dyn PauseGate>,
     /// What the client shares with all others of the run.
@@ -180,6 +182,7 @@ impl ClientConfig {
             careful: true,
             access: Arc::default(),
             namespace: None,
+            node_files: None,
             pause_gate: Arc::new(NeverPaused),
             shared: SharedState::default(),
             is_pinned: true,

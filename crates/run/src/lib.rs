@@ -23,6 +23,7 @@ mod backend;
 mod clients;
 mod environment;
 mod loaded;
+mod moved_project;
 mod phases;
 pub mod plan_file;
 pub mod process;

@@ -13,6 +13,7 @@ use rashomon_report::VerdictFile;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::moved_project::with_moved_project;
 use crate::results::{no_links, read_verdict};
 use crate::{LoadedFiles, Systems};
 
@@ -54,9 +55,11 @@ impl PlanFile {
         let text = fs::read_to_string(&path).with_context(|| format!("reading the plan {}", path.display()))?;
         // A replay changes `latest`, so the link is resolved now.
         let path = path.canonicalize().with_context(|| format!("finding {}", path.display()))?;
+        let loaded = loaded_in(text.as_bytes());
+        let text = with_moved_project(&text, &path, &loaded).unwrap_or(text);
         let plan =
             parse(&text, systems).with_context(|| format!("{} is not a plan that can be run", path.display()))?;
-        Ok(Self { plan, loaded: loaded_in(text.as_bytes()), path })
+        Ok(Self { plan, loaded, path })
     }
 
     /// The path of another file of the run that created the plan.

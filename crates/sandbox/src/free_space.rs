@@ -1,7 +1,6 @@
 //! Whether the machine has run out of disk space.
 
-use std::env;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -21,22 +20,22 @@ pub(crate) struct SpaceWatch {
 }
 
 impl SpaceWatch {
-    /// Polls the file systems of a node's folder and of temporary files, until the sender is dropped.
-    pub(crate) fn poll_until(&self, folder: &Path, ended: &Receiver<()>) {
+    /// Polls the file systems of these folders, until the sender is dropped.
+    pub(crate) fn poll_until(&self, folders: &[PathBuf], ended: &Receiver<()>) {
         while ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-            self.poll(folder);
+            self.poll(folders);
         }
     }
 
     /// Whether a lack of space may explain an exit at this time.
-    pub(crate) fn was_just_full(&self, folder: &Path) -> bool {
-        self.poll(folder);
+    pub(crate) fn was_just_full(&self, folders: &[PathBuf]) -> bool {
+        self.poll(folders);
         let full_at = *self.full_at.lock().unwrap_or_else(PoisonError::into_inner);
         full_at.is_some_and(|time| time.elapsed() < MAX_EXIT_DELAY)
     }
 
-    fn poll(&self, folder: &Path) {
-        if is_out_of_space(folder) || is_out_of_space(&env::temp_dir()) {
+    fn poll(&self, folders: &[PathBuf]) {
+        if folders.iter().any(|folder| is_out_of_space(folder)) {
             *self.full_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
         }
     }

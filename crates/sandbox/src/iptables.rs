@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
+use rashomon_supervisor::subnet::{GATEWAY, PREFIX_LEN};
 
 use super::NetNamespace;
 
@@ -16,6 +17,10 @@ use super::NetNamespace;
 const CHAIN: &str = "RASHOMON";
 /// Comes after [`CHAIN`], so packets that a partition drops are not queued.
 const QUEUE_CHAIN: &str = "RASHOMON-QUEUE";
+/// Has the packets that a node sends to addresses outside of the sandbox.
+const OUTSIDE_CHAIN: &str = "RASHOMON-OUTSIDE";
+/// All multicast addresses, and 255.255.255.255.
+const GROUP_ADDRESSES: &str = "224.0.0.0/3";
 /// Clients that a partition separates from some nodes, too, connect from [`client_address_for`] their node.
 const CLIENT_BIT: Ipv4Addr = Ipv4Addr::new(0, 0, 1, 0);
 
@@ -99,6 +104,15 @@ pub(crate) fn render_queue_rules(senders: &[String], hook: bool) -> String {
     rules + "COMMIT\n"
 }
 
+/// Drops packets to the outside before they leave. The sender then gets an error, so that a DNS lookup fails at once.
+fn render_outside_rules() -> String {
+    format!(
+        "*filter\n:{OUTSIDE_CHAIN} - [0:0]\n\
+         -A OUTPUT -o eth0 -s {GATEWAY}/{PREFIX_LEN} ! -d {GATEWAY}/{PREFIX_LEN} -j {OUTSIDE_CHAIN}\n\
+         -A {OUTSIDE_CHAIN} ! -d {GROUP_ADDRESSES} -j DROP\nCOMMIT\n"
+    )
+}
+
 /// Parses the counters of the chain from the output of `iptables-save -c`.
 fn parse_counters(saved: &str) -> Vec<Counter> {
     let rule = format!("-A {CHAIN} ");
@@ -127,12 +141,13 @@ impl Iptables {
         }
     }
 
-    /// Creates the chain in a namespace. Call this once for each namespace.
+    /// Creates the chains in a namespace. Call this once for each namespace.
     ///
     /// # Errors
     /// [`IptablesError`] if iptables doesn't work in this environment.
     pub(crate) fn hook(&self, namespace: &NetNamespace) -> Result<(), IptablesError> {
-        self.load(namespace, &render_rules(&[], true))?.finish()
+        let rules = render_rules(&[], true) + &render_outside_rules();
+        self.load(namespace, &rules)?.finish()
     }
 
     /// The counters of all rules in a namespace.

@@ -14,7 +14,7 @@
 //! 1. [`enter`] at the very start of `main`, before there is any other thread or runtime. It returns twice: in the outer
 //!    process with [`Entered::Finished`] and the exit code, in the controller with [`Entered::Inside`].
 //! 2. [`Sandbox::build`] creates the network and the folders. It returns the sandbox and a channel that reports nodes
-//!    that ended although they were not killed.
+//!    that ended although they were not killed. [`Sandbox::separate_files`] gives each node its own `/tmp` and home folder.
 //! 3. [`Sandbox::launch`] starts a node for the first time. [`Sandbox::node`] returns the [`Node`], which can be killed,
 //!    paused and restarted, and whose clock can be changed. [`Sandbox::drop_packets`] cuts links between nodes,
 //!    and [`Sandbox::disturb_packets`] makes them slow or lossy. With [`Node::mount_disk`], a node can lose what it has not synced.
@@ -67,7 +67,7 @@ pub use excuses::{Cause, Excuses, RecordedEvent};
 pub use free_space::is_out_of_space;
 pub use iptables::{IptablesError, client_address_for};
 pub use namespace::NetNamespace;
-pub use node::{Node, NodeDisk, UnexpectedExit, exit_code, last_lines};
+pub use node::{MountNamespace, Node, NodeDisk, UnexpectedExit, exit_code, last_lines};
 pub use packets::HostLink;
 pub use partitions::Links;
 pub use processes::{Processes, SignalError};

@@ -11,9 +11,11 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
+use nix::libc::IPPROTO_TCP;
 use rashomon_command::ObservedChild;
 use rashomon_core::NodeId;
 use rashomon_supervisor::Control;
+use rashomon_supervisor::subnet::{BROADCAST, GATEWAY, PREFIX_LEN, mac_address};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::identity::add_host_names;
@@ -44,7 +46,7 @@ const TCP_RTO_MAX_MS: u32 = 1000;
 
 impl Sandbox {
     /// The address of the controller, from which clients connect to the nodes.
-    pub const CONTROLLER: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
+    pub const CONTROLLER: Ipv4Addr = GATEWAY;
 
     /// The address of a node.
     pub fn address(node: NodeId) -> Ipv4Addr {
@@ -111,12 +113,12 @@ impl Sandbox {
         let address = client_address_for(Self::address(node));
         let path = namespace.path();
         let lines = format!(
-            "address del {address}/23 dev {BRIDGE}\n\
+            "address del {address}/{PREFIX_LEN} dev {BRIDGE}\n\
              link add {node}-clients type veth peer name eth0 netns {path}\n\
              link set {node}-clients master {BRIDGE} up\n"
         );
         IpBatch::start(&inside.tools.ip, None, &lines)?.finish()?;
-        let lines = format!("address add {address}/23 dev eth0\nlink set lo up\nlink set eth0 up\n");
+        let lines = format!("address add {address}/{PREFIX_LEN} dev eth0\nlink set lo up\nlink set eth0 up\n");
         IpBatch::start(&inside.tools.ip, Some(&namespace), &lines)?.finish()?;
         Ok(namespace)
     }
@@ -238,15 +240,16 @@ fn build_network(inside: &Inside, nodes: u16) -> Result<Vec<(NodeId, NetNamespac
 fn connect(ip: &Path, namespaces: &[(NodeId, NetNamespace)]) -> Result<(), SandboxError> {
     let mut lines = format!(
         "link set lo up\n\
-         link add {BRIDGE} type bridge stp_state 0 forward_delay 0\n\
-         address add {}/23 dev {BRIDGE}\n\
+         link add {BRIDGE} type bridge stp_state 0 forward_delay 0 mcast_snooping 0\n\
+         address add {}/{PREFIX_LEN} dev {BRIDGE}\n\
          link set {BRIDGE} up\n",
         Sandbox::CONTROLLER
     );
     for (node, namespace) in namespaces {
         let _ = writeln!(lines, "link add {node} type veth peer name eth0 netns {}", namespace.path());
         let _ = writeln!(lines, "link set {node} master {BRIDGE} up");
-        let _ = writeln!(lines, "address add {}/23 dev {BRIDGE}", client_address_for(Sandbox::address(*node)));
+        let _ =
+            writeln!(lines, "address add {}/{PREFIX_LEN} dev {BRIDGE}", client_address_for(Sandbox::address(*node)));
     }
     IpBatch::start(ip, None, &lines)?.finish()?;
 
@@ -258,11 +261,26 @@ fn connect(ip: &Path, namespaces: &[(NodeId, NetNamespace)]) -> Result<(), Sandb
             written => written,
         });
         without_ipv6.map_err(SandboxError::io(format!("switch IPv6 off in {node}")))?;
-        let address = Sandbox::address(*node);
-        let lines = format!("address add {address}/23 dev eth0\nlink set lo up\nlink set eth0 up\n");
+        let lines = node_commands(Sandbox::address(*node));
         batches.push(IpBatch::start(ip, Some(namespace), &lines)?);
     }
     batches.into_iter().try_for_each(IpBatch::finish)
+}
+
+/// The commands of `ip` that set up the interface and the routes of a node.
+///
+/// Servers need the default route for multicast, and to find their address. The rules hide it from TCP, so that a connection
+/// to the outside fails at once. For other packets, iptables does that.
+fn node_commands(address: Ipv4Addr) -> String {
+    format!(
+        "address add {address}/{PREFIX_LEN} broadcast {BROADCAST} dev eth0\n\
+         link set lo up\n\
+         link set eth0 address {} up\n\
+         route add default via {GATEWAY}\n\
+         rule add priority 32000 ipproto {IPPROTO_TCP} lookup main suppress_prefixlength 0\n\
+         rule add priority 32001 ipproto {IPPROTO_TCP} unreachable\n",
+        mac_address(address)
+    )
 }
 
 /// Several commands for one `ip` process.

@@ -1,6 +1,7 @@
 //! How the first process of a run asks the supervisor for hosts and faults. Each request is one system call.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -14,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::origin::Origin;
-use crate::{WallClock, sys};
+use crate::{NodeMounts, WallClock, sys};
 
 const MAX_RESPONSE_BYTES: usize = 1 << 16;
 
@@ -157,6 +158,7 @@ pub(crate) enum Request {
     Connections,
     ForgetConnections(HostId),
     OutsideWrites(HostId),
+    SeparateFiles(HostId, Option<PathBuf>),
 }
 
 /// Proof that this is the first process of a supervised run. The errors of its methods are those of the kernel in the
@@ -192,6 +194,12 @@ impl Control {
     /// Adds an address to a host, or moves it there. Connections come from the first address of their host.
     pub fn assign_address(self, host: HostId, address: Ipv4Addr) -> io::Result<()> {
         self.request(&Request::AssignAddress(host, address))
+    }
+
+    /// Creates a mount namespace in which a host has its own `/tmp` and home folder. See [`NodeFiles`](crate::NodeFiles).
+    pub fn separate_files(self, host: HostId, home: Option<PathBuf>) -> io::Result<NodeMounts> {
+        let [namespace, root]: [PathBuf; 2] = self.request(&Request::SeparateFiles(host, home))?;
+        Ok(NodeMounts { namespace: File::open(namespace)?, root: File::open(root)? })
     }
 
     /// See [`HostStatus`].

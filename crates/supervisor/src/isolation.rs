@@ -16,11 +16,17 @@ use nix::unistd::Pid;
 use crate::{SupervisorError, sys};
 
 const THIS_THREAD: Pid = Pid::from_raw(0);
-const NOTHING: Option<&str> = None;
+pub(crate) const NOTHING: Option<&str> = None;
 /// Programs leave files there that later runs would find.
 const TEMPORARY: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
-/// These show the size and the load of the machine.
-const HIDDEN: [&str; 2] = ["/sys/fs/cgroup", PROCESSORS];
+const MEMORY_SETTINGS: &str = "/sys/kernel/mm";
+const HUGE_PAGE_SETTINGS: [(&str, &str); 3] = [
+    ("enabled", "always madvise [never]\n"),
+    ("defrag", "always defer defer+madvise madvise [never]\n"),
+    ("hpage_pmd_size", "2097152\n"),
+];
+/// These show the size, the settings and the load of the machine.
+const HIDDEN: [&str; 4] = ["/sys/fs/cgroup", "/sys/devices/system/node", MEMORY_SETTINGS, PROCESSORS];
 const PROCESSORS: &str = "/sys/devices/system/cpu";
 
 /// One core for this process and all that it starts. Switching between threads is several times faster on one core.
@@ -74,14 +80,8 @@ impl PrivateFiles {
     /// Keeps the entries of the temporary folders that a text names, such as `/tmp/project` for
     /// `/tmp/project/server.py`.
     pub fn keep_named_in(&mut self, text: &str) {
-        for folder in TEMPORARY.into_iter().filter(|folder| text.contains(folder)) {
-            let Ok(entries) = fs::read_dir(folder) else { continue };
-            for entry in entries.flatten() {
-                let path = entry.path();
-                if is_named_in(&path, text) {
-                    self.visible.push((path.clone(), path));
-                }
-            }
+        for folder in TEMPORARY {
+            self.visible.extend(entries_named_in(folder.as_ref(), text).into_iter().map(|path| (path.clone(), path)));
         }
         self.visible.sort();
     }
@@ -97,7 +97,7 @@ impl PrivateFiles {
         // The empty folders may hide the sources, so these are opened first.
         let mut sources = Vec::new();
         for (source, target) in &self.visible {
-            if let Ok(source) = File::options().read(true).custom_flags(libc::O_PATH).open(source) {
+            if let Ok(source) = open_path(source) {
                 sources.push((source, target));
             }
         }
@@ -110,8 +110,17 @@ impl PrivateFiles {
         for (source, target) in sources {
             bind_mount(&source, target).map_err(SupervisorError::context(format!("mount {}", target.display())))?;
         }
+        show_memory_settings();
         Ok(())
     }
+}
+
+pub(crate) fn entries_named_in(folder: &Path, text: &str) -> Vec<PathBuf> {
+    if !is_named_in(folder, text) {
+        return Vec::new();
+    }
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    entries.map(|entry| entry.path()).filter(|path| is_named_in(path, text)).collect()
 }
 
 /// `/tmp/a` is named in `/tmp/a/b`, but not in `/tmp/ab`.
@@ -143,14 +152,31 @@ pub(crate) fn core_list(cores: u32) -> String {
     if cores == 1 { "0".into() } else { format!("0-{}", cores - 1) }
 }
 
-fn bind_mount(source: &File, target: &Path) -> io::Result<()> {
+/// Redis, MongoDB and several runtimes read these settings. It does nothing without `/sys`.
+fn show_memory_settings() {
+    let folder = Path::new(MEMORY_SETTINGS).join("transparent_hugepage");
+    let _ = fs::create_dir(&folder);
+    for (name, value) in HUGE_PAGE_SETTINGS {
+        let _ = fs::write(folder.join(name), value);
+    }
+}
+
+/// Opens a file or folder, so that it stays reachable when a mount covers it.
+pub(crate) fn open_path(path: &Path) -> io::Result<File> {
+    File::options().read(true).custom_flags(libc::O_PATH).open(path)
+}
+
+pub(crate) fn path_of(file: &File) -> PathBuf {
+    format!("/proc/self/fd/{}", file.as_raw_fd()).into()
+}
+
+pub(crate) fn bind_mount(source: &File, target: &Path) -> io::Result<()> {
     // A mount point must be of the same kind as its source.
     if source.metadata()?.is_dir() {
         fs::create_dir_all(target)?;
-    } else {
+    } else if !target.exists() {
         fs::write(target, "")?;
     }
-    let source = format!("/proc/self/fd/{}", source.as_raw_fd());
-    mount(Some(source.as_str()), target, NOTHING, MsFlags::MS_BIND | MsFlags::MS_REC, NOTHING)?;
+    mount(Some(&path_of(source)), target, NOTHING, MsFlags::MS_BIND | MsFlags::MS_REC, NOTHING)?;
     Ok(())
 }

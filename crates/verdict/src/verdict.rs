@@ -140,7 +140,7 @@ impl VerdictFile {
 }
 
 /// The evidence that a run in virtual time repeats exactly.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Replay {
     /// Covers every step of the run, and all bytes that programs wrote or sent: 16 hexadecimal digits.
     pub hash: String,
@@ -150,6 +150,12 @@ pub struct Replay {
     /// A sentence about the first step in which the two runs differ.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_difference: Option<String>,
+    /// What may give the plan another hash on another machine, by names such as `kernel`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub machine: BTreeMap<String, String>,
+    /// If the hashes differ: a phrase for each entry of `machine` that differs, too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub machine_differences: Vec<String>,
 }
 
 impl Replay {
@@ -168,7 +174,8 @@ impl fmt::Display for Replay {
             Some(_) if self.is_exact() => f.write_str(", exactly reproducible: two runs had this hash"),
             Some(other) => write!(f, ", NOT exactly reproducible: another run had the hash {other}"),
         }?;
-        self.first_difference.iter().try_for_each(|difference| write!(f, "; {difference}"))
+        let mut differences = self.machine_differences.iter().chain(&self.first_difference);
+        differences.try_for_each(|difference| write!(f, "; {difference}"))
     }
 }
 

@@ -15,8 +15,8 @@ use crate::system::Maelstrom;
 use crate::workloads::{Kind, is_message_count};
 
 /// For a program that fails in virtual time.
-pub const REAL_TIME_ADVICE: &str = "If the program works in Maelstrom, use --real-time. In virtual time, it has a /tmp of its own, \
-    and can only write there and in its working directory.";
+pub const REAL_TIME_ADVICE: &str = "If the program works in Maelstrom, use --real-time. In virtual time, it has a /tmp and a home \
+    folder of its own, and can only write there and in its working directory.";
 
 impl Rules for Maelstrom {
     fn invariants(&self, _plan: &Plan, _config: &ClientConfig) -> Result<Vec<Invariant>, SystemError> {

@@ -28,7 +28,7 @@ pub(crate) struct Program {
     /// Variables of the user, and the paths of the installed programs.
     passed: Vec<(OsString, OsString)>,
     log: PathBuf,
-    namespace: Option<Arc<dyn Namespace>>,
+    namespaces: Vec<Arc<dyn Namespace>>,
 }
 
 /// A running program. It is killed when this is dropped, together with everything that it started.
@@ -96,8 +96,8 @@ impl Program {
             environment.push((format!("RASHOMON_ROLE_{}", variable(&role.name)), own.join(" ")));
         }
         let log = config.log.clone();
-        let namespace = config.namespace.clone();
-        Self { environment, log, namespace, ..Self::without_cluster(description, tools, argv) }
+        let namespaces = Vec::from_iter(config.namespace.clone());
+        Self { environment, log, namespaces, ..Self::without_cluster(description, tools, argv) }
     }
 
     /// The program with these words, if it needs no node.
@@ -112,8 +112,14 @@ impl Program {
             environment: Vec::new(),
             passed,
             log: PathBuf::new(),
-            namespace: None,
+            namespaces: Vec::new(),
         }
+    }
+
+    /// Lets it see the `/tmp` and the home folder of the assigned node.
+    pub(crate) fn with_node_files(mut self, config: &ClientConfig) -> Self {
+        self.namespaces.extend(config.node_files.clone());
+        self
     }
 
     /// The command for messages.
@@ -131,7 +137,7 @@ impl Program {
         if let Some(folder) = &self.folder {
             command.current_dir(folder);
         }
-        if let Some(namespace) = &self.namespace {
+        for namespace in &self.namespaces {
             namespace.apply_to(&mut command);
         }
         command

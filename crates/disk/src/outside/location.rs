@@ -20,17 +20,29 @@ const MAX_ATTEMPTS: usize = 16;
 /// Opening a device or a pipe like this has no effect.
 const ONLY_PATH: OFlag = OFlag::O_PATH.union(OFlag::O_CLOEXEC);
 
+/// A folder as a process sees it.
+#[derive(Debug)]
+pub(super) struct Folder {
+    itself: File,
+    /// The root of the process, for links: a node has its own `/tmp`. `None` in a container, whose mounts must not be kept.
+    root: Option<File>,
+}
+
 /// Opens the folder of a file, unless the file is on the disk that is mounted here.
-pub(super) fn folder_outside_of(mount_point: &Path, access: &FileAccess) -> Option<File> {
-    let root = open(format!("/proc/{}/root", access.thread).as_str(), ONLY_PATH, Mode::empty()).ok()?;
-    // The links of a container must not lead to this machine.
-    let how = OpenHow::new().flags(ONLY_PATH).resolve(ResolveFlag::RESOLVE_IN_ROOT);
-    let parent = access.file.path.parent()?;
-    let mut attempts = (0..MAX_ATTEMPTS).map(|_| openat2(&root, parent, how));
-    let folder = File::from(attempts.find(|result| !matches!(result, Err(Errno::EAGAIN)))?.ok()?);
+pub(super) fn folder_outside_of(mount_point: &Path, access: &FileAccess) -> Option<Folder> {
+    let root = File::from(open(format!("/proc/{}/root", access.thread).as_str(), ONLY_PATH, Mode::empty()).ok()?);
+    let itself = open_in_root(&root, access.file.path.parent()?)?;
+    let folder = Folder { itself, root: (!access.file.is_in_container).then_some(root) };
     let file = find(&folder, &access.file);
-    let device = file.as_ref().unwrap_or(&folder).metadata().ok()?.dev();
+    let device = file.as_ref().unwrap_or(&folder.itself).metadata().ok()?.dev();
     (device != fs::metadata(mount_point).ok()?.dev()).then_some(folder)
+}
+
+/// The links of a container must not lead to this machine.
+fn open_in_root(root: &File, path: &Path) -> Option<File> {
+    let how = OpenHow::new().flags(ONLY_PATH).resolve(ResolveFlag::RESOLVE_IN_ROOT);
+    let mut attempts = (0..MAX_ATTEMPTS).map(|_| openat2(root, path, how));
+    attempts.find(|result| !matches!(result, Err(Errno::EAGAIN)))?.ok().map(File::from)
 }
 
 /// The state of a file, to find out whether it has changed.
@@ -44,7 +56,7 @@ pub(super) enum Fingerprint {
 }
 
 /// `None` if the file does not exist, or is a device, a pipe or a socket.
-pub(super) fn fingerprint(folder: &File, file: &OpenedPath) -> Option<Fingerprint> {
+pub(super) fn fingerprint(folder: &Folder, file: &OpenedPath) -> Option<Fingerprint> {
     let found = find(folder, file)?;
     let status = found.metadata().ok()?;
     if status.is_dir() {
@@ -65,9 +77,8 @@ pub(super) fn fingerprint(folder: &File, file: &OpenedPath) -> Option<Fingerprin
 }
 
 /// The file in its folder, if it exists.
-pub(super) fn find(folder: &File, file: &OpenedPath) -> Option<File> {
+pub(super) fn find(folder: &Folder, file: &OpenedPath) -> Option<File> {
     let name = file.path.file_name()?;
-    let open = |flags| openat(folder, name, flags, Mode::empty()).ok().map(File::from);
-    let target = if file.is_in_container { None } else { open(ONLY_PATH) };
-    target.or_else(|| open(ONLY_PATH | OFlag::O_NOFOLLOW))
+    let target = folder.root.as_ref().and_then(|root| open_in_root(root, &file.path));
+    target.or_else(|| openat(&folder.itself, name, ONLY_PATH | OFlag::O_NOFOLLOW, Mode::empty()).ok().map(File::from))
 }

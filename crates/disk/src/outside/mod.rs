@@ -7,15 +7,14 @@ mod location;
 mod names;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use rashomon_command::{AccessKind, FileAccess, OpenedPath};
 use serde::{Deserialize, Serialize};
 
-use location::Fingerprint;
+use location::{Fingerprint, Folder};
 
-/// One file is enough to show that a power loss has missed data. Each folder needs a descriptor.
+/// One file is enough to show that a power loss has missed data. Each folder needs two descriptors.
 const MAX_FOLDERS: usize = 64;
 const MAX_FILES: usize = 4096;
 /// Temporary files are forgotten after this many new names.
@@ -39,7 +38,7 @@ pub struct OutsideWrites {
 
 #[derive(Debug, Default)]
 pub(crate) struct OutsideFiles {
-    folders: BTreeMap<PathBuf, File>,
+    folders: BTreeMap<PathBuf, Folder>,
     files: BTreeMap<OpenedPath, OutsideFile>,
     new_names: usize,
     /// What a server writes while it starts, such as its configuration, is no data of clients.
@@ -59,7 +58,7 @@ struct OutsideFile {
     is_missed: bool,
 }
 
-fn fingerprint(folders: &BTreeMap<PathBuf, File>, file: &OpenedPath) -> Option<Fingerprint> {
+fn fingerprint(folders: &BTreeMap<PathBuf, Folder>, file: &OpenedPath) -> Option<Fingerprint> {
     location::fingerprint(folders.get(file.path.parent()?)?, file)
 }
 
@@ -146,7 +145,7 @@ impl OutsideFiles {
         }
     }
 
-    fn add(&mut self, file: &OpenedPath, folder: File) {
+    fn add(&mut self, file: &OpenedPath, folder: Folder) {
         let Some(parent) = file.path.parent() else { return };
         let is_new = !self.files.contains_key(file);
         if is_new {

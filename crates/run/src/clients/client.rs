@@ -13,7 +13,7 @@ use rashomon_plan::{
     Access, Client, ClientConfig, Future, HealthProbe, Invariant, LockSettings, NeverPaused, PauseGate, Plan,
     SharedState, SystemError,
 };
-use rashomon_sandbox::{NetNamespace, client_address_for};
+use rashomon_sandbox::{MountNamespace, NetNamespace, client_address_for};
 use rashomon_workloads::WorkloadRef;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -37,6 +37,8 @@ pub(crate) struct Nodes {
     pub(crate) access: Arc<Access>,
     /// By node: the network namespace of its client programs. Empty if they run beside the bridge.
     pub(crate) namespaces: Vec<Arc<NetNamespace>>,
+    /// By node: its files. Empty for hosts of the user.
+    pub(crate) files: Vec<MountNamespace>,
     /// What all clients share.
     pub(crate) shared: SharedState,
 }
@@ -222,6 +224,7 @@ fn client_config(
         careful,
         access,
         namespace: nodes.namespaces.get(usize::from(assigned_node.0) - 1).map(|namespace| Arc::clone(namespace) as _),
+        node_files: nodes.files.get(assigned_node.index()).map(|files| Arc::new(files.clone()) as _),
         pause_gate,
         shared: nodes.shared.clone(),
         // Readers have higher numbers.

@@ -20,6 +20,7 @@ use super::exits::Exits;
 use super::hosts::{HostDrivers, HostsInjector, access, connect};
 use super::injector::{HangCheck, SandboxInjector};
 use super::setup::{CHECK_EVERY, prepare_faults, read_version, run_setup, start_nodes};
+use super::shared_files::share_files;
 
 pub(crate) struct RunningCluster {
     nodes: Nodes,
@@ -49,12 +50,19 @@ impl RunningCluster {
             let access = Arc::new(access(hosts, &addresses)?);
             let drivers = HostDrivers::start(hosts, &addresses, plan.schedule.kinds())?;
             let shared = SharedState::default();
-            let nodes =
-                Nodes { addresses: addresses.into(), folder: folder.into(), access, namespaces: Vec::new(), shared };
+            let nodes = Nodes {
+                addresses: addresses.into(),
+                folder: folder.into(),
+                access,
+                namespaces: Vec::new(),
+                files: Vec::new(),
+                shared,
+            };
             return Ok(Self { nodes, servers: Servers::Foreign(drivers) });
         }
         let inside = inside.context("this process has not entered a sandbox")?;
         let (sandbox, new) = Sandbox::build(inside, plan.nodes, folder)?;
+        sandbox.separate_files(|files| share_files(files, plan, folder))?;
         prepare_faults(plan, &sandbox)?;
         let host = |node: NodeId| {
             let data = sandbox.data_folder(node)?;
@@ -80,6 +88,7 @@ impl RunningCluster {
             folder: folder.into(),
             access: Arc::default(),
             namespaces: client_namespaces(plan, &sandbox, inside)?,
+            files: sandbox.nodes().filter_map(|node| sandbox.node(node).ok()?.files().cloned()).collect(),
             shared: SharedState::default(),
         };
         let exits = Mutex::new(Exits::new(new));

@@ -7,6 +7,7 @@ mod exits;
 mod hosts;
 mod injector;
 mod setup;
+mod shared_files;
 
 pub(crate) use cluster::RunningCluster;
 pub(crate) use injector::HangCheck;

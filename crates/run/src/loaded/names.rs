@@ -72,7 +72,7 @@ impl FileNames {
         self.relative(path).or_else(|| (!is_cached).then(|| path.display().to_string()))
     }
 
-    pub(super) fn project(&self) -> &Path {
+    pub(crate) fn project(&self) -> &Path {
         &self.project
     }
 

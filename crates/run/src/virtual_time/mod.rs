@@ -8,6 +8,7 @@
 //! ```
 
 mod controller;
+mod machine;
 mod messages;
 mod replay;
 mod supervisor;

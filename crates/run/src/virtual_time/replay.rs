@@ -11,6 +11,7 @@ use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use rashomon_report::{Replay, Verdict};
 
+use super::machine::{self, Properties};
 use super::{RunOptions, Trace, VirtualRun, simulate};
 use crate::plan_file::{PlanFile, PlanOfRun};
 use crate::process::ChildRuns;
@@ -31,10 +32,11 @@ const RDRAND_IS_LIKELY: &str =
 #[derive(Clone, Default)]
 pub struct Reference(Arc<OnceLock<Fingerprint>>);
 
-/// The hash of a run, and its trace if that was kept.
+/// The hash of a run, its trace if that was kept, and its machine.
 struct Fingerprint {
     hash: String,
     trace: Option<Trace>,
+    machine: Properties,
 }
 
 impl Reference {
@@ -46,14 +48,15 @@ impl Reference {
         let Some(replay) = file.verdict()?.and_then(|verdict| verdict.replay) else { return Ok(None) };
         let path = file.beside(TRACE_FILE);
         let trace = path.exists().then(|| read_trace(&path)).transpose()?;
-        Ok(Some(Self(Arc::new(Fingerprint { hash: replay.hash, trace }.into()))))
+        Ok(Some(Self(Arc::new(Fingerprint { hash: replay.hash, trace, machine: replay.machine }.into()))))
     }
 }
 
 impl VirtualRun {
     /// Notes in the verdict whether the reference has the same hash.
     pub(crate) fn compare_with(&mut self, reference: &Reference) {
-        let own = || Fingerprint { hash: self.hash.to_string(), trace: Some(self.trace.clone()) };
+        let own =
+            || Fingerprint { hash: self.hash.to_string(), trace: Some(self.trace.clone()), machine: self.machine() };
         self.checked.verdict.replay = Some(self.compare(reference.0.get_or_init(own)));
     }
 
@@ -64,7 +67,14 @@ impl VirtualRun {
         let hint = if self.has_cpuid_faults { RDRAND_IS_POSSIBLE } else { RDRAND_IS_LIKELY };
         let step = trace.and_then(|trace| self.trace.first_difference(trace));
         let first_difference = step.map(|step| format!("{step}; if no input has changed, {hint}"));
-        Replay { hash, other_hash: Some(other.hash.clone()), first_difference }
+        let machine = self.machine();
+        let machine_differences =
+            if other.hash == hash { Vec::new() } else { machine::differences(&other.machine, &machine) };
+        Replay { hash, other_hash: Some(other.hash.clone()), first_difference, machine, machine_differences }
+    }
+
+    fn machine(&self) -> Properties {
+        machine::properties(&self.checked.run.plan)
     }
 
     /// Runs the plan once more if this run is invalid, and notes in the verdict whether the hashes match. If they do, the result has
@@ -87,7 +97,8 @@ impl VirtualRun {
             return second.remove();
         }
         let VirtualRun { hash, trace, checked, .. } = again?;
-        self.checked.verdict.replay = Some(self.compare(&Fingerprint { hash: hash.to_string(), trace: Some(trace) }));
+        let fingerprint = Fingerprint { hash: hash.to_string(), trace: Some(trace), machine: self.machine() };
+        self.checked.verdict.replay = Some(self.compare(&fingerprint));
         if hash != self.hash {
             return second.forget_data();
         }
@@ -100,7 +111,8 @@ impl VirtualRun {
     /// Writes the files of the run, with all that a replay is compared with.
     pub(crate) fn save(&mut self, folder: &RunFolder) -> Result<()> {
         let hash = self.hash.to_string();
-        self.checked.verdict.replay.get_or_insert(Replay { hash, other_hash: None, first_difference: None });
+        let machine = self.machine();
+        self.checked.verdict.replay.get_or_insert(Replay { hash, machine, ..Replay::default() });
         self.checked.save(folder)?;
         // Only the whole plan has the same hash, also if a violation has ended the run early.
         write_json(&folder.plan(), &PlanOfRun { plan: &self.checked.run.plan, loaded: &self.checked.loaded })?;

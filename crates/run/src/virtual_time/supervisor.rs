@@ -20,6 +20,17 @@ use crate::process::{Restart, command_with_input, receive, with_input};
 const HOME: &str = "/tmp/.rashomon/home";
 const CACHE: &str = "/tmp/.rashomon/cache";
 
+pub(super) const FIXED_VARIABLES: [(&str, &str); 6] = [
+    ("HOME", HOME),
+    ("XDG_CACHE_HOME", CACHE),
+    ("USER", "root"),
+    ("LOGNAME", "root"),
+    ("TZ", "UTC"),
+    ("LANG", "C.UTF-8"),
+];
+/// Without these, programs use the fixed locale, and the folders of their node.
+pub(super) const REMOVED_VARIABLES: [&str; 4] = ["TMPDIR", "LANGUAGE", "LC_ALL", "LC_CTYPE"];
+
 /// What the supervisor gets on standard input.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Job {
@@ -46,6 +57,8 @@ pub fn supervise() -> Result<ExitCode> {
     }
     let current = env::current_dir().unwrap_or_default();
     private_files(&job, &current).mount()?;
+    // The user may have none.
+    fs::create_dir_all(HOME).context("creating a home folder")?;
     nix::unistd::sethostname("controller").context("setting the host name")?;
     let log = fs::create_dir_all(RUN_FOLDER).and_then(|()| File::create(Path::new(RUN_FOLDER).join(CONTROLLER_LOG)))?;
     let mut command = match &job.restart {
@@ -53,15 +66,8 @@ pub fn supervise() -> Result<ExitCode> {
         None => command_with_input(&["run-supervised"], job.plan.as_bytes())?,
     };
     command.stdout(log.try_clone()?).stderr(log).current_dir(if current.is_dir() { &current } else { Path::new("/") });
-    command.envs([
-        ("HOME", HOME),
-        ("XDG_CACHE_HOME", CACHE),
-        ("USER", "root"),
-        ("LOGNAME", "root"),
-        ("TZ", "UTC"),
-        ("LANG", "C.UTF-8"),
-    ]);
-    for name in ["TMPDIR", "LC_ALL", "LC_CTYPE"] {
+    command.envs(FIXED_VARIABLES);
+    for name in REMOVED_VARIABLES {
         command.env_remove(name);
     }
     let report = rashomon_supervisor::supervise(&mut command, &job.options)?;
@@ -93,7 +99,9 @@ fn private_files(job: &Job, current: &Path) -> PrivateFiles {
 
 /// The folders of the user, each with the path at which the run sees it.
 pub(super) fn moved_folders() -> Vec<(PathBuf, PathBuf)> {
-    let home = env::var_os("HOME").map(|home| (home.into(), HOME.into()));
+    let home =
+        env::var_os("HOME").map(PathBuf::from).filter(|home| home.parent().is_some() && fs::read_dir(home).is_ok());
+    let home = home.map(|home| (home, HOME.into()));
     let cache = rashomon_install::Installer::new().ok().map(|installer| installer.cache().to_owned());
     home.into_iter().chain(cache.map(|cache| (cache, Path::new(CACHE).join("rashomon")))).collect()
 }

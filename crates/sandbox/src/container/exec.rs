@@ -87,6 +87,8 @@ impl Container {
     fn enter_namespaces(&self) -> io::Result<()> {
         setns(File::open(&self.network)?, CloneFlags::CLONE_NEWNET)?;
         unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWUTS)?;
+        // The mounts of the container must not propagate to the sandbox.
+        mount(NOTHING, "/", NOTHING, MsFlags::MS_REC | MsFlags::MS_PRIVATE, NOTHING)?;
         // As in Docker, all users may listen on low ports. In a container of Docker, the file may be read-only.
         let _ = fs::write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
         Ok(sethostname(&self.name)?)

@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 
 pub use exec::copy_helper;
 pub use layer::{Layer, Owner, mount_memory};
-pub(crate) use paths::reclaim;
 pub use paths::{PinnedPath, copy_tree, resolve_in};
+pub(crate) use paths::{path_of, reclaim};
 pub use user::User;
 
 /// Everything that the processes of a container have in common.

@@ -83,7 +83,7 @@ fn open(path: &Path, flags: i32) -> io::Result<File> {
     File::options().read(true).custom_flags(flags | O_NOFOLLOW).open(path)
 }
 
-pub(super) fn path_of(file: &impl AsRawFd) -> PathBuf {
+pub(crate) fn path_of(file: &impl AsRawFd) -> PathBuf {
     format!("/proc/self/fd/{}", file.as_raw_fd()).into()
 }
 

@@ -328,7 +328,7 @@ impl Shared {
     }
 
     fn report(&self, process: Option<&str>, status: ExitStatus) {
-        let is_machine_full = self.space.was_just_full(&self.folder);
+        let is_machine_full = self.space.was_just_full(&self.writable_folders());
         self.lock().server_failed_at = Some(Instant::now());
         let incarnation = self.lock().number;
         let log = self.log_path();

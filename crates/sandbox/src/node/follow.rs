@@ -46,7 +46,7 @@ impl Shared {
             let (_watching_space, space_ended) = channel::<()>();
             if self.namespace.host.is_none() {
                 scope.spawn(move || listeners.poll_until(&ended));
-                scope.spawn(move || self.space.poll_until(&self.folder, &space_ended));
+                scope.spawn(move || self.space.poll_until(&self.writable_folders(), &space_ended));
             }
             report_events(tracer, |event| match event {
                 Event::Executed(process) => self.set_clock_of_new_program(process),

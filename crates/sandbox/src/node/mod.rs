@@ -3,6 +3,7 @@
 mod background;
 mod disk;
 mod exit;
+mod files;
 mod follow;
 mod process_table;
 mod tracer;
@@ -19,7 +20,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use nix::unistd::{Pid, gettid};
-use rashomon_command::NodeCommand;
+use rashomon_command::{Namespace, NodeCommand};
 use rashomon_core::NodeId;
 use tokio::sync::mpsc::UnboundedSender;
 
@@ -32,6 +33,7 @@ use crate::{
 };
 pub use disk::NodeDisk;
 pub use exit::{UnexpectedExit, exit_code};
+pub use files::MountNamespace;
 
 /// A host in the sandbox, and the processes on it.
 #[derive(Debug)]
@@ -45,6 +47,7 @@ struct Shared {
     node: NodeId,
     folder: PathBuf,
     namespace: NetNamespace,
+    files: OnceLock<MountNamespace>,
     incarnation: Mutex<Incarnation>,
     ended: Condvar,
     /// Whether processes end because the controller ends them. It is reset at each start.
@@ -108,6 +111,7 @@ impl Node {
             node,
             folder,
             namespace,
+            files: OnceLock::new(),
             incarnation: Mutex::default(),
             ended: Condvar::new(),
             is_exit_expected: AtomicBool::new(false),
@@ -312,6 +316,9 @@ impl Shared {
             process.current_dir(folder);
         }
         self.namespace.enter_with(&mut process);
+        if let Some(files) = self.files.get() {
+            files.apply_to(&mut process);
+        }
         identity::set_host_name(&mut process, self.node);
         if let Some(user) = &command.user {
             identity::set_user(&mut process, user, &self.folder)?;
@@ -337,6 +344,13 @@ impl Shared {
 
     fn log_path(&self) -> PathBuf {
         self.folder.join("node.log")
+    }
+
+    /// The folders in which a lack of space may end a server.
+    fn writable_folders(&self) -> Vec<PathBuf> {
+        let temporary = std::env::temp_dir();
+        let own = self.files.get().map(|files| files.path_from_outside(&temporary));
+        [self.folder.clone(), temporary].into_iter().chain(own).collect()
     }
 
     /// A child inherits the clock of its parent, but every new program starts with the clock of the machine.

@@ -153,7 +153,8 @@ impl Link {
         let sending_us = (packet.bytes.len() as u64 * 8000).checked_div(kbit_per_s.into()).unwrap_or(0);
         let sent_at = *self.busy_until.insert(starts_at + Duration::from_micros(sending_us));
         let due = sent_at + Duration::from_micros(rng.between(delay_us.0.min(delay_us.1).into(), delay_us.1.into()));
-        let is_duplicated = rng.per_mille(duplicate_per_mille.into());
+        // The copy of any other packet would reach all nodes, which would copy it again.
+        let is_duplicated = rng.per_mille(duplicate_per_mille.into()) && raw::is_unicast(&packet.bytes);
         self.disturbed += u64::from(is_duplicated || due > now);
         Some((due, is_duplicated))
     }

@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::fd::{AsRawFd, OwnedFd};
 
 use nix::sys::socket::{AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, SockaddrIn, sendto, socket};
+use rashomon_supervisor::subnet::BROADCAST;
 
 const TCP: u8 = 6;
 const SYN: u8 = 0x02;
@@ -40,6 +41,10 @@ impl RawSocket {
 
 pub(super) fn source(packet: &[u8]) -> Option<Ipv4Addr> {
     address(packet, SOURCE)
+}
+
+pub(super) fn is_unicast(packet: &[u8]) -> bool {
+    address(packet, DESTINATION).is_some_and(|ip| !ip.is_multicast() && !ip.is_broadcast() && ip != BROADCAST)
 }
 
 fn address(packet: &[u8], at: usize) -> Option<Ipv4Addr> {

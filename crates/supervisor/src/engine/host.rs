@@ -3,23 +3,20 @@
 use std::fs::File;
 use std::io;
 use std::net::Ipv4Addr;
-use std::os::fd::{AsFd, OwnedFd};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixListener};
+use std::path::Path;
 use std::time::Duration;
 
-use nix::libc;
 use nix::sched::{CloneFlags, unshare};
-use nix::sys::socket::{AddressFamily, SockFlag, SockType, socket};
 use nix::unistd::Pid;
 use rashomon_core::Time;
 use rashomon_disk::Disk;
 
 use super::Supervisor;
-use super::calls::ipv4_sockaddr;
 use super::clock::after;
-use crate::sys::{self, InterfaceRequest, Plain, Unpadded};
-use crate::{Breakpoint, HostId, Starvation, WallClock};
+use super::interfaces::Interfaces;
+use crate::{Breakpoint, HostId, NodeFiles, NodeMounts, Starvation, WallClock};
 
 /// The abstract name of [`Host::listener`].
 pub(super) const LISTENER_NAME: &[u8] = b"rashomon-supervisor";
@@ -31,8 +28,11 @@ pub(super) struct Host {
     pub(super) namespace: File,
     /// Each simulated socket is a Unix socket that is connected to this one.
     pub(super) listener: UnixListener,
-    /// A real IPv4 socket, for requests about network interfaces.
-    pub(super) interfaces: OwnedFd,
+    pub(super) interfaces: Interfaces,
+    /// The address of `eth0`, if it has that interface.
+    pub(super) address: Option<Ipv4Addr>,
+    /// They keep its mount namespace alive, if it has one of its own.
+    pub(super) mounts: Option<NodeMounts>,
     pub(super) clock: WallClock,
     pub(super) starvation: Option<Starvation>,
     /// How often starvation has delayed a thread.
@@ -54,10 +54,12 @@ impl Host {
     /// Leaves this thread in the new namespace.
     pub(super) fn create() -> io::Result<Self> {
         unshare(CloneFlags::CLONE_NEWNET)?;
-        let host = Self {
+        Ok(Self {
             namespace: File::open("/proc/thread-self/ns/net")?,
             listener: UnixListener::bind_addr(&SocketAddr::from_abstract_name(LISTENER_NAME)?)?,
-            interfaces: socket(AddressFamily::Inet, SockType::Datagram, SockFlag::SOCK_CLOEXEC, None)?,
+            interfaces: Interfaces::new()?,
+            address: None,
+            mounts: None,
             clock: WallClock::default(),
             starvation: None,
             starved: 0,
@@ -67,21 +69,22 @@ impl Host {
             disk: None,
             slow_sync: Duration::ZERO,
             slow_syncs: 0,
+        })
+    }
+
+    /// The supervisor does this for the first process, since the steps depend on the files of the user.
+    pub(super) fn create_mounts(&self, home: Option<&Path>) -> io::Result<NodeMounts> {
+        let Self { interfaces, address, .. } = self;
+        let mut files = NodeFiles::new(home);
+        files.share_entries_of_tmp()?;
+        let create = || {
+            let mounts = files.mount()?;
+            if let Some(address) = address {
+                interfaces.show_in_sysfs(*address)?;
+            }
+            Ok(mounts)
         };
-        host.configure("lo", libc::SIOCSIFFLAGS, &libc::IFF_UP.to_le_bytes())?;
-        Ok(host)
-    }
-
-    /// Lets programs find the address if they list the interfaces. No packet reaches the kernel.
-    pub(super) fn show_address(&self, address: Ipv4Addr) -> nix::Result<()> {
-        self.configure("lo:0", libc::SIOCSIFADDR, ipv4_sockaddr(address, 0).as_bytes())
-    }
-
-    fn configure(&self, interface: &str, request: libc::Ioctl, value: &[u8]) -> nix::Result<()> {
-        let mut data = InterfaceRequest::zeroed();
-        data[..interface.len()].copy_from_slice(interface.as_bytes());
-        data[libc::IFNAMSIZ..][..value.len()].copy_from_slice(value);
-        sys::interface_request(self.interfaces.as_fd(), request, &mut data)
+        std::thread::scope(|scope| scope.spawn(create).join()).unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }
 
     /// Pauses the host if a fault waits for this.
@@ -116,6 +119,16 @@ impl Supervisor {
     /// If there are other hosts, the first one only has their clients.
     pub(super) fn is_under_test(&self, host: HostId) -> bool {
         host != HostId::FIRST || self.hosts.len() == 1
+    }
+
+    /// Lets programs find the first address of a host if they list its interfaces.
+    pub(super) fn show_address(&mut self, host: HostId, address: Ipv4Addr) -> io::Result<()> {
+        if self.host(host).address.is_some() {
+            return Ok(());
+        }
+        self.host_mut(host).address = Some(address);
+        let first = self.host(HostId::FIRST);
+        self.host(host).interfaces.add_ethernet(address, &first.interfaces, &first.namespace)
     }
 
     pub(super) fn host_name(&self, host: HostId) -> &str {

@@ -46,7 +46,7 @@ impl Activity {
 }
 
 /// The text of a file; empty if its process has ended. Names of threads need not be UTF-8.
-pub(super) fn read(path: impl AsRef<Path>) -> String {
+pub(crate) fn read(path: impl AsRef<Path>) -> String {
     // These files report no size, so `fs::read` would start with many tiny reads.
     let mut bytes = Vec::with_capacity(TYPICAL_BYTES);
     if File::open(path).and_then(|file| file.take(u64::MAX).read_to_end(&mut bytes)).is_err() {
@@ -56,7 +56,7 @@ pub(super) fn read(path: impl AsRef<Path>) -> String {
 }
 
 /// The value in the line `name: value`.
-pub(super) fn value<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+pub(crate) fn value<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
 }
 

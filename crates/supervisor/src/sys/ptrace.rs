@@ -8,20 +8,17 @@ use nix::Result;
 use nix::errno::Errno;
 use nix::libc::{self, c_int, c_long, c_uint};
 use nix::sys::personality::{self, Persona};
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use nix::sys::resource::setrlimit;
 use nix::sys::signal::{SigHandler, Signal};
 use nix::sys::stat::{Mode, umask};
 use nix::unistd::Pid;
 
 use super::Plain;
+use crate::machine::LIMITS;
 
 // `libc` only has these requests and the registers for some processors, but the crate must compile for all.
 const PTRACE_GETREGS: c_uint = 12;
 const PTRACE_SETREGS: c_uint = 13;
-
-/// The limits of the first process. Programs size their tables by them, and the stack moves all other mappings.
-const LIMITS: [(Resource, libc::rlim_t); 3] =
-    [(Resource::RLIMIT_STACK, 8 << 20), (Resource::RLIMIT_NOFILE, 16_384), (Resource::RLIMIT_CORE, 0)];
 
 /// `struct user_regs_struct` of x86-64.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
@@ -188,10 +185,9 @@ fn reset_inherited_state() -> io::Result<()> {
     nix::unistd::setsid()?;
     umask(Mode::S_IWGRP | Mode::S_IWOTH);
     personality::set(Persona::ADDR_NO_RANDOMIZE)?;
-    for (resource, wanted) in LIMITS {
-        let (_, hard_limit) = getrlimit(resource)?;
-        let limit = wanted.min(hard_limit);
-        setrlimit(resource, limit, limit)?;
+    for limit in LIMITS {
+        let value = limit.value();
+        setrlimit(limit.resource, value, value)?;
     }
     for signal in Signal::iterator() {
         // SAFETY: the default action is not a handler. It fails for the signals that always have it.

@@ -4,6 +4,7 @@ use nix::libc;
 use rustix::fs::SeekFrom;
 
 use super::descriptors::path_of;
+use super::kernel_settings::kernel_setting;
 use super::machine::{FREE_MEMORY_BYTES, TOTAL_MEMORY_BYTES};
 use super::{Action, Call, File, Handled, Supervisor, errno_of};
 use crate::HostId;
@@ -83,7 +84,7 @@ impl Supervisor {
     /// `None` if programs get the real content.
     fn proc_file(&mut self, host: HostId, path: &str) -> Option<String> {
         let (folder, name) = path.rsplit_once('/')?;
-        if folder.ends_with(|last: char| last.is_ascii_digit()) {
+        if folder.ends_with(|last: char| last.is_ascii_digit()) && !folder.starts_with("/proc/sys/") {
             return process_file(name, path, self.options.cores());
         }
         if folder.ends_with("/pressure") {
@@ -101,7 +102,7 @@ impl Supervisor {
             "tcp" | "tcp6" => self.network.listener_table(host, name == "tcp6"),
             "vmstat" | "diskstats" | "cgroups" | "schedstat" | "interrupts" | "zoneinfo" | "locks" | "unix"
             | "sockstat" => String::new(),
-            _ => return None,
+            _ => return kernel_setting(path),
         })
     }
 }

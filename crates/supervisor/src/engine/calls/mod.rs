@@ -16,6 +16,7 @@ mod epoll;
 mod file_status;
 mod file_times;
 mod futex;
+mod kernel_settings;
 mod kill;
 mod locks;
 mod machine;
@@ -59,7 +60,6 @@ use descriptors::{File, SharedFd};
 pub(super) use futex::FutexWaiter;
 pub(super) use metadata::VirtualMetadata;
 use signals::SignalSet;
-pub(super) use socket_addresses::ipv4_sockaddr;
 use storage::PendingSync;
 #[cfg(test)]
 pub(crate) use table::EMULATED;

@@ -31,8 +31,11 @@ impl Supervisor {
         self.pass_if_supported(call, flags)
     }
 
-    /// Moves the thread to another host.
-    pub(super) fn setns(&mut self, call: &mut Call, namespace: RawFd) -> Handled {
+    /// Moves the thread to another host, or to its files.
+    pub(super) fn setns(&mut self, call: &mut Call, namespace: RawFd, kind: i32) -> Handled {
+        if kind == libc::CLONE_NEWNS {
+            return Ok(Action::Pass);
+        }
         let inode = self.file(call, namespace)?.id.inode;
         let has_namespace = |host: &Host| host.namespace.metadata().is_ok_and(|status| status.ino() == inode);
         let Some(index) = self.hosts.iter().position(has_namespace) else {

@@ -1,5 +1,6 @@
 //! What the supervisor does for [`Control`](crate::Control).
 
+use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
@@ -14,7 +15,7 @@ use serde::Serialize;
 use super::{Action, Call, DONE, Handled, Memory, OnSignal, Ptr, Supervisor, Wait};
 use crate::control::Request;
 use crate::engine::host::Host;
-use crate::{DiskRequest, HostId, HostStatus, sys};
+use crate::{DiskRequest, HostId, HostStatus, NodeMounts, sys};
 
 /// The descriptors for the namespaces of hosts start here, far above the inherited ones.
 const NAMESPACE_DESCRIPTORS: i32 = 700;
@@ -37,6 +38,13 @@ impl ResponseBuffer {
         self.memory.write_array(self.start, &bytes)?;
         DONE
     }
+}
+
+/// A copy of a descriptor, and its path for programs. The original number depends on what this process has inherited.
+fn with_fixed_path(file: &File) -> io::Result<(File, PathBuf)> {
+    let copy = File::from(rustix::io::fcntl_dupfd_cloexec(file, NAMESPACE_DESCRIPTORS)?);
+    let path = format!("/proc/{}/fd/{}", std::process::id(), copy.as_raw_fd());
+    Ok((copy, path.into()))
 }
 
 impl Supervisor {
@@ -69,8 +77,9 @@ impl Supervisor {
             Request::AddHost(name) => response.send(self.add_host(name)),
             Request::AssignAddress(host, address) => {
                 self.network.assign_address(host, address);
-                response.send(self.host(host).show_address(address).map_err(Into::into))
+                response.send(self.show_address(host, address))
             }
+            Request::SeparateFiles(host, home) => response.send(self.separate_files(host, home.as_deref())),
             Request::Status(host) => response.send(Ok(self.status(host))),
             Request::NextExit(child) => self.next_exit(Pid::from_raw(child), response),
             Request::Signal(host, signal) => response.send(Ok(self.signal_host(host, signal))),
@@ -116,13 +125,18 @@ impl Supervisor {
     fn add_host(&mut self, name: String) -> io::Result<(HostId, PathBuf)> {
         let id = HostId(self.hosts.len().try_into().map_err(io::Error::other)?);
         let host = Host::create()?;
-        // The number of a descriptor here depends on what this process has inherited, and programs see the path.
-        let number = NAMESPACE_DESCRIPTORS + i32::from(id.0);
-        let namespace = std::fs::File::from(rustix::io::fcntl_dupfd_cloexec(&host.namespace, number)?);
-        let path = format!("/proc/{}/fd/{}", std::process::id(), namespace.as_raw_fd());
+        let (namespace, path) = with_fixed_path(&host.namespace)?;
         self.hosts.push(Host { namespace, ..host });
         self.trace.hosts.push(name);
-        Ok((id, path.into()))
+        Ok((id, path))
+    }
+
+    fn separate_files(&mut self, host: HostId, home: Option<&Path>) -> io::Result<[PathBuf; 2]> {
+        let mounts = self.host(host).create_mounts(home)?;
+        let (namespace, namespace_path) = with_fixed_path(&mounts.namespace)?;
+        let (root, root_path) = with_fixed_path(&mounts.root)?;
+        self.host_mut(host).mounts = Some(NodeMounts { namespace, root });
+        Ok([namespace_path, root_path])
     }
 
     fn next_exit(&mut self, child: Pid, response: ResponseBuffer) -> Handled {

@@ -68,7 +68,7 @@ fn encode(address: SocketAddr, is_ipv6_socket: bool) -> Vec<u8> {
     }
 }
 
-pub(in crate::engine) fn ipv4_sockaddr(ip: Ipv4Addr, port: u16) -> sockaddr_in {
+fn ipv4_sockaddr(ip: Ipv4Addr, port: u16) -> sockaddr_in {
     let mut address = sockaddr_in::zeroed();
     address.sin_family = libc::AF_INET as sa_family_t;
     address.sin_port = port.to_be();

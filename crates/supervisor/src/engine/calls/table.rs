@@ -122,6 +122,8 @@ table! {
         getrandom 318, getrusage 98, times 100, sysinfo 99,
         // cores.rs
         getcpu 309, sched_getaffinity 204, sched_setaffinity 203,
+        // kernel_settings.rs
+        uname 63, getpriority 140,
         // requests.rs
         control 4000,
     }
@@ -158,7 +160,7 @@ table! {
     passed {
         lseek 8, mmap 9, mprotect 10, munmap 11, brk 12, rt_sigaction 13, rt_sigprocmask 14, rt_sigreturn 15,
         pipe 22, mremap 25, mincore 27, madvise 28, shmget 29, shmat 30, shmctl 31, dup 32,
-        getpid 39, socketpair 53, fork 57, vfork 58, uname 63, semget 64, semctl 66, shmdt 67, msgget 68, msgctl 71,
+        getpid 39, socketpair 53, fork 57, vfork 58, semget 64, semctl 66, shmdt 67, msgget 68, msgctl 71,
         getdents 78, getcwd 79, chdir 80, fchdir 81, chown 92, fchown 93, lchown 94,
         umask 95, getrlimit 97, getuid 102, getgid 104, setuid 105, setgid 106, geteuid 107, getegid 108, setpgid 109,
         getppid 110, getpgrp 111, setsid 112, setreuid 113, setregid 114, getgroups 115, setgroups 116, setresuid 117,

@@ -1,0 +1,61 @@
+//! The inputs of a run that are neither its plan nor its files. They may explain why a replay has another hash.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rashomon_command::tested_variables;
+use rashomon_plan::Plan;
+use rashomon_report::printable;
+use rashomon_supervisor::Machine;
+
+use super::supervisor::{FIXED_VARIABLES, REMOVED_VARIABLES};
+
+/// Values by names that are meant for people, such as `kernel`.
+pub(super) type Properties = BTreeMap<String, String>;
+
+const VARIABLE: &str = "variable ";
+
+/// The properties of a run of this plan that this process starts.
+pub(super) fn properties(plan: &Plan) -> Properties {
+    let Machine { kernel, processor, traps_cpuid, low_limits } = Machine::current();
+    let mut properties = Properties::from([
+        ("kernel".into(), kernel),
+        ("processor".into(), processor),
+        ("trap for cpuid".into(), if traps_cpuid { "available" } else { "missing" }.into()),
+    ]);
+    properties.extend(low_limits.into_iter().map(|(name, value)| (name, value.to_string())));
+    if let Some(folder) = plan.system.saved()["description"]["folder"].as_str() {
+        properties.insert("project folder".into(), folder.into());
+    }
+
+    let abilities = plan.system.abilities();
+    let named = abilities.definition.map(|definition| definition.passed_variables()).unwrap_or_default();
+    let is_fixed =
+        |name: &str| REMOVED_VARIABLES.contains(&name) || FIXED_VARIABLES.iter().any(|(fixed, _)| *fixed == name);
+    // Results must not list all variables of a user, even if the nodes inherit them.
+    for (name, value) in tested_variables(&named, false) {
+        if !is_fixed(&name) {
+            // The checksum is too short to confirm a guess of the value.
+            let checksum = crc32fast::hash(value.as_bytes()) as u16;
+            properties.insert(format!("{VARIABLE}{name}"), format!("{checksum:04x}"));
+        }
+    }
+    properties
+}
+
+/// A phrase for each property that differs. Empty if the original run has recorded none.
+pub(super) fn differences(original: &Properties, current: &Properties) -> Vec<String> {
+    if original.is_empty() {
+        return Vec::new();
+    }
+    let describe = |name: &String| {
+        if name.starts_with(VARIABLE) {
+            return format!("the {name} has changed");
+        }
+        let [before, now] = [original, current].map(|all| all.get(name).map_or("the default", String::as_str));
+        format!("the {name} was {before} and is now {now}")
+    };
+    let names = BTreeSet::from_iter(original.keys().chain(current.keys()));
+    let changed = names.into_iter().filter(|name| original.get(*name) != current.get(*name));
+    // The original may come from a stranger.
+    changed.map(|name| printable(&describe(name)).to_string()).collect()
+}
