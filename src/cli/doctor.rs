@@ -154,12 +154,15 @@ fn virtual_time() -> Finding {
 }
 
 fn simulate_script() -> Result<RunHash, String> {
-    // The hash covers the ids of processes, so both runs must get the same. Nearly all kernels have this file.
-    let _ = fs::write("/proc/sys/kernel/ns_last_pid", "1000");
     let mut command = Command::new("sh");
     command.args(["-c", SIMULATED_SCRIPT]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    let run = move || {
+        // The hash covers the ids of processes, so both runs must get the same. Nearly all kernels have this file.
+        let _ = fs::write("/proc/sys/kernel/ns_last_pid", "1000");
+        supervise(&mut command, &Options::new(0))
+    };
     // The supervisor moves its thread to another network namespace.
-    let result = std::thread::spawn(move || supervise(&mut command, &Options::new(0))).join();
+    let result = std::thread::spawn(run).join();
     let report = result.map_err(|_| "the supervisor crashed")?.map_err(|error| error.to_string())?;
     match report.ending {
         Ending::Exited { status: 0 } => Ok(report.hash),
