@@ -113,7 +113,7 @@ fn a_violation_that_was_saved_just_before_a_kill_is_not_run_again_and_latest_fol
     rashomon(&["campaign", "other/nightly.toml", "--seed", "1"]).current_dir(campaign.path()).finish().expect_code(0);
 
     let output = campaign.run(&[], 1);
-    assert!(output.stderr.contains("1 of 1 run are finished"), "{}", output.stderr);
+    assert!(output.stderr.contains("1 of 1 run finished"), "{}", output.stderr);
     assert_eq!(campaign.file("").canonicalize().unwrap(), folder);
 }
 

@@ -192,7 +192,7 @@ fn a_campaign_that_is_killed_three_times_has_the_same_summary_as_an_undisturbed_
     let finished = disturbed.finished_runs();
     let output = disturbed.command(&[]).finish();
     assert_eq!(output.code, code, "{output}");
-    assert!(output.stderr.contains("of 200 runs are finished"), "{}", output.stderr);
+    assert!(output.stderr.contains("of 200 runs finished"), "{}", output.stderr);
     assert!(finished >= 150 && disturbed.finished_runs() == 200, "no run was lost or repeated");
     assert_eq!(without_times(&disturbed.summary()), without_times(&undisturbed.summary()));
     // A kill may leave a hidden temporary file.
@@ -216,7 +216,7 @@ fn a_changed_file_keeps_the_finished_runs_that_are_still_in_it() {
     let runs = fs::OpenOptions::new().append(true).open(campaign.file("runs.jsonl"));
     std::io::Write::write_all(&mut runs.unwrap(), b"{\"combination\":\"raft").unwrap();
     let output = campaign.command(&[]).finish();
-    assert!(output.stderr.contains("3 of 6 runs are finished"), "{}", output.stderr);
+    assert!(output.stderr.contains("3 of 6 runs finished"), "{}", output.stderr);
     assert!(output.stderr.contains("of before are ignored: the campaign file"), "{}", output.stderr);
     let combinations = &campaign.summary()["combinations"];
     assert_eq!(combinations.as_array().unwrap().len(), 2);

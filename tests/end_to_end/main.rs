@@ -70,9 +70,9 @@ mod stop;
 mod unprivileged;
 mod values;
 mod verdicts;
-mod virtual_network;
 #[cfg(target_arch = "x86_64")]
 mod virtual_code;
+mod virtual_network;
 mod virtual_swarm;
 mod virtual_time;
 mod zookeeper;

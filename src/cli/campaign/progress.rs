@@ -43,7 +43,7 @@ impl ProgressLine {
         let share =
             if is_timed(plan) { counted(finished, "run") } else { format!("{finished} of {}", runs(plan.runs())) };
         let again = if self.has_store { "choose another --store" } else { "use --restart" };
-        errln!("continuing {location}: {share} are finished; {again} to start again");
+        errln!("continuing {location}: {share} finished; {again} to start again");
         if records.len() > finished {
             errln!(
                 "{} of before are ignored: the campaign file, the seeds or the versions of the systems have changed since then",

@@ -127,6 +127,19 @@ fn a_home_folder_without_an_overlay_is_private_too() {
     }
 }
 
+#[test]
+fn a_failure_names_the_files_of_which_each_node_has_a_copy() {
+    if !has(&["python3"]) {
+        return;
+    }
+    let lines = "open('/tmp/rashomon-test.db', 'w'); print('WARNING: DATA RACE', flush=True)";
+    let (_folder, server) = two_servers_with(lines, "");
+    for time in times() {
+        let run = Run::of(&format!("{server} --nemesis none {SHORT_RUN} {time}"));
+        run.output.expect_printed(1, &["its own /tmp", "/tmp/rashomon-test.db"]);
+    }
+}
+
 /// Replays the run below these words of a shell.
 fn replay_with(run: &Run, prefix: &str) -> Run {
     let mut command = Command::new("bash");

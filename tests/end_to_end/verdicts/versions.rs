@@ -84,7 +84,7 @@ fn expect_only_loaded_files_to_count(options: &str) {
         write(&checkout, file, "new");
     }
     let output = checkout.run(&arguments, 0);
-    assert!(output.stderr.contains("1 of 1 run are finished"), "{output}");
+    assert!(output.stderr.contains("1 of 1 run finished"), "{output}");
 
     for (file, name) in [
         ("conf.d/second.conf", "../conf.d/*"),
@@ -117,9 +117,44 @@ fn the_first_plugin_beside_the_description_is_a_change() {
         let campaign = project("simulate = true", CORRECT);
         write(&campaign, file, content);
         campaign.run(&STORE, 0);
-        assert!(campaign.run(&STORE, 0).stderr.contains("1 of 1 run are finished"));
+        assert!(campaign.run(&STORE, 0).stderr.contains("1 of 1 run finished"));
         write(&campaign, "test/first.plugin", "");
-        expect_other_version(&campaign, "./*");
+        expect_other_version(&campaign, "./* (first.plugin is new)");
+    }
+}
+
+#[test]
+fn the_status_of_a_file_that_is_never_opened_counts() {
+    if !can_simulate() {
+        return;
+    }
+    let campaign = project("simulate = true", CORRECT);
+    write(&campaign, "etc/for-stat", "old");
+    campaign.run(&STORE, 0);
+    write(&campaign, "etc/for-stat", "new");
+    expect_other_version(&campaign, "../etc/for-stat");
+    write(&campaign, "etc/for-stat", "old");
+    campaign.run(&STORE, 0).expect_error(0, &["1 of 1 run finished"]);
+    Command::new("chmod").arg("+x").arg(campaign.path().join("etc/for-stat")).finish().expect_code(0);
+    expect_other_version(&campaign, "../etc/for-stat");
+}
+
+#[test]
+fn a_link_outside_of_the_project_counts_although_it_is_resolved_before_the_file_is_opened() {
+    if !can_simulate() {
+        return;
+    }
+    for command in ["cd ${0%/*}/../releases/current; cat app", "cat $(realpath ${0%/*}/../releases/current/app)"] {
+        let campaign = project("simulate = true", CORRECT);
+        write(&campaign, "test/migrate", command);
+        write(&campaign, "releases/1/app", "old");
+        write(&campaign, "releases/2/app", "new");
+        let current = campaign.path().join("releases/current");
+        symlink("1", &current).unwrap();
+        campaign.run(&STORE, 0);
+        fs::remove_file(&current).unwrap();
+        symlink("2", &current).unwrap();
+        expect_other_version(&campaign, "../releases/current/app");
     }
 }
 
@@ -135,7 +170,7 @@ fn a_new_optional_package_among_installed_software_is_a_change() {
         command.env("HOME", campaign.path()).env("PYTHONPATH", campaign.path().join(".local/packages")).finish()
     };
     run().expect_code(0);
-    run().expect_error(0, &["1 of 1 run are finished"]);
+    run().expect_error(0, &["1 of 1 run finished"]);
     write(&campaign, ".local/packages/speedups.py", "");
     run().expect_error(254, &["loaded another version of", ".local/packages/*"]);
 }
@@ -216,7 +251,7 @@ for name in ['logs', 'plugins']:
     let [campaign, checkout] = [(); 2].map(|()| project("count = 2", &format!("{STARTUP}{CORRECT}")));
     campaign.run(&arguments, 0);
     fs::rename(campaign.path().join("store"), checkout.path().join("store")).unwrap();
-    checkout.run(&arguments, 0).expect_error(0, &["2 of 2 runs are finished"]);
+    checkout.run(&arguments, 0).expect_error(0, &["2 of 2 runs finished"]);
     write(&checkout, "plugins/first.conf", "");
     expect_other_version(&checkout, "../plugins/*");
 }
@@ -229,7 +264,7 @@ fn a_campaign_that_continues_repeats_the_runs_of_another_version() {
     let campaign = project("simulate = true", CORRECT);
     campaign.run(&[], 0);
     write(&campaign, "lib/store.py", BROKEN);
-    for finished in ["0 of 1 run are finished", "1 of 1 run are finished"] {
+    for finished in ["0 of 1 run finished", "1 of 1 run are finished"] {
         fs::remove_file(campaign.file("summary.json")).unwrap();
         let output = campaign.run(&[], 1);
         assert!(output.stderr.contains(finished), "{output}");
@@ -419,7 +454,7 @@ fn results_of_an_untraced_server_are_only_reused_with_a_tested_version() {
         .expect_error(0, &["could not be observed"]);
     let declared = split("--store declared --tested-version 1 --out other --fail-on-unknown=false");
     campaign.run(&declared, 0);
-    campaign.run(&declared, 0).expect_error(0, &["1 of 1 run are finished"]);
+    campaign.run(&declared, 0).expect_error(0, &["1 of 1 run finished"]);
 
     fs::remove_file(campaign.file("summary.json")).unwrap();
     write(&campaign, "lib/store.py", BROKEN);
@@ -474,7 +509,7 @@ fn the_version_changes_with_passed_variables_but_not_with_secrets_or_the_job() {
             campaign.command(&STORE).env("MODE", mode).envs(of_job).finish()
         };
         run("hush-safe", "hush-1").expect_code(0);
-        run("hush-safe", "hush-22").expect_error(0, &["1 of 1 run are finished"]);
+        run("hush-safe", "hush-22").expect_error(0, &["1 of 1 run finished"]);
         run("hush-fast", "hush-1").expect_error(254, &["environment variables"]);
         Command::new("grep").args(["-r", "hush-", "store"]).current_dir(campaign.path()).finish().expect_code(1);
     }

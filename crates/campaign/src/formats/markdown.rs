@@ -1,6 +1,6 @@
 //! The summary as Markdown, for pull requests and the pages of CI jobs.
 
-use rashomon_report::describe::clip;
+use rashomon_report::describe::{clip, counted};
 use rashomon_report::printable;
 
 use crate::{CampaignFinding, CombinationSummary, Outcome, Summary, elapsed};
@@ -153,9 +153,9 @@ impl Summary {
         let finished =
             if self.finished_runs() < runs { format!("{} of ", self.finished_runs()) } else { String::new() };
         format!(
-            "{} of {} combinations; {finished}{runs} run{} in {}{stopped}",
+            "{} of {}; {finished}{runs} run{} in {}{stopped}",
             parts.join(", "),
-            self.combinations.len(),
+            counted(self.combinations.len(), "combination"),
             if runs == 1 { "" } else { "s" },
             elapsed(self.seconds)
         )

@@ -10,6 +10,7 @@ mod child;
 mod filter;
 mod imports;
 mod tracer;
+mod writers;
 
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
@@ -22,6 +23,7 @@ pub use child::ObservedChild;
 use filter::CallFilter;
 use imports::ImportListings;
 pub use tracer::{TraceEvent, Tracer};
+use writers::FirstWriters;
 
 /// Limits the memory for a server that keeps using new names. It applies to each kind of access.
 const MAX_PATHS: usize = 200_000;
@@ -36,6 +38,8 @@ pub struct OpenedFiles {
     pub listed_by_python: BTreeSet<OpenedPath>,
     /// Opened for writing, created, or replaced by a rename.
     pub written: BTreeSet<OpenedPath>,
+    /// Those of `written` that were written in more than one mount namespace.
+    pub written_by_several_nodes: BTreeSet<OpenedPath>,
     /// Tested for existence, as with stat(2) or access(2).
     pub looked_up: BTreeSet<OpenedPath>,
     /// Folders and links that a process has tried to create.
@@ -44,6 +48,8 @@ pub struct OpenedFiles {
     pub is_incomplete: bool,
     #[serde(skip)]
     imports: ImportListings,
+    #[serde(skip)]
+    writers: FirstWriters,
 }
 
 impl OpenedFiles {
@@ -51,6 +57,9 @@ impl OpenedFiles {
     pub fn add(&mut self, access: FileAccess) {
         if KERNEL_FOLDERS.iter().any(|folder| access.file.path.starts_with(folder)) {
             return;
+        }
+        if self.writers.is_further_writer(&access) {
+            self.written_by_several_nodes.insert(access.file.clone());
         }
         let may_be_import = self.imports.may_be_import(&access);
         let paths = match access.kind {

@@ -6,9 +6,11 @@ mod damage;
 mod exits;
 mod hosts;
 mod injector;
+mod private_files;
 mod setup;
 mod shared_files;
 
 pub(crate) use cluster::RunningCluster;
 pub(crate) use injector::HangCheck;
 pub use injector::SandboxInjector;
+pub(crate) use private_files::private_files_remark;

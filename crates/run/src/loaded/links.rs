@@ -6,14 +6,24 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 const NODE_PACKAGES: &str = "node_modules";
+const SYSTEM_LINKS: [&str; 4] = ["/bin", "/sbin", "/lib", "/lib64"];
 
-/// The other paths of these files, through links in the project.
-pub(super) fn paths_through_links(files: &BTreeSet<PathBuf>, project: &Path) -> Vec<PathBuf> {
+/// The other paths of these files, through links in the project and in the other paths that programs have used.
+pub(super) fn paths_through_links<'a>(
+    files: &BTreeSet<PathBuf>,
+    project: &Path,
+    used: impl Iterator<Item = &'a PathBuf>,
+) -> Vec<PathBuf> {
     let parents = files.iter().flat_map(|file| file.ancestors().skip(1));
     let mut folders = BTreeSet::from_iter(parents.filter(|folder| folder.starts_with(project)));
     folders.insert(project);
+    let mut links = BTreeSet::from_iter(folders.into_iter().flat_map(links_near));
+    let used = BTreeSet::from_iter(used.flat_map(|path| path.ancestors()));
+    // Links such as `/lib` never move, and would double the record.
+    let may_move = |path: &&Path| path.is_symlink() && !SYSTEM_LINKS.map(Path::new).contains(path);
+    links.extend(used.into_iter().filter(may_move).map(Path::to_owned));
     let mut paths = Vec::new();
-    for link in folders.into_iter().flat_map(links_near) {
+    for link in links {
         let Ok(target) = link.canonicalize() else { continue };
         for rest in files.iter().filter_map(|file| file.strip_prefix(&target).ok()) {
             paths.push(link.iter().chain(rest).collect());
@@ -52,7 +62,7 @@ mod tests {
         for (link, target) in [("current", "v1"), ("next", "v2"), ("node_modules/@shop/kv", "../../v1")] {
             symlink(target, project.join(link)).unwrap();
         }
-        let paths = paths_through_links(&BTreeSet::from([project.join("v1/kv.js")]), &project);
+        let paths = paths_through_links(&BTreeSet::from([project.join("v1/kv.js")]), &project, [].iter());
         assert_eq!(paths, ["current/kv.js", "node_modules/@shop/kv/kv.js"].map(|path| project.join(path)));
     }
 }

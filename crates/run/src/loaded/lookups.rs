@@ -6,15 +6,20 @@
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+
+use super::FileContent;
 
 pub(super) const ANY_NAME: &str = "*";
 pub(super) const PYTHON_CACHE: &str = "__pycache__";
 const PYTHON_EXTENSION: &str = "py";
 /// Keeps a plan small if a server lists a large folder.
 const MAX_NAMES: usize = 500;
+/// A larger file that no program reads is probably data, and only its size is compared.
+const MAX_COMPARED_BYTES: u64 = 1 << 20;
 
 /// What a lookup has found.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -26,6 +31,15 @@ pub enum LookupResult {
     AmongOutput(BTreeSet<String>),
     /// Runs have found different names.
     Changing,
+    /// A file of which programs have only read the status. Its content stands for its times, which differ between checkouts.
+    File {
+        /// In bytes.
+        size: u64,
+        /// Whether its owner may execute it.
+        is_executable: bool,
+        /// `None` for a large file.
+        content: Option<FileContent>,
+    },
     /// The names that match, without their folder.
     #[serde(untagged)]
     Names(BTreeSet<String>),
@@ -37,6 +51,13 @@ pub enum LookupResult {
 impl LookupResult {
     /// Repeats a lookup now.
     pub(super) fn of(lookup: &Path) -> Self {
+        if let Some(status) = lookup.metadata().ok().filter(fs::Metadata::is_file) {
+            return Self::File {
+                size: status.len(),
+                is_executable: status.mode() & nix::libc::S_IXUSR != 0,
+                content: (status.len() <= MAX_COMPARED_BYTES).then(|| FileContent::of(lookup)),
+            };
+        }
         let names = matching_names(lookup);
         if names.len() <= MAX_NAMES {
             return Self::Names(names);
@@ -49,8 +70,21 @@ impl LookupResult {
         Self::AmongOutput(matching_names(lookup))
     }
 
-    /// Whether the lookup would find something else now.
-    pub(super) fn has_changed(&self, lookup: &Path) -> bool {
+    /// The name of the lookup for a message, with a new file as an example. `None` if it would still have this result.
+    pub(super) fn describe_change(&self, name: &str, project: &Path) -> Option<String> {
+        let lookup = project.join(name);
+        if !self.has_changed(&lookup) {
+            return None;
+        }
+        if let Self::Names(before) | Self::AmongOutput(before) = self
+            && let Some(new) = matching_names(&lookup).difference(before).find(|new| !lookup.ends_with(new))
+        {
+            return Some(format!("{name} ({new} is new)"));
+        }
+        Some(name.into())
+    }
+
+    fn has_changed(&self, lookup: &Path) -> bool {
         match self {
             Self::AmongOutput(names) => !matching_names(lookup).is_subset(names),
             _ => self.differs_from(&Self::of(lookup)),
@@ -81,6 +115,9 @@ impl LookupResult {
 
     /// The paths that only the later result of this lookup has.
     pub(super) fn new_paths(&self, later: &Self, lookup: &Path) -> Vec<PathBuf> {
+        if matches!(later, Self::File { .. }) && self.differs_from(later) {
+            return vec![lookup.to_owned()];
+        }
         let (Self::Names(before), Self::Names(after)) = (self, later) else { return Vec::new() };
         after.difference(before).map(|name| lookup.with_file_name(name)).collect()
     }
@@ -98,7 +135,7 @@ pub(super) fn is_python(file: &Path) -> bool {
     file.extension() == Some(OsStr::new(PYTHON_EXTENSION))
 }
 
-pub(super) fn is_python_cache(path: &Path) -> bool {
+pub(crate) fn is_python_cache(path: &Path) -> bool {
     path.iter().any(|part| part == PYTHON_CACHE)
 }
 

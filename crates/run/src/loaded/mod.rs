@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 
 pub use content::FileContent;
 pub use lookups::LookupResult;
+pub(crate) use lookups::is_python_cache;
 pub use names::FileNames;
 pub(crate) use select::loaded_by;
 
@@ -119,8 +120,10 @@ impl LoadedFiles {
     #[must_use]
     pub fn changed_on_disk(&self, names: &FileNames) -> Option<String> {
         let changed = self.files.iter().filter(|(name, content)| names.content(name) != **content);
-        let lookups = self.lookups_with(|lookup, result| result.has_changed(&names.project().join(lookup)));
-        list(changed.map(|(name, _)| name.as_str()).chain(lookups))
+        let lookups =
+            self.lookups.iter().filter_map(|(lookup, result)| result.describe_change(lookup, names.project()));
+        let lookups = Vec::from_iter(lookups);
+        list(changed.map(|(name, _)| name).chain(&lookups).map(String::as_str))
     }
 
     fn lookups_with(&self, condition: impl Fn(&str, &LookupResult) -> bool) -> Vec<&str> {

@@ -96,9 +96,6 @@ pub(crate) fn loaded_by(plan: &Plan, opened: &OpenedFiles, run_folder: &Path, st
         loaded.files.insert(names.name(&path), content);
         files.insert(path);
     }
-    for path in paths_through_links(&files, names.project()) {
-        loaded.files.entry(names.name(&path)).or_insert_with(|| FileContent::of(&path));
-    }
 
     let created = opened.written.iter().chain(&opened.created_names).filter(|file| !file.is_in_container);
     let created = created.filter_map(|file| without_parent_parts(&file.path)).collect();
@@ -107,6 +104,9 @@ pub(crate) fn loaded_by(plan: &Plan, opened: &OpenedFiles, run_folder: &Path, st
     tested.extend(looked_up.filter_map(|path| without_parent_parts(&path)));
     // Temporary files are gone by now.
     tested.retain(|path| if output.contains(path) { path.exists() } else { is_input(path) && !output.resembles(path) });
+    for path in paths_through_links(&files, names.project(), tested.iter().chain(listed_folders.keys())) {
+        loaded.files.entry(names.name(&path)).or_insert_with(|| FileContent::of(&path));
+    }
     loaded.lookups = repeat_lookups(tested, &listed_folders, &files, &output, &names);
     loaded.rashomon = (plan.environment == Environment::VirtualTime).then(|| FileContent::of(rashomon));
     loaded

@@ -41,7 +41,6 @@ use rashomon_plan::{CheckResult, DamagedNode, FinalState, Plan};
 use rashomon_sandbox::Inside;
 
 use crate::environment::RunningCluster;
-use crate::loaded::loaded_by;
 use crate::results::{RunFolder, write_json};
 pub use faults::NEVER_MS;
 pub(crate) use files::{save_simulated, write_verdict_and_report};
@@ -94,7 +93,7 @@ pub(crate) async fn run_until(
         }
         let observations = observe(plan, folder, inside, &stop, &progress).await?;
         let mut checked = observations.check(plan, folder, started_at)?;
-        checked.loaded = loaded_by(plan, &OpenedFiles::of_children(), folder.path(), started_at.into());
+        checked.add_opened_files(&OpenedFiles::of_children(), folder.path(), started_at);
         let saved = checked.save(folder);
         Ok((checked, saved))
     }

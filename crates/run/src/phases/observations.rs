@@ -1,7 +1,10 @@
 //! What a run of real servers has shown besides its history, and the last phase, which checks both.
 
+use std::path::Path;
+
 use anyhow::{Context, Result};
 use jiff::Timestamp;
+use rashomon_command::OpenedFiles;
 use rashomon_core::{NodeId, Time};
 use rashomon_history::{History, HistoryError, read_history};
 use rashomon_plan::{CheckResult, DamagedNode, FinalState, FinishedRun, MissedFiles, Plan};
@@ -11,7 +14,8 @@ use serde::{Deserialize, Serialize};
 use super::files;
 use super::log_times::Logs;
 use super::long::LongRunResult;
-use crate::LoadedFiles;
+use crate::environment::private_files_remark;
+use crate::loaded::{LoadedFiles, loaded_by};
 use crate::results::RunFolder;
 
 /// [`FinishedRun`] explains most fields. In virtual time they go to another process: time limits of checks mean nothing there.
@@ -117,6 +121,14 @@ impl Observations {
 }
 
 impl ObservedRun {
+    /// Adds what the opened files show. `run_folder` is the folder of the run as its processes saw it.
+    pub(crate) fn add_opened_files(&mut self, opened: &OpenedFiles, run_folder: &Path, started_at: Timestamp) {
+        self.loaded = loaded_by(&self.run.plan, opened, run_folder, started_at.into());
+        if !self.verdict.failures.is_empty() {
+            self.verdict.remarks.extend(private_files_remark(opened, run_folder));
+        }
+    }
+
     /// Writes the plan, the verdict and the report, and frees disk space.
     pub(crate) fn save(&self, folder: &RunFolder) -> Result<()> {
         let rows = Vec::from_iter(self.rows.iter().map(|(name, value)| (name.as_str(), value.clone())));

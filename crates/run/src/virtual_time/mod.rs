@@ -26,7 +26,6 @@ use rashomon_core::Time;
 use rashomon_plan::Plan;
 use rashomon_supervisor::{Branch, Ending, Message, Options, Report, RunHash, Trace};
 
-use crate::loaded::loaded_by;
 use crate::phases::{Observations, ObservedRun};
 use crate::process::{ChildRuns, command_with_input};
 use crate::results::{RunFolder, no_links};
@@ -134,7 +133,7 @@ pub(crate) fn simulate(
     checked.run.lamport = messages::diagram(&checked, &messages);
     checked.rows.push(("virtual time".into(), ended_at.to_string()));
     checked.rows.extend(rejected.map(|calls| ("rejected system calls".into(), calls)));
-    checked.loaded = loaded_by(plan, &all_opened(opened), Path::new(RUN_FOLDER), started_at.into());
+    checked.add_opened_files(&all_opened(opened), Path::new(RUN_FOLDER), started_at);
     Ok(VirtualRun { checked, hash, trace, ended_at, has_cpuid_faults })
 }
 
@@ -149,6 +148,7 @@ fn all_opened(supervised: OpenedFiles) -> OpenedFiles {
     all.read.extend(supervised.read.into_iter().map(outside));
     all.listed_by_python.extend(supervised.listed_by_python.into_iter().map(outside));
     all.written.extend(supervised.written.into_iter().map(outside));
+    all.written_by_several_nodes.extend(supervised.written_by_several_nodes.into_iter().map(outside));
     all.looked_up.extend(supervised.looked_up.into_iter().map(outside));
     all.created_names.extend(supervised.created_names.into_iter().map(outside));
     all.is_incomplete |= supervised.is_incomplete;

@@ -12,8 +12,6 @@ const VERSION: &str = "#1 SMP";
 const NO_DOMAIN: &str = "(none)";
 /// The size of each field of `struct utsname`.
 const NAME_BYTES: usize = offset_of!(utsname, nodename);
-/// The system call returns 20 minus the nice value.
-const DEFAULT_PRIORITY: i64 = 20;
 
 /// The files in `/proc/sys` that depend on the distribution or on the size of the machine.
 const SETTINGS: &[(&str, &str)] = &[
@@ -68,12 +66,6 @@ impl Supervisor {
             }
         }
         Ok(Action::Return(result))
-    }
-
-    /// An ordinary user can't undo the effect of nice(1).
-    pub(super) fn getpriority(&mut self, call: &mut Call) -> Handled {
-        let result = self.execute_unchanged(call)?;
-        Ok(Action::Return(if result < 0 { result } else { DEFAULT_PRIORITY }))
     }
 }
 

@@ -123,7 +123,7 @@ table! {
         // cores.rs
         getcpu 309, sched_getaffinity 204, sched_setaffinity 203,
         // kernel_settings.rs
-        uname 63, getpriority 140,
+        uname 63,
         // requests.rs
         control 4000,
     }
@@ -134,7 +134,7 @@ table! {
     // The kernel makes them, but the supervisor must know before that other threads may end, or which file is used.
     watched {
         execve 59, execveat 322, exit_group 231, openat2 437, access 21, faccessat 269, faccessat2 439, readlink 89,
-        readlinkat 267,
+        readlinkat 267, chdir 80,
     }
     // Programs have another way if these fail, or are not allowed to make them in a container either.
     rejected {
@@ -161,7 +161,7 @@ table! {
         lseek 8, mmap 9, mprotect 10, munmap 11, brk 12, rt_sigaction 13, rt_sigprocmask 14, rt_sigreturn 15,
         pipe 22, mremap 25, mincore 27, madvise 28, shmget 29, shmat 30, shmctl 31, dup 32,
         getpid 39, socketpair 53, fork 57, vfork 58, semget 64, semctl 66, shmdt 67, msgget 68, msgctl 71,
-        getdents 78, getcwd 79, chdir 80, fchdir 81, chown 92, fchown 93, lchown 94,
+        getdents 78, getcwd 79, fchdir 81, chown 92, fchown 93, lchown 94,
         umask 95, getrlimit 97, getuid 102, getgid 104, setuid 105, setgid 106, geteuid 107, getegid 108, setpgid 109,
         getppid 110, getpgrp 111, setsid 112, setreuid 113, setregid 114, getgroups 115, setgroups 116, setresuid 117,
         getresuid 118, setresgid 119, getresgid 120, getpgid 121, setfsuid 122, setfsgid 123, getsid 124, capget 125,
@@ -218,6 +218,7 @@ pub(in crate::engine) fn is_recorded(number: u64) -> bool {
             | nr::symlinkat
             | nr::readlink
             | nr::readlinkat
+            | nr::chdir
     )
 }
 

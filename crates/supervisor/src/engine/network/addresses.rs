@@ -9,12 +9,10 @@ use nix::libc::{self, SOL_IP, SOL_IPV6, SOL_SOCKET};
 
 use super::packets::{Endpoint, Route};
 use super::{Network, Socket, SocketId};
-use crate::HostId;
+use crate::{HostId, subnet};
 
 /// The ports that Linux chooses from by default.
 const EPHEMERAL_PORTS: std::ops::Range<u16> = 32768..61000;
-/// The bits of an address that differ within the network of the sandbox, which is a /23.
-const HOST_BITS: Ipv4Addr = Ipv4Addr::new(0, 0, 1, 255);
 const LOOPBACK_BROADCAST: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 255);
 pub(super) const LOOPBACK_INDEX: i32 = 1;
 const ETHERNET_INDEX: i32 = 2;
@@ -46,8 +44,7 @@ impl Network {
     }
 
     fn is_broadcast(&self, ip: IpAddr) -> bool {
-        let is_of_network = self.addresses.iter().any(|(address, _)| *address | HOST_BITS == ip);
-        is_of_network || ip == Ipv4Addr::BROADCAST || ip == LOOPBACK_BROADCAST
+        ip == subnet::BROADCAST || ip == Ipv4Addr::BROADCAST || ip == LOOPBACK_BROADCAST
     }
 
     /// Whether it is an address for multicast or broadcast.
