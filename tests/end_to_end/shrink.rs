@@ -263,3 +263,17 @@ fn a_crash_does_not_shrink_to_another_crash() {
     assert_eq!(plan["nodes"], 2, "a single node has the other crash: {output}");
     assert_eq!(length(&plan["script"]["operations"]), 3, "{output}");
 }
+
+#[test]
+fn a_crash_stays_beside_the_main_failure() {
+    if !cfg!(target_arch = "x86_64") || !has(&["python3"]) {
+        return;
+    }
+    let load = "--nodes 3 --clients 6 --rate 40 --time-limit 1s --nemesis none";
+    let run = first_failure(&format!("tests/end_to_end/two_crashes.toml {load}"));
+    let main = run.verdict()["failures"][0]["signature"].to_string();
+    assert!(!main.contains("crash"), "{}", run.output);
+    let (output, folder) = shrink_in_virtual_time(&run, &[]);
+    let failures = read_json(&folder.join("verdict.json"))["failures"].to_string();
+    assert!(failures.contains(&main) && failures.contains("the index is full"), "{output}");
+}

@@ -20,6 +20,8 @@ pub(super) struct SomeSeed {
     pub(super) latest: Box<CheckedRun>,
     /// Whether the failure must be the main one of its run, which the report explains.
     stays_main: bool,
+    /// A crash that must stay besides the failure. It may be the cause, and the signature of a violation does not show its cause.
+    crash: Option<Signature>,
     /// Whether the planted bug causes the failure. Then it must stay the cause: a plan that demands too much, such as surviving a
     /// single disk that loses data, fails without the bug as well.
     needs_bug: bool,
@@ -40,7 +42,10 @@ impl SomeSeed {
         runner.limits = runner.options.limits_after_original(runner.backend.capabilities(), start);
         let signature = runner.options.target(&original.verdict)?;
         let is_fast = method == Method::Exhaustive;
+        let mut signatures = original.verdict.failures.iter().map(|failure| &failure.signature);
+        let keeps_crash = !is_fast && runner.options.signature.is_none();
         let mut test = Self {
+            crash: signatures.find(|signature| keeps_crash && signature.is_crash()).cloned(),
             stays_main: is_fast && main_signature(&original.verdict) == Some(&signature),
             latest: Box::new(original),
             needs_bug: false,
@@ -89,7 +94,7 @@ impl SomeSeed {
         } else if self.stays_main {
             main_signature(&run.verdict) == Some(signature)
         } else {
-            has_failure(&run.verdict, signature)
+            self.crash.iter().chain([signature]).all(|signature| has_failure(&run.verdict, signature))
         }
     }
 
