@@ -11,6 +11,8 @@ use crate::sys::{Registers, Tracee};
 
 /// With it, the kernel repeats a call after a signal whose handler has `SA_RESTART`, and otherwise returns EINTR.
 const ERESTARTSYS: i64 = 512;
+/// With it, the kernel repeats a call after any signal.
+const ERESTARTNOINTR: i64 = 513;
 /// The length of the instruction `syscall`.
 pub(super) const CALL_BYTES: u64 = 2;
 const ALL_SIGNALS: u64 = u64::MAX;
@@ -51,7 +53,7 @@ impl Supervisor {
             Ok(Action::Wait(wait)) => {
                 if self.is_interrupted(&call, &wait) {
                     self.interrupt(&mut call, wait.on_signal)?;
-                } else if let Some(result) = self.spurious_wakeup(&call) {
+                } else if let Some(result) = self.spurious_wakeup(&call, &wait) {
                     self.set_result(&mut call, result)?;
                 } else {
                     self.block(call, wait);
@@ -71,13 +73,14 @@ impl Supervisor {
         match on_signal {
             OnSignal::Pass => Ok(()),
             OnSignal::Restart => self.set_result(call, -ERESTARTSYS),
+            OnSignal::AlwaysRestart => self.set_result(call, -ERESTARTNOINTR),
             OnSignal::Fail | OnSignal::Continue => self.set_result(call, raw_error(Errno::EINTR)),
         }
     }
 
     /// Also restores the registers that [`Self::execute`] has changed.
     fn set_result(&mut self, call: &mut Call, result: i64) -> Result<()> {
-        let may_restart = result == -ERESTARTSYS;
+        let may_restart = result == -ERESTARTSYS || result == -ERESTARTNOINTR;
         if may_restart && !call.is_executed {
             // The kernel only restarts a call that it has made, so it gets a harmless one.
             self.execute(call, nr::getpid, &[])?;

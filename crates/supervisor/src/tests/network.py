@@ -162,14 +162,6 @@ def rare_small_buffers():
     return client.send(MESSAGE, MSG_DONTWAIT) < len(MESSAGE)
 
 
-def rare_full_backlog():
-    listener, started = create_server((LOCALHOST, 0)), time.monotonic()
-    for _ in [create_connection(listener.getsockname()) for _ in range(5)]:
-        listener.accept()
-    assert time.monotonic() - started < 0.3
-    return time.monotonic() - started > 0.1
-
-
 def rare_random_listener():
     streams = [create_server((LOCALHOST, 7000), reuse_port=True) for _ in range(2)]
     *datagrams, sender = [socket(type=SOCK_DGRAM) for _ in range(3)]
@@ -232,6 +224,19 @@ def hosts_transfer_a_large_write_quickly_and_with_all_edges():
         received += server.recv(len(MESSAGE) * 10)
     assert time.monotonic() - started < 0.3
     os.wait()
+
+
+def hosts_full_backlog():
+    listener = bound(socket_on(SECOND), SECOND)
+    listener.listen()
+    clients = [socket_on(FIRST) for _ in range(5)]
+    for client in clients:
+        client.connect(listener.getsockname())
+    started = time.monotonic()
+    for _ in clients:
+        listener.accept()
+    assert time.monotonic() - started < 0.3
+    return time.monotonic() - started > 0.1
 
 
 def hosts_stop_sending_without_acknowledgements():

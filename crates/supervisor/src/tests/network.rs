@@ -54,7 +54,7 @@ fn sockets_behave_as_in_linux() {
 
 #[test]
 fn each_rare_behavior_only_happens_if_it_is_chosen() {
-    for behavior in ["split-segments", "joined-segments", "small-buffers", "full-backlog", "random-listener"] {
+    for behavior in ["split-segments", "joined-segments", "small-buffers", "random-listener"] {
         let Some((_, observed)) = check("rare_", behavior) else { return };
         assert_eq!(observed, [behavior]);
     }
@@ -62,10 +62,11 @@ fn each_rare_behavior_only_happens_if_it_is_chosen() {
 
 #[test]
 fn hosts_notice_faults_as_in_linux() {
-    let Some((first, _)) = check("hosts_", "all") else { return };
+    let Some((first, observed)) = check("hosts_", "all") else { return };
+    assert_eq!(observed, ["full-backlog"]);
     let (second, _) = check("hosts_", "all").unwrap();
     assert_eq!(first.trace.first_difference(&second.trace), None);
     let large_write = &first.messages[0];
     assert_eq!((large_write.len, large_write.received_at.is_some()), (2_000_000, true));
-    check("hosts_", "none");
+    assert!(check("hosts_", "none").unwrap().1.is_empty());
 }

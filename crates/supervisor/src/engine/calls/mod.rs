@@ -122,6 +122,8 @@ pub(super) enum OnSignal {
     Fail,
     /// After the handler, if that has `SA_RESTART`.
     Restart,
+    /// After any handler: the call must never end early.
+    AlwaysRestart,
     /// The kernel makes the call, which it then interrupts itself.
     Pass,
     /// The wait goes on, and the signal stays pending.

@@ -2,6 +2,7 @@
 
 use std::mem::offset_of;
 use std::os::fd::{AsFd, AsRawFd, RawFd};
+use std::time::Duration;
 
 use nix::Result;
 use nix::errno::Errno;
@@ -13,12 +14,15 @@ use rustix::fs::OFlags;
 use super::descriptors::{NO_FLAGS, is_signalfd};
 use super::socket_messages::control_messages;
 use super::transfer::{CURRENT_OFFSET, Layout, Transfer};
-use super::{Action, Call, File, Handled, Ptr, Supervisor};
+use super::{Action, Call, File, Handled, Ptr, Supervisor, Wait};
+use crate::engine::clock::after;
 use crate::engine::memory::MAX_BYTES;
 use crate::engine::network::{Received, SocketId};
 
 /// The kind of an eventfd, a signalfd and the like.
 const ANONYMOUS: u32 = 0;
+/// How often a thread checks whether a readable socket has got further bytes.
+const PEEK_INTERVAL: Duration = Duration::from_millis(1);
 
 impl Supervisor {
     pub(super) fn read(&mut self, call: &mut Call, fd: RawFd, start: Ptr<u8>, len: usize) -> Handled {
@@ -87,6 +91,9 @@ impl Supervisor {
             if transfer.buffers.len() == 0 && matches!(layout, Layout::Buffer { .. } | Layout::Vector { .. }) {
                 return Ok(Action::Return(0));
             }
+            if let Some(wait) = self.wait_for_whole_peek(call, socket, &file, &transfer) {
+                return Ok(Action::Wait(wait));
+            }
             return match self.receive(call, socket, &file, &transfer) {
                 Ok(len) => Ok(Action::Return(len as i64)),
                 Err(Errno::EAGAIN) => self.wait_if_blocking(call, file, transfer.flags, PollFlags::POLLIN),
@@ -100,6 +107,20 @@ impl Supervisor {
             return self.read_file(call, &file, &transfer.buffers, offset);
         }
         self.read_kernel_stream(call, file, &transfer)
+    }
+
+    /// `MSG_PEEK | MSG_WAITALL` waits although the socket is readable. `None` for all other reads.
+    fn wait_for_whole_peek(&mut self, call: &mut Call, id: SocketId, file: &File, transfer: &Transfer) -> Option<Wait> {
+        let peeks_all = transfer.has_flag(libc::MSG_PEEK) && transfer.has_flag(libc::MSG_WAITALL);
+        if !peeks_all || !self.network.socket(id).has_only_part_of(transfer.buffers.len()) {
+            return None;
+        }
+        let Ok(Action::Wait(wait)) = self.wait_if_blocking(call, file.clone(), transfer.flags, PollFlags::POLLIN)
+        else {
+            return None;
+        };
+        let until = wait.until.min(after(self.clock.now(), PEEK_INTERVAL));
+        Some(Wait::until(until, wait.on_signal))
     }
 
     /// For pipes, Unix sockets, eventfds and the like. The kernel makes the call as soon as that would not wait.

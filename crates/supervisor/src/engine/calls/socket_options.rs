@@ -53,6 +53,7 @@ impl Supervisor {
             (libc::SOL_SOCKET, libc::SO_KEEPALIVE) | (libc::SOL_TCP, libc::TCP_KEEPIDLE) => {
                 self.network.restart_keepalive(id)
             }
+            (libc::SOL_SOCKET, libc::SO_SNDBUF) => self.network.socket(id).announce_space(),
             (libc::SOL_SOCKET, libc::SO_TIMESTAMP | libc::SO_TIMESTAMPNS) if !self.network.socket(id).is_datagram => {
                 self.note_ignored_option(call, "SO_TIMESTAMP");
             }

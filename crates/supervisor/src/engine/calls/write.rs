@@ -96,6 +96,38 @@ impl Supervisor {
             return Err(Errno::EINVAL);
         }
         let socket = self.socket_of(&target);
+        loop {
+            match self.send_part_of_file(call, &target, &source, offset, max - call.done) {
+                Ok(0) => break,
+                Ok(sent) => call.done += sent,
+                Err(Errno::EAGAIN) => return self.wait_if_blocking(call, target, NO_FLAGS, PollFlags::POLLOUT),
+                Err(errno) if call.done > 0 => {
+                    if let Some(socket) = socket {
+                        self.network.socket(socket).postpone(errno);
+                    }
+                    break;
+                }
+                Err(Errno::EPIPE) => return self.fail_with_sigpipe(call),
+                Err(errno) => return Err(errno),
+            }
+            // Linux fills a pipe only once.
+            if call.done == max || target.kind != libc::S_IFSOCK {
+                break;
+            }
+        }
+        Ok(Action::Return(call.done as i64))
+    }
+
+    /// Sends as much as fits, and advances the offset. Returns 0 at the end of the file.
+    fn send_part_of_file(
+        &mut self,
+        call: &Call,
+        target: &File,
+        source: &File,
+        offset: Ptr<u64>,
+        max: usize,
+    ) -> Result<usize> {
+        let socket = self.socket_of(target);
         let capacity = socket.map_or(MAX_BYTES, |socket| self.network.max_send_len(socket));
         let start = match call.memory.read_optional(offset)? {
             Some(start) => start,
@@ -103,14 +135,10 @@ impl Supervisor {
         };
         let mut bytes = vec![0; max.min(capacity)];
         let len = rustix::io::pread(&source.fd, bytes.as_mut_slice(), start).map_err(errno_of)?;
-        let written = match socket {
-            Some(socket) => self.send(call, socket, &target, None, &bytes[..len]),
-            None => write_without_waiting(&target, &bytes[..len]),
-        };
-        let sent = match written {
-            Err(Errno::EPIPE) => return self.fail_with_sigpipe(call),
-            Err(Errno::EAGAIN) => return self.wait_if_blocking(call, target, NO_FLAGS, PollFlags::POLLOUT),
-            result => result?,
+        let sent = match socket {
+            _ if len == 0 => return Ok(0),
+            Some(socket) => self.send(call, socket, target, None, &bytes[..len])?,
+            None => write_without_waiting(target, &bytes[..len])?,
         };
         let end = start + sent as u64;
         if offset.is_null() {
@@ -118,7 +146,7 @@ impl Supervisor {
         } else {
             call.memory.write(offset, end)?;
         }
-        Ok(Action::Return(sent as i64))
+        Ok(sent)
     }
 
     fn write_any(&mut self, call: &mut Call, fd: RawFd, layout: Layout, options: FileOptions) -> Handled {

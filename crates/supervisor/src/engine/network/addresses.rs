@@ -77,11 +77,16 @@ impl Network {
             let port = self.free_port(socket, address.ip()).ok_or(Errno::EADDRINUSE)?;
             address.set_port(port);
             self.next_ports.insert(socket.host, port + 1);
-        } else if self.sockets.values().any(|other| socket.overlaps(address, other) && !socket.shares_port(other)) {
+        } else if self.is_in_use(socket, address) {
             return Err(Errno::EADDRINUSE);
         }
         self.socket(id).local = Some(address);
         Ok(address)
+    }
+
+    fn is_in_use(&self, socket: &Socket, address: SocketAddr) -> bool {
+        let mut others = self.sockets.values().chain(self.time_wait.sockets(self.now));
+        others.any(|other| socket.overlaps(address, other) && !socket.shares_port(other))
     }
 
     fn free_port(&self, socket: &Socket, ip: IpAddr) -> Option<u16> {

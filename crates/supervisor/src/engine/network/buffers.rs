@@ -15,6 +15,8 @@ pub(super) const MIN_RECEIVE_BUFFER: usize = 2304;
 const LARGE_BUFFER: usize = 1 << 20;
 /// The window of a new connection.
 const SMALL_RECEIVE_BUFFER: usize = 1 << 16;
+/// Linux charges at least this much more than its data for a datagram.
+const DATAGRAM_OVERHEAD: usize = 640;
 /// A send buffer that limits its connection grows by this factor, so a large message only needs a few round trips more.
 const GROWTH: usize = 4;
 const SHRINK_INTERVAL: Duration = Duration::from_secs(1);
@@ -76,8 +78,11 @@ impl Network {
 
     /// The bytes that still fit into the inbox.
     pub(super) fn window(&self, socket: &Socket) -> usize {
-        // UDP would lose datagrams, and that is a fault.
-        let is_small = !socket.is_datagram && self.behaviors.applies(KernelBehavior::SmallBuffers, socket.host);
+        if socket.is_datagram {
+            let capacity = socket.options.number(SOL_SOCKET, SO_RCVBUF) as usize;
+            return capacity.saturating_sub(socket.inbox_len + socket.inbox.len() * DATAGRAM_OVERHEAD);
+        }
+        let is_small = self.behaviors.applies(KernelBehavior::SmallBuffers, socket.host);
         let capacity = match socket.options.chosen(SOL_SOCKET, SO_RCVBUF) {
             Some(bytes) => bytes as usize,
             None if is_small => SMALL_RECEIVE_BUFFER,

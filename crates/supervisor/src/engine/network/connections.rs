@@ -81,7 +81,9 @@ impl Network {
         }
         self.stop_timer(id);
         self.detach(id);
-        self.sockets.remove(&id);
+        if let Some(socket) = self.sockets.remove(&id) {
+            self.time_wait.add(socket, self.now);
+        }
     }
 
     /// Ends what a socket does, without a packet to its peer.
@@ -109,6 +111,10 @@ impl Network {
 
     /// See [`Control::forget_connections`](crate::Control::forget_connections).
     pub(in crate::engine) fn forget_connections(&mut self, host: HostId) {
+        self.time_wait.remove_host(host);
+        for socket in self.sockets.values_mut().filter(|socket| socket.host == host) {
+            socket.has_port_of_listener = false;
+        }
         let is_forgotten = |route: Route| route.from.host == host && self.is_under_test(route.to.host);
         let mut sockets = Vec::from_iter(self.sockets.keys().copied());
         sockets.retain(|id| self.connection(*id).is_some_and(|(_, route)| is_forgotten(route)));

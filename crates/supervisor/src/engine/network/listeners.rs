@@ -106,6 +106,7 @@ impl Network {
         connection.state = State::Connected(client);
         connection.local = Some(route.to.address);
         connection.peer = Some(route.from.address);
+        connection.has_port_of_listener = true;
         connection.has_timeout = listener.has_timeout;
         connection.options = listener.options.clone();
         connection.timer.note_response(self.now);
@@ -114,7 +115,8 @@ impl Network {
         self.restart_keepalive(connection);
 
         let waiting = self.accept_queue(listener_id).map_or(0, |queue| queue.connections.len());
-        if self.behaviors.overflows(route.to.host, waiting) {
+        // Within a host, only the backlog itself delays a connection.
+        if route.link().is_some() && self.behaviors.overflows(route.to.host, waiting) {
             self.admit_later(connection, listener_id);
         } else {
             self.admit(connection, listener_id);

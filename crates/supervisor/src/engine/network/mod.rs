@@ -19,6 +19,7 @@ mod option_table;
 mod options;
 mod packets;
 mod socket;
+mod time_wait;
 mod timeouts;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +42,7 @@ use flows::Flow;
 use links::Links;
 pub(super) use options::field;
 pub(super) use socket::{Socket, SocketId, State};
+use time_wait::TimeWait;
 
 /// What is due for a flow or a socket.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -63,6 +65,7 @@ pub(super) struct Network {
     /// In the order in which they were assigned.
     addresses: Vec<(Ipv4Addr, HostId)>,
     sockets: BTreeMap<SocketId, Socket>,
+    time_wait: TimeWait,
     /// By the inode of the descriptor that programs have.
     by_inode: BTreeMap<u64, SocketId>,
     /// It has all doorbells, and reports those whose other end is closed.
@@ -89,6 +92,7 @@ impl Network {
             behaviors: Behaviors::new(options),
             addresses: Vec::new(),
             sockets: BTreeMap::new(),
+            time_wait: TimeWait::default(),
             by_inode: BTreeMap::new(),
             closed: Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?,
             hung_up: Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?,

@@ -41,6 +41,8 @@ pub(in crate::engine) struct Socket {
     /// The address that the program has chosen with `bind`.
     pub(in crate::engine) bound_ip: Option<IpAddr>,
     pub(in crate::engine) peer: Option<SocketAddr>,
+    /// Whether a listener has created it, and its host has not lost power since.
+    pub(super) has_port_of_listener: bool,
     /// It is reported once.
     pub(super) error: Option<Errno>,
     pub(in crate::engine) options: SocketOptions,
@@ -75,6 +77,7 @@ impl Socket {
             local: None,
             bound_ip: None,
             peer: None,
+            has_port_of_listener: false,
             error: None,
             options: SocketOptions::default(),
             is_connect_pending: false,
@@ -112,6 +115,16 @@ impl Socket {
         if self.is_datagram { self.inbox.front().map_or(0, |(_, bytes)| bytes.len()) } else { self.inbox_len }
     }
 
+    /// Whether a stream has received some of this many bytes, and may still get the rest.
+    pub(in crate::engine) fn has_only_part_of(&self, len: usize) -> bool {
+        matches!(self.state, State::Connected(_)) && !self.has_received_all && (1..len).contains(&self.inbox_len)
+    }
+
+    /// Whether it is a connection that keeps others from binding to the port of its listener.
+    pub(super) fn holds_server_port(&self) -> bool {
+        self.has_port_of_listener && matches!(self.state, State::Connected(_)) && !self.is_finished()
+    }
+
     /// As a destination, the unspecified address stands for the own host.
     pub(super) fn resolve(&self, to: SocketAddr) -> SocketAddr {
         let bound_ip = self.bound_ip.filter(|ip| ip.is_ipv4() && !ip.is_unspecified());
@@ -135,8 +148,8 @@ impl Socket {
         if other.host != self.host || other.is_datagram != self.is_datagram {
             return false;
         }
-        // Connections don't keep a port, as with `SO_REUSEADDR`.
-        if !other.is_datagram && other.peer.is_some() {
+        // A port that `connect` has chosen at random must not keep a server from starting.
+        if !other.is_datagram && other.peer.is_some() && !other.holds_server_port() {
             return false;
         }
         other.local.is_some_and(|taken| other.accepts(taken, address) || self.accepts(address, taken))
@@ -217,7 +230,7 @@ impl Socket {
         self.announce_space();
     }
 
-    pub(super) fn announce_space(&mut self) {
+    pub(in crate::engine) fn announce_space(&mut self) {
         // A write that fails does not wait either.
         if matches!(self.state, State::Connected(_))
             && (self.is_writable() || self.has_sent_all)

@@ -6,7 +6,8 @@ import mmap
 IPC_PRIVATE, IPC_RMID, IPC_NOWAIT = 0, 0, 0o4000
 # The private operations of futex(2).
 WAIT, WAKE, CMP_REQUEUE, WAIT_BITSET, WAKE_BITSET = (128 + command for command in (0, 1, 4, 9, 10))
-FUTEX_CLOCK_REALTIME = 256
+LOCK_PI, UNLOCK_PI, TRYLOCK_PI = 6, 7, 8
+FUTEX_CLOCK_REALTIME, FUTEX_WAITERS = 256, 1 << 31
 
 
 def check_whole_files_are_locked():
@@ -76,6 +77,26 @@ def check_waiters_are_moved_and_woken():
     call.futex(other, WAKE_BITSET, 1, None, None, 0b10)
     call.futex(other, WAKE_BITSET, 9, None, None, 0b11)
     waiter.join()
+
+
+def check_a_lock_with_priority_inheritance_is_passed_on():
+    word = (ctypes.c_uint32 * 1).from_buffer(mmap.mmap(-1, 4))
+    call.futex(word, UNLOCK_PI)
+    call.futex(word, LOCK_PI)
+    call.futex(word, LOCK_PI)
+
+    def give_up():
+        keep_interrupting()
+        call.futex(word, TRYLOCK_PI)
+        call.futex(word, LOCK_PI, 0, timespec(time.time() + 3 * MOMENT))
+
+    os.waitpid(in_child(give_up), 0)
+    word[0] &= ~FUTEX_WAITERS
+    child = in_child(lambda: quiet.futex(word, LOCK_PI))
+    wait_until(lambda: word[0] & FUTEX_WAITERS)
+    call.futex(word, UNLOCK_PI)
+    show(os.waitpid(child, 0)[1], word[0] & ~FUTEX_WAITERS == child)
+    call.futex(word, LOCK_PI)
 
 
 def check_locks_and_semaphores_wait_for_other_processes():

@@ -147,6 +147,41 @@ def check_datagrams_keep_their_boundaries():
     fails(errno.ECONNREFUSED, sender.recv, 1)
 
 
+def check_a_blocking_sendfile_sends_everything():
+    client, server = connection()
+    reader = later(server.recv, len(LARGE), socket.MSG_WAITALL)
+    call.sendfile(client, new_file(content=LARGE), None, len(LARGE) + 1)
+    reader.join()
+
+
+def check_a_peek_waits_for_all_bytes():
+    client, server = connection()
+    client.send(b"ab")
+    later(client.send, b"cd")
+    show(server.recv(4, socket.MSG_PEEK | socket.MSG_WAITALL))
+    later(client.close)
+    show(server.recv(9, socket.MSG_PEEK | socket.MSG_WAITALL))
+
+
+def check_a_connection_keeps_the_port_of_its_server():
+    client, server = connection()
+    address = server.getsockname()
+    fails(errno.EADDRINUSE, socket.socket().bind, address)
+    server.close()
+    show(client.recv(1))
+    fails(errno.EADDRINUSE, socket.socket().bind, address)
+    socket.create_server(address)
+
+
+def check_small_datagrams_overflow_the_buffer():
+    sender, receiver = udp_pair()
+    receiver.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+    for _ in range(100):
+        sender.send(b"x")
+    time.sleep(MOMENT)
+    show(sum(quiet.recvfrom(receiver, buffer(1), 1, socket.MSG_DONTWAIT) == 1 for _ in range(100)) < 100)
+
+
 def check_sockets_try_again_and_inherit_timeouts():
     client, listener = socket.socket(), socket.socket()
     listener.bind(("127.0.0.1", 0))

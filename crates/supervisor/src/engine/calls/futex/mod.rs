@@ -1,5 +1,8 @@
 //! futex(2), with which threads wait for each other. The supervisor keeps the queue instead of the kernel.
 
+mod inheritance;
+
+use nix::Result;
 use nix::errno::Errno;
 use nix::libc::{self, timespec};
 use nix::unistd::Pid;
@@ -64,14 +67,7 @@ impl Supervisor {
         match command {
             libc::FUTEX_WAIT => self.futex_wait(call, futex, value, ALL_BITS, call.deadline(timeout)?),
             libc::FUTEX_WAIT_BITSET => {
-                // Its timeout is a point in time.
-                let is_wall = operation & libc::FUTEX_CLOCK_REALTIME != 0;
-                let clock = if is_wall { libc::CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
-                let until = match call.memory.read_optional(timeout)? {
-                    Some(time) => self.to_monotonic(call, clock, time.to_duration()?),
-                    None => Time::MAX,
-                };
-                self.futex_wait(call, futex, value, value3, until)
+                self.futex_wait(call, futex, value, value3, self.futex_deadline(call, operation, timeout)?)
             }
             libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => {
                 let bits = if command == libc::FUTEX_WAKE { ALL_BITS } else { value3 };
@@ -89,10 +85,22 @@ impl Supervisor {
                 let moved = self.futex_requeue(futex, other_word, max_moved);
                 Ok(Action::Return((woken + moved).into()))
             }
-            // The C library tries this to learn whether there is priority inheritance.
-            libc::FUTEX_UNLOCK_PI => Err(Errno::ENOSYS),
+            libc::FUTEX_LOCK_PI | libc::FUTEX_LOCK_PI2 => {
+                self.futex_lock(call, futex, self.futex_deadline(call, operation, timeout)?)
+            }
+            libc::FUTEX_TRYLOCK_PI => self.futex_try_lock(call, futex),
+            libc::FUTEX_UNLOCK_PI => self.futex_unlock(call, futex),
             _ => self.unsupported(call, &format!("the operation {command} of futex")),
         }
+    }
+
+    /// For the operations whose timeout is a point in time.
+    fn futex_deadline(&self, call: &Call, operation: i32, timeout: Ptr<timespec>) -> Result<Time> {
+        let Some(time) = call.memory.read_optional(timeout)? else { return Ok(Time::MAX) };
+        let is_wall =
+            operation & libc::FUTEX_CLOCK_REALTIME != 0 || operation & libc::FUTEX_CMD_MASK == libc::FUTEX_LOCK_PI;
+        let clock = if is_wall { libc::CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
+        Ok(self.to_monotonic(call, clock, time.to_duration()?))
     }
 
     fn futex_wait(&mut self, call: &Call, futex: Futex, expected: u32, bits: u32, until: Time) -> Handled {
