@@ -20,6 +20,7 @@ use crate::Sandbox;
 
 /// Users that the machine lacks get the first free number from here.
 const FIRST_ID: u32 = 20_000;
+const USERS: &str = "/etc/passwd";
 
 /// Lets all processes in the sandbox resolve the names of these nodes. `folder` is for a temporary mount.
 pub(crate) fn add_host_names(names: &[(NodeId, String)], folder: &Path) -> io::Result<()> {
@@ -36,6 +37,20 @@ pub(crate) fn add_host_names(names: &[(NodeId, String)], folder: &Path) -> io::R
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         result => result,
     }
+}
+
+/// Makes `$HOME` the home folder of the user id 0, which nodes have. Java and others don't read that variable.
+pub(crate) fn set_home_of_root(folder: &Path) -> io::Result<()> {
+    if !Path::new(USERS).exists() {
+        return Ok(());
+    }
+    prepend(USERS, &user_entry("root", 0), folder)
+}
+
+/// A line of passwd(5).
+fn user_entry(name: &str, id: u32) -> String {
+    let home = std::env::var("HOME").ok().filter(|home| !home.contains([':', '\n']));
+    format!("{name}:x:{id}:{id}::{}:/bin/sh\n", home.as_deref().unwrap_or("/"))
 }
 
 /// Gives the command the name of the node as its host name.
@@ -55,7 +70,7 @@ pub(crate) fn set_host_name(command: &mut Command, node: NodeId) {
 /// Makes the command run as this user, without capabilities. That needs no rights: in a user namespace of its own, the
 /// current user has another number. So the process can use the same files, and its files belong to the current user.
 pub(crate) fn set_user(command: &mut Command, name: &str, folder: &Path) -> io::Result<()> {
-    let user = find_or_add("/etc/passwd", name, |id| format!("{name}:x:{id}:{id}::/:/bin/sh\n"), folder)?;
+    let user = find_or_add(USERS, name, |id| user_entry(name, id), folder)?;
     let group = find_or_add("/etc/group", name, |id| format!("{name}:x:{id}:\n"), folder)?;
     let maps = [
         (c"/proc/self/setgroups", "deny".to_owned()),

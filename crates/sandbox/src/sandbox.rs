@@ -18,7 +18,7 @@ use rashomon_supervisor::Control;
 use rashomon_supervisor::subnet::{BROADCAST, GATEWAY, PREFIX_LEN, mac_address};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-use super::identity::add_host_names;
+use super::identity::{add_host_names, set_home_of_root};
 use super::iptables::Iptables;
 use super::node::Node;
 use super::packets::PacketQueues;
@@ -81,6 +81,7 @@ impl Sandbox {
             );
         }
         Self::add_host_names(&Vec::from_iter(NodeId::all(nodes).map(|node| (node, node.to_string()))), folder)?;
+        set_home_of_root(folder).map_err(SandboxError::io("give the nodes a home folder"))?;
         let iptables = inside.tools.iptables.clone();
         Ok((
             Self {

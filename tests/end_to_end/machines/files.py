@@ -1,6 +1,7 @@
 # Runs before a server. Each start adds the name of the node to files in /tmp and in the home folder.
-import os, pathlib, socket
+import os, pathlib, pwd, socket
 home = pathlib.Path.home()
+assert pwd.getpwuid(os.getuid()).pw_dir == str(home)
 assert (home / "settings").read_text() == "of the user"
 assert (home / ".cache/tool/old").read_text() == "of the user"
 found = []

@@ -107,6 +107,17 @@ fn each_node_has_its_own_tmp_and_home_folder() {
 }
 
 #[test]
+fn a_cache_behind_a_link_is_private_too() {
+    if has(&["/usr/bin/python3"]) {
+        let home = home_folder();
+        let disk = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+        Command::new("mv").arg(home.path().join(".cache")).arg(disk.path()).finish().expect_code(0);
+        std::os::unix::fs::symlink(disk.path().join(".cache"), home.path().join(".cache")).unwrap();
+        expect_private_files(home.path(), || rashomon(&[]));
+    }
+}
+
+#[test]
 fn the_nodes_of_an_ordinary_user_have_their_own_folders() {
     let Some(user) = has(&["/usr/bin/python3"]).then(OrdinaryUser::new).flatten() else { return };
     let home = home_folder();

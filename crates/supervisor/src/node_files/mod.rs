@@ -11,7 +11,7 @@ use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 
 use crate::isolation::{NOTHING, bind_mount, entries_named_in, open_path};
-use private_folder::{PrivateFolder, mount_points};
+use private_folder::{PrivateFolder, USER_FOLDERS, mount_points};
 
 const TMP: &str = "/tmp";
 
@@ -37,7 +37,13 @@ impl NodeFiles {
     /// Makes `/tmp` and the home folder private, if they can be listed.
     #[must_use]
     pub fn new(home: Option<&Path>) -> Self {
-        let folders = home.into_iter().chain([Path::new(TMP)]).filter_map(|folder| folder.canonicalize().ok());
+        let mut folders = vec![PathBuf::from(TMP)];
+        if let Some(home) = home {
+            folders.push(home.into());
+            // A cache is often on another disk.
+            folders.extend(USER_FOLDERS.iter().map(|name| home.join(name)).filter(|folder| folder.is_symlink()));
+        }
+        let folders = folders.iter().filter_map(|folder| folder.canonicalize().ok());
         let private = folders.filter(|folder| folder.parent().is_some() && fs::read_dir(folder).is_ok());
         Self { private: private.collect(), shared: BTreeSet::new() }
     }

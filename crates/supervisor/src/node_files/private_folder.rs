@@ -15,7 +15,7 @@ use nix::sys::statvfs::statvfs;
 use crate::isolation::{NOTHING, bind_mount, open_path, path_of};
 
 /// Programs expect that they can add files to these folders in a home folder.
-const USER_FOLDERS: [&str; 5] = [".cache", ".config", ".local", ".local/share", ".local/state"];
+pub(super) const USER_FOLDERS: [&str; 5] = [".cache", ".config", ".local", ".local/share", ".local/state"];
 /// Only root may use the first option, which allows to rename existing folders.
 const OVERLAY_OPTIONS: [&str; 2] = ["redirect_dir=on", "userxattr"];
 /// The index of the mount point in a line of proc_pid_mountinfo(5).
