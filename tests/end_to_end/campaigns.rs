@@ -217,7 +217,7 @@ fn a_changed_file_keeps_the_finished_runs_that_are_still_in_it() {
     std::io::Write::write_all(&mut runs.unwrap(), b"{\"combination\":\"raft").unwrap();
     let output = campaign.command(&[]).finish();
     assert!(output.stderr.contains("3 of 6 runs finished"), "{}", output.stderr);
-    assert!(output.stderr.contains("of before are ignored: the campaign file"), "{}", output.stderr);
+    assert!(output.stderr.contains("of before: the campaign file"), "{}", output.stderr);
     let combinations = &campaign.summary()["combinations"];
     assert_eq!(combinations.as_array().unwrap().len(), 2);
     assert_eq!(combinations[1]["runs"]["not_run"], 0, "{combinations}");

@@ -46,7 +46,7 @@ impl ProgressLine {
         errln!("continuing {location}: {share} finished; {again} to start again");
         if records.len() > finished {
             errln!(
-                "{} of before are ignored: the campaign file, the seeds or the versions of the systems have changed since then",
+                "ignored {} of before: the campaign file, the seeds or the versions of the systems have changed since then",
                 counted(records.len() - finished, "run")
             );
         }

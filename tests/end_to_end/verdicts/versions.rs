@@ -116,8 +116,12 @@ fn the_first_plugin_beside_the_description_is_a_change() {
     for (file, content) in [("lib/store.py", by_python.as_str()), ("test/start", by_shell)] {
         let campaign = project("simulate = true", CORRECT);
         write(&campaign, file, content);
+        write(&campaign, "test/marker", "");
         campaign.run(&STORE, 0);
+        write(&campaign, "test/nightly.log", "");
         assert!(campaign.run(&STORE, 0).stderr.contains("1 of 1 run finished"));
+        fs::remove_file(campaign.path().join("test/marker")).unwrap();
+        expect_other_version(&campaign, "./*");
         write(&campaign, "test/first.plugin", "");
         expect_other_version(&campaign, "./* (first.plugin is new)");
     }
@@ -137,6 +141,22 @@ fn the_status_of_a_file_that_is_never_opened_counts() {
     campaign.run(&STORE, 0).expect_error(0, &["1 of 1 run finished"]);
     Command::new("chmod").arg("+x").arg(campaign.path().join("etc/for-stat")).finish().expect_code(0);
     expect_other_version(&campaign, "../etc/for-stat");
+}
+
+#[test]
+fn a_link_that_is_only_read_and_a_file_that_is_only_opened_for_an_update_count() {
+    if !can_simulate() {
+        return;
+    }
+    let campaign = project("simulate = true", CORRECT);
+    write(&campaign, "test/migrate", "cd ${0%/*}/../etc; cat <> schema; readlink mode");
+    let mode = campaign.path().join("etc/mode");
+    symlink("safe", &mode).unwrap();
+    campaign.run(&STORE, 0);
+    fs::remove_file(&mode).unwrap();
+    symlink("fast", &mode).unwrap();
+    write(&campaign, "etc/schema", "second");
+    expect_other_version(&campaign, "../etc/mode, ../etc/schema");
 }
 
 #[test]
@@ -264,7 +284,7 @@ fn a_campaign_that_continues_repeats_the_runs_of_another_version() {
     let campaign = project("simulate = true", CORRECT);
     campaign.run(&[], 0);
     write(&campaign, "lib/store.py", BROKEN);
-    for finished in ["0 of 1 run finished", "1 of 1 run are finished"] {
+    for finished in ["0 of 1 run finished", "1 of 1 run finished"] {
         fs::remove_file(campaign.file("summary.json")).unwrap();
         let output = campaign.run(&[], 1);
         assert!(output.stderr.contains(finished), "{output}");

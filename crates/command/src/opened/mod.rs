@@ -32,7 +32,7 @@ const KERNEL_FOLDERS: [&str; 3] = ["/proc", "/sys", "/dev"];
 /// The paths that processes have tried to open. The files may not exist.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct OpenedFiles {
-    /// Executed, or opened only for reading.
+    /// Executed, or opened for reading. In a container: only for reading.
     pub read: BTreeSet<OpenedPath>,
     /// Folders that Python may have listed to import a module. They are only in `read` if something else has opened them.
     pub listed_by_python: BTreeSet<OpenedPath>,
@@ -60,6 +60,10 @@ impl OpenedFiles {
         }
         if self.writers.is_further_writer(&access) {
             self.written_by_several_nodes.insert(access.file.clone());
+        }
+        let may_update = access.is_write() && access.is_read() && !access.is_replacement();
+        if may_update && !access.file.is_in_container && self.written.len() < MAX_PATHS {
+            self.read.insert(access.file.clone());
         }
         let may_be_import = self.imports.may_be_import(&access);
         let paths = match access.kind {

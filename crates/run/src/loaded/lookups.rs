@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::FileContent;
+use super::output::RunOutput;
 
 pub(super) const ANY_NAME: &str = "*";
 pub(super) const PYTHON_CACHE: &str = "__pycache__";
@@ -27,8 +28,15 @@ const MAX_COMPARED_BYTES: u64 = 1 << 20;
 pub enum LookupResult {
     /// Runs create these names themselves, so they are never compared.
     Output,
-    /// All names that runs have found in a folder that also gets their output. Only a further name is a change.
-    AmongOutput(BTreeSet<String>),
+    /// A folder that also gets output.
+    AmongOutput {
+        /// What any run has found. A further name is a change.
+        names: BTreeSet<String>,
+        /// The files that each run has found, and none has created. They must not be missing.
+        inputs: BTreeSet<String>,
+    },
+    /// The target of a symbolic link that does not lead to a file.
+    Link(String),
     /// Runs have found different names.
     Changing,
     /// A file of which programs have only read the status. Its content stands for its times, which differ between checkouts.
@@ -58,6 +66,9 @@ impl LookupResult {
                 content: (status.len() <= MAX_COMPARED_BYTES).then(|| FileContent::of(lookup)),
             };
         }
+        if let Ok(target) = fs::read_link(lookup) {
+            return Self::Link(target.to_string_lossy().into());
+        }
         let names = matching_names(lookup);
         if names.len() <= MAX_NAMES {
             return Self::Names(names);
@@ -66,8 +77,11 @@ impl LookupResult {
     }
 
     /// Repeats a lookup in a folder that also gets output.
-    pub(super) fn among_output(lookup: &Path) -> Self {
-        Self::AmongOutput(matching_names(lookup))
+    pub(super) fn among_output(lookup: &Path, output: &RunOutput) -> Self {
+        let names = names_without_logs(lookup);
+        let is_input = |path: PathBuf| path.is_file() && !output.contains(&path) && !output.resembles(&path);
+        let inputs = names.iter().filter(|name| is_input(lookup.with_file_name(name))).cloned().collect();
+        Self::AmongOutput { names, inputs }
     }
 
     /// The name of the lookup for a message, with a new file as an example. `None` if it would still have this result.
@@ -76,8 +90,8 @@ impl LookupResult {
         if !self.has_changed(&lookup) {
             return None;
         }
-        if let Self::Names(before) | Self::AmongOutput(before) = self
-            && let Some(new) = matching_names(&lookup).difference(before).find(|new| !lookup.ends_with(new))
+        if let Self::Names(before) | Self::AmongOutput { names: before, .. } = self
+            && let Some(new) = names_without_logs(&lookup).difference(before).find(|new| !lookup.ends_with(new))
         {
             return Some(format!("{name} ({new} is new)"));
         }
@@ -86,7 +100,10 @@ impl LookupResult {
 
     fn has_changed(&self, lookup: &Path) -> bool {
         match self {
-            Self::AmongOutput(names) => !matching_names(lookup).is_subset(names),
+            Self::AmongOutput { names, inputs } => {
+                let now = names_without_logs(lookup);
+                !now.is_subset(names) || !now.is_superset(inputs)
+            }
             _ => self.differs_from(&Self::of(lookup)),
         }
     }
@@ -97,14 +114,15 @@ impl LookupResult {
     }
 
     fn has_output(&self) -> bool {
-        matches!(self, Self::Output | Self::AmongOutput(_))
+        matches!(self, Self::Output | Self::AmongOutput { .. })
     }
 
     /// Adds the result of another run.
     pub(super) fn add(&mut self, other: &Self) {
-        if let Self::AmongOutput(names) = self {
-            if let Self::AmongOutput(more) = other {
+        if let Self::AmongOutput { names, inputs } = self {
+            if let Self::AmongOutput { names: more, inputs: other_inputs } = other {
                 names.extend(more.iter().cloned());
+                inputs.retain(|name| other_inputs.contains(name));
             }
         } else if other.has_output() {
             *self = other.clone();
@@ -115,7 +133,7 @@ impl LookupResult {
 
     /// The paths that only the later result of this lookup has.
     pub(super) fn new_paths(&self, later: &Self, lookup: &Path) -> Vec<PathBuf> {
-        if matches!(later, Self::File { .. }) && self.differs_from(later) {
+        if matches!(later, Self::File { .. } | Self::Link(_)) && self.differs_from(later) {
             return vec![lookup.to_owned()];
         }
         let (Self::Names(before), Self::Names(after)) = (self, later) else { return Vec::new() };
@@ -143,6 +161,13 @@ pub(crate) fn is_python_cache(path: &Path) -> bool {
 fn is_state_of_tool(name: &str) -> bool {
     let Some(hidden) = name.strip_prefix('.') else { return false };
     matches!(hidden, "git" | "idea" | "vscode" | "DS_Store") || hidden.starts_with('#') || hidden.ends_with(".swp")
+}
+
+/// The user may keep the output of Rashomon beside the description.
+fn names_without_logs(lookup: &Path) -> BTreeSet<String> {
+    let mut names = matching_names(lookup);
+    names.retain(|name| !name.ends_with(".log"));
+    names
 }
 
 fn matching_names(lookup: &Path) -> BTreeSet<String> {

@@ -64,7 +64,7 @@ pub(crate) fn loaded_by(plan: &Plan, opened: &OpenedFiles, run_folder: &Path, st
     let paths = listed_by_python.map(|folder| (folder, Reader::Python)).chain(paths);
 
     let rashomon = program().unwrap_or(Path::new(THIS_PROGRAM));
-    let ignored = ignored_paths(opened, run_folder, rashomon);
+    let ignored = ignored_paths(opened, run_folder, rashomon, started_at);
     let is_ignored = |path: &Path| path.ancestors().any(|part| ignored.contains(part));
     let is_input = |path: &Path| {
         let is_state = is_ignored(path) || path.to_string_lossy().starts_with(JVM_COUNTERS);
@@ -97,6 +97,14 @@ pub(crate) fn loaded_by(plan: &Plan, opened: &OpenedFiles, run_folder: &Path, st
         files.insert(path);
     }
 
+    // A careful server opens the folders above its data, but only to sync them.
+    if let Ok(run_folder) = run_folder.canonicalize()
+        && run_folder.parent().is_some_and(|folder| listed_folders.contains_key(folder))
+    {
+        let has_code = |folder: &Path| files.iter().any(|file| file.parent() == Some(folder) && file.exists());
+        listed_folders.retain(|folder, _| !run_folder.starts_with(folder) || has_code(folder));
+    }
+
     let created = opened.written.iter().chain(&opened.created_names).filter(|file| !file.is_in_container);
     let created = created.filter_map(|file| without_parent_parts(&file.path)).collect();
     let output = RunOutput::new(created, run_folder, names.project());
@@ -125,37 +133,46 @@ fn repeat_lookups(
         tested.remove(path);
     }
     let mut results = BTreeMap::new();
-    let mut add = |lookup: &Path, repeat: fn(&Path) -> LookupResult| {
+    let mut add = |lookup: &Path, repeat: &dyn Fn(&Path) -> LookupResult| {
         if let Some(name) = names.lookup_name(lookup).filter(|_| !is_python_cache(lookup)) {
             results.insert(name, repeat(lookup));
         }
     };
     let as_output = |_: &Path| LookupResult::Output;
+    let among_output = |lookup: &Path| LookupResult::among_output(lookup, output);
     for path in &tested {
-        add(path, if output.contains(path) { as_output } else { LookupResult::of });
+        add(path, if output.contains(path) { &as_output } else { &LookupResult::of });
     }
     for (folder, reader) in listed_folders {
         let all_names = folder.join(ANY_NAME);
         if !output.is_in(folder) {
-            add(&all_names, LookupResult::of);
+            add(&all_names, &LookupResult::of);
             continue;
         }
         let has_modules = files.iter().any(|file| is_python(file) && file.starts_with(folder));
         let is_import = *reader == Reader::Python && has_modules;
-        add(&all_names, if is_import || is_temporary_folder(folder) { as_output } else { LookupResult::among_output });
+        add(&all_names, if is_import || is_temporary_folder(folder) { &as_output } else { &among_output });
         for pattern in loaded_patterns(folder, files) {
-            add(&pattern, LookupResult::of);
+            add(&pattern, &LookupResult::of);
         }
     }
     results
 }
 
 /// The files and folders that are no inputs of the system.
-fn ignored_paths(opened: &OpenedFiles, run_folder: &Path, rashomon: &Path) -> BTreeSet<PathBuf> {
+fn ignored_paths(
+    opened: &OpenedFiles,
+    run_folder: &Path,
+    rashomon: &Path,
+    started_at: SystemTime,
+) -> BTreeSet<PathBuf> {
     let written = opened.written.iter().filter(|file| !file.is_in_container);
     let mut paths = Vec::from_iter(written.filter_map(|file| without_parent_parts(&file.path)));
     // A failed attempt to write to a folder must not hide its files.
     paths.retain(|path| !path.is_dir());
+    // SQLite also opens a database for writing that it only reads. An empty file is rather a lock.
+    let has_content = |path: &Path| path.metadata().is_ok_and(|status| status.len() > 0);
+    paths.retain(|path| !has_content(path) || is_modified_since(path, started_at));
     paths.extend([run_folder.to_owned(), rashomon.to_owned()]);
     paths.extend(env::current_exe());
     if let Ok(installer) = Installer::new() {
