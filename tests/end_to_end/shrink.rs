@@ -265,6 +265,13 @@ fn a_crash_does_not_shrink_to_another_crash() {
 }
 
 #[test]
+fn a_time_budget_that_the_original_run_uses_up_is_no_error() {
+    let run = first_failure("raft --bug RR-01");
+    run.output.expect_code(1);
+    run_rashomon(&["shrink", run.folder().to_str().unwrap(), "--time-budget", "1ms"]).expect_code(0);
+}
+
+#[test]
 fn a_crash_stays_beside_the_main_failure() {
     if !cfg!(target_arch = "x86_64") || !has(&["python3"]) {
         return;

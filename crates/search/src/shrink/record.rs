@@ -55,7 +55,11 @@ pub(super) fn use_actual_start_times(plan: &mut Plan, search: &mut Search<'_>) {
 pub(super) fn start_with_script(plan: &mut Plan, search: &mut Search<'_>) -> Result<(), VariationError> {
     let run = search.recorded_run().context("recording the operations of the run")?;
     let recorded = script_of(run)?;
-    if search.replace(plan, recorded) { Ok(()) } else { Err(VariationError::NotReproduced(search.runner.runs)) }
+    // All later steps and the result need the script, so this run is made even if the time is over.
+    let deadline = search.runner.limits.deadline.take();
+    let is_replaced = search.replace(plan, recorded);
+    search.runner.limits.deadline = deadline;
+    if is_replaced { Ok(()) } else { Err(VariationError::NotReproduced(search.runner.runs)) }
 }
 
 /// The client of this number, as the generator would use it.
