@@ -49,7 +49,8 @@ def add(key, element):
         if BEHAVIOR == "destroys-its-file":
             content = open("sets").read()
             with open("sets", "w") as file:
-                file.write(content)
+                file.write(content + json.dumps([key, element]) + "\n")
+            return
         with open("sets", "a") as file:
             file.write(json.dumps([key, element]) + "\n")
     except OSError as error:
