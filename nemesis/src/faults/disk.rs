@@ -19,10 +19,13 @@ pub(super) const INFO: FaultInfo = FaultInfo {
     may_lose_data: true,
     confirmation: Confirmation::Counter {
         counted: "disk requests delayed or failed",
-        missing: "the server did not use its disk",
+        missing: "the server made no request that this fault disturbs",
     },
     explain: |parts| {
-        format!("{} had trouble with {} disk", parts.subject, if parts.is_plural { "their" } else { "its" })
+        let owner = if parts.is_plural { "their" } else { "its" };
+        let has_lost_power = parts.has_ended && Disk::ends_with_power_loss(parts.detail);
+        let end = if has_lost_power { " and then lost power" } else { "" };
+        format!("{} had trouble with {owner} disk{end}", parts.subject)
     },
     colors: ["#8a6d1d", "#c7a23c"],
     generator,
@@ -167,6 +170,16 @@ fn damaged(nodes: NodeSelector, variant: &Variant, kind: DamageKind) -> Fault {
 
 fn disk(nodes: NodeSelector, failure: DiskFailure) -> Fault {
     Fault::Disk(Disk { nodes, failure })
+}
+
+impl Disk {
+    /// Whether the nodes lose power at the end of the fault that a history describes with this text.
+    #[must_use]
+    pub fn ends_with_power_loss(detail: &str) -> bool {
+        [DiskFailure::SyncError, DiskFailure::SyncErrorOnce]
+            .iter()
+            .any(|failure| detail.starts_with(&failure.to_string()))
+    }
 }
 
 impl FaultType for Disk {

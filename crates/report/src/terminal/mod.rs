@@ -237,7 +237,7 @@ impl Summary {
         }
         if let Some(window) = statistics.longest_without_ok.filter(|_| counts.ok > 0) {
             let length = between(window.from_ns, window.to_ns);
-            let mut text = format!("{length} without a successful operation, from {}", window.from_ns);
+            let mut text = format!("{length} of waiting without a successful operation, from {}", window.from_ns);
             // After a failover, the gap ends before its fault does.
             let outlasted = |fault: &&FaultAvailability| {
                 fault.longest_without_ok == Some(window) && fault.next_ok_ns == Some(window.to_ns)

@@ -23,6 +23,7 @@ pub(super) struct Effect {
     pub(super) is_cut: bool,
     /// Whether a server stopped, or lost data.
     pub(super) is_loss: bool,
+    is_pause: bool,
     /// The affected nodes of the violation.
     pub(super) nodes: Vec<String>,
 }
@@ -32,7 +33,9 @@ impl Effect {
     pub(super) fn rank(&self, status: Option<MissingStatus>) -> u8 {
         match status {
             Some(MissingStatus::Lost) => u8::from(!self.is_loss),
-            Some(MissingStatus::Behind | MissingStatus::Unknown) => u8::from(!self.is_cut),
+            Some(_) if self.is_cut => 0,
+            Some(_) if self.is_loss || self.is_pause => 1,
+            Some(_) => 2,
             None => 0,
         }
     }
@@ -68,7 +71,8 @@ pub(super) fn on(fault: &FaultInterval, involved: &Involved<'_>, all: &BTreeSet<
         None => format!("{subject} {} affected by {}", if is_plural { "were" } else { "was" }, fault.kind),
     };
     let is_loss = kind.is_some_and(|kind| kind.info().may_lose_data);
-    Some(Effect { text, is_cut: false, is_loss, nodes: hit.into_iter().map(Into::into).collect() })
+    let is_pause = matches!(kind, Some(FaultKind::Pause | FaultKind::Client));
+    Some(Effect { text, is_cut: false, is_loss, is_pause, nodes: hit.into_iter().map(Into::into).collect() })
 }
 
 /// A node that could not reach at least half of the cluster, or another node of the violation.
@@ -99,7 +103,7 @@ fn cut(targets: &FaultTargets, involved: &Involved<'_>, all: &BTreeSet<String>) 
         (true, false) => format!("{node} could send nothing to {names}"),
         (false, false) | (true, true) => format!("{node} was cut off from {names}"),
     };
-    Some(Effect { text, is_cut: true, is_loss: false, nodes: vec![node.into()] })
+    Some(Effect { text, is_cut: true, is_loss: false, is_pause: false, nodes: vec![node.into()] })
 }
 
 /// `n1, n2 and n3`.

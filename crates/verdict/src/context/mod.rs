@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use rashomon_core::Time;
 use rashomon_history::{History, ProcessId};
 use rashomon_nemesis::FaultKind;
+use rashomon_nemesis::faults::disk::Disk;
 
 use crate::statistics::{FaultInterval, fault_intervals};
 use crate::{Anomaly, MissingStatus, OperationRecord, RelatedFault};
@@ -93,7 +94,11 @@ impl<'a> FaultContext<'a> {
     ) -> Vec<(&FaultInterval, Effect)> {
         let is_during = |fault: &&FaultInterval| {
             let ended = fault.ended_by(Time(u64::MAX));
-            (fault.confirmed.is_some() || fault.has_halted_nodes()) && fault.started_at <= scope.to && ended >= from
+            // That also happens to a server that has made no sync which could fail.
+            let has_lost_power =
+                fault.failed.is_none() && ended <= scope.to && Disk::ends_with_power_loss(&fault.detail);
+            let has_effect = fault.confirmed.is_some() || fault.has_halted_nodes() || has_lost_power;
+            has_effect && fault.started_at <= scope.to && ended >= from
         };
         let effect = |fault| Some((fault, effects::on(fault, involved, &self.nodes, scope.to)?));
         self.faults.iter().filter(is_during).filter_map(effect).collect()

@@ -68,6 +68,18 @@ fn a_node_that_was_cut_off_but_responded_comes_first() {
 }
 
 #[test]
+fn the_power_loss_of_a_disk_fault_without_failed_syncs_is_named_before_wrong_clocks() {
+    let mut history = history();
+    let targets = json!({"nodes": ["n5"]});
+    history.fault_begins(110 * MS, 0, "disk", "one sync fails, one node", &targets);
+    history.fault(120 * MS, 0, "disk", "end", "");
+    inject(&mut history, 1, "clock", 130, 140, &targets);
+    inject(&mut history, 2, "clock", 150, 160, &targets);
+    let summary = missing(&history, MissingStatus::Behind).summary;
+    assert!(summary.contains("n5 had trouble with its disk and then lost power (disk #0)"), "{summary}");
+}
+
+#[test]
 fn a_lost_write_names_the_kill_between_write_and_read() {
     let mut history = history();
     kill(&mut history, 0, 20, 60, "n1");
