@@ -3,7 +3,13 @@
 use std::fmt;
 use std::str::FromStr;
 
+use rashomon_core::{HoldOptions, HoldSites, Rng};
 use serde::{Deserialize, Serialize};
+
+/// Before a crash in the middle of some code, other threads should have time to save what they see.
+const HOLD_DURATIONS_US: [u32; 4] = [30_000, 250_000, 250_000, 600_000];
+/// The files alone are often enough.
+const FILE_HOLD_DURATIONS_US: [u32; 4] = [0, 0, 0, 250_000];
 
 /// Makes a fault wait, from its time in the schedule on. Its duration counts from the event.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -36,18 +42,51 @@ pub enum Event {
     AfterBurst,
     /// The node has just sent bytes to a client.
     AfterResponse,
+    /// One thread of the node is held, and has been for some time: `hold:lock`, or with its seed `hold:lock#7`.
+    Hold {
+        /// The kind of place.
+        sites: HoldSites,
+        /// It chooses the place and the duration. In a schedule, each fault has its own.
+        seed: Option<u32>,
+    },
 }
 
 /// The text is not an [`Event`].
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("{0:?} is not an event: use log:TEXT, leader-change, sync, after-sync, after-burst or after-response")]
+#[error(
+    "{0:?} is not an event: use log:TEXT, leader-change, sync, after-sync, after-burst, after-response, or a variant of the fault hold, such as hold:file"
+)]
 pub struct UnknownEvent(String);
 
 impl Event {
     /// Whether only the supervisor of a run in virtual time sees it.
     #[must_use]
     pub fn needs_virtual_time(&self) -> bool {
-        matches!(self, Self::AfterSync | Self::AfterBurst | Self::AfterResponse)
+        matches!(self, Self::AfterSync | Self::AfterBurst | Self::AfterResponse | Self::Hold { .. })
+    }
+
+    /// The event for one fault of a schedule, with all its random choices.
+    #[must_use]
+    pub fn with_choices(&self, rng: &mut Rng) -> Self {
+        match *self {
+            Self::Hold { sites, seed: None } => Self::Hold { sites, seed: Some(rng.next_u64() as u32) },
+            _ => self.clone(),
+        }
+    }
+
+    /// `None` if it is no hold.
+    #[must_use]
+    pub fn hold_options(&self) -> Option<HoldOptions> {
+        let Self::Hold { sites, seed } = *self else { return None };
+        let seed = seed.unwrap_or_default();
+        let durations = if sites == HoldSites::File { FILE_HOLD_DURATIONS_US } else { HOLD_DURATIONS_US };
+        Some(HoldOptions { sites, max_us: Rng::from_seed(seed.into()).pick(&durations), seed })
+    }
+
+    fn parse_hold(text: &str) -> Option<Self> {
+        let mut parts = text.strip_prefix("hold:")?.splitn(2, '#');
+        let sites = HoldSites::named(parts.next()?)?;
+        Some(Self::Hold { sites, seed: parts.next().map(str::parse).transpose().ok()? })
     }
 
     /// Completes "when n2 ...".
@@ -59,6 +98,7 @@ impl Event {
             Self::AfterSync => "had just finished a sync".into(),
             Self::AfterBurst => "had just sent a burst of messages".into(),
             Self::AfterResponse => "had just responded to a client".into(),
+            Self::Hold { .. } => "had a thread held".into(),
         }
     }
 }
@@ -74,7 +114,7 @@ impl FromStr for Event {
             ("after-burst", _) => Ok(Self::AfterBurst),
             ("after-response", _) => Ok(Self::AfterResponse),
             (_, Some(logged)) if !logged.is_empty() => Ok(Self::Log(logged.into())),
-            _ => Err(UnknownEvent(text.into())),
+            _ => Self::parse_hold(text).ok_or_else(|| UnknownEvent(text.into())),
         }
     }
 }
@@ -88,6 +128,8 @@ impl fmt::Display for Event {
             Self::AfterSync => f.write_str("after-sync"),
             Self::AfterBurst => f.write_str("after-burst"),
             Self::AfterResponse => f.write_str("after-response"),
+            Self::Hold { sites, seed: None } => write!(f, "hold:{}", sites.name()),
+            Self::Hold { sites, seed: Some(seed) } => write!(f, "hold:{}#{seed}", sites.name()),
         }
     }
 }

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use anyhow::anyhow;
 use rashomon_plan::Plan;
-use rashomon_run::{CheckedRun, Foreground, Location, Progress, run_in_foreground};
+use rashomon_run::{CheckedRun, Foreground, Location, Progress, RunRequest, run_in_foreground};
 
 use crate::cli::{Failure, Output};
 
@@ -12,7 +12,7 @@ use crate::cli::{Failure, Output};
 pub(crate) fn run(plan: &Plan, output: &Output, before_verdict: impl FnOnce(&CheckedRun)) -> Result<ExitCode, Failure> {
     let progress = if output.quiet { Progress::quiet } else { Progress::visible };
     let location = Location::Below(output.folder().into());
-    let run = match run_in_foreground(plan, location, progress).map_err(Failure::Internal)? {
+    let run = match run_in_foreground(plan, &RunRequest::saved(location), progress).map_err(Failure::Internal)? {
         Foreground::Exit(code) => return Ok(ExitCode::from(code)),
         Foreground::Ran(outcome) => outcome.into_result().map_err(|error| Failure::Internal(error.into()))?,
     };

@@ -83,9 +83,17 @@ fn the_harness_depends_on_no_system_under_test() {
 #[test]
 fn the_sandbox_does_not_depend_on_the_harness() {
     let is_basic = |folder: &Path| {
-        ["crates/core", "crates/command", "crates/crash", "crates/disk", "crates/supervisor", "crates/testing"]
-            .iter()
-            .any(|basic| folder == Path::new(basic))
+        [
+            "crates/binary",
+            "crates/core",
+            "crates/command",
+            "crates/crash",
+            "crates/disk",
+            "crates/supervisor",
+            "crates/testing",
+        ]
+        .iter()
+        .any(|basic| folder == Path::new(basic))
     };
     let wrong: Vec<_> = dependencies(|_| true)
         .into_iter()

@@ -25,6 +25,7 @@ mod faults;
 mod files;
 mod hdfs;
 mod histories;
+mod holds;
 mod hosts;
 mod images;
 mod install;

@@ -44,9 +44,9 @@ fn errors_only_suggest_an_environment_that_accepts_the_options() {
         for options in [
             "nemesis=kill fault-when=after-sync",
             "nemesis=kill fault-when=sync",
-            "nemesis=starve",
+            "nemesis=hold",
             "kernel-behavior=all",
-            "nemesis=starve disk-budget=1GiB",
+            "nemesis=hold disk-budget=1GiB",
             "nemesis=wipe fault-overlap=2",
             "nemesis=disk:full",
             "nemesis=kill fault-target=majority",

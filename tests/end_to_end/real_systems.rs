@@ -39,7 +39,7 @@ fn invalid_options_for_a_real_system_are_rejected() {
     rejected(&["--workload", "bank"], &["redis does not support the workload bank", "register"]);
     rejected(&["--nemesis", "partition"], &["partition needs at least two nodes"]);
     rejected(&["--bug", "RR-01"], &["RR-01 is a bug of raft"]);
-    rejected(&["--nemesis", "starve"], &["starve only works for real servers in virtual time: add --simulate"]);
+    rejected(&["--nemesis", "hold"], &["hold only works for real servers in virtual time: add --simulate"]);
     rejected(
         &["--fault-when", "after-sync"],
         &["after-sync only works for real servers in virtual time: add --simulate"],

@@ -50,7 +50,7 @@ fn a_failure_of_a_swarm_repeats_exactly_and_a_changed_run_is_noticed() {
 fn a_valid_swarm_keeps_only_its_summary() {
     if can_simulate_redis() {
         let swarm = Run::in_virtual_time(&format!(
-            "redis --nemesis kill,starve --fault-when kill=after-response {SMALL} --count 2 --json"
+            "redis --nemesis kill,hold --fault-when kill=after-response {SMALL} --count 2 --json"
         ));
         swarm.output.expect_printed(0, &[r#""count":2"#, r#""idle":0"#]);
         assert_eq!(
@@ -79,6 +79,6 @@ fn without_fuse_the_error_names_the_other_faults() {
         // It is enough that one of these plans has a fault of the disk.
         let swarm = format!("redis --simulate --seed {} --count 50", shifted_seed(1));
         let run = Run::by(command, &split(&swarm));
-        run.output.expect_error(255, &["chmod 666 /dev/fuse", "--nemesis kill,pause,packet,clock,starve"]);
+        run.output.expect_error(255, &["chmod 666 /dev/fuse", "--nemesis kill,pause,packet,clock,hold"]);
     }
 }

@@ -139,20 +139,20 @@ fn a_server_learns_of_each_failed_sync() {
 }
 
 #[test]
-fn a_starved_thread_is_held_back_between_two_reads_of_the_clock() {
+fn a_thread_is_held_between_two_reads_of_the_clock() {
     if cfg!(target_arch = "x86_64") && has(&["python3"]) {
         let (_folder, server) = server_with(
             "import threading as h, time as t; h.Thread(target=lambda: [t.sleep(0.005) or \
              any(-t.monotonic() + t.monotonic() > 1e-4 for _ in range(9)) and print('held back', flush=True) for _ in range(3000)]).start()",
         );
         let is_held = |fault| {
-            // The strength of each fault is random, and a weak one may miss the thread.
+            // Each hold may hit another thread.
             let faults = Vec::from_iter((0..10_u8).map(|second| (f32::from(second), 0.5, fault, "")));
             scheduled(&format!("{server} --simulate --rate 5 --time-limit 10s"), &faults)
                 .read("nodes/n1/node.log")
                 .contains("held back")
         };
-        assert_eq!(["starve", "pause"].map(is_held), [true, false]);
+        assert_eq!(["hold:clock=20ms", "pause"].map(is_held), [true, false]);
     }
 }
 

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::records::UNOBSERVED_FILES;
 use crate::{
-    CampaignPlan, CampaignRun, Combination, Expectation, FailureHistory, Occurrence, Outcome, PastFailure, Records,
-    RunStatus, Stopped,
+    CampaignPlan, CampaignRun, CodeSummary, Combination, Expectation, FailureHistory, Occurrence, Outcome, PastFailure,
+    Records, RunStatus, Stopped,
 };
 
 /// The result of a combination.
@@ -56,6 +56,9 @@ pub struct CombinationSummary {
     /// In the simulation: the calls, outcomes and errors that no run had.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub never_observed: Vec<String>,
+    /// In virtual time: how much of the code of the servers ran.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub code: Option<CodeSummary>,
     /// The summary of the campaign lists them together with those of other combinations.
     #[serde(skip)]
     pub(crate) findings: Vec<Finding>,
@@ -94,6 +97,7 @@ impl CombinationSummary {
             lost_writes: series.lost_writes(),
             not_tested: series.not_tested(),
             never_observed: series.never_observed(),
+            code: records.coverage(combination).map(|coverage| coverage.summary().clone()),
             operations: series.operations,
             faults: series.faults,
             failed_guards: series.failed_guards,
@@ -156,6 +160,7 @@ impl CombinationSummary {
         let faults =
             if self.faults.is_empty() { "none".into() } else { Vec::from_iter(faults).join(", ") + " took effect" };
         let mut rows = vec![("operations", format!("{ok} ok, {fail} fail, {info} info")), ("faults", faults)];
+        rows.extend(self.code.as_ref().map(|code| ("code", code.reached())));
         for (name, Occurrences { runs, seed, text }) in &self.failed_guards {
             rows.push((
                 "not met",
@@ -165,6 +170,9 @@ impl CombinationSummary {
         // Nobody relies on a failed series to be complete, and it may have ended early.
         if self.outcome != Outcome::Violation && !self.never_observed.is_empty() {
             rows.push(("never seen", self.never_observed.join(", ")));
+        }
+        if self.outcome != Outcome::Violation {
+            rows.extend(self.code.as_ref().and_then(CodeSummary::unreached).map(|parts| ("never ran", parts)));
         }
         rows.extend(self.not_tested.iter().map(|gap| ("not tested", gap.clone())));
         rows

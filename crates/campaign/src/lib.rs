@@ -17,6 +17,7 @@
 extern crate rashomon_run;
 
 mod check;
+mod code_coverage;
 mod combination;
 mod combination_summary;
 mod failure_history;
@@ -39,6 +40,7 @@ mod test_options;
 mod tests;
 
 pub use check::check;
+pub use code_coverage::{CodeSummary, FileSummary};
 pub use combination::{Combination, Expectation, OptionValue, TestOption};
 pub use combination_summary::CombinationSummary;
 pub use failure_history::{FailedVersion, FailureHistory, Occurrence, PastFailure};

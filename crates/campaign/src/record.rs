@@ -2,6 +2,7 @@
 
 use std::ops::Deref;
 
+use rashomon_binary::Coverage;
 use rashomon_run::LoadedFiles;
 use rashomon_search::RunRecord;
 use serde::{Deserialize, Serialize};
@@ -18,6 +19,9 @@ pub struct CampaignRun {
     /// What it has loaded. In `runs.jsonl`, only what the earlier lines of its combination lack.
     #[serde(default, skip_serializing_if = "LoadedFiles::is_empty")]
     pub loaded: LoadedFiles,
+    /// In virtual time: the code that it was the first of its combination to reach.
+    #[serde(default, skip_serializing_if = "Coverage::is_empty")]
+    pub coverage: Coverage,
     /// Its result. The folder is relative to that of the campaign.
     #[serde(flatten)]
     pub record: RunRecord,
@@ -34,6 +38,7 @@ impl CampaignRun {
             combination: combination.id.clone(),
             version: combination.version.clone(),
             loaded: LoadedFiles::default(),
+            coverage: Coverage::default(),
             record,
             elapsed_seconds,
         }

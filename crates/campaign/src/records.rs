@@ -6,6 +6,7 @@ use rashomon_run::LoadedFiles;
 use rashomon_search::SeriesSummary;
 use serde::{Deserialize, Serialize};
 
+use crate::code_coverage::CoverageOverTime;
 use crate::{CampaignPlan, CampaignRun, Combination, RunStatus};
 
 /// The finished runs of a campaign. If a run was recorded twice, a violation counts, or else the first verdict.
@@ -17,6 +18,8 @@ pub struct Records {
     sums: HashMap<(String, String), SeriesSummary>,
     /// What all runs together have loaded, by combination and version. The single records don't keep it.
     loaded: HashMap<(String, String), LoadedFiles>,
+    /// The same for the code that they have reached.
+    coverage: HashMap<(String, String), CoverageOverTime>,
     elapsed_seconds: f64,
 }
 
@@ -80,6 +83,7 @@ impl Records {
 
     /// Adds a finished run, unless there is a better record of it.
     pub fn add(&mut self, mut record: CampaignRun) {
+        self.take_coverage(&mut record);
         self.loaded.entry(key(&record)).or_default().add(&std::mem::take(&mut record.loaded));
         self.elapsed_seconds = self.elapsed_seconds.max(record.elapsed_seconds);
         if self.lacks(&record) {
@@ -88,13 +92,29 @@ impl Records {
     }
 
     /// Adds a run that has no record yet. If it has passed and left no files, it is only counted: a swarm may have millions of them.
-    pub(crate) fn add_new(&mut self, run: CampaignRun) {
+    pub(crate) fn add_new(&mut self, mut run: CampaignRun) {
+        self.take_coverage(&mut run);
         if run.outcome != RunStatus::Valid || run.folder.is_some() {
             return self.add(run);
         }
         self.elapsed_seconds = self.elapsed_seconds.max(run.elapsed_seconds);
         self.loaded.entry(key(&run)).or_default().add(&run.loaded);
         self.sums.entry(key(&run)).or_default().add(&run);
+    }
+
+    fn take_coverage(&mut self, run: &mut CampaignRun) {
+        if !run.coverage.is_empty() {
+            self.coverage.entry(key(run)).or_default().add(
+                run.seed,
+                run.elapsed_seconds,
+                &std::mem::take(&mut run.coverage),
+            );
+        }
+    }
+
+    /// `None` if no run of the combination has measured any.
+    pub(crate) fn coverage(&self, combination: &Combination) -> Option<&CoverageOverTime> {
+        self.coverage.get(&(combination.id.clone(), combination.version.clone()))
     }
 
     /// What the finished runs of a combination have loaded.
@@ -127,6 +147,7 @@ impl Records {
         let earlier = (change.combination.clone(), format!("{} before a change", change.version));
         let current = (change.combination, change.version);
         self.loaded.remove(&current);
+        self.coverage.remove(&current);
         let runs = self.runs.remove(&current).unwrap_or_default();
         self.runs.entry(earlier).or_default().extend(runs);
     }

@@ -17,6 +17,7 @@
 
 mod environment;
 mod format;
+mod hold;
 mod kernel_behavior;
 mod node;
 mod node_event;
@@ -25,6 +26,7 @@ mod time;
 
 pub use environment::{Environment, UnknownEnvironment};
 pub use format::{count, counted, duration};
+pub use hold::{HoldOptions, HoldSites};
 pub use kernel_behavior::{KernelBehavior, KernelBehaviors, UnknownKernelBehavior};
 pub use node::{InvalidNodeName, NodeId, list_nodes};
 pub use node_event::NodeEventKind;

@@ -52,6 +52,8 @@ pub struct FinishedRun {
     pub failed_helpers: Vec<String>,
     /// The options of sockets that had no effect in virtual time, such as `TCP_CORK of nginx`.
     pub ignored_options: Vec<String>,
+    /// Why code of the servers had neither holds nor coverage, although the run asked for one of them.
+    pub unreadable_code: Vec<String>,
     /// The nodes that no client was known to use, directly or through another node, when faults hit nodes.
     pub idle_nodes: Vec<NodeId>,
     /// For each node that clients use, if the faults need disks.
@@ -111,6 +113,7 @@ impl FinishedRun {
             exits_and_restarts: Vec::new(),
             failed_helpers: Vec::new(),
             ignored_options: Vec::new(),
+            unreadable_code: Vec::new(),
             idle_nodes: Vec::new(),
             missed_files: Vec::new(),
             bypassed_nodes: Vec::new(),

@@ -179,6 +179,13 @@ pub(crate) fn failure_chart(bisection: &Bisection, faults: Vec<FaultInterval>, e
     }
 }
 
+/// A whole curve, with its name.
+#[must_use]
+pub fn curve_figure(curve: &Curve) -> Markup {
+    let end = Time(curve.step_ns.saturating_mul(curve.values.len() as u64));
+    html! { figure.run { figcaption { (curve.name) } (curve_chart(curve, &[], None, end)) } }
+}
+
 /// A curve with the faults behind it, and a line at the first violation.
 pub(crate) fn curve_chart(curve: &Curve, faults: &[FaultInterval], violation: Option<Time>, end: Time) -> Markup {
     let scales = Scales { end, highest: curve.values.iter().flatten().copied().fold(1, u64::max) };

@@ -15,6 +15,7 @@ mod page;
 pub mod palette;
 mod terminal;
 
+pub use chart::curve_figure;
 pub use comparison::{Compared, comparison_page, comparison_table};
 pub use html::{GENERATOR, STYLES, command, document, verdict_class};
 pub use page::{ReportInput, render};

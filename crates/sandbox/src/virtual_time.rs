@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::Ipv4Addr;
 
-use rashomon_core::NodeId;
-use rashomon_supervisor::{Breakpoint, Control, HostId, HostStatus, Link, Starvation};
+use rashomon_core::{HoldOptions, NodeId};
+use rashomon_supervisor::{Breakpoint, Control, HostId, HostStatus, Link};
 
-use crate::{Disturbance, HostLink, Links, NetNamespace, Node, Sandbox, SandboxError, client_address_for};
+use crate::{Cause, Disturbance, HostLink, Links, NetNamespace, Node, Sandbox, SandboxError, client_address_for};
 
 /// Whether this process has called [`inside_virtual_time`](crate::inside_virtual_time).
 #[must_use]
@@ -79,21 +79,27 @@ impl Sandbox {
 
 /// The faults that only exist in virtual time. They fail with [`SandboxError::RealTime`] otherwise.
 impl Node {
-    /// Begins or ends to hold back single threads.
-    pub fn starve(&self, starvation: Option<Starvation>) -> Result<(), SandboxError> {
+    /// Begins or ends to hold one thread after the other.
+    pub fn hold(&self, options: Option<HoldOptions>) -> Result<(), SandboxError> {
         let VirtualHost { control, id } = self.namespace().host.ok_or(SandboxError::RealTime)?;
-        control.starve(id, starvation).map_err(failed)
+        control.hold(id, options).map_err(failed)
     }
 
-    /// How often a thread was ever held back.
-    pub fn starved_threads(&self) -> u64 {
-        self.namespace().host.map_or(0, |host| host.status().starved)
+    /// How often that has ever held a thread.
+    pub fn holds(&self) -> u64 {
+        self.namespace().host.map_or(0, |host| host.status().holds)
     }
 
     /// Pauses the node the next time that it gets there, for 250 ms or until the next call.
     pub fn set_breakpoint(&self, breakpoint: Option<Breakpoint>) -> Result<(), SandboxError> {
         let VirtualHost { control, id } = self.namespace().host.ok_or(SandboxError::RealTime)?;
+        self.set_cause(Cause::AwaitedHold, matches!(breakpoint, Some(Breakpoint::Hold(_))));
         control.set_breakpoint(id, breakpoint).map_err(failed)
+    }
+
+    /// If the node has reached a [`Breakpoint::Hold`]: how long and where its thread was held.
+    pub fn completed_hold(&self) -> Option<String> {
+        self.namespace().host?.status().completed_hold
     }
 
     /// Whether the node has reached the last breakpoint.

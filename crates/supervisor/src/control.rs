@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use rashomon_core::Rng;
+use rashomon_core::{HoldOptions, Rng};
 use rashomon_disk::model::Loss;
 use rashomon_disk::{Disk, Failures, OutsideWrites};
 use serde::de::DeserializeOwned;
@@ -46,15 +46,6 @@ pub struct Disturbance {
     pub kbit_per_s: u32,
 }
 
-/// Holds back single threads of a host, while its other threads continue.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Starvation {
-    /// The system calls per 1,000 that are delayed.
-    pub per_mille: u16,
-    /// Each delay is a random time up to this.
-    pub max_delay: Duration,
-}
-
 /// A time at which a host is paused, so that a fault can hit it there.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Breakpoint {
@@ -66,6 +57,8 @@ pub enum Breakpoint {
     AfterBurst,
     /// The host has sent a message to the [first host](HostId::FIRST).
     AfterResponse,
+    /// One thread has been held for some time. Only that thread is paused.
+    Hold(HoldOptions),
 }
 
 /// The state of a host, and its counters since the start of the run.
@@ -77,10 +70,12 @@ pub struct HostStatus {
     pub threads: usize,
     /// The addresses on which they accept TCP connections.
     pub listening: BTreeSet<SocketAddr>,
-    /// How often [`Starvation`] has delayed a thread.
-    pub starved: u64,
+    /// How often [`Control::hold`] has held a thread.
+    pub holds: u64,
     /// Whether the last [`Breakpoint`] was reached.
     pub is_at_breakpoint: bool,
+    /// If that is a hold: how long and where, as in `for 20 ms in wal.Save (etcd+0x5f1c20)`.
+    pub completed_hold: Option<String>,
     /// The writes that its disk has received.
     pub disk_writes: u64,
     /// The requests that failures of its disk have delayed or rejected.
@@ -148,7 +143,7 @@ pub(crate) enum Request {
     NextExit(i32),
     Signal(HostId, i32),
     SetClock(HostId, WallClock),
-    Starve(HostId, Option<Starvation>),
+    Hold(HostId, Option<HoldOptions>),
     SetBreakpoint(HostId, Option<Breakpoint>),
     MountDisk(HostId, PathBuf, PathBuf),
     Disk(HostId, DiskRequest),
@@ -223,9 +218,9 @@ impl Control {
         self.request(&Request::SetClock(host, clock))
     }
 
-    /// Begins or ends a [`Starvation`].
-    pub fn starve(self, host: HostId, starvation: Option<Starvation>) -> io::Result<()> {
-        self.request(&Request::Starve(host, starvation))
+    /// Begins or ends to hold one thread of a host after the other. It needs [`Options::has_holds`](crate::Options::has_holds).
+    pub fn hold(self, host: HostId, options: Option<HoldOptions>) -> io::Result<()> {
+        self.request(&Request::Hold(host, options))
     }
 
     /// Pauses the host the next time that it gets there, for 250 ms or until the next call.

@@ -16,8 +16,8 @@
 //! # Ok::<(), rashomon_supervisor::SupervisorError>(())
 //! ```
 //!
-//! `engine/calls/table.rs` lists every system call. Threads only switch at system calls and in spin loops, and
-//! computing takes no time. So races on memory stay hidden.
+//! `engine/calls/table.rs` lists every system call. Threads only switch at system calls, in spin loops, and
+//! where they are [held](Control::hold). Computing takes no time.
 
 mod control;
 mod engine;
@@ -33,14 +33,14 @@ mod sys;
 mod trace;
 mod wall_clock;
 
-pub use control::{Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, Starvation};
+pub use control::{Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link};
 pub use engine::supervise;
 pub use isolation::{Core, PrivateFiles};
 pub use machine::Machine;
 pub use node_files::{NodeFiles, NodeMounts};
 pub use options::{Branch, Options};
 pub use origin::Origin;
-pub use report::{Ending, Message, Report, SupervisorError};
+pub use report::{Ending, HeldThread, Message, Report, SupervisorError};
 pub use site::CodeSite;
 pub use trace::{RunHash, Trace};
 pub use wall_clock::WallClock;

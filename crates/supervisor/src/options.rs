@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use rashomon_binary::{CodeCache, Coverage};
 use rashomon_core::{KernelBehavior, KernelBehaviors, Rng, Time};
 use serde::{Deserialize, Serialize};
 
@@ -30,6 +31,16 @@ pub struct Options {
     pub spin_loops: Vec<CodeSite>,
     /// Whether to record [messages](crate::Report::messages). It does not change the run.
     pub records_messages: bool,
+    /// Whether threads can be held. Like the next four options, it only costs time, and changes nothing until a hold is requested.
+    pub has_holds: bool,
+    /// Whether they can be held in the machine code of servers.
+    pub holds_in_code: bool,
+    /// Whether they can be held at the system calls that the supervisor otherwise never sees.
+    pub stops_at_all_calls: bool,
+    /// If set, the run measures which [further blocks](crate::Report::coverage) it reaches.
+    pub coverage: Option<Coverage>,
+    /// Where the results of disassembling are kept.
+    pub code_cache: CodeCache,
 }
 
 impl Options {
@@ -45,6 +56,11 @@ impl Options {
             spin_limit: Duration::from_secs(10),
             spin_loops: Vec::new(),
             records_messages: false,
+            has_holds: false,
+            holds_in_code: false,
+            stops_at_all_calls: false,
+            coverage: None,
+            code_cache: CodeCache::default(),
         }
     }
 

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
+use rashomon_binary::Coverage;
 use rashomon_command::OpenedFiles;
 use rashomon_core::Time;
 use serde::{Deserialize, Serialize};
@@ -35,6 +36,29 @@ pub struct Report {
     pub ignored_options: Vec<String>,
     /// Whether the processor has trapped each `cpuid`. Otherwise a program may have found `rdrand`.
     pub has_cpuid_faults: bool,
+    /// In the order in which they began.
+    pub holds: Vec<HeldThread>,
+    /// The blocks that ran, without those of [`Options::coverage`](crate::Options::coverage); empty without that option.
+    pub coverage: Coverage,
+    /// Whether any program had breakpoints for coverage or holds.
+    pub has_probes: bool,
+    /// Why files of servers could get none, as in `server has no table of its functions`.
+    pub unreadable_code: Vec<String>,
+}
+
+/// A thread that did not run for some time, while the others of its host did.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct HeldThread {
+    /// The name of its host.
+    pub host: String,
+    /// Its id in the run.
+    pub thread: i32,
+    /// When it was stopped.
+    pub from: Time,
+    /// When it could go on, unless it was killed before.
+    pub to: Time,
+    /// `in wal.Save (etcd+0x5f1c20)`, or `before rename of dump.rdb`.
+    pub place: String,
 }
 
 impl Report {
@@ -63,8 +87,8 @@ pub enum Ending {
     /// A thread needs something that is not simulated, such as `the system call msgrcv`.
     Unsupported { thread: String, what: String },
     /// A thread has computed for this many seconds without a system call.
-    /// If its host is starved, it may wait for the spinlock of a thread that is held back.
-    Spinning { thread: String, seconds: u64, is_starved: bool },
+    /// During a hold on its host, it may wait for a spinlock of the held thread.
+    Spinning { thread: String, seconds: u64, is_during_hold: bool },
     /// A thread waits in a loop that counts its laps. Start the run again, with the site in
     /// [`Options::spin_loops`](crate::Options::spin_loops).
     NewSpinLoop { thread: String, site: CodeSite },
@@ -89,8 +113,8 @@ impl fmt::Display for Ending {
             Self::Unsupported { thread, what } => {
                 write!(f, "{thread} used {what}, which virtual time does not support")
             }
-            Self::Spinning { thread, seconds, is_starved } => {
-                let hint = if *is_starved { ", perhaps only because of the fault starve" } else { "" };
+            Self::Spinning { thread, seconds, is_during_hold } => {
+                let hint = if *is_during_hold { ", perhaps only because of a held thread" } else { "" };
                 write!(f, "{thread} computed for {seconds} s without a system call{hint}")
             }
             Self::NewSpinLoop { thread, site } => {

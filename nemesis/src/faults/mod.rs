@@ -8,13 +8,13 @@ pub mod client;
 pub mod clock;
 pub mod custom;
 pub mod disk;
+pub mod hold;
 pub mod kill;
 pub mod membership;
 pub mod packet;
 pub mod partition;
 pub mod pause;
 pub mod power;
-pub mod starve;
 pub mod stop;
 pub mod upgrade;
 pub mod wipe;
@@ -23,14 +23,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Deref;
 
-use rashomon_core::{NodeId, list_nodes};
+use rashomon_core::{HoldOptions, NodeId, list_nodes};
 use serde::{Deserialize, Serialize};
 
 use crate::{Clients, FaultInfo, FaultType, Grudge, Links};
 use clock::{ClockSkew, Strobe};
 use disk::{Damage, DiskState};
 use packet::LinkDisturbance;
-use starve::Starvation;
 
 /// Derives [`Fault`] and [`FaultKind`] from one list of types.
 macro_rules! faults {
@@ -94,7 +93,7 @@ faults! {
     wipe::Wipe,
     upgrade::Upgrade,
     custom::Custom,
-    starve::Starve,
+    hold::Hold,
 }
 
 /// A command for the environment that runs the cluster. Faults start and end with them.
@@ -170,8 +169,8 @@ pub enum FaultCommand {
     AddMember(NodeId),
     /// Pause exactly these clients from now on.
     PauseClients(Clients),
-    /// Starve the threads of exactly these nodes from now on.
-    Starve(BTreeMap<NodeId, Starvation>),
+    /// Hold the threads of exactly these nodes from now on.
+    Hold(BTreeMap<NodeId, HoldOptions>),
 }
 
 impl fmt::Display for FaultCommand {
@@ -215,8 +214,8 @@ impl fmt::Display for FaultCommand {
             Self::AddMember(node) => write!(f, "add {node}"),
             Self::PauseClients(clients) if clients.0.is_empty() => f.write_str("resume all clients"),
             Self::PauseClients(clients) => write!(f, "pause {clients}"),
-            Self::Starve(nodes) => {
-                list(f, "threads", nodes.iter().map(|(node, delay)| format!("of {node} wait {delay}")))
+            Self::Hold(nodes) => {
+                list(f, "threads", nodes.iter().map(|(node, options)| format!("of {node} wait {options}")))
             }
         }
     }

@@ -33,8 +33,22 @@ const MAX_LATENESS: Duration = Duration::from_millis(500);
 #[error("{0}")]
 pub struct NoEffect(pub String);
 
-/// Returns the node at which an event has happened since this function was created.
-pub type EventPoll<'a> = Box<dyn FnMut() -> Option<NodeId> + 'a>;
+/// Returns where an event has happened since this function was created.
+pub type EventPoll<'a> = Box<dyn FnMut() -> Option<EventSource> + 'a>;
+
+/// Where an event has happened.
+pub struct EventSource {
+    /// A fault may hit it instead of its own targets.
+    pub node: NodeId,
+    /// For the history, such as `before rename of dump.rdb`.
+    pub place: Option<String>,
+}
+
+impl From<NodeId> for EventSource {
+    fn from(node: NodeId) -> Self {
+        Self { node, place: None }
+    }
+}
 
 /// The reason why a command failed.
 pub type InjectError = Box<dyn std::error::Error + Send + Sync>;
@@ -214,16 +228,19 @@ impl<'c> Nemesis<'c> {
     async fn start<F: Future<Output = Option<NodeId>>>(
         &mut self,
         number: u64,
-        source: Option<NodeId>,
+        source: Option<EventSource>,
         leader: impl Fn() -> F,
     ) {
         let Some(entry) = self.schedule.entry(number) else { return };
-        let trigger = entry.when.as_ref().zip(source);
+        let trigger = entry.when.as_ref().zip(source.as_ref());
         let at_source = trigger
             .filter(|(trigger, _)| trigger.hits_source)
-            .and_then(|(_, node)| entry.fault.for_nodes(node.into(), self.nodes));
+            .and_then(|(_, source)| entry.fault.for_nodes(source.node.into(), self.nodes));
         let fault = at_source.as_ref().unwrap_or(&entry.fault);
-        let remark = trigger.map(|(trigger, node)| format!(", when {node} {}", trigger.event.describe()));
+        let remark = trigger.map(|(trigger, EventSource { node, place })| {
+            let place = place.as_ref().map(|place| format!(" {place}")).unwrap_or_default();
+            format!(", when {node} {}{place}", trigger.event.describe())
+        });
         // A cluster need not accept requests during other faults.
         let may_fail = fault.kind().info().needs_working_cluster && self.executor.has_active_faults();
         let commands = self.executor.start(number, fault, leader_for(fault, leader).await, &remark.unwrap_or_default());
@@ -349,7 +366,7 @@ struct EventWait<'a> {
 }
 
 /// The node of the event; `None` after the timeout. Never ready without a wait.
-async fn next_event(wait: &mut Option<EventWait<'_>>) -> Option<NodeId> {
+async fn next_event(wait: &mut Option<EventWait<'_>>) -> Option<EventSource> {
     let Some(wait) = wait else { return std::future::pending().await };
     loop {
         let source = (wait.poll)();

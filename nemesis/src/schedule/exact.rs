@@ -91,8 +91,8 @@ impl Schedule {
             if let Some(node) = named.filter(|node| node.0 > count) {
                 return Err(problem(&format!("it targets {node}, but there are {count} nodes")));
             }
-            let when = exact.when.clone().map(|event| Trigger {
-                event,
+            let when = exact.when.as_ref().map(|event| Trigger {
+                event: event.with_choices(&mut rng),
                 hits_source: exact.targets.is_none() && !fault.has_fixed_targets(),
                 is_cancelled: false,
                 timeout_ms: None,

@@ -28,7 +28,7 @@ fn essence(summary: &Value) -> Value {
         json!([it["signature"], it["runs"], it["common_faults"], it["common_settings"], it["smallest"]["seed"]])
     };
     let findings = Vec::from_iter(summary["findings"].as_array().unwrap().iter().map(finding));
-    let fields = ["runs", "operations", "faults", "failed_guards", "not_tested", "never_observed", "checked"];
+    let fields = ["runs", "operations", "faults", "failed_guards", "not_tested", "never_observed", "checked", "code"];
     json!([summary["verdict"], findings, fields.map(|field| &summary["combinations"][0][field])])
 }
 

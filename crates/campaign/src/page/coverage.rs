@@ -1,7 +1,8 @@
 //! What the runs did, and what none of them tested.
 
 use maud::{Markup, html};
-use rashomon_report::describe::clip;
+use rashomon_report::curve_figure;
+use rashomon_report::describe::{clip, count};
 
 use super::Page;
 use crate::CombinationSummary;
@@ -14,14 +15,42 @@ impl Page<'_> {
             section id="coverage" aria-labelledby="coverage-title" {
                 h2 id="coverage-title" { "What was tested" }
                 @match self.only() {
-                    Some(only) => (rows(only)),
+                    Some(only) => { (rows(only)) (self.code(only)) },
                     None => details {
                         summary { "Operations, faults and gaps of each combination" }
                         @for tested in &self.tested {
                             h3 { (tested.name.title()) }
                             (rows(tested.summary))
+                            (self.code(tested.summary))
                         }
                     },
+                }
+            }
+        }
+    }
+
+    fn code(&self, summary: &CombinationSummary) -> Markup {
+        let Some(coverage) = self.records.coverage(&summary.combination) else { return html! {} };
+        let unreached = &coverage.summary().unreached;
+        html! {
+            (curve_figure(&coverage.curve(self.records.elapsed_seconds())))
+            p.note { "If the curve has long been flat, more runs add little. Add workloads, safe settings or maintenance commands instead." }
+            @if !unreached.is_empty() {
+                details {
+                    summary { "The largest parts that never ran" }
+                    div.scroll tabindex="0" {
+                        table {
+                            thead { tr { th { "Word in their names" } th { "Functions" } th { "Blocks" } th { "Largest function" } } }
+                            tbody {
+                                @for part in unreached {
+                                    tr {
+                                        td { (part.word) } td { (count(part.functions as u64)) } td { (count(part.blocks as u64)) }
+                                        td { code { (part.largest_function) } }
+                                    }
+                                }
+                            }
+                        }
+                    }
                 }
             }
         }

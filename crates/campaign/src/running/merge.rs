@@ -95,7 +95,10 @@ fn take_runs(
         let mut loaded = found.loaded(combination).clone();
         for run in found.of(combination) {
             if is_wanted(run) && records.lacks(run) {
-                let run = CampaignRun { loaded: std::mem::take(&mut loaded), ..copy_files(part, run, campaign) };
+                let coverage =
+                    found.coverage(combination).and_then(|all| all.added_by(run.seed)).cloned().unwrap_or_default();
+                let run =
+                    CampaignRun { loaded: std::mem::take(&mut loaded), coverage, ..copy_files(part, run, campaign) };
                 records.add(run.clone());
                 taken.push(run);
             }

@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use std::time::Instant;
 
 use anyhow::Result;
+use rashomon_binary::Coverage;
 use rashomon_plan::{Environment, Plan, TestOptions};
 use rashomon_run::{FileContent, LoadedFiles, RunRequest};
 use rashomon_search::{EndedRun, RunRecord, Strategy, Swarm, SwarmEnd};
@@ -117,11 +118,12 @@ impl<'a> CampaignStrategy<'a> {
         }
     }
 
-    fn save(&mut self, index: usize, record: RunRecord, loaded: LoadedFiles) {
+    fn save(&mut self, index: usize, record: RunRecord, loaded: LoadedFiles, coverage: Coverage) {
         let elapsed_seconds = self.seconds_before + self.started_at.elapsed().as_secs_f64();
         let combination = &self.plan.combinations[index];
         let mut run = CampaignRun::new(combination, record, elapsed_seconds);
         run.loaded = loaded.without(self.records.loaded(combination));
+        run.coverage = coverage;
         // It counts even if it can't be saved.
         self.records.add_new(run.clone());
         self.is_summary_outdated = true;
@@ -151,12 +153,14 @@ impl Strategy for CampaignStrategy<'_> {
             let Some(next) = self.swarms[index].next_seed() else { continue };
             self.turns.push_back(index);
             match next {
-                Ok(run) => {
+                Ok((plan, mut request)) => {
+                    let reached = self.records.coverage(&self.plan.combinations[index]);
+                    request.coverage = Some(reached.map(|reached| reached.sum.clone()).unwrap_or_default());
                     self.in_progress.insert(self.next_number, index);
                     self.next_number += 1;
-                    return Some(run);
+                    return Some((plan, request));
                 }
-                Err(impossible) => self.save(index, *impossible, LoadedFiles::default()),
+                Err(impossible) => self.save(index, *impossible, LoadedFiles::default(), Coverage::default()),
             }
         }
     }
@@ -169,7 +173,8 @@ impl Strategy for CampaignStrategy<'_> {
             let loaded = compared.map(|checked| checked.loaded.clone()).unwrap_or_default();
             self.reject_other_version(index, &run.plan, &loaded, &mut record);
             let record = self.swarms[index].add(record);
-            self.save(index, record, loaded);
+            let coverage = run.outcome.checked().map(|checked| checked.coverage.clone()).unwrap_or_default();
+            self.save(index, record, loaded, coverage);
             if let Some(folder) = run.outcome.checked().and_then(|checked| checked.folder.as_ref())
                 && self.plan.file.is_none()
             {

@@ -162,9 +162,15 @@ fn add_triggers(mut plan: Plan) -> Result<Plan, PlanError> {
     if waiting.peek().is_none() {
         return impossible(format!("--fault-when {when}: the run has no such fault; add it to --nemesis"));
     }
+    let mut rng = rashomon_core::Rng::stream(plan.seed, "events");
     for entry in waiting {
         let hits_source = plan.faults.target == FaultTarget::Any && !entry.fault.has_fixed_targets();
-        entry.when = Some(Trigger { event: when.event.clone(), hits_source, is_cancelled: false, timeout_ms: None });
+        entry.when = Some(Trigger {
+            event: when.event.with_choices(&mut rng),
+            hits_source,
+            is_cancelled: false,
+            timeout_ms: None,
+        });
     }
     Ok(plan)
 }

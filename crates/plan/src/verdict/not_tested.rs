@@ -156,6 +156,10 @@ fn of_nodes(run: &FinishedRun) -> Vec<Gap> {
         let text = format!("socket options that have no effect in virtual time: {}", run.ignored_options.join(", "));
         gaps.push(Gap::named(AnyRun, "ignored socket options", text));
     }
+    if !run.unreadable_code.is_empty() {
+        let text = format!("holds and coverage in some machine code: {}", run.unreadable_code.join("; "));
+        gaps.push(Gap::named(AnyRun, "unreadable code", text));
+    }
     if !run.failed_helpers.is_empty() {
         let helpers = run.failed_helpers.join(", ");
         let text =

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
+use rashomon_binary::Coverage;
 use rashomon_plan::{Environment, Plan};
 use rashomon_report::Verdict;
 use rashomon_report::describe::{clip, duration};
@@ -55,7 +56,7 @@ impl Backend for ChildProcess {
 
     fn run(&self, plan: &Plan, request: &RunRequest) -> RunOutcome {
         RunOutcome::in_new_folder(self, plan, request, |folder| {
-            let mut run = self.run_within_timeout(plan, folder)?;
+            let mut run = self.run_within_timeout(plan, request, folder)?;
             if request.keep.accepts(&run.verdict) {
                 run.folder = Some(folder.clone());
             }
@@ -69,9 +70,9 @@ impl Backend for ChildProcess {
 }
 
 impl ChildProcess {
-    fn run_within_timeout(&self, plan: &Plan, folder: &RunFolder) -> Result<CheckedRun> {
+    fn run_within_timeout(&self, plan: &Plan, request: &RunRequest, folder: &RunFolder) -> Result<CheckedRun> {
         let start = Instant::now();
-        let result = self.run_child(plan, folder);
+        let result = self.run_child(plan, request, folder);
         let is_decided = result.as_ref().is_ok_and(|run| run.verdict.verdict != Verdict::Unknown);
         match self.timeout {
             Some(timeout) if !is_decided && start.elapsed() >= timeout => {
@@ -82,7 +83,7 @@ impl ChildProcess {
         }
     }
 
-    fn run_child(&self, plan: &Plan, folder: &RunFolder) -> Result<CheckedRun> {
+    fn run_child(&self, plan: &Plan, request: &RunRequest, folder: &RunFolder) -> Result<CheckedRun> {
         let output = CapturedOutput::new().context("starting a run")?;
         let messages = CapturedOutput::new().context("starting a run")?;
         // Hosts of the user still have the keys of earlier runs.
@@ -92,7 +93,7 @@ impl ChildProcess {
             Some(restart) => {
                 with_input(restart.command_in_sandbox(), &serde_json::to_vec(&(&plan, path, &restart.state))?)
             }
-            None => command(&["run-plan"], &plan, &path),
+            None => command(&["run-plan"], &plan, &(path, request.coverage.as_deref())),
         };
         let mut child = child.context("starting a run")?;
         child.stdout(output.writer()?).stderr(messages.writer()?);
@@ -131,8 +132,9 @@ impl ChildProcess {
 /// The input is not that of [`ChildProcess`].
 pub fn run_for_parent(systems: &dyn Systems) -> Result<ExitCode> {
     // Not a `PathBuf`: that can only be serialized if it is UTF-8.
-    let (plan, folder): (Plan, OsString) = receive_plan(systems)?;
-    match run_in_foreground(&plan, Location::At(folder.into()), Progress::quiet) {
+    let (plan, (folder, coverage)): (Plan, (OsString, Option<Coverage>)) = receive_plan(systems)?;
+    let request = RunRequest { coverage: coverage.map(Into::into), ..RunRequest::saved(Location::At(folder.into())) };
+    match run_in_foreground(&plan, &request, Progress::quiet) {
         Ok(Foreground::Exit(code)) => return Ok(ExitCode::from(code)),
         Ok(Foreground::Ran(outcome)) => print_result(Ok(outcome))?,
         Err(error) => print_result(Err(error))?,

@@ -19,29 +19,29 @@ pub enum Foreground {
     Exit(u8),
 }
 
-/// Prepares and runs the plan, and keeps its files. Must be called while this process has one thread, and may return in two processes.
+/// Prepares and runs the plan. In real time, it always keeps the files. Must be called while this process has one thread, and may return in two processes.
 ///
 /// # Errors
 /// A program is missing, or this machine can't run the plan.
-pub fn run_in_foreground(plan: &Plan, location: Location, progress: fn() -> Progress) -> Result<Foreground> {
+pub fn run_in_foreground(plan: &Plan, request: &RunRequest, progress: fn() -> Progress) -> Result<Foreground> {
     let outcome = match plan.environment {
-        Environment::Hosts => control(plan, &location, None, progress(), stop_on_interrupt)?,
+        Environment::Hosts => control(plan, &request.location, None, progress(), stop_on_interrupt)?,
         Environment::Sandbox => {
             plan.prepare().map_err(|error| system_error(&error))?;
             let entered = if plan.images().is_empty() { enter() } else { enter_with_subordinate_ids() };
             match entered.context("creating a sandbox")? {
                 Entered::Finished(code) => return Ok(Foreground::Exit(code)),
                 // The progress line has a thread, so it starts after the sandbox.
-                Entered::Inside(inside) => control(plan, &location, Some(&inside), progress(), stop_on_interrupt)?,
+                Entered::Inside(inside) => {
+                    control(plan, &request.location, Some(&inside), progress(), stop_on_interrupt)?
+                }
             }
         }
         // There is nothing to shut down, so a signal may end the process.
-        Environment::Simulation => {
-            backend(plan.environment, &ChildRuns::default()).run(plan, &RunRequest::saved(location))
-        }
+        Environment::Simulation => backend(plan.environment, &ChildRuns::default()).run(plan, request),
         Environment::VirtualTime => {
             let (backend, _) = prepared_backend(plan)?;
-            backend.run(plan, &RunRequest::saved(location))
+            backend.run(plan, request)
         }
     };
     Ok(Foreground::Ran(outcome))

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use anyhow::{Result, bail};
+use rashomon_binary::Coverage;
 use rashomon_core::Time;
 use rashomon_plan::{FinishedRun, Plan};
 use rashomon_report::{Gap, GapScope, Verdict, VerdictFile};
@@ -36,6 +37,8 @@ pub struct CheckedRun {
     pub clients_started_at: Time,
     /// The version that ran. Empty in the simulation.
     pub loaded: LoadedFiles,
+    /// What it adds to [`RunRequest::coverage`].
+    pub coverage: Coverage,
     /// Why its files are incomplete. The verdict counts anyway.
     pub file_error: Option<String>,
     /// Its files, if they are kept.
@@ -129,6 +132,7 @@ impl CheckedRun {
             never_observed: Vec::new(),
             clients_started_at: Time::ZERO,
             loaded: LoadedFiles::default(),
+            coverage: Coverage::default(),
             file_error: None,
             folder: None,
             details: None,

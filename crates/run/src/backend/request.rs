@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use rashomon_binary::Coverage;
 use rashomon_core::Time;
 use rashomon_plan::Plan;
 use rashomon_report::VerdictFile;
@@ -35,6 +36,8 @@ pub struct RunRequest {
     pub reference: Option<Reference>,
     /// Whether a simulated run records every message, which only suits small runs. It does not change the run.
     pub records_messages: bool,
+    /// What earlier runs have reached. If set, a run in virtual time measures what it adds. That does not change the run.
+    pub coverage: Option<Arc<Coverage>>,
 }
 
 /// The folder of a run.

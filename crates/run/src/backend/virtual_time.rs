@@ -10,7 +10,7 @@ use super::{Backend, Capabilities, CheckedRun, Keep, RunOutcome, RunRequest};
 use crate::process::{ChildRuns, program};
 use crate::results::RunFolder;
 use crate::system_error;
-use crate::virtual_time::{RunOptions, simulate};
+use crate::virtual_time::{RunOptions, simulate, simulate_and_rule_out_probes};
 
 pub(super) struct VirtualTime {
     pub(super) children: ChildRuns,
@@ -42,20 +42,31 @@ impl VirtualTime {
         check_disks(plan)?;
         // Details take time. A failure gets them from its repetition.
         let keeps_details = request.records_messages || matches!(request.keep, Keep::All);
-        let options = RunOptions { branch: request.branch, until: request.stop_at, keeps_details };
+        let options = RunOptions {
+            branch: request.branch,
+            until: request.stop_at,
+            keeps_details,
+            coverage: request.coverage.clone(),
+            avoids_probes: false,
+        };
+        let is_whole = request.branch.is_none() && request.stop_at.is_none();
+        // The other runs are variations of a failure that has passed this test.
+        let is_reported = request.coverage.is_some() || !matches!(request.keep, Keep::Nothing);
+        let simulate = if is_whole && is_reported { simulate_and_rule_out_probes } else { simulate };
         let mut run = simulate(&self.children, plan, &options, folder)?;
+        let coverage = std::mem::take(&mut run.coverage);
         run.checked.run.ended_at = run.ended_at;
         if let Some(reference) = &request.reference {
             run.compare_with(reference);
         }
         if !request.keep.accepts(&run.checked.verdict) {
-            return Ok(run.checked.into());
+            return Ok(CheckedRun { coverage, ..run.checked.into() });
         }
-        if request.branch.is_none() && request.reference.is_none() && request.stop_at.is_none() {
-            run = run.repeat_if_invalid(&self.children, folder);
+        if is_whole && request.reference.is_none() {
+            run = run.repeat_if_invalid(&self.children, None, folder);
         }
         let written = run.save(folder);
-        Ok(CheckedRun::from(run.checked).with_files(Some(folder.clone()), written))
+        Ok(CheckedRun { coverage, ..run.checked.into() }.with_files(Some(folder.clone()), written))
     }
 }
 

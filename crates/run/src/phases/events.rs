@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rashomon_core::{Environment, NodeId};
 use rashomon_disk::Disk;
-use rashomon_nemesis::{Event, EventPoll, Targets};
+use rashomon_nemesis::{Event, EventPoll, EventSource, Targets};
 use rashomon_sandbox::{Breakpoint, Node};
 
 use super::Run;
@@ -30,7 +30,7 @@ impl Run<'_> {
                 let mut last = self.leader().or_else(|| self.watch.leaders().last()?.node.parse().ok());
                 Box::new(move || {
                     let leader = self.leader()?;
-                    last.replace(leader).is_none_or(|last| last != leader).then_some(leader)
+                    last.replace(leader).is_none_or(|last| last != leader).then_some(leader.into())
                 })
             }
             Event::Log(text) => {
@@ -41,8 +41,12 @@ impl Run<'_> {
                 };
                 let mut logs = Vec::from_iter(servers.filter_map(open));
                 let text = text.clone();
-                Box::new(move || logs.iter_mut().find_map(|log| log.finds(&text).then_some(log.node)))
+                Box::new(move || logs.iter_mut().find_map(|log| log.finds(&text).then_some(log.node.into())))
             }
+            Event::Hold { .. } => match event.hold_options() {
+                Some(options) => self.watch_for_breakpoint(Breakpoint::Hold(options), nodes),
+                None => Box::new(|| None),
+            },
             Event::AfterSync => self.watch_for_breakpoint(Breakpoint::AfterSync, nodes),
             Event::AfterBurst => self.watch_for_breakpoint(Breakpoint::AfterBurst, nodes),
             Event::AfterResponse => self.watch_for_breakpoint(Breakpoint::AfterResponse, nodes),
@@ -51,7 +55,7 @@ impl Run<'_> {
             }
             Event::Sync => {
                 let stalls = Vec::from_iter(nodes.filter_map(|node| Some(Stall::new(node, self.cluster.disk(node)?))));
-                Box::new(move || stalls.iter().find(|stall| stall.disk.has_stalled()).map(|stall| stall.node))
+                Box::new(move || stalls.iter().find(|stall| stall.disk.has_stalled()).map(|stall| stall.node.into()))
             }
         }
     }
@@ -59,7 +63,10 @@ impl Run<'_> {
     fn watch_for_breakpoint(&self, breakpoint: Breakpoint, nodes: impl Iterator<Item = NodeId>) -> EventPoll<'_> {
         let set = |node: &&Node| node.set_breakpoint(Some(breakpoint)).is_ok();
         let nodes = Vec::from_iter(nodes.filter_map(|node| self.cluster.node(node)).filter(set).map(WithBreakpoint));
-        Box::new(move || nodes.iter().find(|node| node.0.is_at_breakpoint()).map(|node| node.0.id()))
+        Box::new(move || {
+            let WithBreakpoint(node) = nodes.iter().find(|node| node.0.is_at_breakpoint())?;
+            Some(EventSource { node: node.id(), place: node.completed_hold() })
+        })
     }
 
     pub(super) fn leader(&self) -> Option<NodeId> {

@@ -225,6 +225,7 @@ pub(crate) async fn observe(
         exits_and_restarts: server_checks::exits_and_restarts(&cluster, &workload.recorder()),
         failed_helpers: cluster.failed_helpers(),
         ignored_options: Vec::new(),
+        unreadable_code: Vec::new(),
         idle_nodes: NodeId::all(plan.nodes).filter(|node| !used_nodes.borrow().contains(node)).collect(),
         missed_files: cluster.missed_files(&used_nodes.into_inner()),
         bypassed_nodes: workload.traffic.bypassed(),

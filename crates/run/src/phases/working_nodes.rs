@@ -42,10 +42,10 @@ impl<'a> WorkingNodes<'a> {
 
     /// Why a fault that starts now does not count; `None` if it does.
     pub(super) fn objection_to(&self, fault: &ActiveFault) -> Option<String> {
-        use FaultKind::{Clock, Disk, Kill, Pause, Power, Starve, Stop, Wipe};
+        use FaultKind::{Clock, Disk, Hold, Kill, Pause, Power, Stop, Wipe};
         let kind = fault.fault.kind();
         let targets = &fault.targets.nodes;
-        let hits_nodes = matches!(kind, Kill | Pause | Stop | Power | Wipe | Disk | Clock | Starve);
+        let hits_nodes = matches!(kind, Kill | Pause | Stop | Power | Wipe | Disk | Clock | Hold);
         // On the hosts of the user, only what clients notice counts anyway.
         if !hits_nodes || self.run.plan.hosts.is_some() {
             return None;

@@ -8,29 +8,35 @@
 //! ```
 
 mod controller;
+mod holds;
 mod machine;
 mod messages;
+mod probes;
 mod replay;
 mod supervisor;
 
 use std::ffi::OsStr;
 use std::fs;
+use std::io::Read;
 use std::path::Path;
 use std::process::Command;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use jiff::Timestamp;
+use rashomon_binary::{CodeCache, Coverage};
 use rashomon_command::{OpenedFiles, OpenedPath, observe_children};
-use rashomon_core::Time;
+use rashomon_core::{HoldSites, NodeId, Time};
 use rashomon_plan::Plan;
 use rashomon_supervisor::{Branch, Ending, Message, Options, Report, RunHash, Trace};
 
 use crate::phases::{Observations, ObservedRun};
 use crate::process::{ChildRuns, command_with_input};
-use crate::results::{RunFolder, no_links};
+use crate::results::{RunFolder, no_links, write_bytes};
 pub use controller::control;
 pub(crate) use controller::control_plan;
+pub(crate) use probes::simulate_and_rule_out_probes;
 pub use replay::Reference;
 use supervisor::Job;
 pub use supervisor::supervise;
@@ -45,9 +51,11 @@ const CONTROLLER_LOG: &str = ".controller";
 const EXTRA_TIME: Duration = Duration::from_secs(2 * 3600);
 /// A run is started again for each new spin loop, up to this number.
 const MAX_SPIN_LOOPS: usize = 16;
+/// Only the start of each log counts for coverage.
+const MAX_LOG_BYTES: u64 = 1 << 20;
 
 /// How a plan is simulated. Times are those of the history.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct RunOptions {
     /// Other random choices from some time on.
     pub(crate) branch: Option<Branch>,
@@ -55,6 +63,10 @@ pub(crate) struct RunOptions {
     pub(crate) until: Option<Time>,
     /// Whether to record the messages, and to keep the data of the servers. It does not change the run.
     pub(crate) keeps_details: bool,
+    /// See [`RunRequest::coverage`](crate::RunRequest::coverage).
+    pub(crate) coverage: Option<Arc<Coverage>>,
+    /// Whether a server notices breakpoints in its code, so that it must get none.
+    pub(crate) avoids_probes: bool,
 }
 
 /// A finished run, with its verdict.
@@ -69,6 +81,12 @@ pub(crate) struct VirtualRun {
     pub(crate) ended_at: Time,
     /// See [`Report::has_cpuid_faults`].
     has_cpuid_faults: bool,
+    /// See [`Report::has_probes`].
+    has_probes: bool,
+    /// See [`RunOptions::avoids_probes`].
+    avoids_probes: bool,
+    /// What it adds to [`RunOptions::coverage`].
+    pub(crate) coverage: Coverage,
 }
 
 /// Simulates a [prepared](Plan::prepare) plan in a child process, on one core, and checks it. The history and the logs go to `folder`.
@@ -97,11 +115,10 @@ pub(crate) fn simulate(
     let log = text(CONTROLLER_LOG);
     let report = take(REPORT_FILE);
     ensure!(!children.is_stopped() || status.success(), "the run was stopped");
-    let Some(Report { ending, ended_at, hash, trace, messages, opened, rejected, ignored_options, has_cpuid_faults }) =
-        Report::from_bytes(&report)
-    else {
-        bail!("the supervisor failed ({status})");
-    };
+    let Some(report) = Report::from_bytes(&report) else { bail!("the supervisor failed ({status})") };
+    let Report {
+        ending, ended_at, hash, trace, messages, opened, rejected, holds, has_cpuid_faults, has_probes, ..
+    } = report;
     let rejected = Some(rejected.join(", ")).filter(|calls| !calls.is_empty());
     let hint = rejected.iter().map(|calls| format!("\nthese system calls failed because of virtual time: {calls}"));
     let hint = String::from_iter(hint);
@@ -114,14 +131,16 @@ pub(crate) fn simulate(
         Ending::NewSpinLoop { site, .. } if plan.spin_loops.len() < MAX_SPIN_LOOPS => {
             let mut plan = plan.clone();
             plan.spin_loops.push(site.to_string());
-            // They may not exist. The next run overwrites all other files.
-            let _ = no_links::remove_folder(&folder.nodes());
-            let _ = no_links::remove_file(&folder.history());
+            remove_run_files(folder);
             return simulate(children, &plan, options, folder);
         }
         _ => Observations::of_aborted(format!("{ending}; leave out --simulate")),
     };
-    observations.ignored_options = ignored_options;
+    observations.ignored_options = report.ignored_options;
+    observations.unreadable_code = report.unreadable_code;
+    if options.avoids_probes {
+        observations.unreadable_code.push("a server behaves differently with breakpoints, so this run had none".into());
+    }
     let history = fs::OpenOptions::new()
         .append(true)
         .create(true)
@@ -134,7 +153,50 @@ pub(crate) fn simulate(
     checked.rows.push(("virtual time".into(), ended_at.to_string()));
     checked.rows.extend(rejected.map(|calls| ("rejected system calls".into(), calls)));
     checked.add_opened_files(&all_opened(opened), Path::new(RUN_FOLDER), started_at);
-    Ok(VirtualRun { checked, hash, trace, ended_at, has_cpuid_faults })
+    if !holds.is_empty() {
+        checked.verdict.remarks.extend(holds::remark(&holds, &checked.verdict));
+        // On a full disk, the verdict still counts.
+        let _ = write_bytes(&folder.path().join(holds::HOLDS_FILE), holds::log(&holds).as_bytes());
+    }
+    let mut coverage = report.coverage;
+    if let Some(earlier) = &options.coverage {
+        add_logs(&mut coverage, plan, folder);
+        coverage.remove(earlier);
+    }
+    Ok(VirtualRun {
+        checked,
+        hash,
+        trace,
+        ended_at,
+        has_cpuid_faults,
+        has_probes,
+        avoids_probes: options.avoids_probes,
+        coverage,
+    })
+}
+
+/// Where the disassembled programs of this user are kept.
+#[must_use]
+pub fn code_cache() -> CodeCache {
+    CodeCache(rashomon_install::Installer::new().ok().map(|installer| installer.cache().join("code")))
+}
+
+/// For another run in the same folder, which overwrites all other files. They may not exist.
+fn remove_run_files(folder: &RunFolder) {
+    let _ = no_links::remove_folder(&folder.nodes());
+    let _ = no_links::remove_folder(&folder.path().join(replay::REPETITION));
+    let _ = no_links::remove_file(&folder.history());
+    let _ = no_links::remove_file(&folder.path().join(holds::HOLDS_FILE));
+}
+
+fn add_logs(coverage: &mut Coverage, plan: &Plan, folder: &RunFolder) {
+    for node in NodeId::all(plan.nodes) {
+        let mut log = Vec::new();
+        let file = no_links::open_file(&folder.nodes().join(node.to_string()).join("node.log"));
+        if file.and_then(|file| file.take(MAX_LOG_BYTES).read_to_end(&mut log)).is_ok() {
+            coverage.add_log(&log);
+        }
+    }
 }
 
 /// The files that were opened below the supervisor, with the paths that they have here, and those of the models.
@@ -160,6 +222,7 @@ fn supervisor_command(children: &ChildRuns, plan: &Plan, options: &RunOptions, f
     rashomon_description::provide_python_package(&mut Command::new("python3"));
     let spin_loops: Result<_, String> = plan.spin_loops.iter().map(|site| site.parse()).collect();
     let spin_loops = spin_loops.map_err(anyhow::Error::msg).context("reading spin_loops of the plan")?;
+    let hold_sites = Vec::from_iter(plan.schedule.hold_sites());
     let job = Job {
         plan: match &children.restart {
             Some(restart) => serde_json::to_string(&(plan, OsStr::new(RUN_FOLDER), &restart.state))?,
@@ -173,6 +236,10 @@ fn supervisor_command(children: &ChildRuns, plan: &Plan, options: &RunOptions, f
             time_limit: Duration::from_millis(plan.time_limit_ms) * 2 + EXTRA_TIME,
             spin_loops,
             records_messages: options.keeps_details,
+            has_holds: !hold_sites.is_empty(),
+            holds_in_code: !options.avoids_probes && hold_sites.iter().any(|sites| sites.are_in_code()),
+            stops_at_all_calls: hold_sites.contains(&HoldSites::Call),
+            coverage: options.coverage.as_deref().filter(|_| !options.avoids_probes).cloned(),
             ..Options::new(plan.seed)
         },
         has_images: !plan.images().is_empty(),

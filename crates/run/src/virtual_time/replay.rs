@@ -9,6 +9,7 @@ use anyhow::{Context, Result};
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
+use rashomon_binary::Coverage;
 use rashomon_report::{Replay, Verdict};
 
 use super::machine::{self, Properties};
@@ -20,7 +21,7 @@ use crate::results::{RunFolder, no_links, write_bytes, write_json};
 /// The file with the steps of a run.
 const TRACE_FILE: &str = "trace.gz";
 /// The folder below that of a run with the files of a second run that had another hash.
-const REPETITION: &str = "repetition";
+pub(super) const REPETITION: &str = "repetition";
 /// Traces may come from others.
 const MAX_TRACE_BYTES: u64 = 1 << 30;
 
@@ -79,9 +80,15 @@ impl VirtualRun {
 
     /// Runs the plan once more if this run is invalid, and notes in the verdict whether the hashes match. If they do, the result has
     /// the [details](RunOptions::keeps_details) of the second run. The violation counts even if the second run fails.
-    pub(crate) fn repeat_if_invalid(mut self, children: &ChildRuns, folder: &RunFolder) -> Self {
+    pub(crate) fn repeat_if_invalid(
+        mut self,
+        children: &ChildRuns,
+        coverage: Option<Arc<Coverage>>,
+        folder: &RunFolder,
+    ) -> Self {
         if self.checked.verdict.verdict == Verdict::Invalid
-            && let Err(error) = self.repeat(children, folder)
+            && self.checked.verdict.replay.is_none()
+            && let Err(error) = self.repeat(children, coverage, folder)
             && !children.is_stopped()
         {
             errln!("seed {}: repeating the failure failed: {error:#}", self.checked.run.plan.seed);
@@ -89,10 +96,12 @@ impl VirtualRun {
         self
     }
 
-    fn repeat(&mut self, children: &ChildRuns, folder: &RunFolder) -> Result<()> {
+    fn repeat(&mut self, children: &ChildRuns, coverage: Option<Arc<Coverage>>, folder: &RunFolder) -> Result<()> {
         let second = RunFolder::create_at(&folder.path().join(REPETITION))?;
         let plan = &self.checked.run.plan;
-        let again = simulate(children, plan, &RunOptions { keeps_details: true, ..RunOptions::default() }, &second);
+        let options =
+            RunOptions { keeps_details: true, coverage, avoids_probes: self.avoids_probes, ..RunOptions::default() };
+        let again = simulate(children, plan, &options, &second);
         if children.is_stopped() {
             return second.remove();
         }

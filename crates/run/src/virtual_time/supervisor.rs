@@ -13,7 +13,7 @@ use rashomon_sandbox::{Entered, enter_for_supervisor};
 use rashomon_supervisor::{Core, Ending, Options, PrivateFiles};
 use serde::{Deserialize, Serialize};
 
-use super::{CONTROLLER_LOG, REPORT_FILE, RUN_FOLDER};
+use super::{CONTROLLER_LOG, REPORT_FILE, RUN_FOLDER, code_cache};
 use crate::process::{Restart, command_with_input, receive, with_input};
 
 /// Where the run sees the home folder and the cache of the user.
@@ -47,11 +47,13 @@ pub(super) struct Job {
 
 /// Runs the job, and leaves the files of the run and the report of the supervisor in its folder.
 pub fn supervise() -> Result<ExitCode> {
-    let job: Job = receive()?;
+    let mut job: Job = receive()?;
     let _core = Core::claim();
-    // Both stay reachable when the mounts change.
+    // These stay reachable when the mounts change.
     let folder = File::open(&job.folder).context("opening the run's folder")?;
     let processes = File::open("/proc")?;
+    let cache = code_cache().0.and_then(|cache| fs::create_dir_all(&cache).and_then(|()| File::open(&cache)).ok());
+    job.options.code_cache.0 = cache.as_ref().map(path_of);
     if let Entered::Finished(code) = enter_for_supervisor(job.has_images).context("creating a sandbox")? {
         return Ok(ExitCode::from(code));
     }

@@ -27,8 +27,10 @@ pub enum Cause {
     Packets,
     /// Its syncs are delayed.
     SlowDisk,
-    /// Its threads are held back.
-    Starved,
+    /// Its threads are held, one after the other.
+    Holds,
+    /// A fault waits until one of its threads is held.
+    AwaitedHold,
     /// Its clock differs from those of the other nodes.
     WrongClock,
     /// A custom fault with this name, which does not end its server.
@@ -54,7 +56,7 @@ impl Cause {
             Self::Partition => "the network was partitioned".into(),
             Self::Packets => "packets were disturbed".into(),
             Self::SlowDisk => format!("the disk of {node} was slow"),
-            Self::Starved => format!("threads of {node} were starved"),
+            Self::Holds | Self::AwaitedHold => format!("threads of {node} were held"),
             Self::WrongClock => format!("the clock of {node} was wrong"),
         }
     }

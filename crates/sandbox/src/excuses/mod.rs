@@ -87,7 +87,7 @@ impl Excuses {
     pub fn may_block_requests(&self, repaired: &BTreeSet<NodeId>) -> bool {
         self.lock().timeline.active_causes().any(|(cause, node)| match cause {
             Cause::FailingDisk => !repaired.contains(node),
-            Cause::SlowDisk | Cause::Starved | Cause::WrongClock => false,
+            Cause::SlowDisk | Cause::Holds | Cause::AwaitedHold | Cause::WrongClock => false,
             _ => true,
         })
     }

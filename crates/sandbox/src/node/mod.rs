@@ -230,8 +230,8 @@ impl Node {
     /// Until the next start, only processes that crash, for example with SIGSEGV, are reported as an [`UnexpectedExit`].
     pub fn expect_exit(&self) {
         self.shared.is_exit_expected.store(true, Ordering::SeqCst);
-        self.shared.excuses.set(self.id(), Cause::Down, true);
-        self.shared.excuses.set(self.id(), Cause::Paused, false);
+        self.set_cause(Cause::Down, true);
+        self.set_cause(Cause::Paused, false);
     }
 
     /// Waits until all processes have ended. Returns `false` after the timeout.
@@ -278,11 +278,15 @@ impl Node {
     }
 
     fn set_paused(&self, value: bool) -> Result<(), SandboxError> {
-        self.shared.excuses.set(self.id(), Cause::Paused, value);
+        self.set_cause(Cause::Paused, value);
         if let State::Running { is_paused } = &mut self.shared.lock().state {
             *is_paused = value;
         }
         self.check_running()
+    }
+
+    pub(crate) fn set_cause(&self, cause: Cause, applies: bool) {
+        self.shared.excuses.set(self.id(), cause, applies);
     }
 
     /// Fails with the exit status and the path of the log if the node has ended.

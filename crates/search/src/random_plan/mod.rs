@@ -5,6 +5,7 @@
 mod consensus;
 mod faults;
 mod hardware;
+mod holds;
 mod load;
 mod tuning;
 mod virtual_time;

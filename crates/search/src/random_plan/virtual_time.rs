@@ -4,7 +4,6 @@
 
 use rashomon_core::{KernelBehavior, KernelBehaviors, NodeId, Rng};
 use rashomon_nemesis::faults::disk::{Disk, DiskFailure};
-use rashomon_nemesis::faults::starve::{Starvation, Starve};
 use rashomon_nemesis::{
     Event, Fault, FaultKind, NodeGroup, NodeSelector, RangeMs, ScheduleOptions, ScheduledFault, Variant,
 };
@@ -51,10 +50,12 @@ pub(super) fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, Plan
     }
     if options.nemesis.is_none() && options.faults.is_default() {
         widen_gaps(&mut plan, &all, &mut rng);
+        super::holds::add_holds(&mut plan, &all, &mut stream("holds"));
     }
     // With few keys, clients conflict more often.
     let max_keys = stream("keys").pick(&[None, None, Some(1), Some(2)]);
-    let kernel = options.kernel.clone().unwrap_or_else(|| random_kernel(&mut stream("kernel")));
+    let kernel =
+        options.kernel.clone().unwrap_or_else(|| super::holds::with_cores(random_kernel(&mut stream("kernel")), &plan));
     Ok(Plan { kernel, max_keys, command: Some(options.command(seed)), ..plan })
 }
 
@@ -76,13 +77,10 @@ fn limit_waits(plan: &mut Plan) {
 /// May slow down the syncs or the threads of all nodes for the whole run. Otherwise a crash rarely hits between two steps.
 fn widen_gaps(plan: &mut Plan, all: &[FaultKind], rng: &mut Rng) {
     let nodes = NodeSelector { group: NodeGroup::All, nodes: NodeId::all(plan.layout().servers).collect() };
-    let [has_power, has_kills] = [FaultKind::Power, FaultKind::Kill].map(|kind| plan.nemesis.contains(&kind));
+    let has_power = plan.nemesis.contains(&FaultKind::Power);
     let fault = if has_power && all.contains(&FaultKind::Disk) && rng.chance(50) {
         plan.faults.variants.extend("disk:slow-sync".parse().ok().filter(|slow| !plan.faults.variants.contains(slow)));
         Fault::Disk(Disk { nodes, failure: DiskFailure::SlowSync { us: rng.pick(&[10_000, 30_000]) } })
-    } else if (has_power || has_kills) && all.contains(&FaultKind::Starve) && rng.chance(60) {
-        // Runtimes such as that of Go need about 20 ms until they let another task run.
-        Fault::Starve(Starve { nodes, starvation: Starvation { per_mille: 10, max_delay_us: 200_000 } })
     } else {
         return;
     };

@@ -51,6 +51,10 @@ impl Supervisor {
             message.sent_at = since_origin(message.sent_at);
             message.received_at = message.received_at.map(since_origin);
         }
+        for hold in &mut self.held_threads {
+            hold.from = since_origin(hold.from);
+            hold.to = since_origin(hold.to);
+        }
         if !matches!(ending, Ending::Stopped { .. }) {
             let processes: Vec<Pid> = self.processes.keys().copied().collect();
             self.kill_processes(&processes);
@@ -66,6 +70,10 @@ impl Supervisor {
             trace: self.trace,
             messages,
             has_cpuid_faults: self.has_cpuid_faults,
+            holds: self.held_threads,
+            coverage: self.options.coverage.map(|_| self.programs.coverage()).unwrap_or_default(),
+            has_probes: self.programs.has_probes,
+            unreadable_code: Vec::from_iter(self.programs.unreadable),
             opened: self.opened,
             rejected: Vec::from_iter(self.rejected),
             ignored_options: Vec::from_iter(self.network.ignored_options),

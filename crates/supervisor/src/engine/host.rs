@@ -15,12 +15,13 @@ use rashomon_disk::Disk;
 
 use super::Supervisor;
 use super::clock::after;
+use super::holds::Holds;
 use super::interfaces::Interfaces;
-use crate::{Breakpoint, HostId, NodeFiles, NodeMounts, Starvation, WallClock};
+use crate::{Breakpoint, HostId, NodeFiles, NodeMounts, WallClock};
 
 /// The abstract name of [`Host::listener`].
 pub(super) const LISTENER_NAME: &[u8] = b"rashomon-supervisor";
-const BREAKPOINT_PAUSE: Duration = Duration::from_millis(250);
+pub(super) const BREAKPOINT_PAUSE: Duration = Duration::from_millis(250);
 const BURST_MESSAGES: usize = 3;
 const BURST_DURATION: Duration = Duration::from_millis(1);
 
@@ -34,9 +35,7 @@ pub(super) struct Host {
     /// They keep its mount namespace alive, if it has one of its own.
     pub(super) mounts: Option<NodeMounts>,
     pub(super) clock: WallClock,
-    pub(super) starvation: Option<Starvation>,
-    /// How often starvation has delayed a thread.
-    pub(super) starved: u64,
+    pub(super) holds: Holds,
     /// The breakpoint that a fault waits for.
     pub(super) breakpoint: Option<Breakpoint>,
     /// When the pause at the last breakpoint ends, if it was reached.
@@ -61,8 +60,7 @@ impl Host {
             address: None,
             mounts: None,
             clock: WallClock::default(),
-            starvation: None,
-            starved: 0,
+            holds: Holds::default(),
             breakpoint: None,
             continues_at: None,
             sent_at: [Time::ZERO; BURST_MESSAGES],

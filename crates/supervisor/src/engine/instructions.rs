@@ -2,6 +2,7 @@
 
 use nix::Result;
 use nix::unistd::Pid;
+use rashomon_binary::CPUID;
 
 use super::Supervisor;
 use super::memory::{Memory, Ptr};
@@ -10,7 +11,6 @@ use crate::sys::{self, CpuidResult, Registers, Tracee};
 /// The processor runs at 2 GHz.
 const TICKS_PER_NS: u64 = 2;
 
-pub(super) const CPUID: [u8; 2] = [0x0f, 0xa2];
 const RDTSC: [u8; 2] = [0x0f, 0x31];
 const RDTSCP: [u8; 3] = [0x0f, 0x01, 0xf9];
 

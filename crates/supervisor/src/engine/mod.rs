@@ -10,6 +10,7 @@ mod code;
 mod ending;
 mod execution;
 mod exits;
+mod holds;
 mod host;
 mod instructions;
 mod interfaces;
@@ -38,7 +39,7 @@ use rashomon_command::OpenedFiles;
 use rashomon_core::Time;
 
 use crate::sys::{self, CpuidResult};
-use crate::{Ending, Exit, Options, Report, SupervisorError, Trace};
+use crate::{Ending, Exit, HeldThread, Options, Report, SupervisorError, Trace};
 #[cfg(test)]
 pub(crate) use calls::EMULATED;
 pub(crate) use calls::name as call_name;
@@ -46,7 +47,7 @@ use calls::{Completions, DescriptorCache, FutexWaiter, Timer, TimerId, VirtualMe
 #[cfg(target_arch = "x86_64")]
 pub(crate) use clock::CLOCK_ADDRESS;
 use clock::{Clock, START, after};
-use code::TrapsByFile;
+use code::{Programs, TrapsByFile};
 use host::Host;
 use network::Network;
 use random::Random;
@@ -71,7 +72,7 @@ struct Supervisor {
     /// The threads that wait for files.
     polling: BTreeSet<Pid>,
     /// The threads that would have run if they were not paused.
-    held: BTreeSet<Pid>,
+    paused: BTreeSet<Pid>,
     /// In the order in which they started to wait.
     futexes: Vec<FutexWaiter>,
     /// By the process that owns them.
@@ -89,6 +90,9 @@ struct Supervisor {
     /// See [`Report::has_cpuid_faults`].
     has_cpuid_faults: bool,
     traps_by_file: TrapsByFile,
+    programs: Programs,
+    /// See [`Report::holds`].
+    held_threads: Vec<HeldThread>,
     /// See [`Report::opened`].
     opened: OpenedFiles,
     /// See [`Report::rejected`].
@@ -153,7 +157,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         threads: BTreeMap::new(),
         queue: BTreeSet::new(),
         polling: BTreeSet::new(),
-        held: BTreeSet::new(),
+        paused: BTreeSet::new(),
         futexes: Vec::new(),
         timers: BTreeMap::new(),
         completions: BTreeMap::new(),
@@ -164,6 +168,8 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         cpuid_cache: BTreeMap::new(),
         has_cpuid_faults: true,
         traps_by_file: TrapsByFile::new(),
+        programs: Programs::default(),
+        held_threads: Vec::new(),
         opened: OpenedFiles::default(),
         rejected: BTreeSet::new(),
         trace,

@@ -73,6 +73,7 @@ impl Supervisor {
         }
         if let Some(process) = self.processes.get_mut(&id) {
             process.name = procfs::thread_name(id);
+            process.is_server = self.programs.server_names.contains(&process.name);
             process.ports.clear();
             process.has_accepted = false;
             process.origin.note_program(id.as_raw());

@@ -19,8 +19,6 @@ const CALLS_PER_TURN: u32 = 256;
 /// The pause after its first turn. Each further turn adds as much, up to [`MAX_TURNS`] times.
 const PAUSE_PER_TURN: Duration = Duration::from_micros(100);
 const MAX_TURNS: u32 = 100;
-/// Starvation that waits for a read of the clock starts after at most this many.
-const MAX_READS_LEFT: u64 = 100;
 
 /// What waits for a file.
 enum Poller {
@@ -106,7 +104,7 @@ impl Supervisor {
     pub(super) fn preemption(&mut self, id: Pid) -> Option<Time> {
         let now = self.clock.now();
         if self.paused_until(id).is_some() {
-            // The thread is held when it gets its next turn.
+            // The thread is paused when it gets its next turn.
             return Some(now);
         }
         let thread = self.threads.get_mut(&id)?;
@@ -118,10 +116,6 @@ impl Supervisor {
             return Some(after(now, pause));
         }
         let host = thread.host;
-        if let Some(delay) = self.starve(id, host) {
-            self.host_mut(host).starved += 1;
-            return Some(after(now, delay));
-        }
         if !self.is_under_test(host) {
             return None;
         }
@@ -130,29 +124,6 @@ impl Supervisor {
             return Some(self.soon_after(host, now));
         }
         None
-    }
-
-    /// For how long a fault holds back the thread now. Half of the time it lets the thread go on until a later read of
-    /// the clock: programs measure their steps, so that is often between two steps that have no system call between
-    /// them.
-    fn starve(&mut self, id: Pid, host: HostId) -> Option<Duration> {
-        let starvation = self.host(host).starvation;
-        let thread = self.threads.get_mut(&id)?;
-        let is_due = thread.reads_left == Some(0);
-        if is_due {
-            // Also if the fault has ended: otherwise the thread would yield at every read.
-            thread.reads_left = None;
-        }
-        let starvation = starvation?;
-        let rng = self.random.stream(host, Purpose::Scheduling);
-        if !is_due && !rng.per_mille(starvation.per_mille.into()) {
-            return None;
-        }
-        if !is_due && thread.reads_left.is_none() && rng.chance(50) {
-            thread.reads_left = Some(rng.between(0, MAX_READS_LEFT));
-            return None;
-        }
-        Some(self.random.duration(host, Purpose::Scheduling, starvation.max_delay))
     }
 
     /// `None` if the thread may run now.
@@ -171,12 +142,12 @@ impl Supervisor {
                 process.is_stopped = is_stopped;
             }
         }
-        self.release_held();
+        self.release_paused();
     }
 
     /// A pause has ended. Threads that are still paused will notice it.
-    pub(super) fn release_held(&mut self) {
-        for id in std::mem::take(&mut self.held) {
+    pub(super) fn release_paused(&mut self) {
+        for id in std::mem::take(&mut self.paused) {
             let Some(host) = self.threads.get(&id).map(|thread| thread.host) else { continue };
             let at = self.soon_after(host, self.clock.now());
             self.schedule(id, at);

@@ -19,6 +19,9 @@ const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
 
 const PASS: sock_filter = statement(BPF_RET, libc::SECCOMP_RET_ALLOW);
 const STOP: sock_filter = statement(BPF_RET, libc::SECCOMP_RET_TRACE);
+/// The event message of a stop at a call that needs no handler, but where the thread may be held.
+pub(super) const PASSED_MESSAGE: u32 = 1;
+const STOP_AND_PASS: sock_filter = statement(BPF_RET, libc::SECCOMP_RET_TRACE | PASSED_MESSAGE);
 
 /// A call that only stops with some values of an argument.
 struct Rule {
@@ -47,7 +50,8 @@ const LOADS_CODE: Rule = Rule { call: nr::mmap, argument: 2, stops_if: &[only(li
 
 impl Supervisor {
     pub(super) fn install_seccomp_filter(&mut self, call: &mut Call) -> Result<()> {
-        let filter = filter(self.uses_traps());
+        let pass = if self.options.stops_at_all_calls { STOP_AND_PASS } else { PASS };
+        let filter = filter(self.uses_traps(), pass);
         let header = Ptr::<sock_fprog>::new(SCRATCH);
         let instructions = Ptr::new(SCRATCH + size_of::<sock_fprog>() as u64);
         call.memory.write(header.field(offset_of!(sock_fprog, len)), filter.len() as u16)?;
@@ -63,17 +67,17 @@ impl Supervisor {
     }
 }
 
-fn filter(uses_traps: bool) -> Vec<sock_filter> {
+fn filter(uses_traps: bool, pass: sock_filter) -> Vec<sock_filter> {
     // The calls of 32-bit programs have other numbers.
     let mut filter = vec![load(offset_of!(seccomp_data, arch))];
     filter.extend(unless(BPF_JEQ, AUDIT_ARCH_X86_64, &[STOP]));
 
     filter.push(load(offset_of!(seccomp_data, nr)));
     for rule in RULES.into_iter().chain(uses_traps.then_some(LOADS_CODE)) {
-        filter.extend(when(BPF_JEQ, rule.call as u32, &rule.instructions()));
+        filter.extend(when(BPF_JEQ, rule.call as u32, &rule.instructions(pass)));
     }
     for number in PASSED {
-        filter.extend(when(BPF_JEQ, *number, &[PASS]));
+        filter.extend(when(BPF_JEQ, *number, &[pass]));
     }
     filter.push(STOP);
     filter
@@ -81,13 +85,13 @@ fn filter(uses_traps: bool) -> Vec<sock_filter> {
 
 impl Rule {
     /// They always end the filter, since the argument replaces the number of the call in the accumulator.
-    fn instructions(&self) -> Vec<sock_filter> {
+    fn instructions(&self, pass: sock_filter) -> Vec<sock_filter> {
         let mut instructions = vec![load(offset_of!(seccomp_data, args) + self.argument * size_of::<u64>())];
         for range in self.stops_if {
             let stop_up_to_end = unless(BPF_JGT, range.end().cast_unsigned(), &[STOP]);
             instructions.extend(when(BPF_JGE, range.start().cast_unsigned(), &stop_up_to_end));
         }
-        instructions.push(PASS);
+        instructions.push(pass);
         instructions
     }
 }

@@ -12,6 +12,8 @@ use super::calls::{Call, is_32_bit, is_recorded, nr};
 use super::clock::after;
 use super::code::TrapPurpose;
 use super::execution::Attempt;
+use super::holds::CallKind;
+use super::seccomp::PASSED_MESSAGE;
 use super::spin::{Computation, SpinState};
 use super::{Supervisor, Thread};
 use crate::Ending;
@@ -46,6 +48,8 @@ pub(super) enum Stop {
     Emulated,
     /// It waits in a loop, and must let others run.
     Spin,
+    /// It is [held](super::holds), and already has the time of its next turn.
+    Held,
 }
 
 /// The threads whose changes the supervisor accepts while it waits for one.
@@ -94,11 +98,13 @@ impl Supervisor {
         let Some(thread) = self.threads.get_mut(&id) else { return };
         thread.wait = None;
         if paused_until.is_some() {
-            self.held.insert(id);
+            self.paused.insert(id);
             return;
         }
         let call = thread.call.take();
-        self.held.remove(&id);
+        let host = thread.host;
+        self.paused.remove(&id);
+        self.advance_holds(host, id);
         if self.run_until_wait(id, call).is_err() {
             self.handle_exits();
             // A thread that has ended in a way that the supervisor understands is gone now.
@@ -128,14 +134,16 @@ impl Supervisor {
             let Thread { process, host, .. } = *self.threads.get(&id).ok_or(Errno::ESRCH)?;
             match stop {
                 Stop::Call => {
-                    let mut call = Box::new(Call::new(id, process, host, Tracee(id).registers()?, self.clock.now()));
-                    if call.number == nr::mmap && !is_32_bit(&call) {
+                    let mut call = Box::new(self.current_call(id)?);
+                    if maps_code(&call) {
                         self.load_code(&mut call)?;
                         continue;
                     }
                     *self.spin_state(id)? = SpinState::default();
                     unrecorded_calls = if is_recorded(call.number) { 0 } else { unrecorded_calls + 1 };
+                    let kind = if unrecorded_calls == 0 { CallKind::Recorded } else { CallKind::Unrecorded };
                     let preempted_until = match unrecorded_calls {
+                        _ if self.hold_at_call(&call, kind) => Some(self.threads[&id].runs_at),
                         0 => self.preemption(id),
                         MAX_UNRECORDED_CALLS => Some(after(self.clock.now(), FILE_POLL_PAUSE)),
                         // The number of these calls depends on the machine, so they must not use up random choices.
@@ -155,6 +163,7 @@ impl Supervisor {
                 Stop::Clone => self.adopt_child(id, false)?,
                 // The parent would wait in the kernel, so it stays stopped until the child releases it.
                 Stop::Vfork => return self.adopt_child(id, true),
+                Stop::Held => return Ok(()),
                 Stop::Spin => return self.yield_in_loop(id),
                 Stop::Emulated => {
                     if let Some(until) = self.preemption(id) {
@@ -202,7 +211,17 @@ impl Supervisor {
             let mut computation = Computation::default();
             let stop = self.wait_and_check(id, watch, |this| this.check_for_spin_loop(id, &mut computation))?;
             match self.hit_trap(id, stop)? {
+                None if stop == Stop::Call => {
+                    if let Some(stop) = self.pass_unhandled_call(id)? {
+                        return Ok(stop);
+                    }
+                }
                 None => return Ok(stop),
+                Some(TrapPurpose::Probe { address, site }) => {
+                    if let Some(stop) = self.pass_probe(id, address, site)? {
+                        return Ok(stop);
+                    }
+                }
                 Some(TrapPurpose::Cpuid) => {
                     self.emulate_cpuid(id)?;
                     return Ok(Stop::Emulated);
@@ -214,6 +233,21 @@ impl Supervisor {
                 }
             }
         }
+    }
+
+    /// Some calls only stop with certain options, which must not change the run. Returns `None` if the thread can be resumed.
+    fn pass_unhandled_call(&mut self, id: Pid) -> Result<Option<Stop>> {
+        let is_passed = self.options.stops_at_all_calls && Tracee(id).event_message()? == u64::from(PASSED_MESSAGE);
+        if !is_passed {
+            return Ok(Some(Stop::Call));
+        }
+        let call = self.current_call(id)?;
+        Ok((!maps_code(&call) && self.hold_at_call(&call, CallKind::Passed)).then_some(Stop::Held))
+    }
+
+    fn current_call(&self, id: Pid) -> Result<Call> {
+        let Thread { process, host, .. } = *self.threads.get(&id).ok_or(Errno::ESRCH)?;
+        Ok(Call::new(id, process, host, Tracee(id).registers()?, self.clock.now()))
     }
 
     /// Fails if the thread ends instead, or the run.
@@ -257,4 +291,10 @@ impl Supervisor {
             }
         }
     }
+}
+
+/// Whether such a call stops depends on the machine, and on coverage.
+fn maps_code(call: &Call) -> bool {
+    let [_, _, protection, ..] = call.registers.arguments();
+    call.number == nr::mmap && protection as i32 == libc::PROT_READ | libc::PROT_EXEC && !is_32_bit(call)
 }

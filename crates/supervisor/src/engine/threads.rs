@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::os::fd::OwnedFd;
 use std::path::Path;
+use std::rc::Rc;
 
 use nix::Result;
 use nix::errno::Errno;
@@ -11,11 +12,11 @@ use rashomon_core::Time;
 
 use super::Supervisor;
 use super::calls::{Call, CoreSet, Wait, errno_of};
-use super::code::ProcessTraps;
+use super::code::{LoadedCode, ProcessTraps};
 use super::spin::SpinState;
 use super::stops::Watch;
 use crate::sys::Tracee;
-use crate::{HostId, Origin};
+use crate::{HostId, Origin, RunHash};
 
 /// A process has the id of its first thread.
 pub(super) struct Process {
@@ -41,6 +42,10 @@ pub(super) struct Process {
     /// Whether a fault or another process has sent it SIGSTOP.
     pub(super) is_stopped: bool,
     pub(super) traps: ProcessTraps,
+    /// Whether its program has opened a port, in this process or an earlier one.
+    pub(super) is_server: bool,
+    /// Its code that can have probes.
+    pub(super) code: Rc<Vec<LoadedCode>>,
 }
 
 pub(super) struct Thread {
@@ -63,8 +68,11 @@ pub(super) struct Thread {
     /// Its calls of `sched_yield` since then.
     pub(super) yields: u32,
     pub(super) spin: SpinState,
-    /// How often it may still read the clock before it is starved.
+    /// How often it may still read the clock before it is held.
     pub(super) reads_left: Option<u64>,
+    /// They identify the place of its next call, for holds.
+    pub(super) last_call: RunHash,
+    pub(super) last_file_operation: RunHash,
     /// If it is false, the supervisor saves the time to read the pending signals from `/proc`.
     pub(super) may_have_signals: bool,
 }
@@ -87,6 +95,8 @@ impl Process {
             signalfd_mask: 0,
             is_stopped: false,
             traps: ProcessTraps::default(),
+            is_server: false,
+            code: Rc::default(),
         })
     }
 }
@@ -106,6 +116,8 @@ impl Thread {
             yields: 0,
             spin: SpinState::default(),
             reads_left: None,
+            last_call: RunHash::default(),
+            last_file_operation: RunHash::default(),
             may_have_signals: false,
         }
     }
@@ -132,6 +144,8 @@ impl Supervisor {
                 started_at: self.clock.now(),
                 signalfd_mask: inherited.signalfd_mask,
                 traps: inherited.traps.clone(),
+                is_server: inherited.is_server,
+                code: Rc::clone(&inherited.code),
                 ..Process::new(id, parent_process)?
             };
             self.processes.insert(id, child);

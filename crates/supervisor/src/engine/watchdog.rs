@@ -92,8 +92,8 @@ impl Supervisor {
         let limit = self.options.spin_limit;
         let thread = self.describe(id);
         if TICK * ticks.saturating_sub(progress.first_ticks) >= limit {
-            let is_starved = self.threads.get(&id).is_some_and(|thread| self.host(thread.host).starvation.is_some());
-            return Some(Ending::Spinning { thread, is_starved, seconds: limit.as_secs() });
+            let is_during_hold = self.threads.get(&id).is_some_and(|thread| self.host(thread.host).holds.is_holding());
+            return Some(Ending::Spinning { thread, is_during_hold, seconds: limit.as_secs() });
         }
         if let Some(ending) = self.overload() {
             return Some(ending);

@@ -31,12 +31,15 @@ pub enum Unit {
     Nanoseconds,
     /// Memory or disk space.
     Bytes,
+    /// A plain number.
+    Count,
 }
 
 impl Unit {
     /// The value for people: `1.50 MiB`.
     pub fn format(self, value: u64) -> String {
         match self {
+            Self::Count => count(value),
             Self::PerSecond => format!("{}/s", count(value)),
             Self::Nanoseconds => duration(value),
             Self::Bytes => bytes(value),

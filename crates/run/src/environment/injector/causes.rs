@@ -16,7 +16,7 @@ impl Faults {
             FaultCommand::Packets(links) => {
                 (Cause::Packets, links.keys().copied().flat_map(<[NodeId; 2]>::from).collect())
             }
-            FaultCommand::Starve(nodes) => (Cause::Starved, nodes.keys().copied().collect()),
+            FaultCommand::Hold(nodes) => (Cause::Holds, nodes.keys().copied().collect()),
             FaultCommand::Disks(disks) => {
                 let slow = disks.iter().filter(|(_, disk)| disk.slow_sync_us > 0);
                 (Cause::SlowDisk, slow.map(|(node, _)| *node).collect())

@@ -12,11 +12,11 @@ use std::time::{Duration, SystemTime};
 
 use crate::clients::ClientPauses;
 use nix::sys::signal::Signal;
-use rashomon_core::{NodeId, Rng, counted, list_nodes};
-use rashomon_nemesis::faults::{packet::LinkDisturbance, starve};
+use rashomon_core::{HoldOptions, NodeId, Rng, counted, list_nodes};
+use rashomon_nemesis::faults::packet::LinkDisturbance;
 use rashomon_nemesis::{Fault, FaultCommand, FaultInjector, FaultKind, InjectError, Links, NoEffect, Targets};
 use rashomon_plan::Membership;
-use rashomon_sandbox::{Cause, Disturbance, HostLink, Node, Sandbox, SandboxError, Starvation, WallClock};
+use rashomon_sandbox::{Cause, Disturbance, HostLink, Node, Sandbox, SandboxError, WallClock};
 
 use super::administrator::Administrator;
 use super::damage::DamagedFile;
@@ -122,9 +122,7 @@ impl FaultInjector for SandboxInjector {
             FaultKind::Packet => {
                 Some(targets.links.0.iter().map(|link| self.sandbox.disturbed_packets(host_link(*link))).sum())
             }
-            FaultKind::Starve => {
-                targets.nodes.iter().map(|node| Some(self.sandbox.node(*node).ok()?.starved_threads())).sum()
-            }
+            FaultKind::Hold => targets.nodes.iter().map(|node| Some(self.sandbox.node(*node).ok()?.holds())).sum(),
             _ if fault.needs_disk() => targets.nodes.iter().map(requests).sum(),
             _ => None,
         }
@@ -171,7 +169,7 @@ impl Faults {
                 self.sandbox.disturb_packets(&of_hosts.collect())?;
                 return Ok(format!("disturbed: {}", Links(links.keys().copied().collect())));
             }
-            FaultCommand::Starve(nodes) => self.starve(nodes)?,
+            FaultCommand::Hold(nodes) => self.hold(nodes)?,
             FaultCommand::Disks(disks) => {
                 self.disturb_disks(disks)?;
                 return Ok(if disks.is_empty() {
@@ -251,12 +249,8 @@ impl Faults {
         Ok(format!("{} {} running again", list_nodes(nodes), are(nodes)))
     }
 
-    fn starve(&self, nodes: &BTreeMap<NodeId, starve::Starvation>) -> Result<(), SandboxError> {
-        let of_sandbox = |&starve::Starvation { per_mille, max_delay_us }| Starvation {
-            per_mille,
-            max_delay: Duration::from_micros(max_delay_us.into()),
-        };
-        self.sandbox.nodes().try_for_each(|node| self.sandbox.node(node)?.starve(nodes.get(&node).map(of_sandbox)))
+    fn hold(&self, nodes: &BTreeMap<NodeId, HoldOptions>) -> Result<(), SandboxError> {
+        self.sandbox.nodes().try_for_each(|node| self.sandbox.node(node)?.hold(nodes.get(&node).copied()))
     }
 
     /// Returns the number of processes whose clock has changed.

@@ -9,6 +9,7 @@
 mod arguments;
 mod async_io;
 mod batches;
+mod changed_file;
 mod cores;
 mod descriptor_cache;
 mod descriptors;

@@ -15,7 +15,7 @@ use serde::Serialize;
 use super::{Action, Call, DONE, Handled, Memory, OnSignal, Ptr, Supervisor, Wait};
 use crate::control::Request;
 use crate::engine::host::Host;
-use crate::{DiskRequest, HostId, HostStatus, NodeMounts, sys};
+use crate::{Breakpoint, DiskRequest, HostId, HostStatus, NodeMounts, sys};
 
 /// The descriptors for the namespaces of hosts start here, far above the inherited ones.
 const NAMESPACE_DESCRIPTORS: i32 = 700;
@@ -89,15 +89,17 @@ impl Supervisor {
                 self.wake_all(|call, _| call.host == host);
                 response.send(Ok(()))
             }
-            Request::Starve(host, starvation) => {
-                self.host_mut(host).starvation = starvation;
+            Request::Hold(host, options) => {
+                self.set_repeated_holds(host, options);
                 response.send(Ok(()))
             }
             Request::SetBreakpoint(host, breakpoint) => {
+                let hold = if let Some(Breakpoint::Hold(options)) = breakpoint { Some(options) } else { None };
+                self.set_awaited_hold(host, hold);
                 let host = self.host_mut(host);
                 host.breakpoint = breakpoint;
                 host.continues_at = None;
-                self.release_held();
+                self.release_paused();
                 response.send(Ok(()))
             }
             Request::MountDisk(host, mount_point, storage) => {
@@ -150,12 +152,14 @@ impl Supervisor {
     fn status(&self, id: HostId) -> HostStatus {
         let processes = self.processes_on(id);
         let host = self.host(id);
+        let completed_hold = self.completed_hold(id);
         HostStatus {
             processes: processes.len(),
             threads: self.threads.values().filter(|thread| processes.contains(&thread.process)).count(),
             listening: self.network.listening(id),
-            starved: host.starved,
-            is_at_breakpoint: host.continues_at.is_some(),
+            holds: host.holds.count,
+            is_at_breakpoint: host.continues_at.is_some() || completed_hold.is_some(),
+            completed_hold,
             disk_writes: host.disk.as_ref().map_or(0, Disk::writes),
             affected_requests: host.disk.as_ref().map_or(0, Disk::affected_requests) + host.slow_syncs,
         }

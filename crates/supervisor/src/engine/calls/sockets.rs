@@ -50,10 +50,15 @@ impl Supervisor {
         let address = call.read_socket_address(address)?;
         self.network.bind(id, address)?;
         self.network.socket(id).bound_ip = Some(address.ip());
+        // Clients may choose their address, but not their port.
+        if address.port() != 0 {
+            self.note_server(call.process);
+        }
         DONE
     }
 
     pub(super) fn listen(&mut self, call: &mut Call, fd: RawFd, backlog: u32) -> Handled {
+        self.note_server(call.process);
         let file = self.file(call, fd)?;
         let Some(id) = self.socket_of(&file) else { return Ok(Action::Pass) };
         let file = self.renew_if_hung_up(call, id, fd, file)?;

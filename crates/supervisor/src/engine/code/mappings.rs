@@ -15,12 +15,13 @@ use crate::{CodeSite, RunHash};
 const CHECKED_BYTES: usize = 256;
 
 /// A part of a file that is executable, read-only and private. So a write through `/proc` never reaches the file.
+#[derive(Clone)]
 pub(super) struct CodeMapping {
     pub(super) addresses: Range<u64>,
     /// Of the first address, in the file.
     offset: u64,
     inode: u64,
-    path: PathBuf,
+    pub(super) path: PathBuf,
 }
 
 impl CodeMapping {
@@ -58,11 +59,29 @@ impl CodeMapping {
         self.addresses.contains(&address).then_some(address)
     }
 
+    /// The offset in the file of one of its addresses.
+    pub(super) fn offset_of(&self, address: u64) -> u64 {
+        address - self.addresses.start + self.offset
+    }
+
+    pub(super) fn overlaps(&self, addresses: &Range<u64>) -> bool {
+        self.addresses.start < addresses.end && addresses.start < self.addresses.end
+    }
+
+    /// The loader may replace the end of a mapping with the data of the library.
+    pub(super) fn starts_like(&self, other: &Self) -> bool {
+        (self.addresses.start, self.offset, self.inode) == (other.addresses.start, other.offset, other.inode)
+    }
+
+    pub(super) fn file_name(&self) -> String {
+        self.path.file_name().unwrap_or_default().to_string_lossy().into()
+    }
+
     /// The site at an offset in the file of this mapping.
     pub(super) fn site(&self, file: &File, offset: u64) -> Option<CodeSite> {
         let mut code = [0; CHECKED_BYTES];
         let len = file.read_at(&mut code, offset).ok()?;
-        let file_name = self.path.file_name()?.to_string_lossy().into();
+        let file_name = self.file_name();
         Some(CodeSite { file_name, offset, checksum: RunHash(offset).with(&code[..len]) })
     }
 }
@@ -70,5 +89,5 @@ impl CodeMapping {
 /// `None` if the code at this address is not from a file.
 pub(in crate::engine) fn site_at(id: Pid, address: u64) -> Option<CodeSite> {
     let mapping = CodeMapping::all_of(id).into_iter().find(|mapping| mapping.addresses.contains(&address))?;
-    mapping.site(&mapping.open(id)?, address - mapping.addresses.start + mapping.offset)
+    mapping.site(&mapping.open(id)?, mapping.offset_of(address))
 }

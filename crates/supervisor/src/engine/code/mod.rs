@@ -1,13 +1,12 @@
-//! The machine code of unmodified programs: where it comes from, [`traps`] in it, and [`stepping`] through it.
+//! The machine code of unmodified programs: where it comes from, [`traps`] and [`probes`] in it, and [`stepping`] through it.
 
-mod cpuid_sites;
 mod mappings;
+mod probes;
+mod programs;
 mod stepping;
 mod traps;
 
 pub(super) use mappings::site_at;
+pub(super) use programs::{FileSite, LoadedCode, Programs};
 pub(super) use stepping::{NextInstruction, register_value};
 pub(super) use traps::{ProcessTraps, TrapPurpose, TrapsByFile};
-
-/// The mode of the processor, for the decoder.
-const BITNESS: u32 = 64;

@@ -4,8 +4,8 @@ use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, Regi
 use nix::Result;
 use nix::libc;
 use nix::unistd::Pid;
+use rashomon_binary::BITNESS;
 
-use super::BITNESS;
 use crate::engine::Supervisor;
 use crate::engine::memory::{Memory, PAGE_BYTES, Ptr};
 use crate::engine::stops::{Stop, Watch};
@@ -44,6 +44,13 @@ impl Supervisor {
         tracee.set_signal_mask(signal_mask & !SIGTRAP_BIT)?;
         let other_stop = loop {
             let next = NextInstruction::read(id)?;
+            // A probe for coverage must not end the steps: other runs of this seed don't have it.
+            if next.instruction.mnemonic() == Mnemonic::Int3
+                && let Some(site) = self.reach_site(id, next.registers.rip)
+                && self.remove_unused_probe(id, next.registers.rip, site)?
+            {
+                continue;
+            }
             if !next.can_be_stepped() || !goes_on(&next) {
                 break None;
             }

@@ -13,15 +13,16 @@ use nix::Result;
 use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::Pid;
+use rashomon_binary::find_cpuid;
 
-use super::cpuid_sites;
+use super::FileSite;
 use super::mappings::CodeMapping;
 use crate::engine::Supervisor;
 use crate::engine::calls::Call;
 use crate::engine::stops::Stop;
 use crate::sys::Tracee;
 
-const INT3: u8 = 0xcc;
+pub(super) const INT3: u8 = 0xcc;
 
 #[derive(Clone, Copy)]
 pub(in crate::engine) enum TrapPurpose {
@@ -29,6 +30,8 @@ pub(in crate::engine) enum TrapPurpose {
     Cpuid,
     /// It is one of [`Options::spin_loops`](crate::Options::spin_loops).
     SpinLoop,
+    /// It is one of the [`probes`](super::probes), which are in no list of traps.
+    Probe { address: u64, site: FileSite },
 }
 
 #[derive(Clone, Copy)]
@@ -53,10 +56,18 @@ pub(in crate::engine) struct FileVersion {
     changed_at: (i64, i64),
 }
 
+impl FileVersion {
+    pub(super) fn of(file: &File) -> Option<Self> {
+        let status = file.metadata().ok()?;
+        let changed_at = (status.ctime(), status.ctime_nsec());
+        Some(Self { device: status.dev(), inode: status.ino(), len: status.len(), changed_at })
+    }
+}
+
 impl Supervisor {
     /// Otherwise a thread does not even stop when it loads code.
     pub(in crate::engine) fn uses_traps(&self) -> bool {
-        !self.has_cpuid_faults || !self.options.spin_loops.is_empty()
+        !self.has_cpuid_faults || !self.options.spin_loops.is_empty() || self.uses_probes()
     }
 
     /// Makes a call of mmap(2) for executable memory, and sets the traps there.
@@ -75,8 +86,9 @@ impl Supervisor {
         }
         let mut wanted = Vec::new();
         for mapping in CodeMapping::all_of(id) {
-            let is_new = mapping.addresses.start < addresses.end && addresses.start < mapping.addresses.end;
-            if is_new && let Some(traps) = self.traps_of_file(id, &mapping) {
+            if mapping.overlaps(&addresses)
+                && let Some(traps) = self.traps_of_file(id, &mapping)
+            {
                 wanted.extend(traps.iter().filter_map(|(offset, trap)| Some((mapping.address_of(*offset)?, *trap))));
             }
         }
@@ -89,13 +101,12 @@ impl Supervisor {
                 traps.insert(address, trap);
             }
         }
+        self.note_code(id, &addresses);
     }
 
     fn traps_of_file(&mut self, id: Pid, mapping: &CodeMapping) -> Option<FileTraps> {
         let file = mapping.open(id)?;
-        let status = file.metadata().ok()?;
-        let changed_at = (status.ctime(), status.ctime_nsec());
-        let version = FileVersion { device: status.dev(), inode: status.ino(), len: status.len(), changed_at };
+        let version = FileVersion::of(&file)?;
         if let Some(traps) = self.traps_by_file.get(&version) {
             return Some(Rc::clone(traps));
         }
@@ -115,33 +126,49 @@ impl Supervisor {
             }
         }
         if !self.has_cpuid_faults {
-            sites.extend(cpuid_sites::find(file).into_iter().flatten().map(|offset| (offset, TrapPurpose::Cpuid)));
+            sites.extend(find_cpuid(file).into_iter().flatten().map(|offset| (offset, TrapPurpose::Cpuid)));
         }
         sites
     }
 
     /// If the thread has hit a trap, this moves it back to the start of the instruction. Programs may have their own
     /// `int3`, or send SIGTRAP.
-    pub(in crate::engine) fn hit_trap(&self, id: Pid, stop: Stop) -> Result<Option<TrapPurpose>> {
+    pub(in crate::engine) fn hit_trap(&mut self, id: Pid, stop: Stop) -> Result<Option<TrapPurpose>> {
         if stop != Stop::Signal(libc::SIGTRAP) || Tracee(id).signal_code()? != libc::SI_KERNEL {
             return Ok(None);
         }
         let mut registers = Tracee(id).registers()?;
         registers.rip = registers.rip.wrapping_sub(size_of_val(&INT3) as u64);
-        let Some(trap) = self.trap_at(id, registers.rip) else { return Ok(None) };
+        let address = registers.rip;
+        let probe = self.reach_site(id, address).map(|site| TrapPurpose::Probe { address, site });
+        let Some(purpose) = self.trap_at(id, address).map(|trap| trap.purpose).or(probe) else { return Ok(None) };
         Tracee(id).set_registers(registers)?;
-        Ok(Some(trap.purpose))
+        Ok(Some(purpose))
     }
 
     /// Like [`Self::step`], for a thread that has hit a trap. No other thread runs while the trap is missing.
     pub(in crate::engine) fn step_over_trap(&mut self, id: Pid, instructions: usize) -> Result<Option<Stop>> {
         let address = Tracee(id).registers()?.rip;
         let Some(trap) = self.trap_at(id, address) else { return Ok(None) };
+        self.step_over(id, address, trap.replaced_byte, instructions)
+    }
+
+    pub(super) fn step_over(
+        &mut self,
+        id: Pid,
+        address: u64,
+        replaced_byte: u8,
+        instructions: usize,
+    ) -> Result<Option<Stop>> {
         let memory = open_memory(id)?;
-        write_byte(&memory, address, trap.replaced_byte)?;
+        write_byte(&memory, address, replaced_byte)?;
         let stop = self.step(id, instructions)?;
         write_byte(&memory, address, INT3)?;
         Ok(stop)
+    }
+
+    pub(super) fn has_trap(&self, id: Pid, address: u64) -> bool {
+        self.trap_at(id, address).is_some()
     }
 
     fn trap_at(&self, id: Pid, address: u64) -> Option<Trap> {
@@ -151,16 +178,16 @@ impl Supervisor {
 }
 
 /// This file can also change read-only pages.
-fn open_memory(id: Pid) -> Result<File> {
+pub(super) fn open_memory(id: Pid) -> Result<File> {
     File::options().read(true).write(true).open(format!("/proc/{id}/mem")).map_err(|_| Errno::EPERM)
 }
 
-fn byte_at(file: &File, offset: u64) -> Option<u8> {
+pub(super) fn byte_at(file: &File, offset: u64) -> Option<u8> {
     let mut byte = [0];
     file.read_exact_at(&mut byte, offset).ok()?;
     Some(byte[0])
 }
 
-fn write_byte(memory: &File, address: u64, byte: u8) -> Result<()> {
+pub(super) fn write_byte(memory: &File, address: u64, byte: u8) -> Result<()> {
     memory.write_all_at(&[byte], address).map_err(|_| Errno::EFAULT)
 }

@@ -1,0 +1,131 @@
+//! The instructions of a file that can get a breakpoint.
+
+use std::fs::File;
+
+use iced_x86::Instruction;
+use serde::{Deserialize, Serialize};
+
+use crate::disassembly::{allows_breakpoint, block_starts, disassemble};
+use crate::elf::{Elf, Section};
+use crate::functions::functions;
+use crate::locks::Locks;
+
+/// With breakpoints, each process has its own copy of the code.
+const MAX_CODE_MB: u64 = 128;
+/// A file counts as unreadable if it has this many times more code than its tables list.
+const MAX_UNLISTED_RATIO: u64 = 8;
+/// Templates have names of any length.
+const MAX_NAME_CHARS: usize = 120;
+
+/// The code of a program or library, without standard libraries and the like. Each list is sorted.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct CodeMap {
+    /// The first block of each function.
+    pub functions: Vec<Site>,
+    /// The first instruction of each basic block.
+    pub blocks: Vec<Site>,
+    /// The atomic instructions and the calls of locks, and the instruction after each.
+    pub locks: Vec<Site>,
+    /// In the order of `functions`; empty if not known.
+    pub(crate) names: Vec<String>,
+}
+
+/// An instruction.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct Site {
+    /// In the file.
+    pub offset: u64,
+    /// A breakpoint replaces it.
+    pub first_byte: u8,
+}
+
+/// Why a file has no [`CodeMap`]. The text follows the name of the file.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages explain them")]
+pub enum UnreadableCode {
+    #[error("has no readable section with code for x86-64")]
+    NoCode,
+    #[error("has more than {MAX_CODE_MB} MB of code")]
+    TooLarge,
+    #[error("has no table of its functions")]
+    NoFunctions,
+}
+
+impl CodeMap {
+    /// Disassembles a file. That takes about a second for 20 MB of code.
+    ///
+    /// # Errors
+    /// The file is packed, damaged, too large, or was built without tables for unwinding.
+    pub fn read(file: &File) -> Result<Self, UnreadableCode> {
+        let elf = Elf::open(file).ok_or(UnreadableCode::NoCode)?;
+        let text = text_of(&elf)?;
+        let functions = functions(&elf);
+        // The start code of the C library has tables even if the program has none.
+        let listed = functions.iter().filter(|function| text.addresses.contains(&function.addresses.start));
+        let listed_bytes: u64 = listed.map(|function| function.addresses.end - function.addresses.start).sum();
+        if listed_bytes < (text.addresses.end - text.addresses.start) / MAX_UNLISTED_RATIO {
+            return Err(UnreadableCode::NoFunctions);
+        }
+        let locks = Locks::of(&elf, &functions);
+        let mut map = Self::default();
+        for function in functions.iter().filter(|function| !function.is_infrastructure) {
+            let start = function.addresses.start;
+            let Some(code) = text.read(function.addresses.clone()) else { continue };
+            let Some(instructions) = disassemble(&code, start) else { continue };
+            let site = |instruction: &Instruction| Site {
+                offset: text.offset_of(instruction.ip()),
+                first_byte: code[(instruction.ip() - start) as usize],
+            };
+            let blocks = block_starts(&instructions);
+            let Some(entry) = blocks.first() else { continue };
+            map.functions.push(site(entry));
+            map.names.push(function.name.chars().filter(|char| !char.is_control()).take(MAX_NAME_CHARS).collect());
+            map.blocks.extend(blocks.into_iter().map(site));
+            map.locks.extend(around_locks(&instructions, &locks).into_iter().map(site));
+        }
+        Ok(map)
+    }
+
+    /// The index of the block that starts at this offset.
+    #[must_use]
+    pub fn block_at(&self, offset: u64) -> Option<usize> {
+        self.blocks.binary_search_by_key(&offset, |site| site.offset).ok()
+    }
+
+    /// The site of any kind at this offset.
+    #[must_use]
+    pub fn site_at(&self, offset: u64) -> Option<Site> {
+        let find =
+            |sites: &[Site]| sites.binary_search_by_key(&offset, |site| site.offset).ok().map(|index| sites[index]);
+        find(&self.blocks).or_else(|| find(&self.locks))
+    }
+
+    /// The name of the function that has this site, if the file has names.
+    #[must_use]
+    pub fn function_name(&self, site: Site) -> Option<&str> {
+        let index = self.functions.partition_point(|entry| entry.offset <= site.offset).checked_sub(1)?;
+        self.names.get(index).map(String::as_str).filter(|name| !name.is_empty())
+    }
+}
+
+pub(crate) fn text_of<'e, 'f>(elf: &'e Elf<'f>) -> Result<&'e Section<'f>, UnreadableCode> {
+    let text = elf.section(".text").ok_or(UnreadableCode::NoCode)?;
+    if text.addresses.end - text.addresses.start > MAX_CODE_MB << 20 {
+        return Err(UnreadableCode::TooLarge);
+    }
+    Ok(text)
+}
+
+/// A race may need another thread to run just before a lock is taken, or just after a value is published.
+fn around_locks<'i>(instructions: &'i [Instruction], locks: &Locks) -> Vec<&'i Instruction> {
+    let mut found = Vec::new();
+    let mut follows_lock = false;
+    for instruction in instructions.iter().filter(|instruction| allows_breakpoint(instruction)) {
+        let is_lock = locks.is_used_by(instruction);
+        if is_lock || follows_lock {
+            found.push(instruction);
+        }
+        follows_lock = is_lock;
+    }
+    found
+}

@@ -1,0 +1,37 @@
+//! Reads the machine code of unmodified programs and libraries for x86-64 Linux, which may be stripped.
+//!
+//! A [`CodeMap`] lists the instructions at which a breakpoint is safe and useful, and a [`CodeCache`] keeps it for later runs.
+//! [`Coverage`] is the set of basic blocks that ran. Files are not trusted: what can't be understood is left out.
+//!
+//! ```no_run
+//! let map = rashomon_binary::CodeMap::read(&std::fs::File::open("redis-server")?)?;
+//! println!("{} blocks", map.blocks.len());
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+mod cache;
+mod code_map;
+mod coverage;
+mod cpuid;
+mod disassembly;
+mod elf;
+mod functions;
+mod go_table;
+mod index_set;
+mod infrastructure;
+mod locks;
+mod unreached;
+
+pub use cache::{BuildId, CodeCache};
+pub use code_map::{CodeMap, Site, UnreadableCode};
+pub use coverage::{Coverage, FileCoverage};
+pub use cpuid::{CPUID, find_cpuid};
+pub use index_set::IndexSet;
+pub use infrastructure::{is_infrastructure_file, is_language_runtime};
+pub use unreached::UnreachedPart;
+
+/// The mode of the processor, for the decoder.
+pub const BITNESS: u32 = 64;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,117 @@
+//! How much of the code of the servers the runs of a combination have reached, and when.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+
+use rashomon_binary::{Coverage, UnreachedPart};
+use rashomon_report::describe::{count, counted};
+use rashomon_report::printable;
+use rashomon_report::statistics::{Curve, Unit};
+use rashomon_run::virtual_time::code_cache;
+use serde::{Deserialize, Serialize};
+
+const MAX_LISTED_PARTS: usize = 40;
+/// On the terminal.
+const MAX_NAMED_PARTS: usize = 10;
+const MAX_NAMED_FILES: usize = 3;
+const CURVE_STEPS: u32 = 100;
+
+/// The coverage of one combination.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(crate) struct CoverageOverTime {
+    pub(crate) sum: Arc<Coverage>,
+    /// By seed: what a run has added, with the seconds of the campaign at its end. Shards add some blocks twice.
+    steps: BTreeMap<u64, (f64, Coverage)>,
+    /// It takes some time, and most runs don't change it.
+    summary: OnceLock<CodeSummary>,
+}
+
+/// The field `code` of a combination in `summary.json`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct CodeSummary {
+    /// The programs and libraries of the servers, the one with the most reached blocks first.
+    pub files: Vec<FileSummary>,
+    /// The number of different kinds of lines in their logs.
+    pub log_kinds: usize,
+    /// The largest first. Empty if the programs have no names of functions, or never ran on this machine.
+    pub unreached: Vec<UnreachedPart>,
+}
+
+/// The basic blocks of a program or library, without its standard library.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct FileSummary {
+    /// Without its folder.
+    pub name: String,
+    /// Those that ran.
+    pub reached: usize,
+    /// All of them.
+    pub blocks: usize,
+}
+
+impl CoverageOverTime {
+    pub(crate) fn add(&mut self, seed: u64, seconds: f64, added: &Coverage) {
+        Arc::make_mut(&mut self.sum).add(added);
+        self.steps.entry(seed).or_insert((seconds, Coverage::default())).1.add(added);
+        self.summary.take();
+    }
+
+    pub(crate) fn added_by(&self, seed: u64) -> Option<&Coverage> {
+        self.steps.get(&seed).map(|(_, added)| added)
+    }
+
+    pub(crate) fn summary(&self) -> &CodeSummary {
+        self.summary.get_or_init(|| {
+            let mut files = Vec::new();
+            for (_, file) in self.sum.servers() {
+                files.push(FileSummary {
+                    name: printable(&file.name).into(),
+                    reached: file.reached.0.len(),
+                    blocks: file.blocks,
+                });
+            }
+            files.sort_by_key(|file| std::cmp::Reverse(file.reached));
+            let unreached = self.sum.unreached_parts(&code_cache(), MAX_LISTED_PARTS);
+            CodeSummary { files, log_kinds: self.sum.log_kinds.0.len(), unreached }
+        })
+    }
+
+    /// The blocks up to this time, or else the kinds of log lines.
+    pub(crate) fn curve(&self, end_seconds: f64) -> Curve {
+        let has_blocks = self.sum.reached_blocks() > 0;
+        let mut pending = Vec::from_iter(self.steps.values());
+        let mut sum = Coverage::default();
+        let mut values = Vec::new();
+        for step in 1..=CURVE_STEPS {
+            let until = end_seconds * (f64::from(step) / f64::from(CURVE_STEPS));
+            for (_, added) in pending.extract_if(.., |(seconds, _)| *seconds <= until) {
+                sum.add(added);
+            }
+            let reached = if has_blocks { sum.reached_blocks() } else { sum.log_kinds.0.len() };
+            values.push(Some(reached as u64));
+        }
+        let name = if has_blocks { "Basic blocks that have run" } else { "Kinds of log lines so far" };
+        Curve {
+            name: name.into(),
+            unit: Unit::Count,
+            step_ns: (end_seconds * 1e9) as u64 / u64::from(CURVE_STEPS),
+            values,
+        }
+    }
+}
+
+impl CodeSummary {
+    /// `15,460 of 59,004 blocks of etcd; 179 kinds of log lines`.
+    pub(crate) fn reached(&self) -> String {
+        let describe = |file: &FileSummary| {
+            format!("{} of {} blocks of {}", count(file.reached as u64), count(file.blocks as u64), file.name)
+        };
+        let mut parts = Vec::from_iter(self.files.iter().take(MAX_NAMED_FILES).map(describe));
+        parts.push(format!("{} of log lines", counted(self.log_kinds, "kind")));
+        parts.join("; ")
+    }
+
+    pub(crate) fn unreached(&self) -> Option<String> {
+        let words = Vec::from_iter(self.unreached.iter().take(MAX_NAMED_PARTS).map(|part| part.word.as_str()));
+        (!words.is_empty()).then(|| format!("functions with these words in their names: {}", words.join(", ")))
+    }
+}

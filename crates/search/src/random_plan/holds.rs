@@ -1,0 +1,68 @@
+//! Holds in random plans. Without them, no other thread and no crash comes between two steps that have no system call between them.
+
+use rashomon_core::{HoldSites, KernelBehavior, KernelBehaviors, NodeId, Rng};
+use rashomon_nemesis::faults::hold::Hold;
+use rashomon_nemesis::{Event, Fault, FaultKind, NodeGroup, NodeSelector, ScheduledFault, Trigger};
+use rashomon_plan::Plan;
+
+/// The share of the runs whose kills and power losses wait for a hold.
+const AT_CRASHES_PERCENT: u32 = 65;
+/// The share of the runs that have holds on all nodes from start to end. One hold rarely hits the place of a race.
+const THROUGHOUT_PERCENT: u32 = 35;
+/// Such a run has so many periods, each with its own kind of places and its own duration.
+const PERIODS: u64 = 6;
+/// A node may be idle or down, and a crash must still happen.
+const MAX_WAIT_MS: u64 = 1500;
+
+/// Locks are few, and they are where threads meet.
+const SITES_AT_CRASHES: &[HoldSites] = {
+    use HoldSites::{Block, File, Lock};
+    &[File, File, Lock, Lock, Block]
+};
+const SITES_THROUGHOUT: &[HoldSites] = {
+    use HoldSites::{Block, Call, Clock, Function, Lock};
+    &[Lock, Lock, Lock, Block, Block, Call, Call, Function, Clock]
+};
+
+pub(super) fn add_holds(plan: &mut Plan, all: &[FaultKind], rng: &mut Rng) {
+    if !all.contains(&FaultKind::Hold) {
+        return;
+    }
+    if rng.chance(AT_CRASHES_PERCENT) {
+        hold_before_crashes(plan, rng);
+    }
+    if rng.chance(THROUGHOUT_PERCENT) {
+        hold_throughout(plan, rng);
+    }
+}
+
+fn hold_before_crashes(plan: &mut Plan, rng: &mut Rng) {
+    for entry in &mut plan.schedule.entries {
+        if matches!(entry.fault.kind(), FaultKind::Kill | FaultKind::Power) && entry.when.is_none() {
+            let event = Event::Hold { sites: rng.pick(SITES_AT_CRASHES), seed: None }.with_choices(rng);
+            entry.when =
+                Some(Trigger { event, hits_source: false, is_cancelled: false, timeout_ms: Some(MAX_WAIT_MS) });
+        }
+    }
+}
+
+fn hold_throughout(plan: &mut Plan, rng: &mut Rng) {
+    let nodes = NodeSelector { group: NodeGroup::All, nodes: NodeId::all(plan.layout().servers).collect() };
+    let period_ms = plan.time_limit_ms / PERIODS;
+    plan.schedule.entries.retain(|entry| entry.fault.kind() != FaultKind::Hold);
+    plan.faults.variants.retain(|variant| variant.kind != FaultKind::Hold);
+    for period in 0..PERIODS {
+        let hold = Hold::random(nodes.clone(), rng.pick(SITES_THROUGHOUT), rng);
+        plan.schedule.entries.push(ScheduledFault::new(period * period_ms, period_ms, Fault::Hold(hold)));
+    }
+    plan.schedule.entries.sort_by_key(|entry| entry.at_ms);
+    plan.nemesis = FaultKind::ALL.into_iter().filter(|kind| plan.schedule.kinds().contains(kind)).collect();
+}
+
+/// On one core, runtimes such as Go and tokio run all tasks in one thread, and a hold would stop all of them.
+pub(super) fn with_cores(mut kernel: KernelBehaviors, plan: &Plan) -> KernelBehaviors {
+    if plan.schedule.hold_sites().any(|sites| sites != HoldSites::File) {
+        kernel.0.insert(KernelBehavior::ManyCores);
+    }
+    kernel
+}

@@ -1,0 +1,122 @@
+//! Probes are the [traps](super::traps) for coverage and for holds. There may be millions, so no process has a list of them:
+//! `int3` at a site of a [`CodeMap`](rashomon_binary::CodeMap) is always a probe.
+//!
+//! Nothing removes a probe until it is hit. Unless a hold waits there, the thread then goes on as if it had never existed.
+//! So a run is the same whichever other probes it has.
+
+use std::cell::LazyCell;
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::rc::Rc;
+
+use nix::Result;
+use nix::unistd::Pid;
+use rashomon_binary::Site;
+
+use super::mappings::CodeMapping;
+use super::programs::{FileSite, LoadedCode};
+use super::traps::{INT3, byte_at, open_memory, write_byte};
+use crate::engine::Supervisor;
+use crate::engine::memory::PAGE_BYTES;
+use crate::engine::stops::Stop;
+
+impl Supervisor {
+    pub(in crate::engine) fn uses_probes(&self) -> bool {
+        self.options.coverage.is_some() || self.options.holds_in_code
+    }
+
+    pub(super) fn add_code(&mut self, id: Pid, code: LoadedCode) {
+        let Ok(memory) = open_memory(id) else { return };
+        if self.options.coverage.is_some() {
+            self.programs.has_probes = true;
+            write_probes(&memory, &code.mapping, &self.programs.unreached_blocks(code.file));
+        }
+        if let Some(process) = self.processes.get_mut(&id) {
+            Rc::make_mut(&mut process.code).push(code);
+        }
+        let candidates = Vec::from_iter(self.code_candidates(id).into_iter().flat_map(|sites| sites.keys().copied()));
+        self.set_probes(id, &candidates);
+    }
+
+    /// The sites must be sorted. Those of files that the process has not loaded are ignored.
+    pub(in crate::engine) fn set_probes(&mut self, id: Pid, sites: &[FileSite]) {
+        let Some(process) = self.processes.get(&id) else { return };
+        let current = LazyCell::new(|| CodeMapping::all_of(id));
+        for code in process.code.iter() {
+            let sites = Vec::from_iter(sites.iter().filter(|(file, _)| *file == code.file).map(|(_, site)| *site));
+            if sites.is_empty()
+                || (code.is_library && !current.iter().any(|mapping| mapping.starts_like(&code.mapping)))
+            {
+                continue;
+            }
+            if let Ok(memory) = open_memory(id) {
+                self.programs.has_probes = true;
+                write_probes(&memory, &code.mapping, &sites);
+            }
+        }
+    }
+
+    /// If a probe can be at this address, this notes that the thread has reached it.
+    pub(super) fn reach_site(&mut self, thread: Pid, address: u64) -> Option<FileSite> {
+        let site = self.site_in(self.threads.get(&thread)?.process, address)?;
+        self.programs.mark_reached(site);
+        Some(site)
+    }
+
+    fn site_in(&self, process: Pid, address: u64) -> Option<FileSite> {
+        let code = self.processes.get(&process)?.code.iter().find(|code| code.mapping.addresses.contains(&address))?;
+        Some((code.file, self.programs.file(code.file).map.site_at(code.mapping.offset_of(address))?))
+    }
+
+    /// The thread has hit a probe. Returns `None` if it can be resumed.
+    pub(in crate::engine) fn pass_probe(&mut self, id: Pid, address: u64, site: FileSite) -> Result<Option<Stop>> {
+        if self.remove_unused_probe(id, address, site)? {
+            return Ok(None);
+        }
+        if self.hold_in_code(id, site) {
+            return Ok(Some(Stop::Held));
+        }
+        self.step_over(id, address, site.1.first_byte, 1)
+    }
+
+    /// Returns `false` if a hold waits there.
+    pub(super) fn remove_unused_probe(&self, thread: Pid, address: u64, site: FileSite) -> Result<bool> {
+        let is_used =
+            |id| self.code_candidates(id).is_some_and(|sites| sites.contains_key(&site)) || self.has_trap(id, address);
+        if is_used(thread) {
+            return Ok(false);
+        }
+        write_byte(&open_memory(thread)?, address, site.1.first_byte)?;
+        // Otherwise each child of a forking server would hit it again.
+        let parent = self.processes[&self.threads[&thread].process].parent;
+        if self.site_in(parent, address) == Some(site)
+            && !is_used(parent)
+            && let Ok(memory) = open_memory(parent)
+            && byte_at(&memory, address) == Some(INT3)
+        {
+            let _ = write_byte(&memory, address, site.1.first_byte);
+        }
+        Ok(true)
+    }
+}
+
+/// It writes each page only once. Code that can't be changed, or differs from its file, gets no probes.
+fn write_probes(memory: &File, mapping: &CodeMapping, sites: &[Site]) {
+    let mut page = [0; PAGE_BYTES as usize];
+    for sites in sites.chunk_by(|first, second| first.offset / PAGE_BYTES == second.offset / PAGE_BYTES) {
+        let Some(start) = mapping.address_of(sites[0].offset / PAGE_BYTES * PAGE_BYTES) else { continue };
+        if memory.read_exact_at(&mut page, start).is_err() {
+            continue;
+        }
+        let original = page;
+        for site in sites {
+            let byte = &mut page[(site.offset % PAGE_BYTES) as usize];
+            if *byte == site.first_byte {
+                *byte = INT3;
+            }
+        }
+        if page != original {
+            let _ = memory.write_all_at(&page, start);
+        }
+    }
+}

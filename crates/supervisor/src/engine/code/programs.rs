@@ -1,0 +1,192 @@
+//! The programs and libraries under test, and which of their blocks have run.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::path::PathBuf;
+use std::rc::Rc;
+
+use nix::unistd::Pid;
+use rashomon_binary::{BuildId, CodeMap, Coverage, FileCoverage, IndexSet, Site};
+use rashomon_binary::{is_infrastructure_file, is_language_runtime};
+
+use super::mappings::CodeMapping;
+use super::traps::FileVersion;
+use crate::engine::Supervisor;
+
+/// An index of [`Programs::files`]. It depends on whether coverage is measured, so it must not influence the run.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::engine) struct FileIndex(usize);
+
+/// An instruction of a file, in any process.
+pub(in crate::engine) type FileSite = (FileIndex, Site);
+
+#[derive(Default)]
+pub(in crate::engine) struct Programs {
+    files: Vec<ProgramFile>,
+    /// An error completes a sentence that starts with the name of the file.
+    by_version: BTreeMap<FileVersion, Result<FileIndex, String>>,
+    /// The programs that have opened a port. After a restart they are servers from their first instruction.
+    pub(in crate::engine) server_names: BTreeSet<String>,
+    /// See [`Report::unreadable_code`](crate::Report::unreadable_code).
+    pub(in crate::engine) unreadable: BTreeSet<String>,
+    /// See [`Report::has_probes`](crate::Report::has_probes).
+    pub(in crate::engine) has_probes: bool,
+}
+
+pub(in crate::engine) struct ProgramFile {
+    pub(in crate::engine) name: String,
+    pub(in crate::engine) map: CodeMap,
+    id: BuildId,
+    is_server: bool,
+    /// By block, also in earlier runs.
+    is_reached: Vec<bool>,
+    first_reached_in_run: IndexSet,
+}
+
+/// The code of such a file in one process.
+#[derive(Clone)]
+pub(in crate::engine) struct LoadedCode {
+    pub(super) mapping: CodeMapping,
+    pub(in crate::engine) file: FileIndex,
+    /// A library may have been unloaded since.
+    pub(super) is_library: bool,
+}
+
+impl Programs {
+    pub(in crate::engine) fn file(&self, index: FileIndex) -> &ProgramFile {
+        &self.files[index.0]
+    }
+
+    pub(super) fn mark_reached(&mut self, (index, site): FileSite) {
+        let file = &mut self.files[index.0];
+        if let Some(block) = file.map.block_at(site.offset)
+            && !std::mem::replace(&mut file.is_reached[block], true)
+        {
+            file.first_reached_in_run.0.insert(block as u32);
+        }
+    }
+
+    pub(super) fn unreached_blocks(&self, index: FileIndex) -> Vec<Site> {
+        let file = self.file(index);
+        file.map
+            .blocks
+            .iter()
+            .zip(&file.is_reached)
+            .filter(|(_, is_reached)| !**is_reached)
+            .map(|(site, _)| *site)
+            .collect()
+    }
+
+    /// `in wal.Save (etcd+0x5f1c20)`, with the offset in the file.
+    pub(in crate::engine) fn describe(&self, (index, site): FileSite) -> String {
+        let ProgramFile { name, map, .. } = self.file(index);
+        match map.function_name(site) {
+            Some(function) => format!("in {function} ({name}+{:#x})", site.offset),
+            None => format!("at {name}+{:#x}", site.offset),
+        }
+    }
+
+    /// Without the blocks of earlier runs.
+    pub(in crate::engine) fn coverage(&self) -> Coverage {
+        let of_file = |file: &ProgramFile| FileCoverage {
+            name: file.name.clone(),
+            blocks: file.map.blocks.len(),
+            is_server: file.is_server,
+            reached: file.first_reached_in_run.clone(),
+        };
+        Coverage {
+            files: self.files.iter().map(|file| (file.id.clone(), of_file(file))).collect(),
+            ..Coverage::default()
+        }
+    }
+}
+
+impl Supervisor {
+    /// Only servers are held in their code, and only their coverage is shown. Shells and other tools open no port.
+    pub(in crate::engine) fn note_server(&mut self, id: Pid) {
+        let Some(process) = self.processes.get_mut(&id).filter(|process| !process.is_server) else { return };
+        process.is_server = true;
+        if id != self.first {
+            self.programs.server_names.insert(process.name.clone());
+        }
+        self.note_code(id, &(0..u64::MAX));
+    }
+
+    /// Sets the probes in the code that a process has at these addresses.
+    pub(super) fn note_code(&mut self, id: Pid, addresses: &Range<u64>) {
+        let Some(host) = self.threads.get(&id).map(|thread| thread.host) else { return };
+        let Some(process) = self.processes.get_mut(&id) else { return };
+        Rc::make_mut(&mut process.code).retain(|code| !code.mapping.overlaps(addresses));
+        let is_server = process.is_server;
+        if !self.uses_probes() || !self.is_under_test(host) {
+            return;
+        }
+        let program = program_of(id);
+        // Any program may become a server later. The large program of the first process only starts others.
+        let may_become_server =
+            self.options.coverage.is_some() && (id == self.first || program != program_of(self.first));
+        if !is_server && !may_become_server {
+            return;
+        }
+        for mapping in CodeMapping::all_of(id).into_iter().filter(|mapping| mapping.overlaps(addresses)) {
+            let is_library = mapping.path != program;
+            let path = mapping.path.to_string_lossy();
+            if is_library && (mapping.path.is_relative() || is_infrastructure_file(&path)) {
+                continue;
+            }
+            match self.program_file(id, &mapping) {
+                Ok(file) => {
+                    self.programs.files[file.0].is_server |= is_server;
+                    self.add_code(id, LoadedCode { mapping, file, is_library });
+                }
+                Err(reason) if is_server => {
+                    _ = self.programs.unreadable.insert(format!("{} {reason}", mapping.file_name()))
+                }
+                Err(_) => {}
+            }
+        }
+    }
+
+    fn program_file(&mut self, id: Pid, mapping: &CodeMapping) -> Result<FileIndex, String> {
+        if is_language_runtime(&mapping.path.to_string_lossy()) {
+            return Err("is an interpreter or a virtual machine".into());
+        }
+        let opened = mapping.open(id).and_then(|file| Some((FileVersion::of(&file)?, file)));
+        let (version, file) = opened.ok_or("can't be opened")?;
+        if let Some(known) = self.programs.by_version.get(&version) {
+            return known.clone();
+        }
+        let read = self.options.code_cache.read(&file).map_err(|error| error.to_string());
+        let index = read.map(|(build, map)| self.add_program_file(mapping.file_name(), build, map));
+        self.programs.by_version.insert(version, index.clone());
+        index
+    }
+
+    fn add_program_file(&mut self, name: String, id: BuildId, map: CodeMap) -> FileIndex {
+        let files = &mut self.programs.files;
+        // Each container has its own copy.
+        if let Some(index) = files.iter().position(|file| file.id == id && file.name == name) {
+            return FileIndex(index);
+        }
+        let mut is_reached = vec![false; map.blocks.len()];
+        let earlier = self.options.coverage.as_ref().and_then(|coverage| coverage.files.get(&id));
+        for block in earlier.iter().flat_map(|file| &file.reached.0) {
+            if let Some(is_reached) = is_reached.get_mut(*block as usize) {
+                *is_reached = true;
+            }
+        }
+        files.push(ProgramFile {
+            name,
+            map,
+            id,
+            is_server: false,
+            is_reached,
+            first_reached_in_run: IndexSet::default(),
+        });
+        FileIndex(files.len() - 1)
+    }
+}
+
+fn program_of(id: Pid) -> PathBuf {
+    std::fs::read_link(format!("/proc/{id}/exe")).unwrap_or_default()
+}

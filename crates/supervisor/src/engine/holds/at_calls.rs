@@ -1,0 +1,98 @@
+//! Candidates for a hold at system calls. They work in any language.
+//!
+//! The stack of an interpreter does not show which code makes a call. So a place is a call together with the one before it, and
+//! for files also the name without its digits.
+
+use std::time::Duration;
+
+use rashomon_core::HoldSites;
+
+use crate::RunHash;
+use crate::engine::calls::{Call, nr};
+use crate::engine::clock::after;
+use crate::engine::{Supervisor, call_name};
+
+/// In this round, each place is a candidate; in each earlier one, half as many.
+const LAST_ROUND: u32 = 7;
+/// A place that was not reached for this long belongs to rare work, such as a recovery or a snapshot. That would be over before
+/// it has a candidate, so each of its places gets a chance at once.
+const RARE: Duration = Duration::from_millis(700);
+const RARE_PERCENT: u64 = 10;
+/// A hold at the clock begins at one of so many reads after a candidate.
+const MAX_CLOCK_READS: u64 = 30;
+
+impl Supervisor {
+    /// Returns whether the thread is held before this call.
+    pub(in crate::engine) fn hold_at_call(&mut self, call: &Call, kind: CallKind) -> bool {
+        if !self.options.has_holds || !self.is_under_test(call.host) {
+            return false;
+        }
+        let file = self.changed_file(call);
+        if kind == CallKind::Unrecorded && file.is_none() {
+            return false;
+        }
+        let sites = self.host_mut(call.host).holds.search().map(|search| search.sites);
+        // Other holds must be the same whether or not such calls stop.
+        if kind == CallKind::Passed && sites != Some(HoldSites::Call) {
+            return false;
+        }
+        let is_candidate = self.reach_call(call, kind, file.as_deref());
+        let Some(thread) = self.threads.get_mut(&call.thread) else { return false };
+        // Also if the search has ended: otherwise the thread would yield at every read.
+        let is_at_clock = call.number == nr::sched_yield && thread.reads_left.take_if(|left| *left == 0).is_some();
+        let Some(search) = self.hosts[usize::from(call.host.0)].holds.search() else { return false };
+        let is_held = match search.sites {
+            HoldSites::Clock => {
+                if is_candidate && !is_at_clock {
+                    thread.reads_left.get_or_insert_with(|| search.rng.between(0, MAX_CLOCK_READS));
+                }
+                is_at_clock
+            }
+            HoldSites::Call => is_candidate,
+            HoldSites::File => is_candidate && file.is_some(),
+            HoldSites::Function | HoldSites::Lock | HoldSites::Block => is_candidate && search.has_failed_in_code(),
+        };
+        if is_held {
+            let place = match file {
+                _ if is_at_clock => "before a read of the clock".into(),
+                Some(file) => format!("before {} of {file}", call_name(call.number)),
+                None => format!("before the system call {}", call_name(call.number)),
+            };
+            self.hold(call.thread, place);
+        }
+        is_held
+    }
+
+    /// Returns whether its place is a candidate.
+    fn reach_call(&mut self, call: &Call, kind: CallKind, file: Option<&str>) -> bool {
+        let Some(thread) = self.threads.get_mut(&call.thread) else { return false };
+        let name = Vec::from_iter(file.unwrap_or_default().bytes().filter(|byte| !byte.is_ascii_hexdigit()));
+        let operation = RunHash(call.number).with(&name);
+        // File operations follow each other in a fixed order, whichever other calls are between them.
+        let before = match (kind, file) {
+            (CallKind::Passed, _) => thread.last_call,
+            (_, Some(_)) => std::mem::replace(&mut thread.last_file_operation, operation),
+            (_, None) => std::mem::replace(&mut thread.last_call, operation),
+        };
+        let place = operation.with(&before.0.to_le_bytes());
+
+        let now = self.clock.now();
+        let holds = &mut self.host_mut(call.host).holds;
+        let last_reached_at = holds.reached_at.insert(operation.0, now);
+        let is_rare = last_reached_at.is_none_or(|last| after(last, RARE) < now);
+        let Some(search) = holds.search() else { return false };
+        let rank = place.with(&search.seed.to_le_bytes()).0;
+        rank <= u64::MAX >> LAST_ROUND.saturating_sub(search.rounds) || (is_rare && rank % 100 < RARE_PERCENT)
+    }
+}
+
+/// How the supervisor treats a call, apart from holds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::engine) enum CallKind {
+    /// It is a step of the trace.
+    Recorded,
+    /// The number of such calls depends on the machine.
+    Unrecorded,
+    /// The thread has only stopped because of [`Options::stops_at_all_calls`](crate::Options::stops_at_all_calls).
+    Passed,
+}

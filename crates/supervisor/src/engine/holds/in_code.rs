@@ -1,0 +1,86 @@
+//! Candidates for a hold in the machine code of servers. Each one has a probe in every server process of its host.
+
+use std::collections::BTreeMap;
+
+use nix::unistd::Pid;
+use rashomon_binary::{CodeMap, Site};
+use rashomon_core::HoldSites;
+
+use super::{Search, State};
+use crate::HostId;
+use crate::engine::Supervisor;
+use crate::engine::code::FileSite;
+
+/// If thousands of candidates are not reached, the server runs little code that we can see.
+const MAX_ROUNDS: u32 = 11;
+/// A request may reach a site several times, for different callers.
+const PASSING_HITS: [u8; 8] = [0, 0, 0, 1, 1, 2, 3, 5];
+
+impl Search {
+    pub(super) fn has_failed_in_code(&self) -> bool {
+        self.sites.are_in_code() && (self.code_candidates.is_empty() || self.rounds > MAX_ROUNDS)
+    }
+}
+
+impl Supervisor {
+    pub(super) fn add_code_candidates(&mut self, host: HostId) {
+        let mut servers = self.processes_on(host);
+        servers.retain(|id| self.processes[id].is_server);
+        let Some(search) = self.hosts[usize::from(host.0)].holds.search() else { return };
+        if !self.options.holds_in_code || search.rounds > MAX_ROUNDS {
+            return;
+        }
+        // In the order of the processes and their addresses, which is the same with and without coverage.
+        let mut files = Vec::new();
+        for code in servers.iter().flat_map(|id| self.processes[id].code.iter()) {
+            if files.iter().all(|(file, _)| *file != code.file) {
+                files.push((code.file, sites_of(&self.programs.file(code.file).map, search.sites)));
+            }
+        }
+        let total = files.iter().map(|(_, sites)| sites.len()).sum();
+        let mut added = BTreeMap::new();
+        for _ in 0..usize::min(total, 1 << search.rounds) {
+            let mut index = search.rng.below(total);
+            for (file, sites) in &files {
+                if let Some(site) = sites.get(index) {
+                    added.insert((*file, *site), search.rng.pick(&PASSING_HITS));
+                    break;
+                }
+                index -= sites.len();
+            }
+        }
+        let sites = Vec::from_iter(added.keys().copied());
+        search.code_candidates.extend(added);
+        for id in servers {
+            self.set_probes(id, &sites);
+        }
+    }
+
+    /// The sites at which this thread may be held now.
+    pub(in crate::engine) fn code_candidates(&self, id: Pid) -> Option<&BTreeMap<FileSite, u8>> {
+        let thread = self.threads.get(&id)?;
+        let State::Searching(search) = &self.host(thread.host).holds.state else { return None };
+        self.processes.get(&thread.process)?.is_server.then_some(&search.code_candidates)
+    }
+
+    /// The thread has reached a candidate. Returns whether it is held.
+    pub(in crate::engine) fn hold_in_code(&mut self, id: Pid, site: FileSite) -> bool {
+        let search = self.host_mut(self.threads[&id].host).holds.search();
+        let Some(passing_hits) = search.and_then(|search| search.code_candidates.get_mut(&site)) else { return false };
+        if *passing_hits > 0 {
+            *passing_hits -= 1;
+            return false;
+        }
+        self.hold(id, self.programs.describe(site));
+        true
+    }
+}
+
+fn sites_of(map: &CodeMap, kind: HoldSites) -> &[Site] {
+    match kind {
+        HoldSites::Function => &map.functions,
+        HoldSites::Lock => &map.locks,
+        HoldSites::Block => &map.blocks,
+        HoldSites::Call | HoldSites::File | HoldSites::Clock => &[],
+    }
+}

@@ -1,0 +1,192 @@
+//! Holds one thread of a host, as Linux may do at any instruction, while the others go on.
+//!
+//! The place should be chosen evenly among those that run: a race is as likely in code that runs once per request as in an inner
+//! loop. But which places run is not known. So a [`Search`] begins with a few random candidates, and doubles them until a thread
+//! reaches one. [`in_code`] and [`at_calls`] have the two kinds of candidates.
+
+mod at_calls;
+mod in_code;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use nix::unistd::Pid;
+use rashomon_core::{HoldOptions, HoldSites, Rng, Time};
+
+use super::Supervisor;
+use super::clock::after;
+use super::code::FileSite;
+use super::host::BREAKPOINT_PAUSE;
+use crate::{HeldThread, HostId};
+pub(super) use at_calls::CallKind;
+
+/// The candidates double after this time, in which a few requests arrive.
+const ROUND: Duration = Duration::from_millis(25);
+/// The interesting file operations are rare, so they are worth a longer wait.
+const FILE_ROUND: Duration = Duration::from_millis(200);
+/// Later holds are counted, but not listed.
+const MAX_LISTED_HOLDS: usize = 100_000;
+
+/// The holds of one host.
+#[derive(Default)]
+pub(super) struct Holds {
+    /// Those of a fault, one after the other.
+    repeated: Option<Source>,
+    /// The one that another fault waits for. The repeated ones pause meanwhile.
+    awaited: Option<Source>,
+    state: State,
+    /// Of the repeated ones, since the start of the run.
+    pub(super) count: u64,
+    /// When each kind of system call was last made.
+    reached_at: BTreeMap<u64, Time>,
+}
+
+struct Source {
+    options: HoldOptions,
+    /// Each search gets its seed from here, so that its choices don't depend on how long the earlier ones took.
+    seeds: Rng,
+}
+
+#[derive(Default)]
+enum State {
+    #[default]
+    Idle,
+    Searching(Box<Search>),
+    Holding {
+        thread: Pid,
+        until: Time,
+        /// `for 20 ms in wal.Save (etcd+0x5f1c20)`.
+        description: String,
+    },
+}
+
+struct Search {
+    sites: HoldSites,
+    duration: Duration,
+    seed: u64,
+    rng: Rng,
+    rounds: u32,
+    next_round_at: Time,
+    /// Each with the number of hits that still pass.
+    code_candidates: BTreeMap<FileSite, u8>,
+}
+
+impl Source {
+    fn new(options: HoldOptions, host: HostId) -> Self {
+        Self { options, seeds: Rng::stream(options.seed.into(), &format!("holds {}", host.0)) }
+    }
+
+    fn next_search(&mut self) -> Search {
+        let seed = self.seeds.next_u64();
+        let max_us = u64::from(self.options.max_us);
+        Search {
+            sites: self.options.sites,
+            duration: Duration::from_micros(self.seeds.between(max_us / 2, max_us)),
+            seed,
+            rng: Rng::from_seed(seed),
+            rounds: 0,
+            next_round_at: Time::ZERO,
+            code_candidates: BTreeMap::new(),
+        }
+    }
+}
+
+impl Holds {
+    pub(super) fn is_holding(&self) -> bool {
+        matches!(self.state, State::Holding { .. })
+    }
+
+    fn search(&mut self) -> Option<&mut Search> {
+        match &mut self.state {
+            State::Searching(search) => Some(search),
+            State::Idle | State::Holding { .. } => None,
+        }
+    }
+}
+
+impl Supervisor {
+    pub(super) fn set_repeated_holds(&mut self, host: HostId, options: Option<HoldOptions>) {
+        let holds = &mut self.host_mut(host).holds;
+        if holds.repeated.as_ref().map(|source| source.options) == options {
+            return;
+        }
+        holds.repeated = options.map(|options| Source::new(options, host));
+        if holds.awaited.is_none() {
+            self.end_hold(host);
+        }
+    }
+
+    pub(super) fn set_awaited_hold(&mut self, host: HostId, options: Option<HoldOptions>) {
+        let holds = &mut self.host_mut(host).holds;
+        if holds.awaited.is_some() || options.is_some() {
+            holds.awaited = options.map(|options| Source::new(options, host));
+            self.end_hold(host);
+        }
+    }
+
+    /// Describes the awaited hold, once it has lasted long enough.
+    pub(super) fn completed_hold(&self, host: HostId) -> Option<String> {
+        let holds = &self.host(host).holds;
+        let State::Holding { thread, until, description } = &holds.state else { return None };
+        let is_complete = holds.awaited.is_some() && *until <= self.clock.now() && self.threads.contains_key(thread);
+        is_complete.then(|| description.clone())
+    }
+
+    /// A thread of this host is about to run. Nothing needs to happen while none does.
+    pub(super) fn advance_holds(&mut self, host: HostId, next: Pid) {
+        if let State::Holding { thread, .. } = self.host(host).holds.state
+            && (thread == next || !self.threads.contains_key(&thread))
+        {
+            self.note_release(thread);
+            self.host_mut(host).holds.state = State::Idle;
+        }
+        let now = self.clock.now();
+        let holds = &mut self.host_mut(host).holds;
+        if matches!(holds.state, State::Idle)
+            && let Some(source) = holds.awaited.as_mut().or(holds.repeated.as_mut())
+        {
+            holds.state = State::Searching(source.next_search().into());
+        }
+        if let Some(search) = holds.search().filter(|search| search.next_round_at <= now) {
+            search.rounds += 1;
+            search.next_round_at = after(now, if search.sites == HoldSites::File { FILE_ROUND } else { ROUND });
+            self.add_code_candidates(host);
+        }
+    }
+
+    /// Ends the search of its host with this thread, which the caller must leave stopped.
+    fn hold(&mut self, id: Pid, place: String) {
+        let host = self.threads[&id].host;
+        let now = self.clock.now();
+        let holds = &mut self.host_mut(host).holds;
+        let Some(duration) = holds.search().map(|search| search.duration) else { return };
+        let until = after(now, duration);
+        let description = match until.0 - now.0 {
+            0 => place.clone(),
+            ns => format!("for {} {place}", rashomon_core::duration(ns)),
+        };
+        holds.state = State::Holding { thread: id, until, description };
+        holds.count += u64::from(holds.awaited.is_none());
+        // The fault needs some time to hit.
+        let runs_at = if holds.awaited.is_some() { after(until, BREAKPOINT_PAUSE) } else { until };
+        self.schedule(id, runs_at);
+        if self.held_threads.len() < MAX_LISTED_HOLDS {
+            let host = self.host_name(host).into();
+            self.held_threads.push(HeldThread { host, thread: id.as_raw(), from: now, to: runs_at, place });
+        }
+    }
+
+    /// Also ends a search.
+    fn end_hold(&mut self, host: HostId) {
+        if let State::Holding { thread, .. } = std::mem::take(&mut self.host_mut(host).holds.state) {
+            self.note_release(thread);
+            self.schedule(thread, self.clock.now());
+        }
+    }
+
+    fn note_release(&mut self, id: Pid) {
+        if let Some(held) = self.held_threads.iter_mut().rfind(|held| held.thread == id.as_raw()) {
+            held.to = held.to.min(self.clock.now());
+        }
+    }
+}

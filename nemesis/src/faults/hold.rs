@@ -1,0 +1,113 @@
+//! Single threads are held at random places, while the other threads of their node go on: failpoints without source code.
+
+use std::fmt;
+
+use rashomon_core::{HoldOptions, HoldSites, NodeId, Rng, list_nodes};
+use serde::{Deserialize, Serialize};
+
+use crate::variant::{Amount, MICROSECONDS};
+use crate::{
+    ActiveFaults, Confirmation, Fault, FaultCommand, FaultInfo, FaultType, NodeSelector, Parameter, Selector, Targets,
+    Variant, VariantInfo,
+};
+
+pub(super) const INFO: FaultInfo = FaultInfo {
+    name: "hold",
+    description: "hold one thread after the other at a random place, for up to 500ms; only for real servers with --simulate",
+    needs_virtual_time: true,
+    confirmation: Confirmation::Counter { counted: "threads held", missing: "no thread was held" },
+    explain: |parts| format!("threads of {} were held", parts.subject),
+    colors: ["#a23bb5", "#d584e6"],
+    generator: |options, _| {
+        NodeSelector::generator(options.nodes, |nodes, rng| Fault::Hold(Hold::random(nodes, HoldSites::Call, rng)))
+    },
+    variants: &[
+        variant(HoldSites::Call, "before any system call"),
+        variant(HoldSites::File, "before a file is created, written, synced, resized, renamed or removed"),
+        variant(HoldSites::Clock, "before a read of the clock"),
+        variant(HoldSites::Function, "at the start of a function of the server or its libraries"),
+        variant(HoldSites::Lock, "before or after a lock or an atomic instruction"),
+        variant(HoldSites::Block, "at any branch"),
+    ],
+    ..FaultInfo::DEFAULT
+};
+
+const DURATION: Amount = Amount { name: "DURATION", units: MICROSECONDS, range: 1..=2_000_000, expected: "1us to 2s" };
+/// Short holds are many, and let a concurrent request pass. Long ones let background work pass.
+const DURATIONS_US: [u32; 5] = [20_000, 60_000, 60_000, 200_000, 500_000];
+
+/// Holds threads of these nodes.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Hold {
+    /// Each has at most one held thread at a time.
+    #[serde(flatten)]
+    pub nodes: NodeSelector,
+    /// Where and how long.
+    #[serde(flatten)]
+    pub options: HoldOptions,
+}
+
+impl Hold {
+    /// With a random duration, and random places of this kind.
+    pub fn random(nodes: NodeSelector, sites: HoldSites, rng: &mut Rng) -> Self {
+        Self { nodes, options: HoldOptions { sites, max_us: rng.pick(&DURATIONS_US), seed: rng.next_u64() as u32 } }
+    }
+}
+
+const fn variant(sites: HoldSites, description: &'static str) -> VariantInfo {
+    VariantInfo { parameter: Parameter::Amount(&DURATION), ..VariantInfo::plain(sites.name(), description, build) }
+}
+
+fn build(nodes: NodeSelector, variant: &Variant, rng: &mut Rng) -> Fault {
+    let mut hold = Hold::random(nodes, HoldSites::named(&variant.name).unwrap_or(HoldSites::Call), rng);
+    if let Some(us) = variant.amount() {
+        hold.options.max_us = us.unsigned_abs();
+    }
+    Fault::Hold(hold)
+}
+
+impl FaultType for Hold {
+    fn selector(&self) -> &dyn Selector {
+        &self.nodes
+    }
+
+    fn start(&self, targets: &Targets, others: &ActiveFaults) -> Result<Vec<FaultCommand>, String> {
+        Ok(vec![command(others, Some((self, targets)))])
+    }
+
+    fn end(&self, _targets: &Targets, others: &ActiveFaults) -> Vec<FaultCommand> {
+        vec![command(others, None)]
+    }
+
+    fn without(&self, gone: NodeId) -> Option<Fault> {
+        self.for_nodes(self.nodes.without(gone)?, 0)
+    }
+
+    fn for_nodes(&self, nodes: NodeSelector, _count: u16) -> Option<Fault> {
+        Some(Fault::Hold(Self { nodes, ..*self }))
+    }
+
+    fn describe(&self, targets: &Targets) -> String {
+        format!("hold {}", list_nodes(&targets.nodes))
+    }
+
+    fn breaks_timing(&self) -> bool {
+        true
+    }
+}
+
+/// If several faults have the same node, the last one counts.
+fn command(others: &ActiveFaults, new: Option<(&Hold, &Targets)>) -> FaultCommand {
+    let others = others.iter().filter_map(|(fault, targets)| match fault {
+        Fault::Hold(hold) => Some((hold, targets)),
+        _ => None,
+    });
+    let all = others.chain(new);
+    FaultCommand::Hold(all.flat_map(|(hold, targets)| targets.nodes.iter().map(|node| (*node, hold.options))).collect())
+}
+
+impl fmt::Display for Hold {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}, {}", self.options, self.nodes)
+    }
+}

@@ -1,0 +1,116 @@
+//! Holds and coverage in programs without instrumentation.
+
+use std::fs;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::rashomon::{Run, can_install, has, read_json};
+use crate::virtual_time::server_with;
+
+const SHORT: &str = "--time-limit 4s --clients 4 --rate 100";
+const ALWAYS: &str = "--fault-duration 1s --fault-gap 10ms";
+
+struct Server(TempDir);
+
+impl Server {
+    fn build(flags: &[&str]) -> Option<Self> {
+        if !cfg!(target_arch = "x86_64") || !has(&["cc"]) {
+            return None;
+        }
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("server.c"), include_str!("server.c")).unwrap();
+        fs::write(folder.path().join("server.toml"), include_str!("server.toml")).unwrap();
+        let mut compiler = Command::new("cc");
+        compiler.args(["-O1", "-pthread", "server.c", "-o", "server"]).args(flags).current_dir(&folder);
+        assert!(compiler.status().unwrap().success());
+        Some(Self(folder))
+    }
+
+    fn test(&self, options: &str) -> Run {
+        Run::in_virtual_time(&format!("{}/server.toml {SHORT} {options}", self.0.path().display()))
+    }
+}
+
+#[test]
+fn a_race_without_a_system_call_is_found_and_named_and_repeats() {
+    let Some(server) = Server::build(&[]) else { return };
+    server.test("--set defect=race --nemesis none --count 2").output.expect_code(0);
+    server.test(&format!("--nemesis hold:lock=60ms,hold:block=60ms {ALWAYS} --count 3")).output.expect_code(0);
+    for sites in ["lock", "block"] {
+        let run = server.test(&format!("--set defect=race --nemesis hold:{sites}=60ms {ALWAYS} --count 60 --threads 1"));
+        // The first run has coverage, and its repetition has none.
+        run.output.expect_printed(1, &[", exactly reproducible"]);
+        assert!(run.read("holds.log").contains(" in append_value (server+0x"));
+        assert!(run.read("report.html").contains("holds.log lists all"));
+        assert_eq!(run.replay(&[]).verdict()["replay"]["hash"], run.verdict()["replay"]["hash"]);
+    }
+}
+
+#[test]
+fn a_swarm_lists_the_code_that_never_ran() {
+    let Some(server) = Server::build(&[]) else { return };
+    let swarm = server.test("--nemesis none --count 3 --threads 1");
+    swarm.output.expect_printed(0, &["blocks of server", "defragment"]);
+    let summary = read_json(&swarm.folder().join("summary.json"));
+    let unreached = summary["combinations"][0]["code"]["unreached"].to_string();
+    assert!(unreached.contains("defragment_lists") && !unreached.contains("append") && !unreached.contains("main"));
+    assert!(swarm.read("report.html").contains("Basic blocks that have run"));
+}
+
+#[test]
+fn a_server_that_notices_breakpoints_runs_without_them_but_a_real_crash_counts() {
+    let Some(server) = Server::build(&[]) else { return };
+    for defect in ["checks-code", "checks-code-later"] {
+        let swarm = server.test(&format!("--set defect={defect} --nemesis none --count 2 --json"));
+        swarm.output.expect_printed(0, &["behaves differently with breakpoints"]);
+    }
+    server.test("--set defect=crash --nemesis none --count 2").output.expect_printed(1, &[", exactly reproducible"]);
+}
+
+#[test]
+fn a_program_without_a_table_of_functions_is_held_at_system_calls_and_the_verdict_says_so() {
+    let Some(server) = Server::build(&["-s", "-fno-asynchronous-unwind-tables"]) else { return };
+    let run = server.test(&format!("--nemesis hold:block=20ms {ALWAYS} --json"));
+    run.output.expect_printed(0, &["server has no table of its functions"]);
+    assert!(run.read("holds.log").contains("before the system call"));
+}
+
+#[test]
+fn a_kill_hits_between_two_file_operations_of_an_interpreter() {
+    if !cfg!(target_arch = "x86_64") || !has(&["python3"]) {
+        return;
+    }
+    let (_folder, server) = server_with(
+        "import os, threading as h, time as t; os.path.exists('new') and print('found the new file', flush=True); \
+         h.Thread(target=lambda: [(t.sleep(0.05), open('new', 'w').close(), os.rename('new', 'old')) for _ in range(999)]).start()",
+    );
+    let run = Run::in_virtual_time(&format!(
+        "{server} --rate 2 --clients 1 --time-limit 25s --nemesis kill --fault-when hold:file --fault-duration 10ms --fault-gap 500ms"
+    ));
+    assert!(run.history().contains("before rename of new"), "{}", run.output);
+    assert!(run.read("nodes/n1/node.log").contains("found the new file"));
+}
+
+#[test]
+fn a_thread_is_held_at_a_call_that_needs_no_emulation() {
+    if !cfg!(target_arch = "x86_64") || !has(&["python3"]) {
+        return;
+    }
+    let (_folder, server) = server_with(
+        "import mmap, threading as h, time as t; \
+         h.Thread(target=lambda: [(t.sleep(0.02), mmap.mmap(-1, 1).close()) for _ in range(999)]).start()",
+    );
+    let run = Run::in_virtual_time(&format!("{server} --rate 2 --clients 1 --time-limit 15s --nemesis hold:call=1ms {ALWAYS}"));
+    assert!(run.read("holds.log").contains("before the system call munmap"));
+}
+
+#[test]
+fn functions_of_a_stripped_go_server_are_held_by_name() {
+    if cfg!(target_arch = "x86_64") && can_install("etcd") {
+        let run = Run::in_virtual_time(&format!("etcd --nodes 1 --workload register {SHORT} --nemesis hold:lock=20ms {ALWAYS}"));
+        run.output.expect_code(0);
+        let holds = run.read("holds.log");
+        assert!([" in etcdserver.", " in mvcc.", " in backend."].iter().any(|name| holds.contains(name)), "{holds}");
+    }
+}
