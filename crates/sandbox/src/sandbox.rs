@@ -186,6 +186,8 @@ impl Sandbox {
 
     /// Kills all processes of all nodes, unmounts their disks, and gives their files to the user. They are not reported as unexpected exits.
     pub fn shut_down(&self) -> Result<(), SandboxError> {
+        // A server may exit when it loses another node.
+        self.nodes().filter_map(|node| self.node(node).ok()).for_each(Node::expect_exit);
         self.at_once(self.nodes(), |node| node.kill().and(node.unmount_disk()).and(node.reclaim_files())).map(drop)
     }
 

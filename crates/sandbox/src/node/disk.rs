@@ -125,7 +125,7 @@ impl Node {
     pub fn power_off(&self, tear: Option<&mut Rng>) -> Result<Loss, SandboxError> {
         let disk = self.disk()?;
         disk.begin_power_loss();
-        self.expect_exit();
+        self.expect_kill();
         // No process may see another one die. Those that wait for a sync can't stop, so nothing waits for that.
         let signaled = self.signal(|all| all.signal(Signal::SIGSTOP).and_then(|()| all.signal(Signal::SIGKILL)));
         disk.in_real_time().into_iter().for_each(|disk| disk.set_power(Power::Off));

@@ -110,11 +110,14 @@ impl Shared {
     pub(super) fn check_exit(&self, exit: &Exit, first: Pid, command: &NodeCommand) -> bool {
         let status = ExitStatus::from_raw(exit.status);
         let is_bug = is_trap(status) || status.signal() == Some(SIGABRT);
+        let is_first = exit.process == first.as_raw();
         // A crash is also a bug while the node shuts down.
         if !is_bug && self.is_exit_expected.load(Ordering::SeqCst) {
+            if (is_first || exit.has_accepted) && command.restart_rules.is_empty() {
+                self.record_exit_before_kill(exit);
+            }
             return false;
         }
-        let is_first = exit.process == first.as_raw();
         let was_server = command.client_port.is_some_and(|port| exit.closed_ports.contains(&port));
         if status.success() {
             if was_server && !is_first {
@@ -164,6 +167,19 @@ impl Shared {
             self.excuses.record(NodeEventKind::Restart, self.node, &description);
         }
         replacement.is_none()
+    }
+
+    /// On a busy machine, a kill needs time to arrive. A server that fails meanwhile may have crashed, or it may have lost
+    /// another node that the same fault has killed first.
+    fn record_exit_before_kill(&self, exit: &Exit) {
+        let status = ExitStatus::from_raw(exit.status);
+        let has_own_error = status.code().is_some_and(|code| code != 0 && code != SIGNAL_BASE + SIGKILL);
+        let is_explained = self.excuses.has_direct_cause(self.node) || self.lock().has_failed;
+        if has_own_error && !is_explained && self.is_kill_expected.load(Ordering::SeqCst) {
+            let description =
+                format!("process {} ended ({status}) just before it was killed: this may be a crash", exit.name);
+            self.excuses.record(NodeEventKind::UnclearExit, self.node, &description);
+        }
     }
 
     /// All processes have ended, and none of them explains that.

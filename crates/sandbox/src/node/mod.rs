@@ -52,6 +52,8 @@ struct Shared {
     ended: Condvar,
     /// Whether processes end because the controller ends them. It is reset at each start.
     is_exit_expected: AtomicBool,
+    /// Whether that is only because of SIGKILL, which gives no process an exit code.
+    is_kill_expected: AtomicBool,
     space: SpaceWatch,
     /// The clock of the host on which the processes run. It outlives them.
     clock: Mutex<WallClock>,
@@ -115,6 +117,7 @@ impl Node {
             incarnation: Mutex::default(),
             ended: Condvar::new(),
             is_exit_expected: AtomicBool::new(false),
+            is_kill_expected: AtomicBool::new(false),
             space: SpaceWatch::default(),
             clock: Mutex::default(),
             disk: OnceLock::new(),
@@ -218,13 +221,20 @@ impl Node {
 
     /// Kills all processes on the node's host, and waits until they are gone. Returns their number.
     pub fn kill(&self) -> Result<usize, SandboxError> {
-        self.expect_exit();
+        self.expect_kill();
         let count = self.signal(Processes::kill)?;
         if !self.wait_for_exit(KILL_DEADLINE) {
             return Err(SandboxError::NotDead { node: self.shared.node, deadline_ms: KILL_DEADLINE.as_millis() });
         }
         self.shared.lock().has_failed = false;
         Ok(count)
+    }
+
+    pub(crate) fn expect_kill(&self) {
+        if !self.shared.is_exit_expected.load(Ordering::SeqCst) {
+            self.shared.is_kill_expected.store(true, Ordering::SeqCst);
+        }
+        self.expect_exit();
     }
 
     /// Until the next start, only processes that crash, for example with SIGSEGV, are reported as an [`UnexpectedExit`].
@@ -385,6 +395,7 @@ impl Shared {
             Ok(tracer) => tracer,
             Err(error) => return drop(started.send(Err(error))),
         };
+        self.is_kill_expected.store(false, Ordering::SeqCst);
         self.is_exit_expected.store(false, Ordering::SeqCst);
         self.excuses.set(self.node, Cause::Down, false);
         let mut incarnation = self.lock();

@@ -23,17 +23,19 @@ pub(super) enum Scenario {
     Processes,
     Clocks,
     UnexpectedExit,
+    ExitBeforeKill,
     ExitSeven,
     RunForEver,
 }
 
 impl Scenario {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 8] = [
         Self::Network,
         Self::Partitions,
         Self::Processes,
         Self::Clocks,
         Self::UnexpectedExit,
+        Self::ExitBeforeKill,
         Self::ExitSeven,
         Self::RunForEver,
     ];
@@ -45,6 +47,7 @@ impl Scenario {
             Self::Processes => "processes",
             Self::Clocks => "clocks",
             Self::UnexpectedExit => "unexpected-exit",
+            Self::ExitBeforeKill => "exit-before-kill",
             Self::ExitSeven => "exit-seven",
             Self::RunForEver => "run-for-ever",
         }

@@ -52,6 +52,11 @@ fn an_unexpected_exit_is_reported_with_the_end_of_the_log() {
 }
 
 #[test]
+fn a_kill_does_not_hide_an_exit_just_before_it() {
+    inside(Scenario::ExitBeforeKill).succeeds();
+}
+
+#[test]
 fn two_sandboxes_at_once_do_not_disturb_each_other() {
     let other = std::thread::spawn(|| inside(Scenario::Partitions).succeeds());
     inside(Scenario::Partitions).succeeds();

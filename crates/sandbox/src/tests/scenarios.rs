@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
-use rashomon_core::NodeId;
+use rashomon_core::{NodeEventKind, NodeId};
 
 use super::super::{Entered, Inside, Links, Node, NodeCommand, Processes, Sandbox, SandboxError, enter};
 use super::harness::{SKIPPED, Scenario, folder_of_this_process};
@@ -22,6 +22,7 @@ pub(super) fn play(scenario: Scenario) -> ! {
                 Scenario::Processes => processes(&inside),
                 Scenario::Clocks => clocks(&inside),
                 Scenario::UnexpectedExit => unexpected_exit(&inside),
+                Scenario::ExitBeforeKill => exit_before_kill(&inside),
                 Scenario::ExitSeven => std::process::exit(7),
                 Scenario::RunForEver => run_forever(&inside),
             }
@@ -263,6 +264,22 @@ fn clocks(inside: &Inside) {
     node(&sandbox, 1).kill().unwrap();
     node(&sandbox, 1).start().unwrap();
     assert!(both_are_as_they_should(), "the clock of n1 is right again after a restart");
+    sandbox.shut_down().unwrap();
+}
+
+fn exit_before_kill(inside: &Inside) {
+    let sandbox = build(inside);
+    let mark = sandbox.data_folder(NodeId(1)).unwrap().join("mark");
+    sandbox
+        .launch(NodeId(1), shell(&format!("until test -e {}; do sleep 0.05; done; exit 1", mark.display())))
+        .unwrap();
+    sandbox.launch(NodeId(2), shell("sleep 1000; exit 1")).unwrap();
+    node(&sandbox, 1).expect_kill();
+    std::fs::write(mark, "").unwrap();
+    assert!(node(&sandbox, 1).wait_for_exit(Duration::from_secs(60)));
+    node(&sandbox, 2).kill().unwrap();
+    let events = Vec::from_iter(sandbox.excuses().events().iter().map(|event| (event.node, event.kind)));
+    assert_eq!(events, [(NodeId(1), NodeEventKind::UnclearExit)]);
     sandbox.shut_down().unwrap();
 }
 
