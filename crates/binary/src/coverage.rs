@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::{BuildId, IndexSet};
 
 /// The first words of a line say what has happened. Later ones are often data.
-const WORDS_PER_KIND: usize = 8;
+const WORDS_PER_KIND: usize = 12;
 /// A server may log random words without an end.
 const MAX_LOG_KINDS: usize = 10_000;
 

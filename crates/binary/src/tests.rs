@@ -82,7 +82,9 @@ fn sites_are_instructions_for_objdump_and_never_data() {
 
 #[test]
 fn a_stripped_program_only_loses_its_names() {
-    let [Some(full), Some(stripped)] = ["", "-s"].map(|flag| build(&format!("cc -O2 -pthread {flag} main.c -o program"))) else {
+    let [Some(full), Some(stripped)] =
+        ["", "-s"].map(|flag| build(&format!("cc -O2 -pthread {flag} main.c -o program")))
+    else {
         return;
     };
     let [full, stripped] = [full, stripped].map(|folder| CodeMap::read(&program(&folder)).unwrap());
@@ -118,7 +120,8 @@ fn a_part_never_ran_if_no_function_with_its_word_did() {
     let Some(folder) = build("cc -O1 -pthread main.c -o program && mkdir cache") else { return };
     let cache = CodeCache(Some(folder.path().join("cache")));
     let (id, map) = cache.read(&program(&folder)).unwrap();
-    let is_reached = |index: &u32| !map.function_name(map.blocks[*index as usize]).unwrap_or_default().starts_with("compact");
+    let is_reached =
+        |index: &u32| !map.function_name(map.blocks[*index as usize]).unwrap_or_default().starts_with("compact");
     let reached = IndexSet((0..map.blocks.len() as u32).filter(is_reached).collect());
     assert_eq!(String::from(reached.clone()).try_into(), Ok(reached.clone()));
     let file = FileCoverage { is_server: true, reached, ..FileCoverage::default() };
@@ -135,7 +138,9 @@ fn a_part_never_ran_if_no_function_with_its_word_did() {
 
 #[test]
 fn runtimes_and_standard_libraries_are_left_out() {
-    for path in ["/lib/libc.so.6", "/lib/libstdc++.so.6", "/lib/ld-linux-x86-64.so.2", "/bin/python3.11", "/bin/php-fpm8"] {
+    for path in
+        ["/lib/libc.so.6", "/lib/libstdc++.so.6", "/lib/ld-linux-x86-64.so.2", "/bin/python3.11", "/bin/php-fpm8"]
+    {
         assert!(is_infrastructure_file(path), "{path}");
     }
     for path in ["/lib/libsqlite3.so.0", "/bin/node-agent", "/bin/c", "/site-packages/apsw/__init__.cpython-311.so"] {
@@ -148,6 +153,7 @@ fn runtimes_and_standard_libraries_are_left_out() {
 #[test]
 fn log_lines_that_only_differ_in_numbers_and_ids_are_one_kind() {
     let mut coverage = Coverage::default();
-    coverage.add_log(b"10:01 n1 is leader of term 7 (8f3a)\n10:02 n2 is leader of term 8 (beef)\n10:03 snapshot saved\n");
+    coverage
+        .add_log(b"10:01 n1 is leader of term 7 (8f3a)\n10:02 n2 is leader of term 8 (beef)\n10:03 snapshot saved\n");
     assert_eq!(coverage.log_kinds.0.len(), 2);
 }

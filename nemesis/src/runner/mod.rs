@@ -22,8 +22,8 @@ const MIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How often the event that a fault waits for is polled.
 const EVENT_POLL_INTERVAL: Duration = Duration::from_millis(1);
-/// The leader is only known from other polls, which are slower.
-const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The leader is only known from other polls, which are slower. A held thread stays where it is.
+const SLOW_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// If a step ends later than this, the rest of the schedule moves. Otherwise the next faults would be short or empty.
 const MAX_LATENESS: Duration = Duration::from_millis(500);
 
@@ -175,8 +175,10 @@ impl<'c> Nemesis<'c> {
                 && let Some(trigger) = &entry.when
             {
                 let targets = entry.fault.targets(leader_for(&entry.fault, &leader).await, self.nodes);
-                let interval =
-                    if trigger.event == Event::LeaderChange { LEADER_POLL_INTERVAL } else { EVENT_POLL_INTERVAL };
+                let interval = match trigger.event {
+                    Event::LeaderChange | Event::Hold { .. } => SLOW_POLL_INTERVAL,
+                    _ => EVENT_POLL_INTERVAL,
+                };
                 poll = Some(EventWait {
                     poll: watch(&trigger.event, (!trigger.hits_source).then_some(targets)),
                     interval,

@@ -38,12 +38,13 @@ fn a_race_without_a_system_call_is_found_and_named_and_repeats() {
     server.test("--set defect=race --nemesis none --count 2").output.expect_code(0);
     server.test(&format!("--nemesis hold:lock=60ms,hold:block=60ms {ALWAYS} --count 3")).output.expect_code(0);
     for sites in ["lock", "block"] {
-        let run = server.test(&format!("--set defect=race --nemesis hold:{sites}=60ms {ALWAYS} --count 60 --threads 1"));
+        let run =
+            server.test(&format!("--set defect=race --nemesis hold:{sites}=60ms {ALWAYS} --count 60 --threads 1"));
         // The first run has coverage, and its repetition has none.
         run.output.expect_printed(1, &[", exactly reproducible"]);
         assert!(run.read("holds.log").contains(" in append_value (server+0x"));
         assert!(run.read("report.html").contains("holds.log lists all"));
-        assert_eq!(run.replay(&[]).verdict()["replay"]["hash"], run.verdict()["replay"]["hash"]);
+        assert_eq!(run.replay(&["--allow-commands"]).verdict()["replay"]["hash"], run.verdict()["replay"]["hash"]);
     }
 }
 
@@ -65,7 +66,9 @@ fn a_server_that_notices_breakpoints_runs_without_them_but_a_real_crash_counts()
         let swarm = server.test(&format!("--set defect={defect} --nemesis none --count 2 --json"));
         swarm.output.expect_printed(0, &["behaves differently with breakpoints"]);
     }
-    server.test("--set defect=crash --nemesis none --count 2").output.expect_printed(1, &[", exactly reproducible"]);
+    let crash = server.test("--set defect=crash --nemesis none --count 2");
+    crash.output.expect_printed(1, &[", exactly reproducible"]);
+    assert!(!crash.read("verdict.json").contains("behaves differently"));
 }
 
 #[test]
@@ -86,7 +89,7 @@ fn a_kill_hits_between_two_file_operations_of_an_interpreter() {
          h.Thread(target=lambda: [(t.sleep(0.05), open('new', 'w').close(), os.rename('new', 'old')) for _ in range(999)]).start()",
     );
     let run = Run::in_virtual_time(&format!(
-        "{server} --rate 2 --clients 1 --time-limit 25s --nemesis kill --fault-when hold:file --fault-duration 10ms --fault-gap 500ms"
+        "{server} --rate 2 --clients 1 --time-limit 15s --nemesis kill --fault-when hold:file --fault-duration 10ms --fault-gap 500ms"
     ));
     assert!(run.history().contains("before rename of new"), "{}", run.output);
     assert!(run.read("nodes/n1/node.log").contains("found the new file"));
@@ -101,14 +104,18 @@ fn a_thread_is_held_at_a_call_that_needs_no_emulation() {
         "import mmap, threading as h, time as t; \
          h.Thread(target=lambda: [(t.sleep(0.02), mmap.mmap(-1, 1).close()) for _ in range(999)]).start()",
     );
-    let run = Run::in_virtual_time(&format!("{server} --rate 2 --clients 1 --time-limit 15s --nemesis hold:call=1ms {ALWAYS}"));
+    let run = Run::in_virtual_time(&format!(
+        "{server} --rate 2 --clients 1 --time-limit 15s --nemesis hold:call=1ms {ALWAYS}"
+    ));
     assert!(run.read("holds.log").contains("before the system call munmap"));
 }
 
 #[test]
 fn functions_of_a_stripped_go_server_are_held_by_name() {
     if cfg!(target_arch = "x86_64") && can_install("etcd") {
-        let run = Run::in_virtual_time(&format!("etcd --nodes 1 --workload register {SHORT} --nemesis hold:lock=20ms {ALWAYS}"));
+        let run = Run::in_virtual_time(&format!(
+            "etcd --nodes 1 --workload register {SHORT} --nemesis hold:lock=20ms {ALWAYS}"
+        ));
         run.output.expect_code(0);
         let holds = run.read("holds.log");
         assert!([" in etcdserver.", " in mvcc.", " in backend."].iter().any(|name| holds.contains(name)), "{holds}");

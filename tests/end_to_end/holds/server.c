@@ -69,10 +69,22 @@ static void *serve(void *argument) {
     return NULL;
 }
 
+static volatile long is_time_up, laps;
+static void end_time(int signal) { is_time_up = signal; }
+
+// The supervisor steps through this loop, and finds breakpoints only in the run with coverage.
+static void spin(void) {
+    signal(SIGALRM, end_time);
+    ualarm(20000, 0);
+    while (!is_time_up) laps++;
+    dprintf(STDERR_FILENO, "%ld laps\n", laps);
+}
+
 int main(int count, char **words) {
     defect = words[count - 1];
     signal(SIGPIPE, SIG_IGN);
     if (has("checks-code")) verify_code();
+    if (has("crash")) spin();
     int listener = socket(AF_INET, SOCK_STREAM, 0);
     struct sockaddr_in address = {AF_INET, htons(8000)};
     if (bind(listener, (void *)&address, sizeof address) || listen(listener, 64)) return 1;

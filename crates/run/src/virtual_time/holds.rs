@@ -13,23 +13,20 @@ pub(super) fn log(holds: &[HeldThread]) -> String {
     holds.iter().map(|hold| describe(hold) + "\n").collect()
 }
 
-/// The holds during the operations of the first violation, or else the last ones before it.
+/// For a failed run: all holds if they are few, or else those during the operations of the first violation.
 pub(super) fn remark(holds: &[HeldThread], verdict: &VerdictFile) -> Option<Remark> {
     let operations = &verdict.anomalies.first()?.operations;
     let end = |operation: &OperationRecord| operation.completed_ns.unwrap_or(Time::MAX);
     // An operation that was held began before its hold, and ended after it.
     let is_inside = |hold: &&HeldThread| operations.iter().any(|it| it.invoked_ns <= hold.from && hold.to <= end(it));
-    let mut title = "holds during the operations of the violation";
-    let mut named = Vec::from_iter(holds.iter().filter(is_inside).take(MAX_NAMED_HOLDS));
-    if named.is_empty() {
-        title = "the last holds";
-        let last_end = operations.iter().map(end).max().unwrap_or(Time::MAX);
-        named.extend(holds.iter().rev().filter(|hold| hold.from <= last_end).take(MAX_NAMED_HOLDS));
-        named.reverse();
-    }
-    let lines = Vec::from_iter(named.into_iter().map(describe));
-    let text = format!("{}. {HOLDS_FILE} lists all {}.", lines.join("; "), holds.len());
-    (!lines.is_empty()).then(|| Remark { title: title.into(), text, source: None })
+    let during = Vec::from_iter(holds.iter().filter(is_inside).take(MAX_NAMED_HOLDS).map(describe));
+    let (title, mut sentences) = match holds.len() {
+        0..=MAX_NAMED_HOLDS => ("holds", holds.iter().map(describe).collect()),
+        _ if during.is_empty() => ("holds", vec!["To see which ones the failure needs, use `rashomon shrink`".into()]),
+        _ => ("holds during the operations of the violation", during),
+    };
+    sentences.push(format!("{HOLDS_FILE} lists all holds."));
+    Some(Remark { title: title.into(), text: sentences.join(". "), source: None })
 }
 
 fn describe(hold: &HeldThread) -> String {

@@ -11,6 +11,7 @@ use rashomon_binary::{is_infrastructure_file, is_language_runtime};
 
 use super::mappings::CodeMapping;
 use super::traps::FileVersion;
+use crate::HostId;
 use crate::engine::Supervisor;
 
 /// An index of [`Programs::files`]. It depends on whether coverage is measured, so it must not influence the run.
@@ -106,7 +107,7 @@ impl Supervisor {
     pub(in crate::engine) fn note_server(&mut self, id: Pid) {
         let Some(process) = self.processes.get_mut(&id).filter(|process| !process.is_server) else { return };
         process.is_server = true;
-        if id != self.first {
+        if self.threads.get(&id).is_some_and(|thread| thread.host != HostId::FIRST) {
             self.programs.server_names.insert(process.name.clone());
         }
         self.note_code(id, &(0..u64::MAX));
@@ -118,13 +119,12 @@ impl Supervisor {
         let Some(process) = self.processes.get_mut(&id) else { return };
         Rc::make_mut(&mut process.code).retain(|code| !code.mapping.overlaps(addresses));
         let is_server = process.is_server;
-        if !self.uses_probes() || !self.is_under_test(host) {
+        if !self.uses_probes() || host == HostId::FIRST {
             return;
         }
         let program = program_of(id);
         // Any program may become a server later. The large program of the first process only starts others.
-        let may_become_server =
-            self.options.coverage.is_some() && (id == self.first || program != program_of(self.first));
+        let may_become_server = self.options.coverage.is_some() && program != program_of(self.first);
         if !is_server && !may_become_server {
             return;
         }
