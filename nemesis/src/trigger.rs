@@ -80,7 +80,7 @@ impl Event {
         let Self::Hold { sites, seed } = *self else { return None };
         let seed = seed.unwrap_or_default();
         let durations = if sites == HoldSites::File { FILE_HOLD_DURATIONS_US } else { HOLD_DURATIONS_US };
-        Some(HoldOptions { sites, max_us: Rng::from_seed(seed.into()).pick(&durations), seed })
+        Some(HoldOptions { sites, max_us: Rng::from_seed(seed.into()).pick(&durations), seed, place: None })
     }
 
     fn parse_hold(text: &str) -> Option<Self> {

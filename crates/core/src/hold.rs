@@ -31,8 +31,11 @@ pub struct HoldOptions {
     pub sites: HoldSites,
     /// Each hold lasts between half of this and all of it, in microseconds.
     pub max_us: u32,
-    /// It chooses the places. They mostly stay the same if the rest of the run changes, so a failure can be shrunk.
+    /// It chooses the places.
     pub seed: u32,
+    /// The only place, once shrinking has found it: an offset in the code, or a number for a system call.
+    #[serde(default)]
+    pub place: Option<u32>,
 }
 
 impl HoldSites {
@@ -76,6 +79,7 @@ impl fmt::Display for HoldOptions {
             HoldSites::Lock => "locks",
             HoldSites::Block => "basic blocks",
         };
-        write!(f, "up to {} at {sites}", duration(u64::from(self.max_us) * 1000))
+        let one = if self.place.is_some() { "one of the " } else { "" };
+        write!(f, "up to {} at {one}{sites}", duration(u64::from(self.max_us) * 1000))
     }
 }

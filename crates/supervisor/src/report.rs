@@ -8,7 +8,7 @@ use std::process::ExitStatus;
 
 use rashomon_binary::Coverage;
 use rashomon_command::OpenedFiles;
-use rashomon_core::Time;
+use rashomon_core::{HoldOptions, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::{CodeSite, RunHash, Trace};
@@ -59,6 +59,8 @@ pub struct HeldThread {
     pub to: Time,
     /// `in wal.Save (etcd+0x5f1c20)`, or `before rename of dump.rdb`.
     pub place: String,
+    /// The options that always hold there; `None` at the clock, and for a hold that a fault has waited for.
+    pub again: Option<HoldOptions>,
 }
 
 impl Report {

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::rashomon::{Run, can_install, has, read_json};
+use crate::rashomon::{Run, can_install, has, read_json, run_rashomon};
 use crate::virtual_time::server_with;
 
 const SHORT: &str = "--time-limit 4s --clients 4 --rate 100";
@@ -46,6 +46,16 @@ fn a_race_without_a_system_call_is_found_and_named_and_repeats() {
         assert!(run.read("report.html").contains("holds.log lists all"));
         assert_eq!(run.replay(&["--allow-commands"]).verdict()["replay"]["hash"], run.verdict()["replay"]["hash"]);
     }
+}
+
+#[test]
+fn shrinking_finds_the_place_of_the_race() {
+    let Some(server) = Server::build(&[]) else { return };
+    let run = server.test(&format!("--set defect=race --nemesis hold:lock=60ms {ALWAYS} --count 60 --threads 1"));
+    let folder = fs::canonicalize(run.folder()).unwrap().display().to_string();
+    let output = run_rashomon(&["shrink", &folder, "--allow-commands"]);
+    let holds = fs::read_to_string(format!("{folder}-shrunk/holds.log")).unwrap_or_else(|_| panic!("{output}"));
+    assert!(holds.lines().all(|line| line.contains(" in append_value ")), "{holds}");
 }
 
 #[test]

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::{Backend, Keep, RunRequest};
 use crate::phases::{ObservedRun, write_verdict_and_report};
 use crate::results::RunFolder;
-use crate::{LoadedFiles, Logs};
+use crate::{HeldThread, LoadedFiles, Logs};
 
 /// How a run has ended.
 pub enum RunOutcome {
@@ -39,6 +39,9 @@ pub struct CheckedRun {
     pub loaded: LoadedFiles,
     /// What it adds to [`RunRequest::coverage`].
     pub coverage: Coverage,
+    /// The threads that were held; empty if it was checked in another process.
+    #[serde(skip)]
+    pub holds: Vec<HeldThread>,
     /// Why its files are incomplete. The verdict counts anyway.
     pub file_error: Option<String>,
     /// Its files, if they are kept.
@@ -133,6 +136,7 @@ impl CheckedRun {
             clients_started_at: Time::ZERO,
             loaded: LoadedFiles::default(),
             coverage: Coverage::default(),
+            holds: Vec::new(),
             file_error: None,
             folder: None,
             details: None,

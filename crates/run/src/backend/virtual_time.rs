@@ -10,7 +10,7 @@ use super::{Backend, Capabilities, CheckedRun, Keep, RunOutcome, RunRequest};
 use crate::process::{ChildRuns, program};
 use crate::results::RunFolder;
 use crate::system_error;
-use crate::virtual_time::{RunOptions, simulate, simulate_and_rule_out_probes};
+use crate::virtual_time::{RunOptions, VirtualRun, simulate, simulate_and_rule_out_probes};
 
 pub(super) struct VirtualTime {
     pub(super) children: ChildRuns,
@@ -54,19 +54,24 @@ impl VirtualTime {
         let is_reported = request.coverage.is_some() || !matches!(request.keep, Keep::Nothing);
         let simulate = if is_whole && is_reported { simulate_and_rule_out_probes } else { simulate };
         let mut run = simulate(&self.children, plan, &options, folder)?;
-        let coverage = std::mem::take(&mut run.coverage);
         run.checked.run.ended_at = run.ended_at;
         if let Some(reference) = &request.reference {
             run.compare_with(reference);
         }
         if !request.keep.accepts(&run.checked.verdict) {
-            return Ok(CheckedRun { coverage, ..run.checked.into() });
+            return Ok(CheckedRun::from(run));
         }
         if is_whole && request.reference.is_none() {
             run = run.repeat_if_invalid(&self.children, None, folder);
         }
         let written = run.save(folder);
-        Ok(CheckedRun { coverage, ..run.checked.into() }.with_files(Some(folder.clone()), written))
+        Ok(CheckedRun::from(run).with_files(Some(folder.clone()), written))
+    }
+}
+
+impl From<VirtualRun> for CheckedRun {
+    fn from(run: VirtualRun) -> Self {
+        Self { coverage: run.coverage, holds: run.holds, ..run.checked.into() }
     }
 }
 

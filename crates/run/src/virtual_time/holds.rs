@@ -17,11 +17,14 @@ pub(super) fn log(holds: &[HeldThread]) -> String {
 pub(super) fn remark(holds: &[HeldThread], verdict: &VerdictFile) -> Option<Remark> {
     let operations = &verdict.anomalies.first()?.operations;
     let end = |operation: &OperationRecord| operation.completed_ns.unwrap_or(Time::MAX);
-    // An operation that was held began before its hold, and ended after it.
-    let is_inside = |hold: &&HeldThread| operations.iter().any(|it| it.invoked_ns <= hold.from && hold.to <= end(it));
-    let during = Vec::from_iter(holds.iter().filter(is_inside).take(MAX_NAMED_HOLDS).map(describe));
+    // An operation may be the one that was held, or one that has overtaken it.
+    let overlaps = |hold: &&HeldThread| operations.iter().any(|it| it.invoked_ns <= hold.to && hold.from <= end(it));
+    let during = Vec::from_iter(holds.iter().filter(overlaps).take(MAX_NAMED_HOLDS).map(describe));
     let (title, mut sentences) = match holds.len() {
         0..=MAX_NAMED_HOLDS => ("holds", holds.iter().map(describe).collect()),
+        _ if holds.iter().all(|hold| hold.place == holds[0].place) => {
+            ("holds", vec![format!("Each thread was held {}", holds[0].place)])
+        }
         _ if during.is_empty() => ("holds", vec!["To see which ones the failure needs, use `rashomon shrink`".into()]),
         _ => ("holds during the operations of the violation", during),
     };
@@ -30,6 +33,6 @@ pub(super) fn remark(holds: &[HeldThread], verdict: &VerdictFile) -> Option<Rema
 }
 
 fn describe(hold: &HeldThread) -> String {
-    let HeldThread { host, thread, from, to, place } = hold;
+    let HeldThread { host, thread, from, to, place, .. } = hold;
     format!("{from}: thread {thread} of {host} was held for {} {place}", between(*from, *to))
 }

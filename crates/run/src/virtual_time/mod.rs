@@ -29,7 +29,7 @@ use rashomon_binary::{CodeCache, Coverage};
 use rashomon_command::{OpenedFiles, OpenedPath, observe_children};
 use rashomon_core::{HoldSites, NodeId, Time};
 use rashomon_plan::Plan;
-use rashomon_supervisor::{Branch, Ending, Message, Options, Report, RunHash, Trace};
+use rashomon_supervisor::{Branch, Ending, HeldThread, Message, Options, Report, RunHash, Trace};
 
 use crate::phases::{Observations, ObservedRun};
 use crate::process::{ChildRuns, command_with_input};
@@ -87,6 +87,8 @@ pub(crate) struct VirtualRun {
     avoids_probes: bool,
     /// What it adds to [`RunOptions::coverage`].
     pub(crate) coverage: Coverage,
+    /// See [`Report::holds`].
+    pub(crate) holds: Vec<HeldThread>,
 }
 
 /// Simulates a [prepared](Plan::prepare) plan in a child process, on one core, and checks it. The history and the logs go to `folder`.
@@ -171,6 +173,7 @@ pub(crate) fn simulate(
         has_cpuid_faults,
         has_probes,
         avoids_probes: options.avoids_probes,
+        holds,
         coverage,
     })
 }

@@ -10,6 +10,7 @@
 mod as_often;
 mod calls;
 mod ddmin;
+mod holds;
 mod leave_out;
 mod method;
 mod numbers;

@@ -4,7 +4,7 @@ use rashomon_plan::Plan;
 
 use super::method::Method;
 use super::search::Search;
-use super::{leave_out, numbers, record, simplify, times, witness};
+use super::{holds, leave_out, numbers, record, simplify, times, witness};
 
 /// A step leaves a plan that still fails, and that is rarely larger in any way.
 type Step = fn(&mut Plan, &mut Search<'_>);
@@ -19,6 +19,7 @@ const ALL: &[Method] = &[Method::Exhaustive, Method::Guided, Method::Statistical
 /// The steps of a round, each with the methods that use it. A step does nothing if the plan lacks the part that it shrinks.
 const STEPS: &[(&[Method], Step)] = &[
     (GUIDED, leave_out::all_faults),
+    (GUIDED, holds::one_place),
     // A shorter run makes all later steps cheaper.
     (GUIDED, witness::earlier_end),
     (GUIDED, leave_out::kernel_behaviors),

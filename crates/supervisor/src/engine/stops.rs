@@ -140,6 +140,7 @@ impl Supervisor {
                         continue;
                     }
                     *self.spin_state(id)? = SpinState::default();
+                    self.thread_mut(id)?.held_at = None;
                     unrecorded_calls = if is_recorded(call.number) { 0 } else { unrecorded_calls + 1 };
                     let kind = if unrecorded_calls == 0 { CallKind::Recorded } else { CallKind::Unrecorded };
                     let preempted_until = match unrecorded_calls {

@@ -70,6 +70,8 @@ pub(super) struct Thread {
     pub(super) spin: SpinState,
     /// How often it may still read the clock before it is held.
     pub(super) reads_left: Option<u64>,
+    /// The probe at which it was held, until it goes on.
+    pub(super) held_at: Option<u64>,
     /// They identify the place of its next call, for holds.
     pub(super) last_call: RunHash,
     pub(super) last_file_operation: RunHash,
@@ -116,6 +118,7 @@ impl Thread {
             yields: 0,
             spin: SpinState::default(),
             reads_left: None,
+            held_at: None,
             last_call: RunHash::default(),
             last_file_operation: RunHash::default(),
             may_have_signals: false,
@@ -160,6 +163,10 @@ impl Supervisor {
         let runs_at = self.soon_after(thread.host, self.clock.now());
         self.threads.insert(id, thread);
         self.schedule(id, runs_at);
+    }
+
+    pub(super) fn thread_mut(&mut self, id: Pid) -> Result<&mut Thread> {
+        self.threads.get_mut(&id).ok_or(Errno::ESRCH)
     }
 
     pub(super) fn threads_of(&self, process: Pid) -> Vec<Pid> {

@@ -7,6 +7,6 @@ mod stepping;
 mod traps;
 
 pub(super) use mappings::site_at;
-pub(super) use programs::{FileSite, LoadedCode, Programs};
+pub(super) use programs::{FileIndex, FileSite, LoadedCode, Programs};
 pub(super) use stepping::{NextInstruction, register_value};
 pub(super) use traps::{ProcessTraps, TrapPurpose, TrapsByFile};

@@ -70,10 +70,13 @@ impl Supervisor {
 
     /// The thread has hit a probe. Returns `None` if it can be resumed.
     pub(in crate::engine) fn pass_probe(&mut self, id: Pid, address: u64, site: FileSite) -> Result<Option<Stop>> {
+        // A thread that was held here hits the probe again when it goes on.
+        let was_held = self.thread_mut(id)?.held_at.take_if(|held_at| *held_at == address).is_some();
         if self.remove_unused_probe(id, address, site)? {
             return Ok(None);
         }
-        if self.hold_in_code(id, site) {
+        if !was_held && self.hold_in_code(id, site) {
+            self.thread_mut(id)?.held_at = Some(address);
             return Ok(Some(Stop::Held));
         }
         self.step_over(id, address, site.1.first_byte, 1)

@@ -36,7 +36,8 @@ impl Supervisor {
         if kind == CallKind::Passed && sites != Some(HoldSites::Call) {
             return false;
         }
-        let is_candidate = self.reach_call(call, kind, file.as_deref());
+        let candidate = self.reach_call(call, kind, file.as_deref());
+        let is_candidate = candidate.is_some();
         let Some(thread) = self.threads.get_mut(&call.thread) else { return false };
         // Also if the search has ended: otherwise the thread would yield at every read.
         let is_at_clock = call.number == nr::sched_yield && thread.reads_left.take_if(|left| *left == 0).is_some();
@@ -58,14 +59,15 @@ impl Supervisor {
                 Some(file) => format!("before {} of {file}", call_name(call.number)),
                 None => format!("before the system call {}", call_name(call.number)),
             };
-            self.hold(call.thread, place);
+            let sites = if search.sites.are_in_code() { HoldSites::Call } else { search.sites };
+            self.hold(call.thread, place, sites, candidate.unwrap_or_default());
         }
         is_held
     }
 
-    /// Returns whether its place is a candidate.
-    fn reach_call(&mut self, call: &Call, kind: CallKind, file: Option<&str>) -> bool {
-        let Some(thread) = self.threads.get_mut(&call.thread) else { return false };
+    /// Returns the number of its place, if that is a candidate.
+    fn reach_call(&mut self, call: &Call, kind: CallKind, file: Option<&str>) -> Option<u32> {
+        let thread = self.threads.get_mut(&call.thread)?;
         let name = Vec::from_iter(file.unwrap_or_default().bytes().filter(|byte| !byte.is_ascii_hexdigit()));
         let operation = RunHash(call.number).with(&name);
         // File operations follow each other in a fixed order, whichever other calls are between them.
@@ -80,9 +82,12 @@ impl Supervisor {
         let holds = &mut self.host_mut(call.host).holds;
         let last_reached_at = holds.reached_at.insert(operation.0, now);
         let is_rare = last_reached_at.is_none_or(|last| after(last, RARE) < now);
-        let Some(search) = holds.search() else { return false };
+        let search = holds.search()?;
         let rank = place.with(&search.seed.to_le_bytes()).0;
-        rank <= u64::MAX >> LAST_ROUND.saturating_sub(search.rounds) || (is_rare && rank % 100 < RARE_PERCENT)
+        let is_chosen =
+            rank <= u64::MAX >> LAST_ROUND.saturating_sub(search.rounds) || (is_rare && rank % 100 < RARE_PERCENT);
+        let number = place.0 as u32;
+        search.only_place.map_or(is_chosen, |only| only == number).then_some(number)
     }
 }
 

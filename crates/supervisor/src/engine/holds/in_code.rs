@@ -9,7 +9,7 @@ use rashomon_core::HoldSites;
 use super::{Search, State};
 use crate::HostId;
 use crate::engine::Supervisor;
-use crate::engine::code::FileSite;
+use crate::engine::code::{FileIndex, FileSite};
 
 /// If thousands of candidates are not reached, the server runs little code that we can see.
 const MAX_ROUNDS: u32 = 11;
@@ -18,7 +18,25 @@ const PASSING_HITS: [u8; 8] = [0, 0, 0, 1, 1, 2, 3, 5];
 
 impl Search {
     pub(super) fn has_failed_in_code(&self) -> bool {
-        self.sites.are_in_code() && (self.code_candidates.is_empty() || self.rounds > MAX_ROUNDS)
+        self.sites.are_in_code()
+            && self.only_place.is_none()
+            && (self.code_candidates.is_empty() || self.rounds > MAX_ROUNDS)
+    }
+
+    fn random_sites(&mut self, files: &[(FileIndex, &[Site])]) -> BTreeMap<FileSite, u8> {
+        let total = files.iter().map(|(_, sites)| sites.len()).sum();
+        let mut chosen = BTreeMap::new();
+        for _ in 0..usize::min(total, 1 << self.rounds) {
+            let mut index = self.rng.below(total);
+            for (file, sites) in files {
+                if let Some(site) = sites.get(index) {
+                    chosen.insert((*file, *site), self.rng.pick(&PASSING_HITS));
+                    break;
+                }
+                index -= sites.len();
+            }
+        }
+        chosen
     }
 }
 
@@ -27,7 +45,7 @@ impl Supervisor {
         let mut servers = self.processes_on(host);
         servers.retain(|id| self.processes[id].is_server);
         let Some(search) = self.hosts[usize::from(host.0)].holds.search() else { return };
-        if !self.options.holds_in_code || search.rounds > MAX_ROUNDS {
+        if !self.options.holds_in_code || (search.rounds > MAX_ROUNDS && search.only_place.is_none()) {
             return;
         }
         // In the order of the processes and their addresses, which is the same with and without coverage.
@@ -37,18 +55,10 @@ impl Supervisor {
                 files.push((code.file, sites_of(&self.programs.file(code.file).map, search.sites)));
             }
         }
-        let total = files.iter().map(|(_, sites)| sites.len()).sum();
-        let mut added = BTreeMap::new();
-        for _ in 0..usize::min(total, 1 << search.rounds) {
-            let mut index = search.rng.below(total);
-            for (file, sites) in &files {
-                if let Some(site) = sites.get(index) {
-                    added.insert((*file, *site), search.rng.pick(&PASSING_HITS));
-                    break;
-                }
-                index -= sites.len();
-            }
-        }
+        let added = match search.only_place {
+            Some(offset) => sites_at(offset, &files),
+            None => search.random_sites(&files),
+        };
         let sites = Vec::from_iter(added.keys().copied());
         search.code_candidates.extend(added);
         for id in servers {
@@ -65,15 +75,24 @@ impl Supervisor {
 
     /// The thread has reached a candidate. Returns whether it is held.
     pub(in crate::engine) fn hold_in_code(&mut self, id: Pid, site: FileSite) -> bool {
-        let search = self.host_mut(self.threads[&id].host).holds.search();
-        let Some(passing_hits) = search.and_then(|search| search.code_candidates.get_mut(&site)) else { return false };
+        let Some(search) = self.host_mut(self.threads[&id].host).holds.search() else { return false };
+        let sites = search.sites;
+        let Some(passing_hits) = search.code_candidates.get_mut(&site) else { return false };
         if *passing_hits > 0 {
             *passing_hits -= 1;
             return false;
         }
-        self.hold(id, self.programs.describe(site));
+        self.hold(id, self.programs.describe(site), sites, site.1.offset as u32);
         true
     }
+}
+
+fn sites_at(offset: u32, files: &[(FileIndex, &[Site])]) -> BTreeMap<FileSite, u8> {
+    let find = |(file, sites): &(FileIndex, &[Site])| {
+        let index = sites.binary_search_by_key(&offset.into(), |site| site.offset).ok()?;
+        Some(((*file, sites[index]), 0))
+    };
+    files.iter().filter_map(find).collect()
 }
 
 fn sites_of(map: &CodeMap, kind: HoldSites) -> &[Site] {

@@ -62,6 +62,8 @@ enum State {
 
 struct Search {
     sites: HoldSites,
+    /// See [`HoldOptions::place`].
+    only_place: Option<u32>,
     duration: Duration,
     seed: u64,
     rng: Rng,
@@ -81,6 +83,7 @@ impl Source {
         let max_us = u64::from(self.options.max_us);
         Search {
             sites: self.options.sites,
+            only_place: self.options.place,
             duration: Duration::from_micros(self.seeds.between(max_us / 2, max_us)),
             seed,
             rng: Rng::from_seed(seed),
@@ -154,8 +157,9 @@ impl Supervisor {
         }
     }
 
-    /// Ends the search of its host with this thread, which the caller must leave stopped.
-    fn hold(&mut self, id: Pid, place: String) {
+    /// Ends the search of its host with this thread, which the caller must leave stopped. `sites` and `number`
+    /// identify the place.
+    fn hold(&mut self, id: Pid, place: String, sites: HoldSites, number: u32) {
         let host = self.threads[&id].host;
         let now = self.clock.now();
         let holds = &mut self.host_mut(host).holds;
@@ -169,10 +173,12 @@ impl Supervisor {
         holds.count += u64::from(holds.awaited.is_none());
         // The fault needs some time to hit.
         let runs_at = if holds.awaited.is_some() { after(until, BREAKPOINT_PAUSE) } else { until };
+        let repeated = holds.repeated.as_ref().filter(|_| holds.awaited.is_none() && sites != HoldSites::Clock);
+        let again = repeated.map(|source| HoldOptions { sites, place: Some(number), ..source.options });
         self.schedule(id, runs_at);
         if self.held_threads.len() < MAX_LISTED_HOLDS {
             let host = self.host_name(host).into();
-            self.held_threads.push(HeldThread { host, thread: id.as_raw(), from: now, to: runs_at, place });
+            self.held_threads.push(HeldThread { host, thread: id.as_raw(), from: now, to: runs_at, place, again });
         }
     }
 
