@@ -86,6 +86,8 @@ impl Description {
         self.check_protocol()?;
         self.check_rules(protocols)?;
         let settings = self.default_settings().map_err(|error| format!("a default is wrong: {error}"))?;
+        self.check_safe_values().map_err(|error| format!("a safe value is wrong: {error}"))?;
+        self.promised_workloads(settings.as_map())?;
         if let Some(secret) = self.pass_environment.iter().find(|name| OWN_SECRETS.contains(&name.as_str())) {
             return Err(format!(
                 "pass_environment has {secret}, which is only for Rashomon: copy the value to a variable with another name"

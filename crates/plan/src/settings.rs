@@ -22,6 +22,8 @@ pub struct Setting {
     pub default: String,
     /// Which values it can have.
     pub kind: SettingKind,
+    /// Values besides the default with which the system promises the same. Runs in virtual time choose among them.
+    pub safe: Vec<String>,
     /// The value that makes what the setting controls as frequent as possible, so that a few operations show its effects.
     /// Used to shrink failing runs.
     pub most_frequent: Option<String>,
@@ -96,6 +98,7 @@ impl Setting {
             about: about.into(),
             default: default.to_string(),
             kind,
+            safe: Vec::new(),
             most_frequent: None,
             is_for_servers: false,
         }

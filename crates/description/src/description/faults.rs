@@ -53,6 +53,9 @@ pub struct CustomFault {
     /// Whether the server may exit during the fault. It is started again after `end`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_exit: bool,
+    /// Whether it is maintenance that the system promises to survive, also if it is interrupted. `--simulate` then uses it by default.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub safe: bool,
     /// The time limit of each command in seconds.
     #[serde(default = "half_a_minute")]
     pub within_s: u64,
@@ -101,7 +104,7 @@ impl Description {
 
     /// Returns what is wrong, as a sentence.
     pub(crate) fn check_faults(&self) -> Result<(), String> {
-        for (index, CustomFault { name, begin, role, .. }) in self.custom_faults.iter().enumerate() {
+        for (index, CustomFault { name, begin, end, role, may_exit, safe, .. }) in self.custom_faults.iter().enumerate() {
             let is_taken = ["all", "none"].contains(&name.as_str())
                 || name.parse::<FaultKind>().is_ok()
                 || self.custom_faults[..index].iter().any(|other| other.name == *name);
@@ -115,6 +118,11 @@ impl Description {
             }
             if begin.is_empty() {
                 return Err(format!("the fault {name} has an empty `begin`"));
+            }
+            if *safe && (*may_exit || !end.is_empty()) {
+                return Err(format!(
+                    "the fault {name} is `safe`, so it may be interrupted and excuses no exit: remove `end` and `may_exit`, or `safe`"
+                ));
             }
             if let Some(role) = role.as_ref().filter(|role| self.roles.iter().all(|known| known.name != **role)) {
                 return Err(format!("the fault {name} has the role {role:?}, but there is no such [[role]]"));

@@ -65,6 +65,10 @@ pub struct Description {
     /// The names of the workloads that it supports; the first is the default. Those that it defines need not be listed.
     #[serde(default)]
     pub workloads: Vec<String>,
+    /// Templates of the workloads that the system promises to pass with the settings of a run; all if left out. `--simulate` chooses
+    /// among them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub safe_workloads: Option<Vec<String>>,
     /// Workloads with operations of the user, by name.
     #[serde(default, rename = "workload", skip_serializing_if = "BTreeMap::is_empty")]
     pub custom_workloads: BTreeMap<String, WorkloadDefinition>,

@@ -51,6 +51,18 @@ impl Description {
         Ok(level.filter(|level| workload.supports(*level)))
     }
 
+    /// The names in `safe_workloads`. A template may give several names, or none.
+    pub(crate) fn promised_workloads(&self, settings: &BTreeMap<String, String>) -> Result<Vec<String>, String> {
+        let Some(templates) = &self.safe_workloads else { return Ok(self.workloads.clone()) };
+        let values = context! { settings => settings, version => self.selected_version() };
+        let text = fill(&templates.join(" "), &values).map_err(|problem| format!("in safe_workloads: {problem}"))?;
+        let names = Vec::from_iter(text.split_whitespace().map(String::from));
+        match names.iter().find(|name| !self.workloads.contains(name)) {
+            Some(name) => Err(format!("safe_workloads has {name:?}, which is not in `workloads`")),
+            None => Ok(names),
+        }
+    }
+
     /// The entries of `[[documented]]` that apply to a run with this evidence.
     pub(crate) fn documented_remarks(
         &self,
@@ -77,13 +89,14 @@ impl Description {
         self.documented.iter().flat_map(|entry| &entry.on).any(|on| on.replace('"', "'").contains(&comparison))
     }
 
-    /// Fills in both kinds of templates, so that mistakes are reported before a run.
+    /// Fills in all these templates, so that mistakes are reported before a run.
     pub(crate) fn check_promises(
         &self,
         settings: &BTreeMap<String, String>,
         workload: WorkloadRef,
     ) -> Result<(), String> {
         self.promised_level(settings, workload)?;
+        self.promised_workloads(settings)?;
         let evidence = Evidence { anomaly: "stale read", may_be_loss: true, faults: vec![FaultKind::Kill] };
         self.documented_remarks(settings, workload, &evidence).map(drop)
     }

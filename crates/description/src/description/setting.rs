@@ -15,6 +15,9 @@ pub struct Setting {
     /// The allowed values; all values of the type if left out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub values: Vec<String>,
+    /// Values besides the default with which the system promises the same. `--simulate` chooses among them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub safe: Vec<String>,
     /// The type of the values [default: word].
     #[serde(default, rename = "type", skip_serializing_if = "Option::is_none")]
     pub value_type: Option<SettingType>,
@@ -56,9 +59,21 @@ impl Description {
     /// The settings that the description declares.
     pub(crate) fn declared_settings(&self) -> Vec<rashomon_plan::Setting> {
         let declared = |(name, setting): (&String, &Setting)| {
-            rashomon_plan::Setting::new(name, setting.kind(), &setting.default, &setting.about)
+            let plain = rashomon_plan::Setting::new(name, setting.kind(), &setting.default, &setting.about);
+            rashomon_plan::Setting { safe: setting.safe.clone(), ..plain }
         };
         self.settings.iter().map(declared).collect()
+    }
+
+    /// Checks that each safe value has the type of its setting.
+    pub(crate) fn check_safe_values(&self) -> Result<(), SettingError> {
+        let declared = self.declared_settings();
+        for setting in &declared {
+            for value in &setting.safe {
+                Settings::default().with(&setting.name, value).check(&self.name, &declared)?;
+            }
+        }
+        Ok(())
     }
 
     /// Every setting with its default value.
