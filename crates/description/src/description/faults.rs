@@ -104,7 +104,8 @@ impl Description {
 
     /// Returns what is wrong, as a sentence.
     pub(crate) fn check_faults(&self) -> Result<(), String> {
-        for (index, CustomFault { name, begin, end, role, may_exit, safe, .. }) in self.custom_faults.iter().enumerate() {
+        for (index, CustomFault { name, begin, end, role, may_exit, safe, .. }) in self.custom_faults.iter().enumerate()
+        {
             let is_taken = ["all", "none"].contains(&name.as_str())
                 || name.parse::<FaultKind>().is_ok()
                 || self.custom_faults[..index].iter().any(|other| other.name == *name);

@@ -223,7 +223,13 @@ impl Variables {
             let value_type = Some(if is_word { SettingType::Word } else { SettingType::Text });
             (
                 name.clone(),
-                Setting { values: Vec::from_iter(is_fixed.then(|| default.clone())), default, value_type, about },
+                Setting {
+                    values: Vec::from_iter(is_fixed.then(|| default.clone())),
+                    default,
+                    safe: Vec::new(),
+                    value_type,
+                    about,
+                },
             )
         };
         self.uses.iter().map(setting).collect()
