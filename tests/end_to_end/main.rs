@@ -75,4 +75,5 @@ mod virtual_code;
 mod virtual_network;
 mod virtual_swarm;
 mod virtual_time;
+mod watches;
 mod zookeeper;

@@ -255,7 +255,6 @@ mod tests {
         for (workload, index, own, other) in [
             (REGISTER, 1, Call::ReadCopy, read("r1")),
             (REGISTER, 0, read("r1"), Call::ReadCopy),
-            (WATCH, 0, Call::Poll { keys: Vec::new() }, read("w1")),
             (QUEUE, 0, Call::Dequeue { key: "q1".into() }, Call::Drain { key: "q1".into() }),
         ] {
             let check = &workload.all_checks(&guarantees)[index];

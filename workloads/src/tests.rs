@@ -69,7 +69,7 @@ fn values_are_unique_for_each_key() {
                 assert!(values.insert(write.clone()) || may_repeat, "{workload} wrote {write:?} twice");
             }
         }
-        let writes_nothing = [SEMAPHORE, BANK, COUNTER, FILES, DISCOVERY].contains(workload);
+        let writes_nothing = [SEMAPHORE, BANK, COUNTER, WATCH, FILES, DISCOVERY].contains(workload);
         assert!(values.len() > 500 || writes_nothing, "{workload} wrote {} values", values.len());
     }
 }
@@ -85,7 +85,6 @@ fn workloads_generate_all_their_calls_and_only_read_at_the_end() {
         (COUNTER, &["increment", "read"]),
         (QUEUE, &["dequeue", "enqueue"]),
         (TOTAL_QUEUE, &["dequeue", "enqueue"]),
-        (WATCH, &["assign", "poll", "send"]),
         (LOG, &["assign", "poll", "send"]),
         (LOG_TXN, &["assign", "log-txn", "poll"]),
         (DISCOVERY, &["deregister", "heartbeat", "list", "register"]),
@@ -208,7 +207,6 @@ fn transfers_stay_within_the_five_accounts() {
 fn calls_occur_in_useful_proportions() {
     let count = |workload, f| calls(workload, 1, 200).iter().filter(|call| call.f() == f).count();
     assert!((70..130).contains(&count(QUEUE, "dequeue")));
-    assert!(count(WATCH, "assign") < 3 * CLIENTS, "restarts are spread over the run");
 }
 
 #[test]

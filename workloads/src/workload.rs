@@ -133,6 +133,8 @@ pub struct Requirements {
     pub decisions: bool,
     /// Whether calls read or delete ranges of keys. Then keys must keep their order if they are renamed.
     pub ranges: bool,
+    /// Whether the store must be empty and have no other users. Then it can't be on the hosts of the user.
+    pub whole_store: bool,
     /// The weakest isolation at which the checks of the workload hold; `None` for any.
     pub min_isolation: Option<Consistency>,
 }
@@ -141,7 +143,15 @@ impl Requirements {
     /// Requires only a kind of service, and these calls.
     #[must_use]
     pub const fn new(interface: Interface, calls: &'static [&'static str]) -> Self {
-        Self { interface, calls, accounts: false, decisions: false, ranges: false, min_isolation: None }
+        Self {
+            interface,
+            calls,
+            accounts: false,
+            decisions: false,
+            ranges: false,
+            whole_store: false,
+            min_isolation: None,
+        }
     }
 }
 

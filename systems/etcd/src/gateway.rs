@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rashomon_description::http::{RESPONSE_BYTES_MAX, TransportFailure, body};
 use rashomon_description::short_reason;
 use rashomon_plan::{Access, ClientConfig, Login, PauseGate, http_client};
-use reqwest::header::AUTHORIZATION;
+use reqwest::header::{AUTHORIZATION, CONTENT_TYPE};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
@@ -78,16 +78,20 @@ impl Gateway {
     }
 
     async fn exchange<Q: Serialize, A: DeserializeOwned>(&self, path: &str, request: &Q) -> Result<A, RequestError> {
-        let mut response = self.send(path, request).await?;
+        let mut response = self.send(path, std::slice::from_ref(request)).await?;
         let body = body(&mut response).await?;
         serde_json::from_slice(&body).map_err(|_| malformed(&body))
     }
 
     /// The response as soon as its headers are there, for streams. A rejection is an error.
-    pub(crate) async fn send<Q: Serialize>(&self, path: &str, request: &Q) -> Result<reqwest::Response, RequestError> {
-        let Some(login) = &self.access.login else { return self.post(path, request, None).await };
+    pub(crate) async fn send<Q: Serialize>(
+        &self,
+        path: &str,
+        messages: &[Q],
+    ) -> Result<reqwest::Response, RequestError> {
+        let Some(login) = &self.access.login else { return self.post(path, messages, None).await };
         let token = self.token(login).await?;
-        let sent = self.post(path, request, Some(&token)).await;
+        let sent = self.post(path, messages, Some(&token)).await;
         if matches!(&sent, Err(RequestError::Rejected(gateway_error)) if gateway_error.message == INVALID_TOKEN) {
             self.token.lock().await.take_if(|current| *current == token);
         }
@@ -102,7 +106,7 @@ impl Gateway {
         }
         let request = AuthenticateRequest { name: &login.user, password: &login.password };
         let not_sent = |reason: &dyn std::fmt::Display| RequestError::NotSent(format!("no login: {reason}"));
-        let mut response = self.post("auth/authenticate", &request, None).await.map_err(|error| match error {
+        let mut response = self.post("auth/authenticate", &[request], None).await.map_err(|error| match error {
             RequestError::Rejected(gateway_error) if gateway_error.message.contains("authentication") => {
                 RequestError::LoginRejected(gateway_error)
             }
@@ -116,10 +120,13 @@ impl Gateway {
     async fn post<Q: Serialize>(
         &self,
         path: &str,
-        request: &Q,
+        messages: &[Q],
         token: Option<&str>,
     ) -> Result<reqwest::Response, RequestError> {
-        let mut request = self.http.post(format!("{}{path}", self.base)).json(request);
+        let lines: Result<Vec<String>, _> = messages.iter().map(serde_json::to_string).collect();
+        let lines = lines.map_err(|error| RequestError::NotSent(error.to_string()))?;
+        let mut request = self.http.post(format!("{}{path}", self.base));
+        request = request.header(CONTENT_TYPE, "application/json").body(lines.join("\n"));
         if let Some(token) = token {
             request = request.header(AUTHORIZATION, token);
         }

@@ -15,15 +15,18 @@
 mod gateway;
 mod health;
 mod kv;
+mod lines;
 mod lock;
 pub mod outcome;
 mod settings;
+mod store;
 mod transactions;
 mod watch;
 mod wire;
 
 use rashomon_description::NativeProtocol;
 use rashomon_description::lock::LockClient;
+use rashomon_history::etcd::StoreCall;
 use rashomon_history::{Call, Outcome, Returned};
 use rashomon_plan::{Client, ClientConfig, Future, HealthProbe, SystemError};
 use tokio::time::Instant;
@@ -32,7 +35,7 @@ use gateway::Gateway;
 use kv::{CallResult, Kv};
 use lock::EtcdLocks;
 use settings::Settings;
-use watch::Watch;
+use watch::Streams;
 
 /// The protocol `etcd`, and the built-in system `etcd`.
 pub const PROTOCOL: NativeProtocol = NativeProtocol {
@@ -54,7 +57,7 @@ pub fn client(config: &ClientConfig) -> Result<Box<dyn Client>, SystemError> {
         let locks = EtcdLocks::new(config, settings.keep_alive)?;
         return Ok(Box::new(LockClient::new(locks, config, resource)?));
     }
-    Ok(Box::new(EtcdClient { gateway: Gateway::new(config)?, settings, watches: Vec::new() }))
+    Ok(Box::new(EtcdClient { gateway: Gateway::new(config)?, settings, streams: Streams::default() }))
 }
 
 /// A health probe for the assigned node of this config.
@@ -68,13 +71,15 @@ pub fn health_probe(config: &ClientConfig) -> Result<Box<dyn HealthProbe>, Syste
 struct EtcdClient {
     gateway: Gateway,
     settings: Settings,
-    /// The watches of the assigned logs.
-    watches: Vec<Watch>,
+    streams: Streams,
 }
 
 impl EtcdClient {
     async fn execute(&mut self, call: &Call, until: Instant) -> CallResult<Returned> {
         let kv = Kv { gateway: &self.gateway, reads: self.settings.reads, until };
+        if let Some(call) = StoreCall::of(call) {
+            return kv.call_store(&call, &mut self.streams).await;
+        }
         match call {
             Call::ReadCopy => kv.copy().await,
             Call::Read { key } => kv.read(key).await,
@@ -86,12 +91,6 @@ impl EtcdClient {
             Call::ReadRange(range) => kv.read_range(range).await,
             Call::DeleteRange(range) => kv.delete_range(range).await,
             Call::Txn { ops } => kv.transact(ops).await,
-            Call::Send { key, value } => kv.send(key, value).await,
-            Call::Assign { keys } => {
-                self.watches = keys.iter().cloned().map(Watch::new).collect();
-                Ok(Returned::Done)
-            }
-            Call::Poll { .. } => kv.poll(&mut self.watches).await,
             _ => Err(Outcome::Fail(format!("{}: the etcd client does not support this call", call.f()))),
         }
     }

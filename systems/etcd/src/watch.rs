@@ -1,214 +1,179 @@
-//! Logs of keys that are watched.
+//! Streams of watches. A stream is only read during a call, so a client that waits makes the member wait, too.
 //!
-//! The log `w1` is all keys that begin with `w1/`. Each record is put under a key of its own, and its offset is the
-//! revision of the put. A reader watches these keys from the first revision on. etcd guarantees all events, once, in
-//! the order of revisions, and that a watch that broke continues where it stopped.
-//!
-//! A poll asks the member for the last revision of the log, and waits until the watch has reached it.
+//! The client neither sorts messages nor opens a stream again: the history shows what the member has sent.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use rashomon_description::short_reason;
-use rashomon_history::{Key, Outcome, Record, Returned, Value};
-use reqwest::Response;
-use serde::{Deserialize, Serialize};
+use rashomon_history::etcd::{Received, Revision, StepType, StreamRequest, WatchEvent, WatchRequest, WatchResponse};
+use rashomon_history::{ErrorCode, Outcome};
+use serde::Deserialize;
+use serde_json::{Value as Json, json};
 use tokio::time::{Instant, timeout_at};
 
-use crate::gateway::{check_size, classify, malformed};
-use crate::kv::{CallResult, Kv, stored};
+use crate::kv::{CallResult, Kv};
+use crate::lines::Lines;
 use crate::outcome::RequestError;
-use crate::wire::{Bytes, Done, KeyValue, Number, PutRequest, RangeRequest, RangeResponse, Stored};
+use crate::store::entry;
+use crate::wire::{Bytes, Done, Header, KeyValue, Number, RangeRequest};
 
-/// A range of keys that is a log.
-const KEYS: i64 = 3;
-/// Separates the name of a log from that of a key in it.
-const IN_LOG: char = '/';
-/// The byte after [`IN_LOG`]: the end of all keys of a log.
-const AFTER_LOG: char = '0';
-/// The largest number of events in one poll: a member under test may send without an end.
-const EVENTS_MAX: usize = 1 << 20;
+/// How long a call waits for a further message.
+const MESSAGE_TIMEOUT: Duration = Duration::from_millis(5);
+/// The largest number of messages in one call: a member under test may send without an end.
+const MAX_MESSAGES: usize = 10_000;
+/// The `watch_id` of a progress notice for all watches of a stream.
+const ALL_WATCHES: &str = "-1";
 
-/// The position of one client in one log.
-pub(crate) struct Watch {
-    log: Key,
-    /// The last revision whose events were received.
-    last_revision: u64,
-    /// Received records that no poll has returned yet.
-    events: VecDeque<Record>,
-    stream: Option<Stream>,
-}
+/// The open streams of one client, by their numbers.
+#[derive(Default)]
+pub(crate) struct Streams(BTreeMap<u64, Stream>);
 
-/// An open watch, and the beginning of its next line.
 struct Stream {
-    response: Response,
-    partial: Vec<u8>,
-    /// The length of the beginning of `partial` without a line break.
-    searched: usize,
-}
-
-#[derive(Serialize)]
-struct WatchRequest {
-    create_request: WatchCreateRequest,
-}
-
-#[derive(Serialize)]
-struct WatchCreateRequest {
-    key: Bytes,
-    range_end: Bytes,
-    start_revision: Number,
-}
-
-/// One line of the stream.
-#[derive(Deserialize)]
-struct Line {
-    result: WatchResponse,
+    lines: Lines,
+    /// The number of requested watches. etcd numbers them from 0.
+    watches: usize,
+    /// Those that the member has confirmed, and not canceled.
+    active: BTreeSet<usize>,
+    canceled: usize,
 }
 
 #[derive(Deserialize, Default)]
 #[serde(default)]
-struct WatchResponse {
+struct Message {
+    header: Header,
+    watch_id: Option<String>,
+    created: bool,
     canceled: bool,
     cancel_reason: String,
+    compact_revision: Number,
     events: Vec<Event>,
 }
 
 #[derive(Deserialize, Default)]
 #[serde(default)]
 struct Event {
+    r#type: String,
     kv: KeyValue,
+    prev_kv: Option<KeyValue>,
 }
 
-fn first_key(log: &Key) -> Bytes {
-    format!("{log}{IN_LOG}").as_str().into()
-}
+impl Streams {
+    pub(crate) async fn open(&mut self, kv: &Kv<'_>, request: &StreamRequest) -> CallResult<Received> {
+        self.0.remove(&request.replaces);
+        let stream = Stream::open(kv, &request.watches, request.requests_progress).await?;
+        self.0.insert(request.stream, stream);
+        Ok(Received::default())
+    }
 
-fn after_last_key(log: &Key) -> Bytes {
-    format!("{log}{AFTER_LOG}").as_str().into()
+    /// A call that fails has consumed no message, and leaves the stream open.
+    pub(crate) async fn receive(&mut self, kv: &Kv<'_>, number: u64) -> CallResult<Received> {
+        let not_open = || Outcome::Fail(format!("{}: the stream is not open", ErrorCode::NotSent));
+        let stream = self.0.get_mut(&number).ok_or_else(not_open)?;
+        // A success must show that the member runs. Messages may have arrived before it was paused or killed.
+        kv.revision(true).await?;
+        let mut received = Received::default();
+        while received.end.is_none() && received.messages.len() < MAX_MESSAGES {
+            let until = kv.until.min(Instant::now() + MESSAGE_TIMEOUT);
+            match stream.read_message(until, &mut received).await {
+                Ok(()) => {}
+                Err(RequestError::Timeout) => break,
+                Err(error) => received.end = Some(short_reason(error)),
+            }
+        }
+        if received.end.is_some() {
+            self.0.remove(&number);
+        }
+        Ok(received)
+    }
 }
 
 impl Kv<'_> {
-    /// Appends a record to a log, under a key that depends only on the record.
-    pub(crate) async fn send(&self, log: &Key, value: &Value) -> CallResult<Returned> {
-        let name = match value {
-            Value::Int(number) => number.rem_euclid(KEYS),
-            _ => 0,
-        };
-        let key = format!("{log}{IN_LOG}{name}").as_str().into();
-        let put = PutRequest { key, value: Stored::One(value.clone()).encode() };
-        let done: Done = self.change("kv/put", &put).await?;
-        Ok(Returned::Offset(done.header.revision.0))
+    pub(crate) async fn catch_up(&self, request: &WatchRequest) -> CallResult<Received> {
+        let current = self.revision(false).await?;
+        let mut stream = Stream::open(self, std::slice::from_ref(request), false).await?;
+        let mut received = Received::default();
+        let mut is_behind = request.revision <= current;
+        while is_behind && received.end.is_none() && received.messages.len() < MAX_MESSAGES {
+            stream.read_message(self.until, &mut received).await.map_err(RequestError::of_read)?;
+            let last_event = received.messages.last().and_then(|(_, message)| message.events.last());
+            is_behind = last_event.is_none_or(|event| event.revision < current);
+        }
+        Ok(received)
     }
 
-    /// The revision of the last write to the log, as the member knows it.
-    async fn last_written(&self, log: &Key) -> CallResult<u64> {
-        let range = RangeRequest { key: first_key(log), range_end: Some(after_last_key(log)), serializable: true };
-        let response: RangeResponse = self.get("kv/range", &range).await?;
-        Ok(response.kvs.iter().map(|entry| entry.mod_revision.0).max().unwrap_or_default())
-    }
-
-    /// All records that were received since the last poll.
-    pub(crate) async fn poll(&self, watches: &mut [Watch]) -> CallResult<Returned> {
-        let mut records = Vec::new();
-        for watch in &mut *watches {
-            let end = self.last_written(&watch.log).await?;
-            watch.advance_to(self, end).await?;
-        }
-        for watch in watches {
-            records.extend(watch.events.drain(..));
-        }
-        Ok(Returned::Records(records))
+    /// The revision of the member if the read is serializable, and otherwise that of the cluster.
+    async fn revision(&self, serializable: bool) -> CallResult<Revision> {
+        let request = RangeRequest { key: "rashomon".into(), range_end: None, serializable };
+        let done: Done = self.get("kv/range", &request).await?;
+        Ok(done.header.revision.signed())
     }
 }
 
-impl Watch {
-    pub(crate) fn new(log: Key) -> Self {
-        Self { log, last_revision: 0, events: VecDeque::new(), stream: None }
-    }
-
-    /// Reads all events up to this revision. Received events are kept, also if the deadline passes before.
-    async fn advance_to(&mut self, kv: &Kv<'_>, revision: u64) -> CallResult<()> {
-        while self.last_revision < revision {
-            let mut stream = match self.stream.take() {
-                Some(stream) => stream,
-                None => self.open(kv).await?,
-            };
-            let response = match stream.next(kv.until).await {
-                Ok(response) => response,
-                Err(reason) => {
-                    // A slow watch continues, a broken one is opened again.
-                    self.stream = (reason == RequestError::Timeout).then_some(stream);
-                    let log = &self.log;
-                    let last_revision = self.last_revision;
-                    let reason =
-                        format_args!("the watch of {log} reached revision {last_revision}, not {revision}: {reason}");
-                    return Err(Outcome::Fail(short_reason(reason)));
-                }
-            };
-            if response.canceled {
-                let reason = format_args!("etcd ended the watch of {}: {}", self.log, response.cancel_reason);
-                return Err(Outcome::Fail(short_reason(reason)));
-            }
-            self.stream = Some(stream);
-            self.take(&response)?;
-            kv.gateway.pause_gate.pass().await;
+impl From<&Event> for WatchEvent {
+    fn from(event: &Event) -> Self {
+        let changed = entry(&event.kv);
+        Self {
+            r#type: if event.r#type == "DELETE" { StepType::Delete } else { StepType::Put },
+            key: changed.key,
+            value: changed.value,
+            revision: changed.mod_revision,
+            is_create: event.kv.create_revision == event.kv.mod_revision,
+            prev_value: event.prev_kv.as_ref().map(entry),
         }
-        Ok(())
-    }
-
-    fn take(&mut self, response: &WatchResponse) -> CallResult<()> {
-        if self.events.len() + response.events.len() > EVENTS_MAX {
-            return Err(Outcome::Fail(format!("the watch of {} returned more than {EVENTS_MAX} events", self.log)));
-        }
-        for event in &response.events {
-            let value = match stored(&event.kv)? {
-                Stored::One(value) => value,
-                Stored::Many(_) => return Err(Outcome::Fail(format!("{} holds a list", self.log))),
-            };
-            let offset = event.kv.mod_revision.0;
-            self.last_revision = self.last_revision.max(offset);
-            self.events.push_back(Record { key: self.log.clone(), offset, value });
-        }
-        Ok(())
-    }
-
-    /// Continues after the last event.
-    async fn open(&self, kv: &Kv<'_>) -> CallResult<Stream> {
-        let create_request = WatchCreateRequest {
-            key: first_key(&self.log),
-            range_end: after_last_key(&self.log),
-            start_revision: Number(self.last_revision + 1),
-        };
-        kv.gateway.pause_gate.pass().await;
-        let question = WatchRequest { create_request };
-        let opened =
-            timeout_at(kv.until, kv.gateway.send("watch", &question)).await.unwrap_or(Err(RequestError::Timeout));
-        Ok(Stream { response: opened.map_err(RequestError::of_read)?, partial: Vec::new(), searched: 0 })
     }
 }
 
 impl Stream {
-    /// The next line. If it is not complete in time, its beginning is kept.
-    async fn next(&mut self, until: Instant) -> Result<WatchResponse, RequestError> {
-        loop {
-            // A stream that always has more would never let the timeout below take effect.
-            if Instant::now() >= until {
-                return Err(RequestError::Timeout);
-            }
-            if let Some(end) = self.partial[self.searched..].iter().position(|byte| *byte == b'\n') {
-                let line: Vec<u8> = self.partial.drain(..=self.searched + end).collect();
-                self.searched = 0;
-                if line.trim_ascii().is_empty() {
-                    continue;
-                }
-                return serde_json::from_slice::<Line>(&line).map(|line| line.result).map_err(|_| malformed(&line));
-            }
-            self.searched = self.partial.len();
-            check_size(&self.partial)?;
-            match timeout_at(until, self.response.chunk()).await.map_err(|_| RequestError::Timeout)? {
-                Ok(Some(chunk)) => self.partial.extend_from_slice(&chunk),
-                Ok(None) => return Err(RequestError::Broken("the stream ended".into())),
-                Err(error) => return Err(classify(error)),
-            }
-        }
+    /// Sends all requests at once: the gateway reads no more of them after its first message.
+    async fn open(kv: &Kv<'_>, watches: &[WatchRequest], requests_progress: bool) -> CallResult<Self> {
+        let mut requests: Vec<Json> = watches.iter().map(create_request).collect();
+        requests.extend(requests_progress.then(|| json!({"progress_request": {}})));
+        kv.gateway.pause_gate.pass().await;
+        let sent = timeout_at(kv.until, kv.gateway.send("watch", &requests)).await;
+        let response = sent.unwrap_or(Err(RequestError::Timeout)).map_err(RequestError::of_read)?;
+        Ok(Self { lines: Lines::new(response), watches: watches.len(), active: BTreeSet::new(), canceled: 0 })
     }
+
+    async fn read_message(&mut self, until: Instant, received: &mut Received) -> Result<(), RequestError> {
+        let message: Message = self.lines.next(until).await?;
+        let response = WatchResponse {
+            events: message.events.iter().map(WatchEvent::from).collect(),
+            is_progress_notify: message.events.is_empty() && !message.created && !message.canceled,
+            is_created: message.created,
+            revision: message.header.revision.signed(),
+            compact_revision: message.compact_revision.signed(),
+            ..WatchResponse::default()
+        };
+        let id = message.watch_id.as_deref().unwrap_or("0");
+        if id == ALL_WATCHES && response.is_progress_notify {
+            received.messages.extend(self.active.iter().map(|index| (*index, response.clone())));
+            return Ok(());
+        }
+        let index = id.parse().ok().filter(|index| *index < self.watches);
+        let unknown = || RequestError::Malformed(format!("no watch has the number {id}: {}", message.cancel_reason));
+        let index = index.ok_or_else(unknown)?;
+        if message.created {
+            self.active.insert(index);
+        }
+        if message.canceled && self.active.remove(&index) {
+            self.canceled += 1;
+        }
+        received.messages.push((index, response));
+        received.end = (self.canceled == self.watches).then(|| "all watches were canceled".into());
+        Ok(())
+    }
+}
+
+fn create_request(watch: &WatchRequest) -> Json {
+    let key = Bytes::from(watch.key.as_str());
+    // No text has the byte 255.
+    let range_end = if watch.with_prefix { [&key.0[..], &[u8::MAX]].concat() } else { Vec::new() };
+    json!({"create_request": {
+        "key": key,
+        "range_end": Bytes(range_end),
+        "start_revision": watch.revision,
+        "progress_notify": watch.with_progress_notify,
+        "prev_kv": watch.with_previous,
+    }})
 }

@@ -33,6 +33,13 @@ impl<'de> Deserialize<'de> for Bytes {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub(crate) struct Number(pub(crate) u64);
 
+impl Number {
+    /// Revisions and versions have a sign in etcd's API.
+    pub(crate) fn signed(self) -> i64 {
+        self.0.cast_signed()
+    }
+}
+
 impl Serialize for Number {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(&self.0)
@@ -62,6 +69,7 @@ pub(crate) struct KeyValue {
     pub(crate) value: Bytes,
     pub(crate) create_revision: Number,
     pub(crate) mod_revision: Number,
+    pub(crate) version: Number,
 }
 
 #[derive(Clone, Debug, Serialize)]

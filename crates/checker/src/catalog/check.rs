@@ -20,7 +20,7 @@ use crate::models::{
     ReentrantFencedMutex, ReentrantMutex, Register, Scope, Semaphore, Set, VersionedRegister, check_history,
 };
 use crate::options::Options;
-use crate::properties::{BankRules, Property, PropertyReport, check_etcd};
+use crate::properties::{BankRules, EtcdSource, Property, PropertyReport, check_etcd, exchanges_of};
 use crate::recorded::HistoryModel;
 use crate::report::{Damage, Kind, Report, UnknownReason, Verdict};
 use crate::sequential::check_sequential;
@@ -155,13 +155,10 @@ impl Model {
         if self != Self::Etcd {
             return Err(ModelError::EtcdReport);
         }
-        let strict = RequestedConsistency::Transactions(Consistency::StrictSerializable);
-        if parameters.consistency.is_some_and(|level| ![RequestedConsistency::Linearizable, strict].contains(&level)) {
-            return Err(Check { model: self, parameters, operations, options }.wrong_level("linearizable"));
-        }
-        let result = ModelReport::Property(check_etcd(operations, exchanges, options)?);
+        let check = Check { model: self, parameters, operations, options };
+        let (result, verification) = check.etcd(exchanges, EtcdSource::Report)?;
         let consistency = parameters.consistency;
-        Ok(Checked { model: self, consistency, result, verification: None, operations: None, alternatives: Vec::new() })
+        Ok(Checked { model: self, consistency, result, verification, operations: None, alternatives: Vec::new() })
     }
 }
 
@@ -251,7 +248,9 @@ impl Check<'_> {
             }
             Model::Fencing => self.property(&Property::Fencing),
             Model::Commit => self.property(&Property::Commit),
-            Model::Etcd => Err(ModelError::EtcdReport),
+            Model::Etcd => {
+                self.etcd(&exchanges_of(self.operations).ok_or(ModelError::EtcdReport)?, EtcdSource::Workload)
+            }
             Model::Custom => Err(ModelError::NoneFits),
             Model::Copies => self.property(&Property::Copies),
             Model::Discovery => self.property(&Property::Discovery { ttl: parameters.ttl, delta: parameters.delta }),
@@ -261,6 +260,18 @@ impl Check<'_> {
                 negative_balances_allowed: parameters.negative_balances_allowed,
             })),
         }
+    }
+
+    fn etcd(&self, exchanges: &[Exchange], source: EtcdSource) -> Result<Verified, ModelError> {
+        let strict = RequestedConsistency::Transactions(Consistency::StrictSerializable);
+        if self
+            .parameters
+            .consistency
+            .is_some_and(|level| ![RequestedConsistency::Linearizable, strict].contains(&level))
+        {
+            return Err(self.wrong_level("linearizable"));
+        }
+        Ok((ModelReport::Property(check_etcd(self.operations, exchanges, source, self.options)?), None))
     }
 
     fn linearizable(&self, model: &impl HistoryModel) -> Result<Verified, ModelError> {

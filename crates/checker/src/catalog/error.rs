@@ -33,7 +33,9 @@ pub enum ModelError {
     )]
     NoneFits,
     /// A report of etcd has another model, or another history has the model of etcd.
-    #[error("the model etcd and the report folders of etcd's robustness tests only fit each other; leave out --model")]
+    #[error(
+        "reports of etcd's tests need the model etcd, which only fits them and the workload watch; leave out --model"
+    )]
     EtcdReport,
     /// The program of a custom model failed. The history may be valid or not.
     #[error("{0}")]

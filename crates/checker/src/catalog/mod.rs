@@ -100,7 +100,7 @@ models! {
     Fencing = "fencing", "a protected resource accepts no older fencing tokens: add or write that returns its number and token";
     Copies = "copies", "all nodes of a store with versions have the same data: read of all local data of a node";
     Discovery = "discovery", "instances of a service are listed until --ttl after their last heartbeat, with a delay of at most --delta: register, heartbeat, deregister, list";
-    Etcd = "etcd", "report folders of etcd's robustness tests: ranges, transactions, leases and watches match the revisions";
+    Etcd = "etcd", "etcd's robustness tests and the workload watch: ranges, transactions, leases and watches match the revisions";
     Commit = "commit", "all nodes make the same decisions, and transactions are atomic: txn, read of decisions";
 }
 

@@ -45,7 +45,7 @@ mod total_queue;
 
 pub use crate::report::AnomalyKind;
 pub use bank::BankRules;
-pub(crate) use etcd::check_etcd;
+pub(crate) use etcd::{EtcdSource, check_etcd, exchanges_of};
 pub use report::{MAX_LISTED, PropertyAnomaly, PropertyReport, PropertyStatistics, Quantiles};
 
 use std::time::Duration;

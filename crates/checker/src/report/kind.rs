@@ -208,8 +208,21 @@ kinds! {
     WrongResponse = "wrong-response", "a response does not match the store at its revision";
     /// No request can have created a revision of etcd.
     UnexplainedRevision = "unexplained-revision", "the store changed without a request";
-    /// A watch of etcd skipped, repeated, reordered or invented an event.
-    WrongEvents = "wrong-events", "a watch did not report the changes of the store exactly and in order";
+    ReusedRevision = "reused-revision", "a write got a revision that already existed";
+    LostLease = "lost-lease", "a lease was gone although no client had revoked it";
+    WatchUnordered = "watch-unordered", "a watch reported an older change after a newer one";
+    WatchDuplicate = "watch-duplicate", "a watch reported a change twice";
+    WatchMissedPut = "watch-missed-put", "a watch skipped a put";
+    WatchMissedDelete = "watch-missed-delete", "a watch skipped a delete";
+    WatchSplitRevision = "watch-split-revision", "a watch split the changes of one revision over several messages";
+    WatchLateStart = "watch-late-start", "a watch skipped the first changes from its start revision on";
+    WatchBeforeStart = "watch-before-start", "a watch reported a change from before its start revision";
+    WatchEarlyProgress = "watch-early-progress", "a watch reported progress before it had reported all changes up to there";
+    WatchOldProgress = "watch-old-progress", "the progress of a watch went back";
+    WatchWrongEvent = "watch-wrong-event", "a watch reported a change that did not happen to its keys";
+    WatchWrongPrevious = "watch-wrong-previous", "a watch was wrong about the state of a key before a change";
+    WatchMissingPrevious = "watch-missing-previous", "an event lacks the previous value although it was not compacted";
+    WatchWronglyCanceled = "watch-wrongly-canceled", "a watch was canceled although its next events were not compacted";
     Disagreement = "disagreement", "a transaction was committed at one node and aborted at another";
     /// A transaction was still waiting for its decision after all faults had healed.
     Undecided = "undecided", "a transaction was never decided";

@@ -74,6 +74,7 @@ impl DescribedSystem {
         let programs = self.installed(cluster.plan)?;
         let settings = cluster.plan.settings.as_map();
         let template = Template::new(&self.description, settings, &nodes, &values(host), programs.root());
+        let template = template.with_workload(cluster.plan.workload.name());
         Ok(template.with_paths(|name| programs.path(name)).replaced(host.replacements))
     }
 

@@ -130,6 +130,7 @@ impl<'a> Template<'a> {
             nodes => Vec::from_iter(nodes.iter().map(value_of)),
             first_start => true,
             replaced => 0,
+            workload => "",
             settings => settings,
             version => description.selected_version().map_or(Value::UNDEFINED, Value::from),
             binaries => binaries,
@@ -151,6 +152,11 @@ impl<'a> Template<'a> {
     /// The templates after faults have deleted the data of the node this many times.
     pub(crate) fn replaced(self, times: u32) -> Self {
         Self { values: context! { replaced => times, ..self.values.clone() }, ..self }
+    }
+
+    /// The templates for a run of the workload with this name.
+    pub(crate) fn with_workload(self, name: &str) -> Self {
+        Self { values: context! { workload => name, ..self.values.clone() }, ..self }
     }
 
     /// The templates for all starts after the first one.
@@ -339,7 +345,7 @@ impl<'a> Template<'a> {
         fill(template, &self.values).map_err(|problem| TemplateError {
             field: field.into(),
             problem: format!(
-                "{problem} of {:?}; there are node, name, ip, data, port, role, nodes, roles, settings, first_start, replaced, ttl_ms and root",
+                "{problem} of {:?}; there are node, name, ip, data, port, role, nodes, roles, settings, first_start, replaced, workload, ttl_ms and root",
                 shortened(template, 500)
             ),
         })

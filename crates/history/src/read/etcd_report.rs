@@ -106,13 +106,7 @@ fn request(line: Line) -> Result<(Operation, Exchange), String> {
     } else if !output.error.is_empty() || output.persisted {
         Outcome::Info(output.error.clone())
     } else {
-        let is_complete = match (&input.txn, &output.txn) {
-            (Some(txn), result) => {
-                result.as_ref().is_some_and(|result| result.results.len() == txn.steps(result.failure).len())
-            }
-            (None, _) => input.range.is_some() == output.range.is_some(),
-        };
-        if !is_complete || output.revision < 1 && (input.txn.is_some() || input.range.is_some()) {
+        if !output.is_complete_for(&input) {
             return Err("the response has no error, but lacks its revision or the result of a step".into());
         }
         let returned = Returned::Txn(steps(&input, Some(&output)));
@@ -180,5 +174,5 @@ fn watch(watch: Watch, process: ProcessId) -> (Operation, Exchange) {
     let call = Call::Poll { keys: vec![key.into()] };
     let outcome = Outcome::Ok(Returned::Records(records.collect()));
     let operation = operation(process, call, outcome, times().min().unwrap_or(0), times().max().unwrap_or(0));
-    (operation, Exchange::Watch(watch))
+    (operation, Exchange::Watches(vec![watch]))
 }

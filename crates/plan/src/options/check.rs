@@ -156,6 +156,11 @@ impl TestOptions {
                 "--partition-clients needs partitions, which this cluster of {name} can't have: leave it out"
             ));
         }
+        if self.hosts.is_some() && workload.requirements().whole_store {
+            return impossible(format!(
+                "the workload {workload} needs an empty store, and removes old revisions of all keys: run it without --hosts"
+            ));
+        }
         let is_random = self.environment == Environment::Simulation && self.workload.is_none();
         let workloads = if is_random { self.system.workloads() } else { &[workload] };
         self.check_consistency(workloads)?;

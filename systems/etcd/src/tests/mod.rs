@@ -162,41 +162,6 @@ async fn an_isolated_member_serves_only_serializable_reads() {
     assert_eq!(cluster.status(1).await, None);
 }
 
-fn records(outcome: Outcome) -> Vec<(u64, Value)> {
-    match outcome {
-        Outcome::Ok(Returned::Records(records)) => {
-            records.into_iter().map(|record| (record.offset, record.value)).collect()
-        }
-        other => panic!("{other:?}"),
-    }
-}
-
-#[tokio::test]
-async fn a_watch_returns_all_records_in_order_and_resumes_after_the_last_one() {
-    let Some(cluster) = Cluster::start(1).await else { return };
-    let mut writer = cluster.client(0, &[]);
-    let mut reader = cluster.client(0, &[]);
-    let log = || Key::from("w1");
-    let poll = || Call::Poll { keys: Vec::new() };
-    assert_eq!(call_once(&mut reader, Call::Assign { keys: vec![log()] }).await, DONE);
-    assert_eq!(records(call_once(&mut reader, poll()).await), []);
-    let mut sent = Vec::new();
-    for value in 1..=20_i64 {
-        // Not part of the log.
-        assert_eq!(call_once(&mut writer, write("w10", value)).await, DONE);
-        match call_once(&mut writer, Call::Send { key: log(), value: value.into() }).await {
-            Outcome::Ok(Returned::Offset(offset)) => sent.push((offset, Value::Int(value))),
-            other => panic!("{other:?}"),
-        }
-        if value == 10 {
-            assert_eq!(records(call_once(&mut reader, poll()).await), sent);
-        }
-    }
-    assert_eq!(records(call_once(&mut reader, poll()).await), sent[10..]);
-    assert_eq!(call_once(&mut reader, Call::Assign { keys: vec![log()] }).await, DONE);
-    assert_eq!(records(call_once(&mut reader, poll()).await), sent, "from the beginning");
-}
-
 #[tokio::test]
 async fn a_member_returns_its_own_copy() {
     let Some(cluster) = Cluster::start(1).await else { return };

@@ -2,11 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use rashomon_history::Outcome;
 use rashomon_history::etcd::{Exchange, Lease, Request, Step, StepType};
 
 use super::store::{Completed, Mismatch};
 use crate::properties::run::{Halt, Run};
 use crate::report::AnomalyKind;
+
+/// A part of etcd's error.
+const NOT_FOUND: &str = "lease not found";
 
 fn leases(steps: &[Step]) -> impl Iterator<Item = i64> {
     steps.iter().filter(|step| step.r#type == StepType::Put).map(|step| step.put.lease).filter(|id| *id != 0)
@@ -23,6 +27,35 @@ pub(super) fn expiries(exchanges: &[Exchange]) -> Vec<(u32, Request)> {
     }
     let revocation = |id| Request { lease_revoke: Some(Lease { id }), ..Request::default() };
     first_puts.into_iter().map(|(id, position)| (position, revocation(id))).collect()
+}
+
+/// Reports requests that did not find a lease between its grant and its first revocation. Only for leases that can't expire.
+pub(super) fn check_rejections(run: &mut Run<'_>, exchanges: &[Exchange]) -> Result<(), Halt> {
+    let mut grants = BTreeMap::new();
+    let mut revocations = BTreeMap::new();
+    let mut rejections = Vec::new();
+    for (position, request) in super::requests(exchanges) {
+        run.step()?;
+        match (&run.operation(position).outcome, &request.lease_grant, &request.lease_revoke) {
+            (Outcome::Fail(error), ..) if error.contains(NOT_FOUND) => rejections.push((position, request)),
+            (Outcome::Ok(_), Some(lease), _) => _ = grants.insert(lease.id, position),
+            (Outcome::Ok(_) | Outcome::Info(_), _, Some(lease)) => _ = revocations.entry(lease.id).or_insert(position),
+            _ => {}
+        }
+    }
+    for (position, request) in rejections {
+        let steps = request.txn.iter().flat_map(|txn| [txn.steps(false), txn.steps(true)]);
+        let used: Vec<i64> =
+            steps.flat_map(leases).chain(request.lease_revoke.as_ref().map(|lease| lease.id)).collect();
+        let [id] = used[..] else { continue };
+        let writer = grants.get(&id).copied().filter(|grant| super::precedes(run, *grant, position));
+        if writer.is_some() && revocations.get(&id).is_none_or(|first| super::precedes(run, position, *first)) {
+            let description =
+                format!("The lease {id} was granted and not revoked, but a later request did not find it");
+            Mismatch { writer, ..Mismatch::new(AnomalyKind::LostLease, position, description) }.report(run);
+        }
+    }
+    Ok(())
 }
 
 /// Reports puts that succeeded with a lease that was revoked before.

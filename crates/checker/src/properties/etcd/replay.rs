@@ -21,6 +21,8 @@ struct Replay<'r, 'a> {
     /// Requests with an unknown outcome that can change the store, by invocation.
     failed: Vec<(u32, &'a Request)>,
     watches: &'r [Stream<'a>],
+    /// For each revision, the watches that must report its changes.
+    covering: BTreeMap<Revision, Vec<&'r Stream<'a>>>,
     /// The watches of all keys that requests write.
     complete_watches: Vec<&'r Stream<'a>>,
     has_creates: bool,
@@ -58,6 +60,14 @@ pub(super) fn check<'a>(
     for deadline in replay.deadlines.values_mut().rev() {
         earliest = earliest.min(*deadline);
         *deadline = earliest;
+    }
+    // Each request creates at most one revision, whatever a watch claims.
+    let max_revision = (1 + exchanges.len() + expiries.len()) as Revision;
+    for watch in watches {
+        for revision in (watch.first.max(1)..=watch.last.min(max_revision)).filter(|revision| watch.covers(*revision)) {
+            run.step()?;
+            run.push(replay.covering.entry(revision).or_default(), watch)?;
+        }
     }
     for event in watches.iter().flat_map(Stream::events) {
         replay.has_creates |= event.is_create;
@@ -192,7 +202,7 @@ impl<'a> Replay<'_, 'a> {
             |gap: &Gap<'a>| self.complete_watches.iter().any(|watch| watch.covers(gap.before.revision + 1));
         let depends_on_values = match mismatch.kind {
             AnomalyKind::WrongResponse => true,
-            AnomalyKind::WrongEvents => store.revision > last_gap,
+            AnomalyKind::WatchWrongPrevious => store.revision > last_gap,
             _ => false,
         };
         is_put_since || depends_on_values && gaps.iter().all(is_watched)
@@ -202,7 +212,9 @@ impl<'a> Replay<'_, 'a> {
     fn observe(&self, store: &mut Store<'a>, changes: &[Change<'a>], writer: Option<u32>) -> Result<(), Mismatch<'a>> {
         let revision = store.revision;
         // Watches come first: `is_certain` relies on them when a read does not fit.
-        self.watches.iter().try_for_each(|watch| watch.compare(revision, changes, writer, self.has_creates))?;
+        for watch in self.covering.get(&revision).into_iter().flatten() {
+            watch.compare(revision, changes, self.has_creates).map_err(|mismatch| Mismatch { writer, ..mismatch })?;
+        }
         for read in self.reads.get(&revision).into_iter().flatten().filter(|read| Some(read.position) != writer) {
             if read.is_write() || !store.execute(read.position, read.request, Some(read.response))?.is_empty() {
                 let description =
@@ -266,7 +278,7 @@ impl<'a> Replay<'_, 'a> {
     fn unexplained(&self, revision: Revision) -> Mismatch<'a> {
         let read = self.puts.get(&revision).and_then(|puts| puts.values().next().copied());
         let response = || self.deadlines.range(revision..).next().map(|(_, (_, position))| *position);
-        let watch = || self.watches.iter().find(|watch| watch.last >= revision).map(|watch| watch.position);
+        let watch = || self.watches.iter().find(|watch| watch.last >= revision).map(|watch| watch.receiver(revision));
         let description = format!(
             "The store reached revision {revision}, but no successful write created it, and no failed request that \
              began in time fits the reads"

@@ -186,10 +186,7 @@ pub(super) struct Completed<'a> {
 impl Completed<'_> {
     /// Whether the response shows that the request created its revision. That of a revoked lease does not show it.
     pub(super) fn is_write(&self) -> bool {
-        let Some(txn) = &self.request.txn else { return false };
-        let Some(result) = &self.response.txn else { return false };
-        txn.steps(result.failure).iter().any(|step| step.r#type == StepType::Put)
-            || result.results.iter().any(|result| result.deleted > 0)
+        self.response.changes(self.request).next().is_some()
     }
 }
 

@@ -1,8 +1,13 @@
 //! The requests and responses in the reports of etcd's robustness tests, with the names that Go writes.
 //!
 //! Ranges, conditions and leases have no equivalent among our calls, so a history keeps them beside its operations.
+//! The workload `watch` records the same types as custom calls.
 
-use serde::{Deserialize, Deserializer};
+mod call;
+
+use serde::{Deserialize, Deserializer, Serialize};
+
+pub use call::{Received, StoreCall, StreamRequest, decode_result, encode_result};
 
 /// A number that etcd gives to each change of the whole store. An empty store has the revision 1.
 pub type Revision = i64;
@@ -13,8 +18,8 @@ pub type Revision = i64;
 pub enum Exchange {
     /// A request. It has no response if it failed; it may then have taken effect or not.
     Request(Request, Option<Response>),
-    /// A watch with all of its responses.
-    Watch(Watch),
+    /// The watches that the operation has opened, with all of their responses.
+    Watches(Vec<Watch>),
 }
 
 /// Go writes an empty list as `null`.
@@ -22,11 +27,15 @@ fn list<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Resu
     Ok(Option::deserialize(deserializer)?.unwrap_or_default())
 }
 
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
 /// Declares structs of Go: missing fields have their zero value, and unknown ones are an error.
 macro_rules! go_structs {
     ($($item:item)*) => {
         $(
-            #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Deserialize)]
+            #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
             #[serde(rename_all = "PascalCase", default, deny_unknown_fields)]
             $item
         )*
@@ -94,10 +103,13 @@ go_structs! {
         /// Which of the other fields counts.
         pub r#type: StepType,
         /// For a read.
+        #[serde(skip_serializing_if = "is_default")]
         pub range: Range,
         /// For a put.
+        #[serde(skip_serializing_if = "is_default")]
         pub put: Put,
         /// For a delete.
+        #[serde(skip_serializing_if = "is_default")]
         pub delete: Delete,
     }
 
@@ -207,9 +219,11 @@ go_structs! {
         pub with_prefix: bool,
         /// The first revision to report; 0 for the next one.
         pub revision: Revision,
-        pub(crate) with_progress_notify: bool,
+        /// Whether the watch gets progress notices while it has no events.
+        pub with_progress_notify: bool,
+        /// Whether events have the previous value of their key.
         #[serde(rename = "WithPrevKV")]
-        pub(crate) with_previous: bool,
+        pub with_previous: bool,
     }
 
     /// One message of a watch.
@@ -222,8 +236,16 @@ go_structs! {
         /// The revision of the store.
         pub revision: Revision,
         /// Nanoseconds since the start of the test.
-        pub(crate) time: u64,
-        pub(crate) error: String,
+        pub time: u64,
+        /// Why the watch has ended; only in reports.
+        pub error: String,
+        /// Whether the message confirms the watch. Reports have neither this field nor the following ones.
+        pub is_created: bool,
+        /// If it is positive, the watch ends because a compaction at this revision has removed its next events.
+        pub compact_revision: Revision,
+        /// The position of the operation that received the message.
+        #[serde(skip)]
+        pub received_by: Option<u32>,
     }
 
     /// One change of one key.
@@ -250,7 +272,7 @@ go_structs! {
 }
 
 /// The kind of a step or of an event.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub enum StepType {
     /// Reads keys.
     #[default]
@@ -265,18 +287,81 @@ pub enum StepType {
 }
 
 /// A short value, or `#` and the hash of a long one.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Deserialize)]
-#[serde(from = "ValueOrHash")]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+#[serde(from = "RecordedContent")]
 pub struct Content(pub String);
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "expected a text, or an object with \"Value\" or \"Hash\"")]
+enum RecordedContent {
+    InHistory(String),
+    InReport(ValueOrHash),
+}
 
 /// Responses have values of this many bytes or more as their hash. Some requests have them in full.
 const MIN_HASHED_BYTES: usize = 20;
 
-impl From<ValueOrHash> for Content {
-    fn from(ValueOrHash { value, hash }: ValueOrHash) -> Self {
+impl From<RecordedContent> for Content {
+    fn from(recorded: RecordedContent) -> Self {
+        let ValueOrHash { value, hash } = match recorded {
+            RecordedContent::InHistory(value) => return Self(value),
+            RecordedContent::InReport(content) => content,
+        };
         let fnv1a = |hash: u32, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
         let hash = if value.len() < MIN_HASHED_BYTES { hash } else { value.bytes().fold(0x811c_9dc5, fnv1a) };
         Self(if hash == 0 { value } else { format!("#{hash}") })
+    }
+}
+
+impl From<Put> for Step {
+    fn from(put: Put) -> Self {
+        Self { r#type: StepType::Put, put, ..Self::default() }
+    }
+}
+
+impl From<Delete> for Step {
+    fn from(delete: Delete) -> Self {
+        Self { r#type: StepType::Delete, delete, ..Self::default() }
+    }
+}
+
+impl Response {
+    /// A response that only has a revision.
+    #[must_use]
+    pub fn at(revision: Revision) -> Self {
+        Self { revision, ..Self::default() }
+    }
+
+    /// Whether it has the revision and all results that a success of this request must have.
+    #[must_use]
+    pub fn is_complete_for(&self, request: &Request) -> bool {
+        let has_results = match &request.txn {
+            Some(txn) => {
+                self.txn.as_ref().is_some_and(|result| result.results.len() == txn.steps(result.failure).len())
+            }
+            None => request.range.is_some() == self.range.is_some(),
+        };
+        let needs_revision = request.txn.is_some() || request.range.is_some();
+        has_results && (self.revision > 0 || !needs_revision)
+    }
+
+    /// The keys that a transaction has changed, each with its new value, or with `None` if it was deleted.
+    pub fn changes<'a>(&'a self, request: &'a Request) -> impl Iterator<Item = (&'a str, Option<&'a Content>)> {
+        let txn = request.txn.iter().zip(&self.txn);
+        let steps = txn.flat_map(|(txn, result)| txn.steps(result.failure).iter().zip(&result.results));
+        steps.filter_map(|(step, result)| match step.r#type {
+            StepType::Put => Some((step.put.key.as_str(), Some(&step.put.value))),
+            StepType::Delete if result.deleted > 0 => Some((step.delete.key.as_str(), None)),
+            StepType::Delete | StepType::Range => None,
+        })
+    }
+}
+
+impl WatchEvent {
+    /// `None` for a delete.
+    #[must_use]
+    pub fn new_value(&self) -> Option<&Content> {
+        (self.r#type == StepType::Put).then_some(&self.value)
     }
 }
 
