@@ -1,5 +1,5 @@
-"""`create ADDRESS REPLICAS` creates the streams. `leader IP` keeps printing the leader that this node knows.
-`remove NAME ADDRESS` removes a server from JetStream."""
+"""`create ADDRESS REPLICAS COMPRESSION` creates the streams. `leader IP` keeps printing the leader that this node knows.
+`remove NAME ADDRESS` removes a server from JetStream. `step-down ADDRESS` and `meta-step-down ADDRESS` start elections."""
 
 import json
 import sys
@@ -10,15 +10,26 @@ from connection import Connection
 from jetstream import BUCKET, EVENTS, Rejected, ServerError, request
 
 HTTP = build_opener(ProxyHandler({}))
+ADMIN = {"user": "admin", "pass": "admin"}
 # A server that is not a member for this long counts as removed.
 JOIN_TIMEOUT_S = 30
 
 
-def create(address, replicas):
+def create(address, replicas, compression):
     connection = Connection(address, time.monotonic() + 5)
     for name, prefix, config in (EVENTS, BUCKET):
         common = {"name": name, "subjects": [f"{prefix}.>"], "num_replicas": int(replicas), "allow_direct": True}
-        request(connection, f"$JS.API.STREAM.CREATE.{name}", json.dumps({**common, **config}))
+        request(connection, f"$JS.API.STREAM.CREATE.{name}", json.dumps({**common, **config, "compression": compression}))
+
+
+def step_down(address):
+    connection = Connection(address, time.monotonic() + 5)
+    for stream in (EVENTS, BUCKET):
+        request(connection, f"$JS.API.STREAM.LEADER.STEPDOWN.{stream.name}", "")
+
+
+def meta_step_down(address):
+    request(Connection(address, time.monotonic() + 5, ADMIN), "$JS.API.META.LEADER.STEPDOWN", "")
 
 
 def monitor(ip, path):
@@ -48,7 +59,7 @@ def try_remove(name, address):
     for stream in (EVENTS, BUCKET):
         while not is_redundant(name, request(connection, f"$JS.API.STREAM.INFO.{stream.name}", "")):
             time.sleep(0.25)
-    connection = Connection(address, time.monotonic() + 5, {"user": "admin", "pass": "admin"})
+    connection = Connection(address, time.monotonic() + 5, ADMIN)
     try:
         request(connection, "$JS.API.SERVER.REMOVE", json.dumps({"peer": name}))
     except ServerError as error:
@@ -81,4 +92,5 @@ def leader(ip):
         time.sleep(0.5)
 
 
-{"create": create, "leader": leader, "remove": remove}[sys.argv[1]](*sys.argv[2:])
+COMMANDS = {"create": create, "leader": leader, "remove": remove, "step-down": step_down, "meta-step-down": meta_step_down}
+COMMANDS[sys.argv[1]](*sys.argv[2:])

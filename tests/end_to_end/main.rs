@@ -58,6 +58,8 @@ mod report_speed;
 mod responses;
 mod roles;
 mod runs;
+#[cfg(target_arch = "x86_64")]
+mod safe_choices;
 mod seaweedfs;
 mod security;
 mod series;

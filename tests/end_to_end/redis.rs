@@ -45,7 +45,8 @@ fn a_holder_that_is_paused_for_longer_than_its_lease_loses_updates_unless_it_che
     if !can_install("redis") {
         return;
     }
-    let locks = "redis --workload lock-set --nemesis client --set ttl=100ms --fault-duration 250ms";
+    let locks =
+        "redis --workload lock-set --nemesis client --set ttl=100ms --set rewrite_size=64mb --fault-duration 250ms";
     let load = "--clients 3 --rate 400 --time-limit 12s";
     let naive = Run::of(&format!("{locks} {load}"));
     naive.expect_verdict("invalid", 1);

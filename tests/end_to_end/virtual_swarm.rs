@@ -8,7 +8,7 @@ use rashomon_testing::shifted_seed;
 use crate::rashomon::{BINARY, Run, can_install, has, has_fuse, read_json, split};
 
 /// Short and cheap runs.
-const SMALL: &str = "--time-limit 4s --clients 2 --workload set";
+const SMALL: &str = "--time-limit 4s --clients 2 --workload set --set rewrite_size=64mb";
 
 fn can_simulate_redis() -> bool {
     cfg!(target_arch = "x86_64") && can_install("redis")

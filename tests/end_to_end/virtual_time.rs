@@ -71,7 +71,8 @@ fn faults_delay_responses_by_their_amount() {
     for (fault, milliseconds) in
         [("none", 0..40), ("packet:delay=100ms", 90..500), ("disk:slow-sync=200ms", 200..450), ("pause", 400..550)]
     {
-        let run = if fault == "none" { run_without_faults("redis") } else { run_with_fault("redis", fault) };
+        let plain = "redis --set rewrite_size=64mb --set value_bytes=0";
+        let run = if fault == "none" { run_without_faults(plain) } else { run_with_fault("redis", fault) };
         let history = rashomon::history::read_history(&run.folder().join("history.jsonl")).unwrap();
         let latencies =
             history.operations().iter().filter_map(|operation| Some(operation.completed?.0 - operation.invoked.0));

@@ -12,7 +12,7 @@ fn options(system: &str) -> TestOptions {
 }
 
 fn plans(options: &TestOptions) -> Vec<Plan> {
-    (0..100).map(|seed| random_plan(options, seed).unwrap()).collect()
+    (0..300).map(|seed| random_plan(options, seed).unwrap()).collect()
 }
 
 fn faults(plans: &[Plan]) -> impl Iterator<Item = &ScheduledFault> {
@@ -21,12 +21,12 @@ fn faults(plans: &[Plan]) -> impl Iterator<Item = &ScheduledFault> {
 
 #[test]
 fn every_kind_and_event_is_in_some_runs_but_no_file_is_damaged() {
-    let plans = plans(&options("etcd"));
+    let plans = plans(&TestOptions { workload: "register".parse().ok(), ..options("etcd") });
     assert!(plans.iter().all(|plan| (plan.nodes, plan.rate, plan.time_limit_ms) == (3, 50, 30_000)));
     assert!(plans.iter().all(|plan| !plan.schedule.entries.is_empty()));
     for kind in options("etcd").all_faults().unwrap() {
         let runs = plans.iter().filter(|plan| plan.schedule.kinds().contains(&kind)).count();
-        assert!((10..80).contains(&runs), "{kind} is in {runs} of 100 runs");
+        assert!((15..240).contains(&runs), "{kind} is in {runs} of 300 runs");
     }
     let events: BTreeSet<String> =
         faults(&plans).filter_map(|fault| Some(fault.when.as_ref()?.event.to_string())).collect();

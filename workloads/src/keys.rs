@@ -36,6 +36,11 @@ impl KeyRotation {
         self.next_name = self.open.len() as u64;
     }
 
+    /// Replaces each key after at most this many calls.
+    pub fn limit_calls(&mut self, max: u32) {
+        self.calls_per_key = self.calls_per_key.min(max);
+    }
+
     /// Chooses a random open key, and counts the call.
     pub fn choose(&mut self, rng: &mut Rng) -> Key {
         let slot = rng.below(self.open.len());

@@ -109,6 +109,9 @@ pub trait Generator: Send {
     /// Uses at most this many keys at a time, if the workload allows it. Must be called before the first call.
     fn limit_keys(&mut self, _max: usize) {}
 
+    /// Replaces each key after at most this many calls, if the workload allows it. Must be called before the first call.
+    fn limit_calls_per_key(&mut self, _max: u32) {}
+
     /// Whether calls may be dropped without being sent, to find a write. Otherwise it observes the outcome of each one.
     fn can_skip_calls(&self) -> bool {
         true

@@ -21,7 +21,13 @@ pub fn check(combinations: &mut [Combination], file_folder: &Path, systems: &dyn
         let options = combination.options.len();
         match try_first(options) {
             Ok(plan) => {
-                let is_random = plan.environment == Environment::Simulation && !combination.has_option("workload");
+                let safe = plan.system.abilities().configuration.safe_workloads(&plan.settings);
+                let has_choice = match plan.environment {
+                    Environment::Simulation => true,
+                    Environment::VirtualTime => safe.len() > 1 && plan.faults.schedule_file.is_none(),
+                    Environment::Sandbox | Environment::Hosts => false,
+                };
+                let is_random = has_choice && !combination.has_option("workload");
                 combination.workload = (!is_random).then(|| plan.workload.to_string());
                 combination.system_name = is_file(&combination.system).then(|| plan.system.name_with_version());
             }

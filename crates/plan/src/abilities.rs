@@ -89,6 +89,12 @@ pub trait Configuration {
         true
     }
 
+    /// The workloads that the system promises to pass with these settings. Runs in virtual time choose among them. Without any,
+    /// they use the first workload of the system.
+    fn safe_workloads(&self, _settings: &Settings) -> Vec<WorkloadRef> {
+        Vec::new()
+    }
+
     /// How large a run is by default.
     fn sizes(&self, _workload: WorkloadRef, _settings: &Settings) -> Sizes {
         Sizes::default()
@@ -329,6 +335,9 @@ pub trait DynamicMembership {
 pub trait Administration {
     /// The names of its custom faults.
     fn custom_faults(&self) -> Vec<String>;
+
+    /// Whether this custom fault is maintenance that the system promises to survive, also if it is interrupted.
+    fn is_safe(&self, name: &str) -> bool;
 
     /// By name: the nodes that a custom fault can target, as in [`ScheduleOptions::custom`](rashomon_nemesis::ScheduleOptions::custom).
     ///

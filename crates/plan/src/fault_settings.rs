@@ -26,6 +26,9 @@ pub struct FaultSettings {
     /// Whether partitions cut clients off together with the node that they use. Otherwise clients reach all nodes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub cuts_clients: bool,
+    /// Whether a server may ignore a `stop` until it is killed. Only if the seed has chosen that fault: no system promises a fast stop.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub forces_stops: bool,
     /// A kind of fault that has some here is limited to them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub variants: Vec<Variant>,

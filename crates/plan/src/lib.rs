@@ -53,7 +53,7 @@ pub use final_state::{Divergence, FinalState};
 pub use finished_run::{DamagedNode, FinishedRun};
 pub use host_driver::{Driver, DriverKind, InvalidName, SshServer, TargetName};
 pub use hosts::{HostCommands, Hosts};
-pub use load::AFTER_LAST_FAULT_MS;
+pub use load::{AFTER_LAST_FAULT_MS, Burst, VALUE_BYTES, max_value_bytes, values_per_read};
 pub use locks::LockSettings;
 pub use long_run::LongRun;
 pub use options::{PlanError, TestOptions};

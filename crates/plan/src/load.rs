@@ -1,15 +1,52 @@
 //! How many requests the clients of a plan send, and until when.
 
+use std::fmt;
 use std::time::Duration;
 
-use rashomon_workloads::Pace;
+use rashomon_workloads::{APPEND, APPEND_TXN, LOG, Pace, QUEUE, REGISTER, RW_TXN, SET, TOTAL_QUEUE, WorkloadRef};
+use serde::{Deserialize, Serialize};
 
-use crate::Plan;
+use crate::{Plan, Settings};
 
 /// By default, a run with an exact schedule lasts this much longer than its last fault.
 pub const AFTER_LAST_FAULT_MS: u64 = 3_000;
 /// Requests are counted in periods of this many seconds, so that a percentage of the rate is a whole number.
 const PERIOD_SECONDS: u64 = 100;
+/// The setting for the size of values. A system declares it if its clients can store texts in place of numbers.
+pub const VALUE_BYTES: &str = "value_bytes";
+/// A read of a list or a set returns about this many elements, so each of them is smaller by this factor.
+const ELEMENTS_PER_READ: u64 = 100;
+
+/// A number of requests that the clients send without pauses.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Burst {
+    /// Its start in milliseconds since the start of the clients.
+    pub at_ms: u64,
+    /// The requests of all clients together. The end of the run also ends the burst.
+    pub requests: u64,
+}
+
+impl fmt::Display for Burst {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "up to {} requests without pauses, after {} ms", self.requests, self.at_ms)
+    }
+}
+
+/// The size of the largest value that clients write; 0 if they write plain numbers.
+#[must_use]
+pub fn max_value_bytes(settings: &Settings, workload: WorkloadRef) -> u64 {
+    let bytes: u64 = settings.parsed(VALUE_BYTES).unwrap_or(0);
+    values_per_read(workload).map_or(0, |values| bytes / values)
+}
+
+/// About how many values a read returns; `None` if the workload does not support [`VALUE_BYTES`].
+#[must_use]
+pub fn values_per_read(workload: WorkloadRef) -> Option<u64> {
+    if [REGISTER, RW_TXN].contains(&workload) {
+        return Some(1);
+    }
+    [APPEND, SET, APPEND_TXN, QUEUE, TOTAL_QUEUE, LOG].contains(&workload).then_some(ELEMENTS_PER_READ)
+}
 
 impl Plan {
     /// False if the nodes only run, so that the user can read their logs.

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use rashomon_core::{KernelBehaviors, NodeId};
 use rashomon_history::Call;
-use rashomon_nemesis::{FaultKind, Schedule, Selection};
+use rashomon_nemesis::{FaultKind, NodeSelector, Schedule, Selection};
 use rashomon_workloads::{Generator, Parameters, RequestedConsistency, Role, UnknownWorkload, WorkloadRef};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Environment, FaultSettings, Hosts, Installation, Layout, LongRun, Script, Setting, Settings, Simulation,
+    Burst, Environment, FaultSettings, Hosts, Installation, Layout, LongRun, Script, Setting, Settings, Simulation,
     SystemError, SystemRef, TestOptions,
 };
 
@@ -86,6 +86,12 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     /// How many keys the clients use at a time, if fewer than the default of the workload.
     #[serde(rename = "most_keys", default, skip_serializing_if = "Option::is_none")]
     pub max_keys: Option<u16>,
+    /// After how many calls a key is replaced by a new one, if that is sooner than the default of the workload.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_calls_per_key: Option<u32>,
+    /// Requests in addition to those of `rate`; only for real servers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub burst: Option<Burst>,
     /// The command that creates this plan again, if it does not follow from the other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub command: Option<String>,
@@ -128,6 +134,8 @@ impl SavedPlan {
             kernel: self.kernel,
             spin_loops: self.spin_loops,
             max_keys,
+            max_calls_per_key: self.max_calls_per_key,
+            burst: self.burst,
             command,
         })
     }
@@ -194,7 +202,20 @@ impl Plan {
         if let Some(max) = self.max_keys {
             generator.limit_keys(max.into());
         }
+        if let Some(max) = self.max_calls_per_key {
+            generator.limit_calls_per_key(max);
+        }
         generator
+    }
+
+    /// By name: the custom faults that the system calls safe, with the nodes that can run them.
+    #[must_use]
+    pub fn maintenance(&self) -> BTreeMap<String, NodeSelector> {
+        let Some(administration) = self.system.abilities().administration else { return BTreeMap::new() };
+        // A wrong template was reported when the plan was made.
+        let mut faults = administration.custom_targets(self.layout().servers, &self.settings).unwrap_or_default();
+        faults.retain(|name, targets| administration.is_safe(name) && !targets.nodes.is_empty());
+        faults
     }
 
     /// The roles of the nodes.
@@ -320,6 +341,10 @@ impl Plan {
         ];
         rows.extend(self.hosts.as_ref().map(|hosts| ("hosts", hosts.to_string())));
         rows.extend(self.max_keys.map(|max| ("keys", format!("at most {max} at a time"))));
+        if self.script.is_none() {
+            rows.extend(self.max_calls_per_key.map(|max| ("calls per key", format!("at most {max}"))));
+            rows.extend(self.burst.map(|burst| ("burst", burst.to_string())));
+        }
         if !self.kernel.is_empty() {
             rows.push(("kernel behavior", self.kernel.to_string()));
         }

@@ -47,7 +47,7 @@ impl<F: FnMut(usize) + Send> Strategy for Comparison<F> {
     }
 }
 
-/// The plan of a system in a comparison. Unlike in a swarm, the workload, the sizes and the kinds of faults are never random: the same
+/// The plan of a system in a comparison. Unlike in a swarm, the workload, the settings, the sizes and the kinds of faults are never random: the same
 /// seed would choose others for each system.
 ///
 /// # Errors
@@ -57,6 +57,9 @@ pub fn compared_plan(mut options: TestOptions, seed: u64) -> Result<Plan, PlanEr
         options.rate.get_or_insert(SIMULATED_RATE);
         let defaults = options.plan(seed)?;
         options.nodes.get_or_insert(options.system.sizes(defaults.workload, &defaults.settings).nodes);
+        for setting in options.system.settings().into_iter().filter(|setting| !setting.safe.is_empty()) {
+            options.settings.set(&setting.name, defaults.settings.get(&setting.name).unwrap_or(&setting.default));
+        }
         options.workload = Some(defaults.workload);
         options.clients = Some(defaults.clients);
         options.time_limit_ms = Some(defaults.time_limit_ms);

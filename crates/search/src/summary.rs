@@ -264,7 +264,7 @@ impl SeriesSummary {
         gaps
     }
 
-    /// In the simulation: what the system can do but no run did, such as `call delete`, `cas with info` or `error overloaded`.
+    /// With `--simulate`: what the system can do but no run did, such as `call delete`, `cas with info` or `error overloaded`.
     #[must_use]
     pub fn never_observed(&self) -> Vec<String> {
         let all = self.coverage.never_observed();

@@ -40,6 +40,7 @@ impl Strategy for Escalation {
 pub(crate) fn serializable_reads_of_etcd_are_not_linearizable() {
     let options = TestOptions {
         settings: Settings::default().with("reads", "serializable"),
+        workload: "register".parse().ok(),
         consistency: "linearizable".parse().ok(),
         nemesis: Some(vec![FaultKind::Partition]),
         nodes: Some(3),

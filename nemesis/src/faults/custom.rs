@@ -6,8 +6,8 @@ use rashomon_core::{Deck, NodeId, Rng, list_nodes};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ActiveFaults, Fault, FaultCommand, FaultGenerator, FaultInfo, FaultKind, FaultType, NodeGroup, NodeSelector,
-    ScheduleOptions, Selector, Targets,
+    ActiveFaults, Confirmation, Fault, FaultCommand, FaultGenerator, FaultInfo, FaultKind, FaultType, NodeGroup,
+    NodeSelector, ScheduleOptions, Selector, Targets,
 };
 
 pub(super) const INFO: FaultInfo = FaultInfo {
@@ -17,6 +17,11 @@ pub(super) const INFO: FaultInfo = FaultInfo {
     is_opt_in: true,
     needs_working_cluster: true,
     may_lose_data: true,
+    // Only commands that run in the background have a counter.
+    confirmation: Confirmation::Counter {
+        counted: "successful commands",
+        missing: "its command did not succeed: see faults.log",
+    },
     explain: |parts| format!("{} ran the fault {}", parts.subject, parts.detail.split(',').next().unwrap_or_default()),
     colors: ["#55606e", "#9aa7b8"],
     generator,

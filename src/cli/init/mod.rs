@@ -80,6 +80,7 @@ pub(crate) fn run(args: &InitArgs) -> Result<ExitCode, Failure> {
     }
     let (description, others) = args.language.files();
     let description = description.replace("name = \"kv\"", &format!("name = \"{name}\"")).replace("../python/", "./");
+    let description = description + include_str!("safe.toml");
     let toml = format!("{name}.toml");
     let mut files = vec![(toml.as_str(), description.as_str())];
     files.extend(others);

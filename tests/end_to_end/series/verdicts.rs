@@ -23,7 +23,7 @@ fn runs_that_are_mostly_idle_are_unknown_with_and_without_a_file() {
 #[test]
 fn a_swarm_in_which_no_power_loss_takes_effect_is_unknown() {
     if cfg!(target_arch = "x86_64") && has(&["python3"]) && has_fuse() {
-        let options = "--set mode=outside --count 4 --time-limit 10s --nemesis power,pause";
+        let options = "--set mode=outside --count 4 --rate 50 --time-limit 10s --nemesis power,pause";
         let swarm = Run::in_virtual_time(&format!("tests/end_to_end/faults/server.toml {options}"));
         swarm.output.expect_printed(2, &["no power fault took effect"]);
     }

@@ -30,7 +30,9 @@ fn clients_work_after_random_schedules_with_any_time_limit() {
         let seed = shifted_seed(number);
         let limit_s = 1 + number % 3;
         let options = format!("--nemesis pause,kill {schedule} --time-limit {limit_s}s --seed {seed}");
-        let run = Run::of(&format!("redis --simulate --clients 2 --rate 500 {options}"));
+        let run = Run::of(&format!(
+            "redis --workload register --set value_bytes=0 --simulate --clients 2 --rate 500 {options}"
+        ));
         assert_ne!(run.verdict()["verdict"], "invalid", "{}", run.output);
         expect_work_after_faults(&run);
     }

@@ -42,6 +42,10 @@ impl Generator for ElementGenerator {
         self.keys.all().map(|key| Call::Read { key }).collect()
     }
 
+    fn limit_calls_per_key(&mut self, max: u32) {
+        self.keys.limit_calls(max);
+    }
+
     fn limit_keys(&mut self, max: usize) {
         self.keys.limit(max);
     }

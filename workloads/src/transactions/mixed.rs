@@ -100,6 +100,10 @@ impl Generator for MixedGenerator {
         final_reads(self.keys.all())
     }
 
+    fn limit_calls_per_key(&mut self, max: u32) {
+        self.keys.limit_calls(max);
+    }
+
     fn limit_keys(&mut self, max: usize) {
         self.keys.limit(max);
     }

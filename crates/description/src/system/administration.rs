@@ -18,6 +18,10 @@ impl Administration for DescribedSystem {
         self.description.custom_faults.iter().map(|fault| fault.name.clone()).collect()
     }
 
+    fn is_safe(&self, name: &str) -> bool {
+        self.description.custom_faults.iter().any(|fault| fault.name == name && fault.safe)
+    }
+
     fn custom_targets(&self, servers: u16, settings: &Settings) -> Result<BTreeMap<String, NodeSelector>, SystemError> {
         let nodes = NodeValues::examples(servers);
         let mut targets = BTreeMap::new();

@@ -265,6 +265,12 @@ impl Configuration for DescribedSystem {
         self.may_use_setting(name, workload)
     }
 
+    fn safe_workloads(&self, settings: &Settings) -> Vec<WorkloadRef> {
+        // `prepare` reports a wrong template.
+        let names = self.description.promised_workloads(settings.as_map()).unwrap_or_default();
+        self.workloads.iter().copied().filter(|workload| names.iter().any(|name| name == workload.name())).collect()
+    }
+
     fn sizes(&self, workload: WorkloadRef, _settings: &Settings) -> Sizes {
         let Description { nodes, min_nodes, max_nodes, .. } = self.description;
         let sizes = Sizes { nodes, min_nodes, max_nodes: max_nodes.unwrap_or(9), ..Sizes::default() };

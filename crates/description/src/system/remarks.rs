@@ -75,9 +75,12 @@ fn evidence<'a>(run: &FinishedRun, anomaly: &'a Anomaly) -> Evidence<'a> {
     // Such a proof is not about the lost writes, so it does not show when they were lost.
     let has_later_loss = anomaly.is_behind() && anomaly.lost_writes.is_some();
     let violated_by = completions.chain(missed).max().filter(|_| !has_later_loss);
+    // Safe maintenance explains no anomaly.
+    let maintenance = run.plan.maintenance();
     let faults = fault_intervals(&run.history)
         .iter()
         .filter(|fault| fault.took_effect() || fault.has_halted_nodes())
+        .filter(|fault| fault.custom_name().is_none_or(|name| !maintenance.contains_key(name)))
         .filter(|fault| violated_by.is_none_or(|time| fault.started_at <= time))
         .map(|fault| fault.known_kind().unwrap_or(FaultKind::Custom))
         .collect();
@@ -310,10 +313,13 @@ fn weaker_level(run: &FinishedRun, anomalies: &[Anomaly]) -> Option<Remark> {
     Some(remark("--consistency", text))
 }
 
-/// The settings of the run. Those of built-in systems and compose files only count if they were changed.
+/// The settings of the run without the safe ones. Those of built-in systems and compose files only count if they were changed.
 fn settings(system: &DescribedSystem, run: &FinishedRun) -> Option<Remark> {
     let describe = |setting: rashomon_plan::Setting| {
         let value = run.plan.settings.get(&setting.name)?;
+        if setting.safe.iter().any(|safe| safe == value) || (!setting.safe.is_empty() && value == setting.default) {
+            return None;
+        }
         // The description knows when this value matters.
         if system.description.documents(&setting.name, value) {
             return None;

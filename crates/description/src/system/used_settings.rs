@@ -1,5 +1,6 @@
 //! Finds out what uses a setting: templates, programs, native clients, or the workload.
 
+use rashomon_plan::{VALUE_BYTES, values_per_read};
 use rashomon_workloads::{DISCOVERY, WorkloadRef};
 use serde::Serialize;
 
@@ -22,6 +23,9 @@ impl DescribedSystem {
 
     /// False only if the setting certainly has no effect.
     pub(super) fn may_use_setting(&self, name: &str, workload: WorkloadRef) -> bool {
+        if name == VALUE_BYTES {
+            return values_per_read(workload).is_some() || self.templates_may_read(name);
+        }
         let is_for_locks = workload.has_leases() && LOCK_SETTINGS.contains(&name);
         let is_for_discovery = workload == DISCOVERY && ["ttl", LIST_DELAY].contains(&name);
         is_for_locks || is_for_discovery || self.clients_may_read(name, workload) || self.templates_may_read(name)

@@ -197,6 +197,8 @@ impl TestOptions {
             kernel: self.kernel.clone().unwrap_or_default(),
             spin_loops: Vec::new(),
             max_keys: None,
+            max_calls_per_key: None,
+            burst: None,
             long_run: self.long_run,
             command: None,
         };

@@ -9,6 +9,7 @@ use rashomon_verdict::GapScope::{AllRuns, AnyRun, MissingFault, RunsWith, ThisRu
 use rashomon_verdict::describe::counted;
 use rashomon_verdict::statistics::{FaultInterval, fault_intervals};
 use rashomon_verdict::{Gap, OutcomeKind};
+use rashomon_workloads::WorkloadRef;
 
 use super::client_guards::{nodes_that_stopped_writing, nodes_without_writes, types_without_success};
 use super::guards::MIN_ACKNOWLEDGED;
@@ -29,8 +30,9 @@ impl FinishedRun {
             of_faults(self, &faults),
             Vec::from_iter(no_work_after_faults(self, &faults)),
             Vec::from_iter(few_operations(self)),
+            for_this_workload(self, of_calls(self)),
             of_clients(self),
-            Vec::from_iter(unknown_dequeues(self)),
+            for_this_workload(self, Vec::from_iter(unknown_dequeues(self))),
             of_nodes(self),
             of_final_state(&self.final_state),
             missing_faults(self, &faults),
@@ -38,9 +40,12 @@ impl FinishedRun {
         .concat()
     }
 
-    /// In the simulation: what the system can do but this run did not, such as `call delete`, `cas with info` or `error overloaded`.
+    /// With `--simulate`: what the system can do but this run did not, such as `call delete`, `cas with info` or `workload set`.
     #[must_use]
     pub fn never_observed(&self) -> Vec<String> {
+        if self.plan.environment == Environment::VirtualTime {
+            return unused_choices(self);
+        }
         let simulator = self.plan.system.simulator().filter(|_| self.plan.environment == Environment::Simulation);
         let Some(simulator) = simulator else { return Vec::new() };
         let mut occurred = BTreeSet::new();
@@ -62,6 +67,36 @@ impl FinishedRun {
         missing.extend(errors.map(|error| format!("error {error}")));
         missing
     }
+}
+
+/// The safe workloads and values that the run did not have, and the maintenance that never succeeded in it.
+fn unused_choices(run: &FinishedRun) -> Vec<String> {
+    let plan = &run.plan;
+    let mut unused = Vec::from_iter(other_workloads(run).map(|workload| format!("workload {workload}")));
+    for setting in plan.system.settings() {
+        let values = setting.safe.iter().filter(|value| plan.settings.get(&setting.name) != Some(value));
+        unused.extend(values.map(|value| format!("{}={value}", setting.name)));
+    }
+    let faults = fault_intervals(&run.history);
+    for name in plan.maintenance().into_keys() {
+        if !faults.iter().any(|fault| fault.took_effect() && fault.custom_name() == Some(&name)) {
+            unused.push(format!("a successful {name}"));
+        }
+    }
+    unused
+}
+
+fn other_workloads(run: &FinishedRun) -> impl Iterator<Item = WorkloadRef> {
+    let safe = run.plan.system.abilities().configuration.safe_workloads(&run.plan.settings);
+    safe.into_iter().filter(|workload| *workload != run.plan.workload)
+}
+
+/// A run with another workload does not close these gaps, so a series that may have several lists them in any case.
+fn for_this_workload(run: &FinishedRun, mut gaps: Vec<Gap>) -> Vec<Gap> {
+    if run.plan.environment == Environment::VirtualTime && other_workloads(run).next().is_some() {
+        gaps.iter_mut().filter(|gap| gap.scope == AllRuns).for_each(|gap| gap.scope = AnyRun);
+    }
+    gaps
 }
 
 fn of_faults(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Gap> {
@@ -105,12 +140,11 @@ fn few_operations(run: &FinishedRun) -> Option<Gap> {
     (1..MIN_ACKNOWLEDGED).contains(&succeeded).then(|| Gap::new(ThisRun, text))
 }
 
-fn of_clients(run: &FinishedRun) -> Vec<Gap> {
+fn of_calls(run: &FinishedRun) -> Vec<Gap> {
     let plan = &run.plan;
     let operations = run.sample();
     let mut gaps = Vec::new();
-    let mut unsuccessful = types_without_success(operations, plan.system.info().optional_calls);
-    unsuccessful.extend(nodes_without_writes(operations));
+    let unsuccessful = types_without_success(operations, plan.system.info().optional_calls);
     for calls in unsuccessful.into_iter().filter(|calls| !calls.is_suspicious) {
         gaps.push(Gap::named(AllRuns, &calls.name, calls.description));
     }
@@ -128,6 +162,14 @@ fn of_clients(run: &FinishedRun) -> Vec<Gap> {
     if let Some(rules) = plan.system.abilities().rules {
         gaps.extend(rules.gaps(plan, run.operations()));
     }
+    gaps
+}
+
+fn of_clients(run: &FinishedRun) -> Vec<Gap> {
+    let plan = &run.plan;
+    let operations = run.sample();
+    let rejecting = nodes_without_writes(operations).into_iter().filter(|calls| !calls.is_suspicious);
+    let mut gaps = Vec::from_iter(rejecting.map(|calls| Gap::named(AllRuns, &calls.name, calls.description)));
     if !plan.workload.has_leases() && run.streamed.is_none() {
         let stopped = nodes_that_stopped_writing(operations);
         gaps.extend(stopped.into_iter().map(|text| Gap::named(AllRuns, "nodes that stopped writing", text)));

@@ -63,6 +63,7 @@ impl FaultArgs {
     pub(super) fn apply(&self, options: TestOptions) -> Result<TestOptions> {
         self.check_conflicts()?;
         let faults = FaultSettings {
+            forces_stops: false,
             target: self.fault_target.clone().unwrap_or_default(),
             duration_ms: self.fault_duration.map(|Length(ms)| ms),
             gap_ms: self.fault_gap.map(|Millis(ms)| ms),

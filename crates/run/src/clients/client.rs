@@ -11,13 +11,14 @@ use rashomon_history::{Call, ErrorCode, Outcome, Returned, shortened};
 use rashomon_nemesis::Clients;
 use rashomon_plan::{
     Access, Client, ClientConfig, Future, HealthProbe, Invariant, LockSettings, NeverPaused, PauseGate, Plan,
-    SharedState, SystemError,
+    SharedState, SystemError, max_value_bytes,
 };
 use rashomon_sandbox::{MountNamespace, NetNamespace, client_address_for};
 use rashomon_workloads::WorkloadRef;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use crate::clients::padded_values::{PaddedValues, Padding};
 use crate::clients::renamed_keys::RenamedKeys;
 
 /// The file beside the log of a node with the errors of its clients.
@@ -111,6 +112,10 @@ impl RunClient {
     ) -> Result<Self> {
         let config = client_config(plan, number, assigned_node, nodes, Arc::clone(&gate));
         let client = plan.system.client(plan, &config).map_err(|error| system_error(&error))?;
+        let client = match max_value_bytes(&plan.settings, plan.workload) {
+            0 => client,
+            max_bytes => Box::new(PaddedValues { client, padding: Padding { max_bytes } }),
+        };
         let client = match &plan.hosts {
             Some(hosts) => {
                 Box::new(RenamedKeys::new(client, hosts.key_suffix.clone(), plan.workload.requirements().ranges))

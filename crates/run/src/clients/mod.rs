@@ -4,10 +4,12 @@
 //! [`Stop`] is requested.
 
 mod acknowledged;
+mod burst;
 mod client;
 mod final_results;
 mod last_values;
 mod old_reads;
+mod padded_values;
 mod rejections;
 mod renamed_keys;
 mod stop;

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
+use crate::clients::burst::BurstShare;
 use crate::clients::final_results::FinalResults;
 use crate::clients::last_values::LastValues;
 use crate::clients::old_reads::OldReads;
@@ -117,6 +118,7 @@ impl WorkloadRun {
         let mut tasks = JoinSet::new();
         self.started_at.get_or_init(|| self.recorder.now());
         let start = Instant::now();
+        let burst = plan.burst.map(|burst| BurstShare::new(burst, start));
         for (number, client) in clients.into_iter().enumerate() {
             let role = plan.role_of(number);
             let process = ProcessId(number as u64);
@@ -131,7 +133,9 @@ impl WorkloadRun {
                 None => {
                     let mut pace = Box::new(plan.pace(number as u64));
                     let due = start + Duration::from_micros(pace.next_gap_us());
-                    (Calls::Generated { role, pace, due }, plan.timeout(role))
+                    // Only writes fill the logs of the servers.
+                    let burst = burst.clone().filter(|_| role != Role::Reader);
+                    (Calls::Generated { role, pace, due, burst }, plan.timeout(role))
                 }
             };
             // The reads of a client of locks depend on what it holds.
@@ -353,7 +357,7 @@ struct ClientLoop {
 /// What a client sends, and when.
 enum Calls {
     /// The calls of the generator. `due` is the time of the next one.
-    Generated { role: Role, pace: Box<Pace>, due: Instant },
+    Generated { role: Role, pace: Box<Pace>, due: Instant, burst: Option<BurstShare> },
     /// The remaining calls of a script.
     Scripted(VecDeque<(Instant, Call)>),
 }
@@ -401,12 +405,15 @@ impl ClientLoop {
             };
             self.read_last_value(&workload, &call).await?;
             let outcome = workload.operation(&mut self.process, &mut self.client, &call, self.timeout, false).await?;
-            if let Calls::Generated { pace, due, .. } = &mut self.calls {
+            if let Calls::Generated { pace, due, burst, .. } = &mut self.calls {
                 workload.generate(|generator| generator.observe(self.number, &call, &outcome))?;
                 // A delayed client does not catch up: bursts of requests would hide the effect of a fault on latency.
                 let mut gap = Duration::from_micros(pace.next_gap_us());
                 if gap.is_zero() && matches!(outcome, Outcome::Fail(_)) {
                     gap = RETRY_PAUSE;
+                }
+                if burst.as_mut().is_some_and(|burst| burst.take_after(&outcome)) {
+                    gap = Duration::ZERO;
                 }
                 *due = Instant::now().max(*due + gap);
             }

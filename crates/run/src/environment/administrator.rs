@@ -7,11 +7,14 @@ use std::path::PathBuf;
 use crate::clients::system_error;
 use anyhow::{Context, Result};
 use rashomon_core::NodeId;
-use rashomon_plan::{Cluster, FaultSteps, Host, Plan, SetupCommand};
+use rashomon_plan::{Cluster, Environment, FaultSteps, Host, Plan, SetupCommand};
 use rashomon_sandbox::Sandbox;
 use tokio::runtime::Handle;
 
 use super::setup::{node_command, prepare_node, run_step};
+
+/// The file beside the log of a node with the output of the commands of faults.
+pub(super) const FAULT_LOG: &str = "faults.log";
 
 /// Its methods block, so they must not be called by a task.
 pub(crate) struct Administrator {
@@ -59,6 +62,18 @@ impl Administrator {
         Ok(format!("{node} starts {version} from now on"))
     }
 
+    /// Whether other faults go on while the commands of this custom fault run. In real time, a busy machine could end the fault
+    /// before its command has done anything.
+    pub(super) fn runs_in_background(&self, name: &str) -> bool {
+        let is_safe =
+            self.plan.system.abilities().administration.is_some_and(|administration| administration.is_safe(name));
+        is_safe && self.plan.environment == Environment::VirtualTime
+    }
+
+    pub(super) fn forces_stops(&self) -> bool {
+        self.plan.faults.forces_stops
+    }
+
     /// The steps of a custom fault, or without a name those that remove and add the node.
     pub(super) fn steps(&self, name: Option<&str>, node: NodeId) -> Result<FaultSteps> {
         let cluster = self.cluster(node);
@@ -66,9 +81,8 @@ impl Administrator {
         administration.steps(&cluster, &self.hosts[node.index()], name).map_err(|error| system_error(&error))
     }
 
-    /// The output goes to `faults.log` beside the log of the node.
     pub(super) fn run(&self, sandbox: &Sandbox, steps: &[SetupCommand]) -> Result<()> {
-        steps.iter().try_for_each(|step| self.runtime.block_on(run_step(step, sandbox, "faults.log")).map(drop))
+        steps.iter().try_for_each(|step| self.runtime.block_on(run_step(step, sandbox, FAULT_LOG)).map(drop))
     }
 
     fn cluster(&self, node: NodeId) -> Cluster<'_> {

@@ -124,6 +124,8 @@ fn simulation_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
         kernel: rashomon_core::KernelBehaviors::default(),
         spin_loops: Vec::new(),
         max_keys: None,
+        max_calls_per_key: None,
+        burst: None,
         long_run: options.long_run,
         command: Some(options.command(seed)),
     })

@@ -1,7 +1,7 @@
 //! Lowers the numbers of a plan by bisection, which needs few runs.
 
 use rashomon_core::NodeId;
-use rashomon_plan::Plan;
+use rashomon_plan::{Burst, Plan};
 
 use super::method::Method;
 use super::search::Search;
@@ -62,9 +62,24 @@ pub(super) fn nodes(plan: &mut Plan, search: &mut Search<'_>) {
 /// Lowers the numbers of clients and keys and the request rate, unless a script has replaced them.
 pub(super) fn load(plan: &mut Plan, search: &mut Search<'_>) {
     if plan.script.is_none() {
+        burst(plan, search);
         clients(plan, search);
         keys(plan, search);
         rate(plan, search);
+    }
+}
+
+fn burst(plan: &mut Plan, search: &mut Search<'_>) {
+    if let Some(burst) = plan.burst
+        && !search.replace(plan, Plan { burst: None, ..plan.clone() })
+    {
+        lower(plan, search, 1, burst.requests, |plan, requests| Plan {
+            burst: Some(Burst { requests, ..burst }),
+            ..plan.clone()
+        });
+    }
+    if plan.max_calls_per_key.is_some() {
+        search.replace(plan, Plan { max_calls_per_key: None, ..plan.clone() });
     }
 }
 

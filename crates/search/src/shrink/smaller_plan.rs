@@ -38,6 +38,9 @@ pub(super) fn moved(plan: &Plan, new_ms: impl Fn(u64) -> u64) -> Plan {
     for trigger in plan.simulation.iter_mut().flat_map(|simulation| &mut simulation.triggers) {
         trigger.at_ms = new_ms(trigger.at_ms);
     }
+    if let Some(burst) = &mut plan.burst {
+        burst.at_ms = new_ms(burst.at_ms);
+    }
     plan.time_limit_ms = new_ms(plan.time_limit_ms).max(1);
     plan
 }

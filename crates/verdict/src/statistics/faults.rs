@@ -30,6 +30,12 @@ pub struct FaultInterval {
 }
 
 impl FaultInterval {
+    /// The name that a custom fault has in the description of its system.
+    #[must_use]
+    pub fn custom_name(&self) -> Option<&str> {
+        self.detail.split(',').next().filter(|_| self.known_kind() == Some(FaultKind::Custom))
+    }
+
     fn new(event: &NemesisEvent) -> Self {
         Self {
             number: event.fault,

@@ -79,6 +79,9 @@ impl Faults {
             return Err(NoEffect(format!("{node} had exited because of another fault")).into());
         }
         let steps = self.administer(|admin, _| admin.steps(Some(name), node))?;
+        if self.runs_in_background(name) {
+            return self.begin_maintenance(name, node, steps.begin);
+        }
         self.set_expected_exit(node, Cause::Custom(name.into()), steps.may_exit);
         self.sandbox.excuses().set(node, Cause::Command(name.into()), true);
         self.custom.insert((node, name.into()));
@@ -87,6 +90,9 @@ impl Faults {
     }
 
     pub(super) fn end_custom(&mut self, name: &str, node: NodeId) -> Result<String, InjectError> {
+        if self.runs_in_background(name) {
+            return self.end_maintenance(name, node);
+        }
         if !self.custom.contains(&(node, name.into())) {
             return Ok("nothing to undo".into());
         }

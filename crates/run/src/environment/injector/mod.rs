@@ -4,6 +4,7 @@
 mod causes;
 mod disks;
 mod hangs;
+mod maintenance;
 mod members;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +23,7 @@ use super::administrator::Administrator;
 use super::damage::DamagedFile;
 pub(crate) use hangs::HangCheck;
 use hangs::Responsiveness;
+use maintenance::Maintenance;
 
 /// How long a node may take to shut down before it is killed, as with `docker stop`.
 const STOP_DEADLINE: Duration = Duration::from_secs(10);
@@ -62,6 +64,8 @@ struct Faults {
     removed: BTreeSet<NodeId>,
     /// The custom faults whose commands have begun.
     custom: BTreeSet<(NodeId, String)>,
+    /// The same for those that run in the background.
+    maintenance: BTreeMap<(NodeId, String), Maintenance>,
 }
 
 impl SandboxInjector {
@@ -101,6 +105,7 @@ impl SandboxInjector {
             refusals: Vec::new(),
             removed: BTreeSet::new(),
             custom: BTreeSet::new(),
+            maintenance: BTreeMap::new(),
         };
         Self { sandbox, faults: Mutex::new(faults) }
     }
@@ -116,6 +121,11 @@ impl FaultInjector for SandboxInjector {
     }
 
     fn counter(&self, fault: &Fault, targets: &Targets) -> Option<u64> {
+        if let Fault::Custom(custom) = fault {
+            let mut faults = self.lock();
+            let succeeded = targets.nodes.iter().filter(|node| faults.poll_maintenance(&custom.name, **node)).count();
+            return faults.runs_in_background(&custom.name).then_some(succeeded as u64);
+        }
         let requests = |node: &NodeId| Some(self.sandbox.node(*node).ok()?.disk().ok()?.affected_requests());
         match fault.kind() {
             FaultKind::Partition => self.sandbox.dropped_packets(&targets.grudge.edges().collect()).ok(),
@@ -202,6 +212,9 @@ impl Faults {
         })?;
         if let Some(node) = killed.into_iter().flatten().next() {
             let seconds = STOP_DEADLINE.as_secs();
+            if self.administrator.as_ref().is_some_and(Administrator::forces_stops) {
+                return Ok(format!("{node} still ran {seconds} s after SIGTERM and was killed"));
+            }
             return Err(format!(
                 "{node} still ran {seconds} s after SIGTERM and was killed; use --nemesis kill instead"
             )

@@ -1,8 +1,6 @@
-//! Random plans for real servers in virtual time.
+//! Faults that are independent of each other: their kinds, variants, targets, times and events.
 
-#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
-
-use rashomon_core::{KernelBehavior, KernelBehaviors, NodeId, Rng};
+use rashomon_core::{NodeId, Rng};
 use rashomon_nemesis::faults::disk::{Disk, DiskFailure};
 use rashomon_nemesis::faults::starve::{Starvation, Starve};
 use rashomon_nemesis::{
@@ -10,33 +8,26 @@ use rashomon_nemesis::{
 };
 use rashomon_plan::{FaultTarget, FaultTrigger, Plan, PlanError, Sizes, TestOptions};
 
-use super::faults::{random_aim, random_subset};
+use crate::random_plan::faults::{random_aim, random_subset};
 
-/// Requests per second. The cost of a run follows its requests, and many cheap runs find more than a few expensive ones.
-const RATE: u32 = 50;
 /// How often faults are chosen again if they conflict with each other or with the options of the user.
 const ATTEMPTS: usize = 500;
-/// The share of the runs that has each kernel behavior.
-const BEHAVIOR_PERCENT: u32 = 40;
 /// The share of a run for which a fault waits for a random event.
 const MAX_WAIT_PERCENT: u64 = 10;
 
-pub(super) fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
-    let stream = |label: &str| Rng::stream(seed, &format!("swarm: {label}"));
-    let system = &options.system;
-    if !system.abilities().configuration.varies_defaults() {
-        return Ok(Plan { command: Some(options.command(seed)), ..options.plan(seed)? });
-    }
-    let workload = options.workload()?.unwrap_or(system.workloads()[0]);
-    let sizes = system.sizes(workload, &options.settings.complete(system.name(), &system.settings())?);
-    let sized = with_random_size(options, &sizes, &mut stream("size"));
-    let all = sized.all_faults()?;
-    let mut rng = stream("faults");
-    let is_fixed = options.faults.schedule_file.is_some() || options.nemesis.as_ref().unwrap_or(&all).is_empty();
+/// The plan with a random schedule, as far as the user has left that open. `all` has the kinds that the seed may choose.
+pub(super) fn plan_with_faults(
+    options: &TestOptions,
+    sizes: &Sizes,
+    all: &[FaultKind],
+    seed: u64,
+    rng: &mut Rng,
+) -> Result<Plan, PlanError> {
+    let is_fixed = options.faults.schedule_file.is_some() || options.nemesis.as_deref().unwrap_or(all).is_empty();
     let random = (0..if is_fixed { 0 } else { ATTEMPTS }).find_map(|_| {
         let time_limit_ms = options.time_limit_ms.or(Some(sizes.time_limit_ms));
-        let chosen = with_random_faults(TestOptions { time_limit_ms, ..sized.clone() }, &all, &mut rng);
-        let plan = chosen.plan_with(seed, |defaults| random_aim(random_times(defaults, &mut rng), &mut rng)).ok()?;
+        let chosen = with_random_faults(TestOptions { time_limit_ms, ..options.clone() }, all, rng);
+        let plan = chosen.plan_with(seed, |defaults| random_aim(random_times(defaults, rng), rng)).ok()?;
         // No system survives damage on a majority, and other targets or the companions of faults could cause that.
         let mut lasting = plan.schedule.entries.iter().filter(|entry| entry.fault.is_lasting());
         let is_fair = lasting.all(|entry| {
@@ -45,22 +36,11 @@ pub(super) fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, Plan
         });
         (is_fair && !plan.schedule.entries.is_empty()).then_some(plan)
     });
-    let mut plan = random.map_or_else(|| sized.plan(seed), Ok)?;
+    let mut plan = random.map_or_else(|| options.plan(seed), Ok)?;
     if plan.faults.when != options.faults.when {
         limit_waits(&mut plan);
     }
-    if options.nemesis.is_none() && options.faults.is_default() {
-        widen_gaps(&mut plan, &all, &mut rng);
-    }
-    // With few keys, clients conflict more often.
-    let max_keys = stream("keys").pick(&[None, None, Some(1), Some(2)]);
-    let kernel = options.kernel.clone().unwrap_or_else(|| random_kernel(&mut stream("kernel")));
-    Ok(Plan { kernel, max_keys, command: Some(options.command(seed)), ..plan })
-}
-
-/// Each behavior is missing from most runs, because one may hide the effect of another.
-fn random_kernel(rng: &mut Rng) -> KernelBehaviors {
-    KernelBehaviors(KernelBehavior::ALL.into_iter().filter(|_| rng.chance(BEHAVIOR_PERCENT)).collect())
+    Ok(plan)
 }
 
 /// A system may never have the event that the seed has chosen: it need not sync, for example. The run must still have faults.
@@ -74,7 +54,7 @@ fn limit_waits(plan: &mut Plan) {
 }
 
 /// May slow down the syncs or the threads of all nodes for the whole run. Otherwise a crash rarely hits between two steps.
-fn widen_gaps(plan: &mut Plan, all: &[FaultKind], rng: &mut Rng) {
+pub(super) fn widen_gaps(plan: &mut Plan, all: &[FaultKind], rng: &mut Rng) {
     let nodes = NodeSelector { group: NodeGroup::All, nodes: NodeId::all(plan.layout().servers).collect() };
     let [has_power, has_kills] = [FaultKind::Power, FaultKind::Kill].map(|kind| plan.nemesis.contains(&kind));
     let fault = if has_power && all.contains(&FaultKind::Disk) && rng.chance(50) {
@@ -88,19 +68,6 @@ fn widen_gaps(plan: &mut Plan, all: &[FaultKind], rng: &mut Rng) {
     };
     plan.schedule.entries.insert(0, ScheduledFault::new(0, plan.time_limit_ms, fault));
     plan.nemesis = FaultKind::ALL.into_iter().filter(|kind| plan.schedule.kinds().contains(kind)).collect();
-}
-
-fn with_random_size(options: &TestOptions, sizes: &Sizes, rng: &mut Rng) -> TestOptions {
-    // Three nodes have a majority and a minority, too.
-    let nodes = options.nodes.unwrap_or(if sizes.nodes == 5 { sizes.min_nodes.max(3) } else { sizes.nodes });
-    let min_clients = nodes.max(2).min(sizes.clients);
-    let clients = rng.between(min_clients.into(), sizes.clients.into()) as u16;
-    TestOptions {
-        nodes: Some(nodes),
-        clients: options.clients.or(Some(clients)),
-        rate: options.rate.or(Some(if sizes.rate == 0 { RATE } else { sizes.rate.min(RATE) })),
-        ..options.clone()
-    }
 }
 
 /// Chooses the kinds, variants, targets and events that the user has left open.

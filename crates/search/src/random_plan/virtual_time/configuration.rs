@@ -1,0 +1,40 @@
+//! The workload and the settings of a run, among those that the system calls safe.
+
+use rashomon_core::Rng;
+use rashomon_plan::{PlanError, TestOptions};
+use rashomon_workloads::WorkloadRef;
+
+use super::stream;
+
+/// In this share of the runs, the first workload of the system stays first. Its author considers it the most important one.
+const FIRST_WORKLOAD_PERCENT: u32 = 20;
+/// The share of the settings that a run changes. Some bugs need several tiny thresholds at once, and others need none.
+const CHANGED_PERCENTS: [u32; 5] = [0, 30, 60, 60, 90];
+
+/// The workloads that the system promises to pass with the settings of the user.
+pub(super) fn shuffled_workloads(options: &TestOptions, rng: &mut Rng) -> Result<Vec<WorkloadRef>, PlanError> {
+    let system = &options.system;
+    let settings = options.settings.complete(system.name(), &system.settings())?;
+    let mut workloads = system.abilities().configuration.safe_workloads(&settings);
+    if !rng.chance(FIRST_WORKLOAD_PERCENT) {
+        rng.shuffle(&mut workloads);
+    }
+    Ok(workloads)
+}
+
+/// The options with this workload, and with safe values for some settings that the user has left open.
+pub(super) fn with_safe_settings(options: &TestOptions, workload: WorkloadRef, seed: u64) -> TestOptions {
+    let configuration = options.system.abilities().configuration;
+    let percent = stream(seed, "settings").pick(&CHANGED_PERCENTS);
+    let mut settings = options.settings.clone();
+    for setting in configuration.settings() {
+        let name = &setting.name;
+        // With a stream for each setting, a `--set` does not change the others.
+        let mut rng = stream(seed, &format!("setting {name}"));
+        let is_open = !setting.safe.is_empty() && settings.get(name).is_none();
+        if is_open && rng.chance(percent) && configuration.uses_setting(name, workload) {
+            settings.set(name, &setting.safe[rng.below(setting.safe.len())]);
+        }
+    }
+    TestOptions { workload: Some(workload), settings, ..options.clone() }
+}

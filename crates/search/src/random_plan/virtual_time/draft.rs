@@ -1,0 +1,172 @@
+//! Faults that depend on each other, written one by one as in a file for `--schedule`.
+
+use std::collections::BTreeMap;
+
+use rashomon_core::{NodeId, Rng};
+use rashomon_nemesis::{
+    Event, ExactFault, ExactTargets, FaultKind, NodeGroup, NodeSelector, Schedule, ScheduleOptions, Selection,
+};
+use rashomon_plan::{FaultSettings, Plan, PlanError, Sizes};
+
+/// However short a run is, it has time for this many failovers.
+const MIN_FAILOVERS: u64 = 5;
+const LEADER_PERCENT: u32 = 35;
+/// The share of the crashes that wait for a sync, among those that are meant to interrupt some work.
+const AT_SYNC_PERCENT: u32 = 35;
+/// The ways in which the servers of a run can end, each as often as it should be chosen.
+const CRASHES: [&str; 7] = ["kill", "kill", "kill", "power", "power:torn", "power:unsynced", "stop"];
+
+/// A part of a schedule. It ignores faults that the system does not allow, or that would end after the run.
+pub(super) struct Draft {
+    pub(super) rng: Rng,
+    pub(super) servers: u16,
+    pub(super) time_limit_ms: u64,
+    /// The default duration of a fault, which is about that of a failover. All times follow it.
+    pub(super) failover_ms: u64,
+    pub(super) knows_leader: bool,
+    /// The maintenance commands, with the nodes that can run them.
+    pub(super) maintenance: BTreeMap<String, NodeSelector>,
+    /// How servers end in this draft; `None` if they must not.
+    pub(super) crash: Option<&'static str>,
+    allowed: Vec<FaultKind>,
+    faults: Vec<ExactFault>,
+}
+
+impl Draft {
+    /// `all` has the kinds of `--nemesis all`.
+    pub(super) fn new(plan: &Plan, sizes: &Sizes, all: &[FaultKind], rng: Rng) -> Self {
+        let abilities = plan.system.abilities();
+        let servers = plan.layout().servers;
+        let default_ms = ScheduleOptions::new(servers, Vec::new(), plan.time_limit_ms).duration_ms.max;
+        let mut allowed = abilities.configuration.faults(plan.workload, plan.environment);
+        allowed.retain(|kind| all.contains(kind) || matches!(kind, FaultKind::Stop | FaultKind::Custom));
+        let mut draft = Self {
+            rng,
+            servers,
+            time_limit_ms: plan.time_limit_ms,
+            failover_ms: sizes.fault_duration_ms.unwrap_or(default_ms).min(plan.time_limit_ms / MIN_FAILOVERS),
+            knows_leader: abilities.health.reports_leader(),
+            maintenance: plan.maintenance(),
+            crash: None,
+            allowed,
+            faults: Vec::new(),
+        };
+        draft.crash = draft.pick_allowed(&CRASHES);
+        draft
+    }
+
+    /// One of these faults, named as in `--nemesis`; `None` if the system allows none.
+    pub(super) fn pick_allowed(&mut self, names: &[&'static str]) -> Option<&'static str> {
+        let allowed = Vec::from_iter(names.iter().copied().filter(|name| self.selection(name).is_some()));
+        (!allowed.is_empty()).then(|| self.rng.pick(&allowed))
+    }
+
+    fn selection(&self, name: &str) -> Option<Selection> {
+        let selection = Selection::parse(name, &[]).ok()?;
+        selection.kinds.iter().all(|kind| self.allowed.contains(kind)).then_some(selection)
+    }
+
+    /// A random time between these percentages of a failover.
+    pub(super) fn time_ms(&mut self, min_percent: u64, max_percent: u64) -> u64 {
+        self.rng.between(self.failover_ms * min_percent / 100, self.failover_ms * max_percent / 100).max(1)
+    }
+
+    /// A time up to `max_ms`. Each power of two is equally likely, because we don't know how long the work of a server takes.
+    pub(super) fn delay_ms(&mut self, max_ms: u64) -> u64 {
+        let halvings = self.rng.between(0, (max_ms / 4).max(1).ilog2().into());
+        let limit_ms = max_ms >> halvings;
+        self.rng.between(limit_ms / 2, limit_ms).max(1)
+    }
+
+    pub(super) fn node(&mut self) -> NodeId {
+        self.rng.pick(&Vec::from_iter(NodeId::all(self.servers)))
+    }
+
+    pub(super) fn node_or_leader(&mut self) -> ExactTargets {
+        if self.knows_leader && self.rng.chance(LEADER_PERCENT) {
+            ExactTargets::Group(NodeGroup::Leader)
+        } else {
+            only(self.node())
+        }
+    }
+
+    /// Adds a fault, named as in `--nemesis`. Returns the time of its end.
+    pub(super) fn add(&mut self, name: &str, targets: &ExactTargets, at_ms: u64, duration_ms: u64) -> u64 {
+        self.add_waiting(name, targets, at_ms, duration_ms, None)
+    }
+
+    /// Adds a crash that should interrupt some work of the nodes. Returns the earliest time of its end.
+    pub(super) fn interrupt(&mut self, targets: &ExactTargets, at_ms: u64, duration_ms: u64) -> u64 {
+        let Some(crash) = self.crash else { return at_ms };
+        let event = self.rng.pick(&[&Event::Sync, &Event::AfterSync]);
+        let when = self.rng.chance(AT_SYNC_PERCENT).then(|| event.clone());
+        self.add_waiting(crash, targets, at_ms, duration_ms, when)
+    }
+
+    fn add_waiting(
+        &mut self,
+        name: &str,
+        targets: &ExactTargets,
+        at_ms: u64,
+        duration_ms: u64,
+        when: Option<Event>,
+    ) -> u64 {
+        let end_ms = at_ms + duration_ms;
+        if let Some(selection) = self.selection(name).filter(|_| end_ms <= self.time_limit_ms) {
+            self.faults.push(ExactFault { at_ms, duration_ms, selection, targets: Some(targets.clone()), when });
+        }
+        end_ms
+    }
+
+    /// Makes these faults the only ones of the plan, unless there are none.
+    pub(super) fn replace_schedule(self, plan: &mut Plan) -> Result<(), PlanError> {
+        if !self.faults.is_empty() {
+            plan.schedule = Schedule::default();
+            plan.nemesis.clear();
+            plan.faults = FaultSettings::default();
+        }
+        self.extend_schedule(plan)
+    }
+
+    /// Adds these faults to those of the plan.
+    pub(super) fn extend_schedule(mut self, plan: &mut Plan) -> Result<(), PlanError> {
+        let options = ScheduleOptions {
+            is_real: true,
+            custom: self.maintenance,
+            ..ScheduleOptions::new(self.servers, Vec::new(), self.time_limit_ms)
+        };
+        let mut entries = Schedule::exact(&self.faults, &options, self.rng.next_u64())?.entries;
+        for trigger in entries.iter_mut().filter_map(|entry| entry.when.as_mut()) {
+            // A system need not sync.
+            trigger.timeout_ms = Some(self.failover_ms / 4);
+        }
+        plan.schedule.entries.extend(entries);
+        plan.schedule.entries.sort_by_key(|entry| entry.at_ms);
+        for fault in self.faults {
+            include(plan, fault.selection);
+        }
+        plan.faults.forces_stops = plan.nemesis.contains(&FaultKind::Stop);
+        Ok(())
+    }
+}
+
+pub(super) fn only(node: NodeId) -> ExactTargets {
+    ExactTargets::Nodes([node].into())
+}
+
+/// Lists a fault among those of the plan. A kind without variants stands for all of them.
+fn include(plan: &mut Plan, selection: Selection) {
+    let variants = &mut plan.faults.variants;
+    for kind in selection.kinds {
+        let is_new = !plan.nemesis.contains(&kind);
+        if selection.variants.is_empty() {
+            variants.retain(|variant| variant.kind != kind);
+        } else if is_new || variants.iter().any(|variant| variant.kind == kind) {
+            variants.extend_from_slice(&selection.variants);
+        }
+        plan.nemesis.extend(is_new.then_some(kind));
+    }
+    plan.nemesis.sort_unstable();
+    variants.sort();
+    variants.dedup();
+}

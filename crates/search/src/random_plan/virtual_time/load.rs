@@ -1,0 +1,89 @@
+//! The size of a run: its nodes, clients and keys, and its burst of requests.
+
+use rashomon_core::Rng;
+use rashomon_plan::{Burst, Plan, Sizes, TestOptions, max_value_bytes};
+use rashomon_workloads::{Interface, WorkloadRef};
+
+use super::shapes::Shape;
+use super::stream;
+
+/// Requests per second. The cost of a run follows its requests, and many cheap runs find more than a few expensive ones.
+const RATE: u32 = 50;
+/// A run with a burst costs about three times as much, so these runs take about a third of the time.
+const BURST_PERCENT: u32 = 12;
+/// The same share among the runs with a long outage. A node only needs a snapshot if it has missed many writes.
+const OUTAGE_BURST_PERCENT: u32 = 50;
+const BURST_REQUESTS: [u64; 3] = [1_000, 3_000, 10_000];
+/// A user who asks for shorter runs wants them to be cheap.
+const MIN_TIME_FOR_BURST_MS: u64 = 10_000;
+/// The limit for the requests of a burst times the largest value. The files of a run are in memory.
+const MAX_BURST_BYTES: u64 = 100_000_000;
+/// A crowd has this many times the default number of clients.
+const CROWD_FACTOR: u16 = 3;
+const MAX_CROWD: u16 = 24;
+
+/// How hard the clients of a run work.
+#[derive(Default)]
+pub(super) struct Load {
+    burst_requests: Option<u64>,
+    has_crowd: bool,
+    max_calls_per_key: Option<u32>,
+}
+
+impl Load {
+    pub(super) fn random(
+        options: &TestOptions,
+        workload: WorkloadRef,
+        sizes: &Sizes,
+        shape: Option<Shape>,
+        rng: &mut Rng,
+    ) -> Self {
+        let is_short = options.time_limit_ms.unwrap_or(sizes.time_limit_ms) < MIN_TIME_FOR_BURST_MS;
+        let is_fixed = options.rate.is_some() || options.faults.schedule_file.is_some();
+        // Clients of locks mostly wait, and models of the user are too slow for long histories.
+        let is_slow = workload.has_leases() || workload.runs_programs();
+        let percent = if shape == Some(Shape::LongOutage) { OUTAGE_BURST_PERCENT } else { BURST_PERCENT };
+        if is_short || is_fixed || is_slow || !rng.chance(percent) {
+            return Self::default();
+        }
+        let max_requests = MAX_BURST_BYTES / max_value_bytes(&options.settings, workload).max(1);
+        let needs = workload.requirements();
+        Self {
+            burst_requests: Some(rng.pick(&BURST_REQUESTS).min(max_requests)),
+            // Other checks search through the orders of concurrent calls.
+            has_crowd: matches!(needs.interface, Interface::KeyValue | Interface::Transactions) && !needs.ranges,
+            // Clients that race to create a key run other code than those that update one.
+            max_calls_per_key: rng.pick(&[None, Some(12), Some(40)]),
+        }
+    }
+
+    /// The options with nodes, clients and a rate.
+    pub(super) fn sized(&self, options: &TestOptions, sizes: &Sizes, rng: &mut Rng) -> TestOptions {
+        // Three nodes have a majority and a minority, too.
+        let nodes = options.nodes.unwrap_or(if sizes.nodes == 5 { sizes.min_nodes.max(3) } else { sizes.nodes });
+        let min_clients = nodes.max(2).min(sizes.clients);
+        let clients = if self.has_crowd {
+            sizes.clients.saturating_mul(CROWD_FACTOR).min(MAX_CROWD)
+        } else {
+            rng.between(min_clients.into(), sizes.clients.into()) as u16
+        };
+        TestOptions {
+            nodes: Some(nodes),
+            clients: options.clients.or(Some(clients)),
+            rate: options.rate.or(Some(if sizes.rate == 0 { RATE } else { sizes.rate.min(RATE) })),
+            ..options.clone()
+        }
+    }
+
+    /// Adds the keys and the burst to a plan whose schedule has this shape.
+    pub(super) fn apply(&self, plan: &mut Plan, shape: Option<Shape>) {
+        // With few keys, clients conflict more often.
+        plan.max_keys = stream(plan.seed, "keys").pick(&[None, None, Some(1), Some(2)]);
+        plan.max_calls_per_key = self.max_calls_per_key;
+        let at_ms = match plan.schedule.entries.first() {
+            Some(outage) if shape == Some(Shape::LongOutage) => outage.at_ms,
+            _ => stream(plan.seed, "burst").between(0, plan.time_limit_ms / 2),
+        };
+        plan.burst = self.burst_requests.map(|requests| Burst { at_ms, requests });
+    }
+}

@@ -1,0 +1,91 @@
+//! Random plans for real servers in virtual time.
+
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
+
+mod configuration;
+mod draft;
+mod faults;
+mod load;
+mod maintenance;
+mod shapes;
+
+use rashomon_core::{KernelBehavior, KernelBehaviors, Rng};
+use rashomon_plan::{Plan, PlanError, TestOptions};
+
+use configuration::{shuffled_workloads, with_safe_settings};
+use draft::Draft;
+use faults::{plan_with_faults, widen_gaps};
+use load::Load;
+use maintenance::add_maintenance;
+use shapes::Shape;
+
+/// The share of the runs that has each kernel behavior.
+const BEHAVIOR_PERCENT: u32 = 40;
+
+pub(super) fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
+    let plan = if !options.system.abilities().configuration.varies_defaults() {
+        options.plan(seed)?
+    } else if options.faults.schedule_file.is_some() {
+        // A schedule is written for one workload and its settings.
+        plan_of(options, seed)?
+    } else {
+        plan_with_random_configuration(options, seed)?
+    };
+    Ok(Plan { command: Some(options.command(seed)), ..plan })
+}
+
+/// Uses the first random workload that fits the options of the user, or else the default one.
+fn plan_with_random_configuration(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
+    let plan_for = |workload| {
+        let configured = with_safe_settings(options, workload, seed);
+        configured.check()?;
+        plan_of(&configured, seed)
+    };
+    if let Some(workload) = options.workload()? {
+        return plan_for(workload);
+    }
+    let workloads = shuffled_workloads(options, &mut stream(seed, "workload"))?;
+    let random = workloads.into_iter().find_map(|workload| plan_for(workload).ok());
+    random.map_or_else(|| plan_for(options.system.workloads()[0]), Ok)
+}
+
+/// Chooses all but the workload and the settings.
+fn plan_of(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
+    let system = &options.system;
+    let workload = options.workload()?.unwrap_or(system.workloads()[0]);
+    let sizes = system.sizes(workload, &options.settings.complete(system.name(), &system.settings())?);
+    let are_faults_open = options.nemesis.is_none() && options.faults.is_default();
+    let shape = Shape::random(&mut stream(seed, "shape")).filter(|_| are_faults_open);
+    let load = Load::random(options, workload, &sizes, shape, &mut stream(seed, "load"));
+    let sized = load.sized(options, &sizes, &mut stream(seed, "size"));
+    let all = sized.all_faults()?;
+
+    let mut rng = stream(seed, "faults");
+    let mut plan = plan_with_faults(&sized, &sizes, &all, seed, &mut rng)?;
+    if let Some(shape) = shape {
+        let mut draft = Draft::new(&plan, &sizes, &all, stream(seed, "shaped faults"));
+        shape.add_to(&mut draft);
+        draft.replace_schedule(&mut plan)?;
+    }
+    load.apply(&mut plan, shape);
+    if are_faults_open {
+        let mut draft = Draft::new(&plan, &sizes, &all, stream(seed, "maintenance"));
+        add_maintenance(&mut draft, &plan);
+        draft.extend_schedule(&mut plan)?;
+        // Slow syncs or threads would leave little of a burst.
+        if plan.burst.is_none() {
+            widen_gaps(&mut plan, &all, &mut rng);
+        }
+    }
+    plan.kernel = options.kernel.clone().unwrap_or_else(|| random_kernel(&mut stream(seed, "kernel")));
+    Ok(plan)
+}
+
+fn stream(seed: u64, label: &str) -> Rng {
+    Rng::stream(seed, &format!("swarm: {label}"))
+}
+
+/// Each behavior is missing from most runs, because one may hide the effect of another.
+fn random_kernel(rng: &mut Rng) -> KernelBehaviors {
+    KernelBehaviors(KernelBehavior::ALL.into_iter().filter(|_| rng.chance(BEHAVIOR_PERCENT)).collect())
+}

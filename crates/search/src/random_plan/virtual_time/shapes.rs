@@ -1,0 +1,160 @@
+//! Sequences of faults that are common in practice, but that independent faults hardly ever form.
+
+use rashomon_core::{NodeId, Rng};
+use rashomon_nemesis::{ExactTargets, Links, NodeGroup};
+
+use super::draft::{Draft, only};
+
+/// The share of the runs with a shape. The others have independent faults.
+const SHAPE_PERCENT: u32 = 50;
+/// Each start of a server costs processor time.
+const MAX_QUICK_STARTS: u64 = 40;
+const ALL_NODES: ExactTargets = ExactTargets::Group(NodeGroup::All);
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Shape {
+    LongOutage,
+    LaggingNodes,
+    UnevenLinks,
+    CrashInRecovery,
+    EarlyCrash,
+    QuickCrashes,
+}
+
+impl Shape {
+    const ALL: [Self; 6] = [
+        Self::LongOutage,
+        Self::LaggingNodes,
+        Self::UnevenLinks,
+        Self::CrashInRecovery,
+        Self::EarlyCrash,
+        Self::QuickCrashes,
+    ];
+
+    pub(super) fn random(rng: &mut Rng) -> Option<Self> {
+        rng.chance(SHAPE_PERCENT).then(|| rng.pick(&Self::ALL))
+    }
+
+    /// Adds nothing if the system does not allow the faults of the shape.
+    pub(super) fn add_to(self, draft: &mut Draft) {
+        let is_cluster = draft.servers > 1;
+        match self {
+            Self::LongOutage if is_cluster => long_outage(draft),
+            Self::LaggingNodes if is_cluster => repeat(draft, lagging_node),
+            Self::UnevenLinks if is_cluster => repeat(draft, uneven_links),
+            Self::CrashInRecovery => repeat(draft, crash_in_recovery),
+            Self::EarlyCrash => early_crash(draft),
+            // A single node can't fall behind, so its recovery is what there is to test.
+            Self::QuickCrashes | Self::LongOutage | Self::LaggingNodes | Self::UnevenLinks => quick_crashes(draft),
+        }
+    }
+}
+
+/// Fills the run with rounds. Each gets the time of its start, and returns that of its end.
+fn repeat(draft: &mut Draft, round: fn(&mut Draft, u64) -> u64) {
+    let mut at_ms = draft.time_ms(10, 50);
+    while at_ms < draft.time_limit_ms {
+        at_ms = round(draft, at_ms) + draft.time_ms(10, 60);
+    }
+}
+
+/// Takes nodes out of the cluster in any way. Returns the time of their return.
+fn outage(draft: &mut Draft, targets: &ExactTargets, at_ms: u64, duration_ms: u64) -> u64 {
+    let ways = Vec::from_iter(["partition", "pause"].into_iter().chain(draft.crash));
+    draft.pick_allowed(&ways).map_or(at_ms, |name| draft.add(name, targets, at_ms, duration_ms))
+}
+
+/// A node misses so much that the others may have cut their logs. Its catch-up may be interrupted, and then it may have to lead.
+fn long_outage(draft: &mut Draft) {
+    let node = only(draft.node());
+    let at_ms = draft.time_ms(10, 80);
+    let duration_ms = draft.time_limit_ms * draft.rng.between(35, 65) / 100;
+    let mut end_ms = outage(draft, &node, at_ms, duration_ms);
+    for _ in 0..draft.rng.below(3) {
+        end_ms = crash_again(draft, &node, end_ms);
+    }
+    let other = draft.node_or_leader();
+    let at_ms = end_ms + draft.time_ms(10, 100);
+    outage(draft, &other, at_ms, draft.failover_ms);
+}
+
+/// A node falls behind, and another one fails at about the time of its return.
+fn lagging_node(draft: &mut Draft, at_ms: u64) -> u64 {
+    let first = draft.node_or_leader();
+    let duration_ms = draft.time_ms(50, 150);
+    let back_ms = outage(draft, &first, at_ms, duration_ms);
+    let offset_ms = draft.delay_ms(draft.failover_ms / 2);
+    let at_ms = if draft.rng.chance(30) { back_ms.saturating_sub(offset_ms) } else { back_ms + offset_ms };
+    let second = draft.node_or_leader();
+    let duration_ms = draft.time_ms(50, 120);
+    outage(draft, &second, at_ms, duration_ms).max(back_ms)
+}
+
+/// The links of a node get slow, fail, and heal one by one. So old messages arrive before the node learns what has changed.
+fn uneven_links(draft: &mut Draft, at_ms: u64) -> u64 {
+    let node = draft.node();
+    let slow_ms = draft.time_ms(20, 50);
+    let cut_at_ms = at_ms + slow_ms;
+    let mut cut_ms = draft.time_ms(60, 120);
+    if draft.rng.chance(60) {
+        draft.add("pause", &only(node), cut_at_ms, cut_ms);
+    }
+    let mut peers = Vec::from_iter(NodeId::all(draft.servers).filter(|peer| *peer != node));
+    draft.rng.shuffle(&mut peers);
+    let links = |links: &[(NodeId, NodeId)]| ExactTargets::Links(Links(links.iter().copied().collect()));
+    let mut end_ms = cut_at_ms;
+    for peer in peers {
+        let both = [(node, peer), (peer, node)];
+        if draft.rng.chance(60) {
+            let delay_ms = (draft.failover_ms / draft.rng.pick(&[6, 12, 40])).max(1);
+            draft.add(&format!("packet:delay={delay_ms}ms"), &links(&both), at_ms, slow_ms);
+        }
+        let cut = draft.rng.pick(&[&both[..], &both[..], &both[..1], &both[1..]]);
+        cut_ms += draft.delay_ms(draft.failover_ms / 4);
+        end_ms = draft.add("partition", &links(cut), cut_at_ms, cut_ms);
+        cut_ms += draft.time_ms(5, 50);
+    }
+    end_ms
+}
+
+/// Nodes crash again while they repair their files or catch up.
+fn crash_in_recovery(draft: &mut Draft, at_ms: u64) -> u64 {
+    let targets = if draft.rng.chance(25) { ALL_NODES } else { only(draft.node()) };
+    let down_ms = draft.time_ms(10, 80);
+    let mut end_ms = draft.interrupt(&targets, at_ms, down_ms);
+    for _ in 0..draft.rng.between(1, 2) {
+        end_ms = crash_again(draft, &targets, end_ms);
+    }
+    end_ms + draft.time_ms(30, 80)
+}
+
+/// A short crash soon after nodes have come back. Returns the time of its end.
+fn crash_again(draft: &mut Draft, targets: &ExactTargets, back_ms: u64) -> u64 {
+    let at_ms = back_ms + draft.delay_ms(draft.failover_ms / 2);
+    let down_ms = draft.time_ms(1, 10);
+    draft.interrupt(targets, at_ms, down_ms)
+}
+
+/// All nodes crash before their first snapshot or periodic sync, and again when they have worked with what was left.
+fn early_crash(draft: &mut Draft) {
+    let Some(crash) = draft.crash else { return };
+    let mut at_ms = draft.time_ms(1, 20);
+    while at_ms < draft.time_limit_ms {
+        let down_ms = draft.time_ms(5, 30);
+        at_ms = draft.add(crash, &ALL_NODES, at_ms, down_ms) + draft.time_ms(150, 400);
+    }
+}
+
+/// Many crashes with immediate restarts: each is a chance to hit a short gap between two writes.
+fn quick_crashes(draft: &mut Draft) {
+    let count = draft.rng.between(MAX_QUICK_STARTS / 4, MAX_QUICK_STARTS);
+    // In some runs all crashes come early, while the files still grow.
+    let period_ms = draft.time_limit_ms / draft.rng.pick(&[1, 1, 4]);
+    let mut end_ms = 0;
+    for _ in 0..count {
+        let at_ms = end_ms + 1 + draft.rng.between(0, 2 * period_ms / count);
+        let targets = draft.node_or_leader();
+        let down_ms = draft.time_ms(0, 4);
+        end_ms = draft.interrupt(&targets, at_ms, down_ms);
+    }
+}

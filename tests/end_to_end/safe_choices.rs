@@ -1,0 +1,102 @@
+//! What the swarm may vary in real servers: settings, values, bursts and maintenance.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use rashomon::find_system;
+use rashomon_nemesis::Fault;
+use rashomon_plan::{Plan, Settings, TestOptions};
+use rashomon_search::random_plan;
+use serde_json::json;
+
+use crate::faults::{expect_valid, scheduled};
+use crate::rashomon::{Run, can_install};
+
+fn options(system: &str) -> TestOptions {
+    TestOptions::new(find_system(system).unwrap()).simulated()
+}
+
+fn plans(options: &TestOptions) -> Vec<Plan> {
+    (0..60).map(|seed| random_plan(options, seed).unwrap()).collect()
+}
+
+#[test]
+fn the_seed_only_chooses_what_is_safe() {
+    let settings = Settings::default().with("isolation", "read-committed");
+    let plans = plans(&TestOptions { settings, ..options("postgres") });
+    let workloads = BTreeSet::from_iter(plans.iter().map(|plan| plan.workload.name()));
+    assert_eq!(workloads, ["append-txn", "range-txn", "rw"].into());
+    let values = |name| BTreeSet::from_iter(plans.iter().filter_map(|plan| plan.settings.get(name)));
+    assert_eq!(values("max_wal_size"), ["1GB", "2MB"].into());
+    assert_eq!(values("synchronous_commit"), ["on"].into());
+    let commands = plans.iter().flat_map(|plan| &plan.schedule.entries).filter_map(|entry| match &entry.fault {
+        Fault::Custom(custom) => Some(custom.name.as_str()),
+        _ => None,
+    });
+    assert_eq!(BTreeSet::from_iter(commands), ["checkpoint", "reindex", "vacuum", "vacuum-full"].into());
+    assert!(plans.iter().any(|plan| plan.burst.is_some()));
+}
+
+#[test]
+fn the_seed_changes_nothing_that_the_user_has_chosen() {
+    let chosen = TestOptions {
+        settings: Settings::default().with("rewrite_size", "64mb"),
+        workload: "set".parse().ok(),
+        nemesis: Some(vec!["pause".parse().unwrap()]),
+        rate: Some(20),
+        ..options("redis")
+    };
+    for plan in plans(&chosen) {
+        assert_eq!((plan.workload.name(), plan.settings.get("rewrite_size"), plan.burst), ("set", Some("64mb"), None));
+        assert_eq!(Some(Vec::from_iter(plan.schedule.kinds())), chosen.nemesis);
+    }
+}
+
+#[test]
+fn maintenance_that_hangs_blocks_no_other_fault_and_fails_no_run() {
+    if !can_install("redis") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("redis.toml");
+    let hang = "[[fault]]\nname = 'hang'\nsafe = true\nbegin = ['sleep', '1000']\n";
+    fs::write(&path, fs::read_to_string("systems/redis/redis.toml").unwrap() + hang).unwrap();
+    let faults = [
+        (0.2, 0.5, "rewrite-log", ""),
+        (1.0, 1.0, "hang", ""),
+        (1.1, 0.3, "kill", ""),
+        (2.5, 0.3, "hang", ""),
+        (2.6, 0.5, "pause", ""),
+    ];
+    let run = scheduled(&format!("{} --simulate --clients 2", path.display()), &faults);
+    expect_valid(&run);
+    let counts = &run.verdict()["statistics"]["faults"];
+    assert_eq!([&counts["custom"]["confirmed"], &counts["kill"]["confirmed"]], [1, 1], "{}", run.output);
+    assert!(run.read("nodes/n1/node.log").contains("Background AOF rewrite finished"));
+}
+
+#[test]
+fn large_values_reach_the_server_but_not_the_history() {
+    if can_install("redis") {
+        // As numbers, the values of this run would fill less than 20 kB.
+        let settings = "--set value_bytes=300000 --set rewrite_size=100kb";
+        let run = Run::in_virtual_time(&format!("redis --workload register {settings} --nemesis none --time-limit 6s"));
+        expect_valid(&run);
+        assert!(run.read("nodes/n1/node.log").contains("Starting automatic rewriting"));
+        assert!(run.history().lines().all(|line| line.len() < 1000));
+    }
+}
+
+#[test]
+fn a_burst_adds_its_requests() {
+    if can_install("redis") {
+        let run = Run::in_virtual_time("redis --workload register --clients 6 --nemesis none --time-limit 4s");
+        let mut plan = run.plan();
+        plan["burst"] = json!({"at_ms": 100, "requests": 400});
+        fs::write(run.folder().join("plan.json"), plan.to_string()).unwrap();
+        let total = |run: &Run| run.verdict()["statistics"]["operations"]["total"].as_u64().unwrap();
+        let without_burst = total(&run);
+        let added = total(&run.replay(&[])) - without_burst;
+        assert!((250..500).contains(&added), "{added}");
+    }
+}
