@@ -59,6 +59,8 @@ mod report_speed;
 mod responses;
 mod roles;
 mod runs;
+#[cfg(target_arch = "x86_64")]
+mod safe_choices;
 mod seaweedfs;
 mod security;
 mod series;
@@ -76,4 +78,5 @@ mod virtual_code;
 mod virtual_network;
 mod virtual_swarm;
 mod virtual_time;
+mod watches;
 mod zookeeper;

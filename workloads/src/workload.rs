@@ -109,6 +109,9 @@ pub trait Generator: Send {
     /// Uses at most this many keys at a time, if the workload allows it. Must be called before the first call.
     fn limit_keys(&mut self, _max: usize) {}
 
+    /// Replaces each key after at most this many calls, if the workload allows it. Must be called before the first call.
+    fn limit_calls_per_key(&mut self, _max: u32) {}
+
     /// Whether calls may be dropped without being sent, to find a write. Otherwise it observes the outcome of each one.
     fn can_skip_calls(&self) -> bool {
         true
@@ -133,6 +136,8 @@ pub struct Requirements {
     pub decisions: bool,
     /// Whether calls read or delete ranges of keys. Then keys must keep their order if they are renamed.
     pub ranges: bool,
+    /// Whether the store must be empty and have no other users. Then it can't be on the hosts of the user.
+    pub whole_store: bool,
     /// The weakest isolation at which the checks of the workload hold; `None` for any.
     pub min_isolation: Option<Consistency>,
 }
@@ -141,7 +146,15 @@ impl Requirements {
     /// Requires only a kind of service, and these calls.
     #[must_use]
     pub const fn new(interface: Interface, calls: &'static [&'static str]) -> Self {
-        Self { interface, calls, accounts: false, decisions: false, ranges: false, min_isolation: None }
+        Self {
+            interface,
+            calls,
+            accounts: false,
+            decisions: false,
+            ranges: false,
+            whole_store: false,
+            min_isolation: None,
+        }
     }
 }
 

@@ -5,10 +5,12 @@ use rashomon_nemesis::faults::hold::Hold;
 use rashomon_nemesis::{Event, Fault, FaultKind, NodeGroup, NodeSelector, ScheduledFault, Trigger};
 use rashomon_plan::Plan;
 
+use super::shapes::Shape;
+
 /// The share of the runs whose kills and power losses wait for a hold.
-const AT_CRASHES_PERCENT: u32 = 65;
+const AT_CRASHES_PERCENT: u32 = 50;
 /// The share of the runs that have holds on all nodes from start to end. One hold rarely hits the place of a race.
-const THROUGHOUT_PERCENT: u32 = 35;
+const THROUGHOUT_PERCENT: u32 = 30;
 /// Such a run has so many periods, each with its own kind of places and its own duration.
 const PERIODS: u64 = 6;
 /// A node may be idle or down, and a crash must still happen.
@@ -24,11 +26,17 @@ const SITES_THROUGHOUT: &[HoldSites] = {
     &[Lock, Lock, Lock, Block, Block, Call, Call, Function, Clock]
 };
 
-pub(super) fn add_holds(plan: &mut Plan, all: &[FaultKind], rng: &mut Rng) {
+pub(super) fn add_holds(plan: &mut Plan, all: &[FaultKind], shape: Option<Shape>, rng: &mut Rng) {
     if !all.contains(&FaultKind::Hold) {
         return;
     }
-    if rng.chance(AT_CRASHES_PERCENT) {
+    let is_at_crashes = match shape {
+        Some(Shape::HeldCrashes) => true,
+        // These need their times.
+        Some(Shape::LongOutage | Shape::LaggingNodes | Shape::UnevenLinks | Shape::EarlyCrash) => false,
+        Some(Shape::CrashInRecovery | Shape::QuickCrashes) | None => rng.chance(AT_CRASHES_PERCENT),
+    };
+    if is_at_crashes {
         hold_before_crashes(plan, rng);
     }
     if rng.chance(THROUGHOUT_PERCENT) {
@@ -50,7 +58,6 @@ fn hold_throughout(plan: &mut Plan, rng: &mut Rng) {
     let nodes = NodeSelector { group: NodeGroup::All, nodes: NodeId::all(plan.layout().servers).collect() };
     let period_ms = plan.time_limit_ms / PERIODS;
     plan.schedule.entries.retain(|entry| entry.fault.kind() != FaultKind::Hold);
-    plan.faults.variants.retain(|variant| variant.kind != FaultKind::Hold);
     for period in 0..PERIODS {
         let hold = Hold::random(nodes.clone(), rng.pick(SITES_THROUGHOUT), rng);
         plan.schedule.entries.push(ScheduledFault::new(period * period_ms, period_ms, Fault::Hold(hold)));
