@@ -12,6 +12,8 @@ use crate::{CodeCache, CodeMap, Coverage, IndexSet};
 
 /// Shorter words are abbreviations that say little.
 const MIN_WORD_LEN: usize = 4;
+/// Compilers add them to the names of parts and copies of a function.
+const SUFFIXES: [&str; 5] = [".cold", ".part.", ".isra.", ".constprop.", ".lto_priv."];
 
 /// Functions of which none ran.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -81,6 +83,7 @@ fn functions<'m>(map: &'m CodeMap, reached: &IndexSet) -> Vec<FunctionCoverage<'
 
 /// `store`, `compact` and `index` for `store.compactIndex`.
 fn words(name: &str) -> BTreeSet<String> {
+    let name = SUFFIXES.iter().fold(name, |name, suffix| name.split(suffix).next().unwrap_or(name));
     let is_same_word = |before: &u8, next: &u8| {
         before.is_ascii_alphanumeric()
             && next.is_ascii_alphanumeric()

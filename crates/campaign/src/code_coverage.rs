@@ -112,6 +112,7 @@ impl CodeSummary {
 
     pub(crate) fn unreached(&self) -> Option<String> {
         let words = Vec::from_iter(self.unreached.iter().take(MAX_NAMED_PARTS).map(|part| part.word.as_str()));
-        (!words.is_empty()).then(|| format!("functions with these words in their names: {}", words.join(", ")))
+        (!words.is_empty())
+            .then(|| format!("functions with these words in their names, unless inlined: {}", words.join(", ")))
     }
 }

@@ -74,11 +74,15 @@ fn a_server_that_notices_breakpoints_runs_without_them_but_a_real_crash_counts()
     let Some(server) = Server::build(&[]) else { return };
     for defect in ["checks-code", "checks-code-later"] {
         let swarm = server.test(&format!("--set defect={defect} --nemesis none --count 2 --json"));
-        swarm.output.expect_printed(0, &["behaves differently with breakpoints"]);
+        swarm.output.expect_printed(0, &["failed with breakpoints"]);
     }
+    let held = server.test(&format!("--set defect=uses-sigtrap --nemesis hold:block=20ms {ALWAYS} --json"));
+    held.output.expect_printed(0, &["failed with breakpoints"]);
+    // Its file can't be opened again when it becomes a server.
+    server.test("--set defect=changes-root --nemesis none --count 2").output.expect_printed(0, &["blocks of server"]);
     let crash = server.test("--set defect=crash --nemesis none --count 2");
     crash.output.expect_printed(1, &[", exactly reproducible"]);
-    assert!(!crash.read("verdict.json").contains("behaves differently"));
+    assert!(!crash.read("verdict.json").contains("failed with breakpoints"));
 }
 
 #[test]

@@ -49,6 +49,7 @@ VISIBLE void respond(int connection, const char *request) {
     strcpy(list->key, key);
     if (is_append) append_value(list, value);
     if (list->len > 3 && has("checks-code-later")) verify_code();
+    if (list->len > 3 && has("uses-sigtrap")) raise(SIGTRAP);
     if (list->len > 3 && has("crash")) abort();
     end += sprintf(end, "{\"value\":[");
     for (int index = 0; index < list->len; index++) end += sprintf(end, index ? ",%ld" : "%ld", list->values[index]);
@@ -82,6 +83,8 @@ static void spin(void) {
 
 int main(int count, char **words) {
     defect = words[count - 1];
+    if (has("changes-root") && chroot(".") != 0) return 1;
+    if (has("uses-sigtrap")) signal(SIGTRAP, SIG_IGN);
     signal(SIGPIPE, SIG_IGN);
     if (has("checks-code")) verify_code();
     if (has("crash")) spin();

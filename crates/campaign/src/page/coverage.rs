@@ -37,7 +37,7 @@ impl Page<'_> {
             p.note { "If the curve has long been flat, more runs add little. Add workloads, safe settings or maintenance commands instead." }
             @if !unreached.is_empty() {
                 details {
-                    summary { "The largest parts that never ran" }
+                    summary { "The largest parts that never ran, unless the compiler has inlined them" }
                     div.scroll tabindex="0" {
                         table {
                             thead { tr { th { "Word in their names" } th { "Functions" } th { "Blocks" } th { "Largest function" } } }

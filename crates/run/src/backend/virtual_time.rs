@@ -47,7 +47,7 @@ impl VirtualTime {
             until: request.stop_at,
             keeps_details,
             coverage: request.coverage.clone(),
-            avoids_probes: false,
+            ..RunOptions::default()
         };
         let is_whole = request.branch.is_none() && request.stop_at.is_none();
         // The other runs are variations of a failure that has passed this test.
@@ -62,7 +62,7 @@ impl VirtualTime {
             return Ok(CheckedRun::from(run));
         }
         if is_whole && request.reference.is_none() {
-            run = run.repeat_if_invalid(&self.children, None, folder);
+            run = run.repeat_if_invalid(&self.children, folder);
         }
         let written = run.save(folder);
         Ok(CheckedRun::from(run).with_files(Some(folder.clone()), written))

@@ -65,8 +65,10 @@ pub(crate) struct RunOptions {
     pub(crate) keeps_details: bool,
     /// See [`RunRequest::coverage`](crate::RunRequest::coverage).
     pub(crate) coverage: Option<Arc<Coverage>>,
-    /// Whether a server notices breakpoints in its code, so that it must get none.
-    pub(crate) avoids_probes: bool,
+    /// Whether such holds happen at system calls instead, which needs no breakpoints.
+    pub(crate) skips_holds_in_code: bool,
+    /// Whether this run replaces one with more breakpoints, which the verdict must say.
+    pub(crate) has_failed_with_probes: bool,
 }
 
 /// A finished run, with its verdict.
@@ -83,8 +85,8 @@ pub(crate) struct VirtualRun {
     has_cpuid_faults: bool,
     /// See [`Report::has_probes`].
     has_probes: bool,
-    /// See [`RunOptions::avoids_probes`].
-    avoids_probes: bool,
+    /// See [`RunOptions::skips_holds_in_code`].
+    skips_holds_in_code: bool,
     /// What it adds to [`RunOptions::coverage`].
     pub(crate) coverage: Coverage,
     /// See [`Report::holds`].
@@ -140,8 +142,8 @@ pub(crate) fn simulate(
     };
     observations.ignored_options = report.ignored_options;
     observations.unreadable_code = report.unreadable_code;
-    if options.avoids_probes {
-        observations.unreadable_code.push("a server behaves differently with breakpoints, so this run had none".into());
+    if options.has_failed_with_probes {
+        observations.unreadable_code.push("a run failed with breakpoints, so it was made again without them".into());
     }
     let history = fs::OpenOptions::new()
         .append(true)
@@ -172,7 +174,7 @@ pub(crate) fn simulate(
         ended_at,
         has_cpuid_faults,
         has_probes,
-        avoids_probes: options.avoids_probes,
+        skips_holds_in_code: options.skips_holds_in_code,
         holds,
         coverage,
     })
@@ -240,9 +242,9 @@ fn supervisor_command(children: &ChildRuns, plan: &Plan, options: &RunOptions, f
             spin_loops,
             records_messages: options.keeps_details,
             has_holds: !hold_sites.is_empty(),
-            holds_in_code: !options.avoids_probes && hold_sites.iter().any(|sites| sites.are_in_code()),
+            holds_in_code: !options.skips_holds_in_code && hold_sites.iter().any(|sites| sites.are_in_code()),
             stops_at_all_calls: hold_sites.contains(&HoldSites::Call),
-            coverage: options.coverage.as_deref().filter(|_| !options.avoids_probes).cloned(),
+            coverage: options.coverage.as_deref().cloned(),
             ..Options::new(plan.seed)
         },
         has_images: !plan.images().is_empty(),

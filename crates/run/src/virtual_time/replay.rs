@@ -9,7 +9,6 @@ use anyhow::{Context, Result};
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
-use rashomon_binary::Coverage;
 use rashomon_report::{Replay, Verdict};
 
 use super::machine::{self, Properties};
@@ -80,15 +79,10 @@ impl VirtualRun {
 
     /// Runs the plan once more if this run is invalid, and notes in the verdict whether the hashes match. If they do, the result has
     /// the [details](RunOptions::keeps_details) of the second run. The violation counts even if the second run fails.
-    pub(crate) fn repeat_if_invalid(
-        mut self,
-        children: &ChildRuns,
-        coverage: Option<Arc<Coverage>>,
-        folder: &RunFolder,
-    ) -> Self {
+    pub(crate) fn repeat_if_invalid(mut self, children: &ChildRuns, folder: &RunFolder) -> Self {
         if self.checked.verdict.verdict == Verdict::Invalid
             && self.checked.verdict.replay.is_none()
-            && let Err(error) = self.repeat(children, coverage, folder)
+            && let Err(error) = self.repeat(children, folder)
             && !children.is_stopped()
         {
             errln!("seed {}: repeating the failure failed: {error:#}", self.checked.run.plan.seed);
@@ -96,11 +90,11 @@ impl VirtualRun {
         self
     }
 
-    fn repeat(&mut self, children: &ChildRuns, coverage: Option<Arc<Coverage>>, folder: &RunFolder) -> Result<()> {
+    fn repeat(&mut self, children: &ChildRuns, folder: &RunFolder) -> Result<()> {
         let second = RunFolder::create_at(&folder.path().join(REPETITION))?;
         let plan = &self.checked.run.plan;
         let options =
-            RunOptions { keeps_details: true, coverage, avoids_probes: self.avoids_probes, ..RunOptions::default() };
+            RunOptions { keeps_details: true, skips_holds_in_code: self.skips_holds_in_code, ..RunOptions::default() };
         let again = simulate(children, plan, &options, &second);
         if children.is_stopped() {
             return second.remove();

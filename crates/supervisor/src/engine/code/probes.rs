@@ -32,7 +32,9 @@ impl Supervisor {
             write_probes(&memory, &code.mapping, &self.programs.unreached_blocks(code.file));
         }
         if let Some(process) = self.processes.get_mut(&id) {
-            Rc::make_mut(&mut process.code).push(code);
+            let all = Rc::make_mut(&mut process.code);
+            all.retain(|other| !other.mapping.overlaps(&code.mapping.addresses));
+            all.push(code);
         }
         let candidates = Vec::from_iter(self.code_candidates(id).into_iter().flat_map(|sites| sites.keys().copied()));
         self.set_probes(id, &candidates);
@@ -84,8 +86,7 @@ impl Supervisor {
 
     /// Returns `false` if a hold waits there.
     pub(super) fn remove_unused_probe(&self, thread: Pid, address: u64, site: FileSite) -> Result<bool> {
-        let is_used =
-            |id| self.code_candidates(id).is_some_and(|sites| sites.contains_key(&site)) || self.has_trap(id, address);
+        let is_used = |id| self.is_code_candidate(id, site) || self.has_trap(id, address);
         if is_used(thread) {
             return Ok(false);
         }

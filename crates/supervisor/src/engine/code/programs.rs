@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::PathBuf;
-use std::rc::Rc;
 
 use nix::unistd::Pid;
 use rashomon_binary::{BuildId, CodeMap, Coverage, FileCoverage, IndexSet, Site};
@@ -51,6 +50,8 @@ pub(in crate::engine) struct LoadedCode {
     pub(in crate::engine) file: FileIndex,
     /// A library may have been unloaded since.
     pub(super) is_library: bool,
+    /// Whether the file could be read while the process was a server. Other code is only known in runs with coverage.
+    pub(in crate::engine) allows_holds: bool,
 }
 
 impl Programs {
@@ -95,10 +96,12 @@ impl Programs {
             is_server: file.is_server,
             reached: file.first_reached_in_run.clone(),
         };
-        Coverage {
-            files: self.files.iter().map(|file| (file.id.clone(), of_file(file))).collect(),
-            ..Coverage::default()
+        let mut sum = Coverage::default();
+        // One build may have several names.
+        for file in &self.files {
+            sum.add(&Coverage { files: [(file.id.clone(), of_file(file))].into(), ..Coverage::default() });
         }
+        sum
     }
 }
 
@@ -107,6 +110,9 @@ impl Supervisor {
     pub(in crate::engine) fn note_server(&mut self, id: Pid) {
         let Some(process) = self.processes.get_mut(&id).filter(|process| !process.is_server) else { return };
         process.is_server = true;
+        for code in process.code.iter() {
+            self.programs.files[code.file.0].is_server = true;
+        }
         if self.threads.get(&id).is_some_and(|thread| thread.host != HostId::FIRST) {
             self.programs.server_names.insert(process.name.clone());
         }
@@ -116,8 +122,7 @@ impl Supervisor {
     /// Sets the probes in the code that a process has at these addresses.
     pub(super) fn note_code(&mut self, id: Pid, addresses: &Range<u64>) {
         let Some(host) = self.threads.get(&id).map(|thread| thread.host) else { return };
-        let Some(process) = self.processes.get_mut(&id) else { return };
-        Rc::make_mut(&mut process.code).retain(|code| !code.mapping.overlaps(addresses));
+        let Some(process) = self.processes.get(&id) else { return };
         let is_server = process.is_server;
         if !self.uses_probes() || host == HostId::FIRST {
             return;
@@ -137,7 +142,7 @@ impl Supervisor {
             match self.program_file(id, &mapping) {
                 Ok(file) => {
                     self.programs.files[file.0].is_server |= is_server;
-                    self.add_code(id, LoadedCode { mapping, file, is_library });
+                    self.add_code(id, LoadedCode { mapping, file, is_library, allows_holds: is_server });
                 }
                 Err(reason) if is_server => {
                     _ = self.programs.unreadable.insert(format!("{} {reason}", mapping.file_name()))

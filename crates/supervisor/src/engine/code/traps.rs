@@ -93,6 +93,7 @@ impl Supervisor {
             }
         }
         let Some(process) = self.processes.get_mut(&id) else { return };
+        Rc::make_mut(&mut process.code).retain(|code| !code.mapping.overlaps(&addresses));
         let traps = Rc::make_mut(&mut process.traps);
         traps.retain(|address, _| !addresses.contains(address));
         let Ok(memory) = open_memory(id) else { return };

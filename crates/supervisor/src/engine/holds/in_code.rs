@@ -51,7 +51,7 @@ impl Supervisor {
         // In the order of the processes and their addresses, which is the same with and without coverage.
         let mut files = Vec::new();
         for code in servers.iter().flat_map(|id| self.processes[id].code.iter()) {
-            if files.iter().all(|(file, _)| *file != code.file) {
+            if code.allows_holds && files.iter().all(|(file, _)| *file != code.file) {
                 files.push((code.file, sites_of(&self.programs.file(code.file).map, search.sites)));
             }
         }
@@ -71,6 +71,12 @@ impl Supervisor {
         let thread = self.threads.get(&id)?;
         let State::Searching(search) = &self.host(thread.host).holds.state else { return None };
         self.processes.get(&thread.process)?.is_server.then_some(&search.code_candidates)
+    }
+
+    pub(in crate::engine) fn is_code_candidate(&self, id: Pid, site: FileSite) -> bool {
+        let code = || self.processes[&self.threads[&id].process].code.iter();
+        self.code_candidates(id).is_some_and(|sites| sites.contains_key(&site))
+            && code().any(|code| code.file == site.0 && code.allows_holds)
     }
 
     /// The thread has reached a candidate. Returns whether it is held.
