@@ -6,11 +6,13 @@ import sys
 import time
 
 from connection import Connection
-from jetstream import BUCKET, EVENTS, Rejected, ServerError, request
+from jetstream import BUCKET, EVENTS, Rejected, ServerError, consume, request
 
 TIMEOUT_S = int(os.environ["RASHOMON_TIMEOUT_MS"]) / 1000
 READS_HAVE_BARRIER = os.environ["RASHOMON_SET_READS"] == "barrier"
 BATCH = {"batch": 100_000} if os.environ["RASHOMON_SET_BATCH"] == "true" else {}
+# About this many direct gets cost as much as a consumer.
+MAX_SINGLE_GETS = 10
 
 
 def stream_of(key):
@@ -34,8 +36,9 @@ class Client:
     def direct_get(self, key, start):
         """The messages of a key at some replica, as (sequence, body)."""
         messages = []
+        is_in_batch = False
         while True:
-            if not (BATCH and messages):
+            if not is_in_batch:
                 query = {"seq": messages[-1][0] + 1 if messages else start, "next_by_subj": subject_of(key, "*"), **BATCH}
                 responses = self.connection.request(f"$JS.API.DIRECT.GET.{stream_of(key).name}", json.dumps(query))
             message = next(responses)
@@ -44,6 +47,10 @@ class Client:
             if message.status:
                 raise Rejected(f"status {message.status} for a direct get")
             messages.append((int(message.headers["Nats-Sequence"]), message.body))
+            # Servers before 2.11 ignore `batch`, and return one message without this header.
+            is_in_batch = "Nats-Num-Pending" in message.headers
+            if BATCH and not is_in_batch and len(messages) == MAX_SINGLE_GETS:
+                return messages + consume(self.connection, stream_of(key), subject_of(key, "*"), messages[-1][0] + 1)
 
     def values(self, key, has_barrier, start=1):
         """The values of a key as (sequence, value). A replica that has the barrier also has all earlier messages."""

@@ -7,7 +7,7 @@ import time
 import uuid
 
 # `status` is a code such as "404" if the message comes from the server itself, and otherwise None.
-Message = collections.namedtuple("Message", "status headers body")
+Message = collections.namedtuple("Message", "status headers body reply_to")
 
 
 class Connection:
@@ -44,8 +44,10 @@ class Connection:
             raise ConnectionError(f"the node closed the connection {line}".strip())
         return line.split()
 
-    def request(self, subject, body, header=None):
-        """Publishes a message, and returns an endless iterator of the responses."""
+    def request(self, subject, body, header=None, ack_prefix=None):
+        """Publishes a message, and returns an endless iterator of the responses.
+
+        Messages of a consumer keep their original subject. They count if their reply subject begins with `ack_prefix`."""
         self.requests += 1
         reply_to = f"{self.inbox}.{self.requests}"
         if header:
@@ -53,22 +55,24 @@ class Connection:
             self.send(f"HPUB {subject} {reply_to} {len(head)} {len(head + body)}", head + body)
         else:
             self.send(f"PUB {subject} {reply_to} {len(body)}", body)
-        return self.messages(reply_to)
+        return self.messages(reply_to, ack_prefix)
 
-    def messages(self, subject):
+    def messages(self, subject, ack_prefix):
         while True:
             verb, *arguments = self.read_line()
             if verb == "PING":
                 self.send("PONG")
             elif verb in ("MSG", "HMSG"):
-                message = self.read_message(int(arguments[-2]) if verb == "HMSG" else 0, int(arguments[-1]))
-                if arguments[0] == subject:
+                total_bytes = int(arguments.pop())
+                head_bytes = int(arguments.pop()) if verb == "HMSG" else 0
+                message = self.read_message(head_bytes, total_bytes, reply_to="".join(arguments[2:]))
+                if arguments[0] == subject or (ack_prefix and message.reply_to.startswith(ack_prefix)):
                     yield message
 
-    def read_message(self, head_bytes, total_bytes):
+    def read_message(self, head_bytes, total_bytes, reply_to):
         content = self.input.read(total_bytes + 2).decode()
         if len(content) < total_bytes + 2:
             raise ConnectionError("the node closed the connection")
         first, *lines = content[:head_bytes].split("\r\n")
         headers = dict(line.split(": ", 1) for line in lines if line)
-        return Message(first[len("NATS/1.0 "):][:3] or None, headers, content[head_bytes:total_bytes])
+        return Message(first[len("NATS/1.0 "):][:3] or None, headers, content[head_bytes:total_bytes], reply_to)

@@ -13,6 +13,9 @@ BUCKET = Stream(
 )
 # The errors of JetStream for a wrong Nats-Expected-Last-Subject-Sequence.
 WRONG_LAST_SEQUENCE = (10071, 10164)
+# The server removes it after 5 s without requests.
+TEMPORARY_CONSUMER = {"deliver_policy": "by_start_sequence", "ack_policy": "none", "mem_storage": True, "num_replicas": 1}
+PULL_ALL = json.dumps({"batch": 100_000, "no_wait": True})
 
 
 class Rejected(Exception):
@@ -31,3 +34,20 @@ def request(connection, subject, body, header=None):
     if error := response.get("error"):
         raise (Rejected if error.get("err_code") in WRONG_LAST_SEQUENCE else ServerError)(error["description"])
     return response
+
+
+def consume(connection, stream, subject, start):
+    """The messages of a subject at some replica, as (sequence, body), through a new consumer."""
+    config = {**TEMPORARY_CONSUMER, "filter_subject": subject, "opt_start_seq": start}
+    created = request(connection, f"$JS.API.CONSUMER.CREATE.{stream.name}", json.dumps({"stream_name": stream.name, "config": config}))
+    consumer = f"{stream.name}.{created['name']}"
+    messages = []
+    for message in connection.request(f"$JS.API.CONSUMER.MSG.NEXT.{consumer}", PULL_ALL, ack_prefix=f"$JS.ACK.{consumer}."):
+        if message.status in ("404", "408"):  # No messages, or no more.
+            return messages
+        if message.status:
+            raise Rejected(f"status {message.status} for a pull")
+        *_, sequence, delivery, _time, _pending = message.reply_to.split(".")
+        if int(delivery) != len(messages) + 1:
+            raise Rejected("a message of the consumer was lost on its way")
+        messages.append((int(sequence), message.body))
