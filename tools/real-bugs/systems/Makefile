@@ -1,0 +1,21 @@
+# Builds a server with one version of its library: `make target/redb-4.2.0`. The descriptions do that for the versions that they list.
+
+# The version is added to a copy of the sources.
+COPY_SOURCES = mkdir -p $@.sources && cp $^ $@.sources && cd $@.sources
+GO_BUILD = CGO_ENABLED=0 go build -mod=mod -buildvcs=false -o ../$(@F) .
+
+target/badger-%: badger/go.mod badger/main.go
+	$(COPY_SOURCES) && go mod edit -require github.com/dgraph-io/badger/v4@v$* && $(GO_BUILD)
+	touch $@
+
+target/hashicorp-raft-%: hashicorp-raft/go.mod hashicorp-raft/main.go hashicorp-raft/store.go
+	$(COPY_SOURCES) && go mod edit -require github.com/hashicorp/raft@v$* && $(GO_BUILD)
+	touch $@
+
+target/redb-%: redb/Cargo.toml redb/main.rs redb/http.rs
+	$(COPY_SOURCES) && echo 'redb = "=$*"' >> Cargo.toml && cargo build --quiet --release --target-dir .
+	cp $@.sources/release/redb-server $@
+
+# PySyncObj has no wheels, so `[install]` can't get it.
+target/pysyncobj-%:
+	python3 -m pip install --quiet --no-deps --target $@ pysyncobj==$*
