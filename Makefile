@@ -10,7 +10,7 @@ TEST_PROGRAMS = curl:curl go:golang-go javac:default-jdk-headless mvn:maven node
 TEST_SYSTEMS = etcd zookeeper etcd@3.4 postgres redis redis@7.0
 TEST_ALL_SYSTEMS = nats hdfs rabbitmq galera consul kafka mongodb valkey
 
-.PHONY: demo install dist test test-all prepare-tests known-servers oracle test-systems bench lint deny docs lint-pipelines fuzz mutants packages build
+.PHONY: demo install dist test test-all prepare-tests known-servers oracle test-systems real-bugs bench lint deny docs lint-pipelines fuzz mutants packages build
 
 demo: packages
 	$(CARGO) run --profile demo -- test --out results
@@ -57,7 +57,7 @@ RUN_TESTS = $(TEST_BUILD) $(NEXTEST) nextest run --workspace --tests
 INSTALL_SYSTEMS = xargs -n 1 -P 4 target/debug/rashomon install
 
 # Each start through a shim of pyenv costs seconds on a busy machine, and killed nodes would be down for most of a run.
-test test-all oracle: export PATH := $(shell prefix=$$(pyenv prefix 2> /dev/null) && [ "$$prefix" != /usr ] && echo "$$prefix/bin:")$(PATH)
+test test-all oracle real-bugs: export PATH := $(shell prefix=$$(pyenv prefix 2> /dev/null) && [ "$$prefix" != /usr ] && echo "$$prefix/bin:")$(PATH)
 
 prepare-tests: packages $(NEXTEST)
 	for packages in '$(TEST_PROGRAMS)' chromium-headless-shell; do tools/scripts/packages $$packages; done & \
@@ -92,6 +92,10 @@ test-systems: packages build
 		target/release/rashomon install $$(sed -n 's/^#.*rashomon install //p' $$campaign) && \
 		target/release/rashomon campaign $$campaign || status=1; \
 	done; exit $$status
+
+# The benchmark of docs/evidence/real-bugs.md. All of it takes up to 9 CPU hours: `make real-bugs REAL_BUGS='redb etcd --tries 1'`.
+real-bugs: packages build
+	tools/real-bugs/benchmark measure $(REAL_BUGS)
 
 bench: build
 	tools/scripts/bench

@@ -49,6 +49,7 @@ mod pictures;
 mod postgres;
 mod process;
 mod rashomon;
+mod real_bugs;
 mod real_systems;
 mod redis;
 mod reliability;

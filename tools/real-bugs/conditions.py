@@ -1,0 +1,130 @@
+"""Conditions that tell bugs with the same signature apart. Each gets a `Run` of runs.py.
+
+Tests that need no files come first, because a run whose files are gone must be repeated.
+"""
+
+import re
+
+CRASHES = ("kill", "power")
+# A node that repeats a message this often at the end of its log is stuck.
+MIN_REPEATS = 5
+LAST_LINES = 100
+
+
+def crashed(run):
+    return run.had(*CRASHES, "stop") or run.had_disk_errors()
+
+
+def never_crashed(run):
+    return not crashed(run)
+
+
+def single_node_crashed(run):
+    return run.setting("nodes") == "1" and crashed(run)
+
+
+def no_disk_errors(run):
+    return not run.had_disk_errors()
+
+
+def no_power_loss(run):
+    """Some disk faults end with a power loss."""
+    return not run.had("power") and no_disk_errors(run)
+
+
+def killed_without_power_loss(run):
+    return run.had("kill", "stop") and no_power_loss(run)
+
+
+def journal_lost_power(run):
+    """One node is enough for an unreadable journal. A lost write needs a majority."""
+    is_unreadable = any("createJournal" in signature for signature in run.signatures)
+    min_nodes = 1 if is_unreadable else int(run.setting("nodes")) // 2 + 1
+    return run.had("power") and any(len(fault.nodes) >= min_nodes for fault in run.faults("power"))
+
+
+def copies_agree(run):
+    """Members with different data cause all kinds of other anomalies."""
+    return not any(re.search("copies|divergence|reused-revision", signature) for signature in run.signatures)
+
+
+def stalled(run):
+    return copies_agree(run) and run.had("pause", "starve", "hold", "disk")
+
+
+def crashed_at_defragmentation(run):
+    """The crash must come before the next commit of the database."""
+    if not run.had("custom"):
+        return False
+    interval = run.setting("batch_interval") or "100ms"
+    interval_s = float(interval.rstrip("ms")) / (1000 if interval.endswith("ms") else 1)
+    defragmentations = [fault for fault in run.faults("custom") if "defragment" in fault.detail]
+    return any(
+        crash.nodes & fault.nodes and fault.begin_s <= crash.begin_s <= fault.result_s + interval_s
+        for fault in defragmentations
+        for crash in run.faults(*CRASHES)
+    )
+
+
+def restarted_before_compacted_revision(run):
+    return run.logged("compaction encountered error.*future revision")
+
+
+def defragmentation_failed(run):
+    return run.logged("failed to defragment")
+
+
+def received_snapshot(run):
+    return copies_agree(run) and run.logged("restored mvcc store")
+
+
+def event_followed_progress(run):
+    """An event that never arrives is another bug."""
+    return copies_agree(run) and "after a progress notice" in run.explanations
+
+
+def skipped_delete_at_compaction(run):
+    """A slow watch may skip any event. If one has, only a delete at the start of a watch counts."""
+    has_slow_watch = any(re.search("missed-put|late-start", signature) for signature in run.signatures)
+    skips = re.findall(r"A watch of \S+ (?:from revision (\d+) )?.*? skipped the delete of \S+ at revision (\d+)", run.explanations)
+    revisions = {revision for start, revision in skips if start == revision or not has_slow_watch}
+    return copies_agree(run) and any(run.logged(rf'compact tree index","revision":{revision}\b') for revision in revisions)
+
+
+def stream_is_gone(run):
+    """The description creates two streams."""
+    return crashed(run) and len({stream.name for stream in run.folder.glob("nodes/*/data/jetstream/$G/streams/[!.]*")}) == 1
+
+
+def digests_differ_without_disk_errors(run):
+    """Disk errors cause such holes, too: ZOOKEEPER-4882."""
+    return no_disk_errors(run) and run.logged("Digests are not matching")
+
+
+def reverted_before_truncation(run):
+    """A start cuts the log at a smaller offset than the previous cut did."""
+    for log in run.logs:
+        cuts = re.findall(r"Truncating the AOF (\S+) at offset (\d+)", log)
+        if any(file == next_file and int(next_offset) < int(offset) for (file, offset), (next_file, next_offset) in zip(cuts, cuts[1:])):
+            return True
+    return False
+
+
+def repeats_at_the_end(run, text):
+    return any(sum(text in line for line in log.splitlines()[-LAST_LINES:]) >= MIN_REPEATS for log in run.logs)
+
+
+def transfer_never_ends(run):
+    return any(log.rstrip().endswith("leadership transfer in progress") for log in run.logs)
+
+
+def installs_snapshots_without_end(run):
+    return repeats_at_the_end(run, "Installed remote snapshot") and repeats_at_the_end(run, "previous log")
+
+
+def crashed_while_opening(run):
+    return run.logged(r"opening the database\n(?:(?!the database is open|database error).*\n)*?opening the database")
+
+
+def wal_without_disk_errors(run):
+    return run.setting("journal_mode") in (None, "wal") and no_disk_errors(run)
