@@ -3,7 +3,9 @@
 use std::fmt;
 use std::time::Duration;
 
-use rashomon_workloads::{APPEND, APPEND_TXN, LOG, Pace, QUEUE, REGISTER, RW_TXN, SET, TOTAL_QUEUE, WorkloadRef};
+use rashomon_workloads::{
+    APPEND, APPEND_TXN, LOG, Pace, QUEUE, REGISTER, RW_TXN, SET, TOTAL_QUEUE, WATCH, WorkloadRef,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{Plan, Settings};
@@ -16,6 +18,8 @@ const PERIOD_SECONDS: u64 = 100;
 pub const VALUE_BYTES: &str = "value_bytes";
 /// A read of a list or a set returns about this many elements, so each of them is smaller by this factor.
 const ELEMENTS_PER_READ: u64 = 100;
+/// The same for the range reads of the workload `watch`.
+const KEYS_PER_RANGE: u64 = 10;
 
 /// A number of requests that the clients send without pauses.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -44,6 +48,9 @@ pub fn max_value_bytes(settings: &Settings, workload: WorkloadRef) -> u64 {
 pub fn values_per_read(workload: WorkloadRef) -> Option<u64> {
     if [REGISTER, RW_TXN].contains(&workload) {
         return Some(1);
+    }
+    if workload == WATCH {
+        return Some(KEYS_PER_RANGE);
     }
     [APPEND, SET, APPEND_TXN, QUEUE, TOTAL_QUEUE, LOG].contains(&workload).then_some(ELEMENTS_PER_READ)
 }

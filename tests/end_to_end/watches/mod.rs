@@ -104,7 +104,8 @@ fn the_watches_of_etcd_are_valid() {
     if !can_install("etcd") {
         return;
     }
-    let run = Run::of("etcd --workload watch --nodes 1 --nemesis none --rate 100 --time-limit 4s");
+    let run =
+        Run::of("etcd --workload watch --nodes 1 --nemesis none --set value_bytes=300000 --rate 100 --time-limit 4s");
     run.expect_verdict("valid", 0);
     assert!(run.history().contains(r#""Events":"#), "no watch had an event");
 }

@@ -3,6 +3,7 @@
 use rashomon_core::Rng;
 use rashomon_history::{Call, MicroOp, Outcome, ReadValue, Returned, Value};
 use rashomon_plan::{Client, Future};
+use serde_json::Value as Json;
 use tokio::time::Instant;
 
 /// A value has the maximum size, halved up to this many times. So most values are cheap, and files grow in uneven steps.
@@ -35,17 +36,45 @@ impl Padding {
     }
 
     fn add(self, value: &mut Value) {
+        replace_in_json(value, &|digits| Some(self.text(digits.parse().ok()?)));
         if let Value::Int(number) = value {
             *value = self.text(*number).into();
         }
     }
 
     fn remove(self, value: &mut Value) {
+        replace_in_json(value, &|text| Some(self.number(text)?.to_string()));
         let Value::Text(text) = value else { return };
-        let number = text.as_str().split_once(SEPARATOR).and_then(|(number, _)| number.parse().ok());
-        if let Some(number) = number.filter(|number| self.text(*number) == text.as_str()) {
+        if let Some(number) = self.number(text) {
             *value = Value::Int(number);
         }
+    }
+
+    /// The reverse of [`Self::text`].
+    fn number(self, text: &str) -> Option<i64> {
+        let number = text.split_once(SEPARATOR)?.0.parse().ok()?;
+        (self.text(number) == text).then_some(number)
+    }
+}
+
+/// The workload `watch` has its numbers as texts, in the fields `Value` of its calls and results.
+fn replace_in_json(value: &mut Value, replace: &impl Fn(&str) -> Option<String>) {
+    if let Value::Json(text) = value
+        && let Ok(mut json) = text.parse()
+    {
+        replace_fields(&mut json, replace);
+        *value = Value::from_json(json);
+    }
+}
+
+fn replace_fields(json: &mut Json, replace: &impl Fn(&str) -> Option<String>) {
+    if let Some(replaced) = json["Value"].as_str().and_then(replace) {
+        json["Value"] = replaced.into();
+    }
+    match json {
+        Json::Array(items) => items.iter_mut().for_each(|item| replace_fields(item, replace)),
+        Json::Object(fields) => fields.values_mut().for_each(|field| replace_fields(field, replace)),
+        _ => {}
     }
 }
 
@@ -79,6 +108,7 @@ fn values_of_call(call: &mut Call) -> Vec<&mut Value> {
         | Call::Add { value, .. }
         | Call::Enqueue { value, .. }
         | Call::Send { value, .. } => vec![value],
+        Call::Custom(custom) => custom.arguments.iter_mut().collect(),
         Call::Cas { from, to, .. } => vec![from, to],
         Call::Txn { ops } => ops.iter_mut().flat_map(values_of_step).collect(),
         _ => Vec::new(),
