@@ -33,7 +33,7 @@ struct Delivered {
 }
 
 impl<'a> Stream<'a> {
-    /// Reports the first message that is out of order.
+    /// Reports the first message that is out of order, for each kind of anomaly.
     pub(super) fn new(run: &mut Run<'_>, position: u32, watch: &'a Watch) -> Self {
         let request = &watch.request;
         let has_start = request.revision > 0;
@@ -51,13 +51,13 @@ impl<'a> Stream<'a> {
             incomplete: BTreeSet::new(),
         };
         let mut delivered = Delivered::default();
-        let mut first_mismatch = None;
+        let mut reported = BTreeSet::new();
         for message in &watch.responses {
-            let problem = stream.add(message, &mut delivered);
-            first_mismatch = first_mismatch.or(problem.map(|(kind, what)| stream.wrong_message(kind, message, &what)));
-        }
-        if let Some(mismatch) = first_mismatch {
-            mismatch.report(run);
+            if let Some((kind, what)) = stream.add(message, &mut delivered)
+                && reported.insert(kind)
+            {
+                stream.wrong_message(kind, message, &what).report(run);
+            }
         }
         stream
     }
