@@ -108,7 +108,8 @@ fn values_of_call(call: &mut Call) -> Vec<&mut Value> {
         | Call::Add { value, .. }
         | Call::Enqueue { value, .. }
         | Call::Send { value, .. } => vec![value],
-        Call::Custom(custom) => custom.arguments.iter_mut().collect(),
+        // A plain number is the number of a stream.
+        Call::Custom(custom) => custom.arguments.iter_mut().filter(|it| matches!(it, Value::Json(_))).collect(),
         Call::Cas { from, to, .. } => vec![from, to],
         Call::Txn { ops } => ops.iter_mut().flat_map(values_of_step).collect(),
         _ => Vec::new(),
