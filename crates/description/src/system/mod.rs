@@ -268,7 +268,10 @@ impl Configuration for DescribedSystem {
     fn safe_workloads(&self, settings: &Settings) -> Vec<WorkloadRef> {
         // `prepare` reports a wrong template.
         let names = self.description.promised_workloads(settings.as_map()).unwrap_or_default();
-        self.workloads.iter().copied().filter(|workload| names.iter().any(|name| name == workload.name())).collect()
+        names
+            .iter()
+            .filter_map(|name| self.workloads.iter().copied().find(|workload| workload.name() == name))
+            .collect()
     }
 
     fn sizes(&self, workload: WorkloadRef, _settings: &Settings) -> Sizes {

@@ -6,8 +6,8 @@ use rashomon_workloads::WorkloadRef;
 
 use super::stream;
 
-/// In this share of the runs, the first workload of the system stays first. Its author considers it the most important one.
-const FIRST_WORKLOAD_PERCENT: u32 = 20;
+/// In this share of the runs, the first safe workload stays first. Its author considers it the most important one.
+const FIRST_WORKLOAD_PERCENT: u32 = 30;
 /// The share of the settings that a run changes. Some bugs need several tiny thresholds at once, and others need none.
 const CHANGED_PERCENTS: [u32; 5] = [0, 30, 60, 60, 90];
 
