@@ -64,7 +64,7 @@ impl CoverageOverTime {
             let mut files = Vec::new();
             for (_, file) in self.sum.servers() {
                 files.push(FileSummary {
-                    name: printable(&file.name).into(),
+                    name: printable(&file.name),
                     reached: file.reached.0.len(),
                     blocks: file.blocks,
                 });
