@@ -7,7 +7,7 @@ use rashomon_core::{HoldOptions, HoldSites, Rng};
 use serde::{Deserialize, Serialize};
 
 /// Before a crash in the middle of some code, other threads should have time to save what they see.
-const HOLD_DURATIONS_US: [u32; 4] = [30_000, 250_000, 250_000, 600_000];
+const HOLD_DURATIONS_US: [u32; 4] = [30_000, 250_000, 250_000, 500_000];
 /// The files alone are often enough.
 const FILE_HOLD_DURATIONS_US: [u32; 4] = [0, 0, 0, 250_000];
 

@@ -8,6 +8,8 @@ use crate::{BuildId, IndexSet};
 
 /// The first words of a line say what has happened. Later ones are often data.
 const WORDS_PER_KIND: usize = 12;
+/// The lines that the sandbox adds to a log begin with this.
+const OWN_MARK: &[u8] = b"--- ";
 /// A server may log random words without an end.
 const MAX_LOG_KINDS: usize = 10_000;
 
@@ -62,7 +64,7 @@ impl Coverage {
 
     /// Adds the kinds of the lines in a log. Words with digits are times, ids or values, and make no difference.
     pub fn add_log(&mut self, log: &[u8]) {
-        for line in log.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
+        for line in log.split(|byte| *byte == b'\n').filter(|line| !line.is_empty() && !line.starts_with(OWN_MARK)) {
             let words = line.split(|byte| !byte.is_ascii_alphanumeric());
             let words =
                 words.filter(|word| !word.iter().all(u8::is_ascii_hexdigit) && !word.iter().any(u8::is_ascii_digit));

@@ -12,6 +12,8 @@ use crate::{CodeCache, CodeMap, Coverage, IndexSet};
 
 /// Shorter words are abbreviations that say little.
 const MIN_WORD_LEN: usize = 4;
+/// If so many times more blocks ran in another file, a library is only a helper. No workload would reach the rest of it.
+const MAIN_FILE_RATIO: usize = 2;
 /// Compilers add them to the names of parts and copies of a function.
 const SUFFIXES: [&str; 5] = [".cold", ".part.", ".isra.", ".constprop.", ".lto_priv."];
 
@@ -38,7 +40,9 @@ impl Coverage {
     /// The largest parts of the servers that never ran. It needs names, so it leaves out the files that are not in the cache.
     #[must_use]
     pub fn unreached_parts(&self, cache: &CodeCache, max: usize) -> Vec<UnreachedPart> {
-        let maps = Vec::from_iter(self.servers().filter_map(|(id, file)| Some((cache.get(id)?, &file.reached))));
+        let max_reached = self.servers().map(|(_, file)| file.reached.0.len()).max().unwrap_or(0);
+        let main_files = self.servers().filter(|(_, file)| file.reached.0.len() * MAIN_FILE_RATIO >= max_reached);
+        let maps = Vec::from_iter(main_files.filter_map(|(id, file)| Some((cache.get(id)?, &file.reached))));
         let functions = Vec::from_iter(maps.iter().flat_map(|(map, reached)| functions(map, reached)));
         let mut by_word: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for (index, function) in functions.iter().enumerate() {

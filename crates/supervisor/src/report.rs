@@ -51,6 +51,8 @@ pub struct Report {
 pub struct HeldThread {
     /// The name of its host.
     pub host: String,
+    /// The name of its process, which may also be a command of a fault.
+    pub program: String,
     /// Its id in the run.
     pub thread: i32,
     /// When it was stopped.

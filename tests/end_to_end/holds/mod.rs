@@ -32,6 +32,10 @@ impl Server {
     }
 }
 
+fn is_near_race(hold: &str) -> bool {
+    hold.contains(" in append_value (server+0x") || hold.contains(" in lock_again (server+0x")
+}
+
 #[test]
 fn a_race_without_a_system_call_is_found_and_named_and_repeats() {
     let Some(server) = Server::build(&[]) else { return };
@@ -42,7 +46,7 @@ fn a_race_without_a_system_call_is_found_and_named_and_repeats() {
             server.test(&format!("--set defect=race --nemesis hold:{sites}=60ms {ALWAYS} --count 60 --threads 1"));
         // The first run has coverage, and its repetition has none.
         run.output.expect_printed(1, &[", exactly reproducible"]);
-        assert!(run.read("holds.log").contains(" in append_value (server+0x"));
+        assert!(run.read("holds.log").lines().any(is_near_race));
         assert!(run.read("report.html").contains("holds.log lists all"));
         assert_eq!(run.replay(&["--allow-commands"]).verdict()["replay"]["hash"], run.verdict()["replay"]["hash"]);
     }
@@ -55,7 +59,7 @@ fn shrinking_finds_the_place_of_the_race() {
     let folder = fs::canonicalize(run.folder()).unwrap().display().to_string();
     let output = run_rashomon(&["shrink", &folder, "--allow-commands"]);
     let holds = fs::read_to_string(format!("{folder}-shrunk/holds.log")).unwrap_or_else(|_| panic!("{output}"));
-    assert!(holds.lines().all(|line| line.contains(" in append_value ")), "{holds}");
+    assert!(holds.lines().all(is_near_race), "{holds}");
 }
 
 #[test]

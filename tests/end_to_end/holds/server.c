@@ -21,12 +21,15 @@ static const char *defect;
 
 static int has(const char *name) { return strcmp(defect, name) == 0; }
 
+// A call does not end a basic block, so this puts the start of one into the window of the race.
+VISIBLE void lock_again(void) { pthread_mutex_lock(&mutex); }
+
 // The caller has the mutex.
 VISIBLE void append_value(List *list, long value) {
     int is_unlocked = has("race");
     if (is_unlocked) pthread_mutex_unlock(&mutex);
     int position = list->len;
-    if (is_unlocked) pthread_mutex_lock(&mutex);
+    if (is_unlocked) lock_again();
     list->values[position] = value;
     list->len = position + 1;
 }

@@ -34,7 +34,7 @@ impl Page<'_> {
         let unreached = &coverage.summary().unreached;
         html! {
             (curve_figure(&coverage.curve(self.records.elapsed_seconds())))
-            p.note { "If the curve has long been flat, more runs add little. Add workloads, safe settings or maintenance commands instead." }
+            p.note { "The top of the chart is what has run so far, not the whole program. If the curve has long been flat, more runs add little. Add workloads, safe settings or maintenance commands instead." }
             @if !unreached.is_empty() {
                 details {
                     summary { "The largest parts that never ran, unless the compiler has inlined them" }

@@ -282,6 +282,12 @@ fn without_effect(run: &FinishedRun, kind: FaultKind, faults: &[&FaultInterval])
         None if matches!(kind, FaultKind::Kill | FaultKind::Pause) => {
             format!("{idle} of {all} only hit nodes that were idle, down or still starting")
         }
+        None if kind == FaultKind::Custom => {
+            format!(
+                "the commands of {idle} of {} did not succeed: see faults.log of their nodes",
+                counted(faults.len(), "custom fault")
+            )
+        }
         None if kind != FaultKind::Partition => {
             format!("{idle} of {} found nothing to act on", counted(faults.len(), &format!("{kind} fault")))
         }

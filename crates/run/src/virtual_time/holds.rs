@@ -33,6 +33,6 @@ pub(super) fn remark(holds: &[HeldThread], verdict: &VerdictFile) -> Option<Rema
 }
 
 fn describe(hold: &HeldThread) -> String {
-    let HeldThread { host, thread, from, to, place, .. } = hold;
-    format!("{from}: thread {thread} of {host} was held for {} {place}", between(*from, *to))
+    let HeldThread { host, program, thread, from, to, place, .. } = hold;
+    format!("{from}: thread {thread} of {program} on {host} was held for {} {place}", between(*from, *to))
 }

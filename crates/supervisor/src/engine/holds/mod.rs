@@ -178,7 +178,16 @@ impl Supervisor {
         self.schedule(id, runs_at);
         if self.held_threads.len() < MAX_LISTED_HOLDS {
             let host = self.host_name(host).into();
-            self.held_threads.push(HeldThread { host, thread: id.as_raw(), from: now, to: runs_at, place, again });
+            let program = self.processes[&self.threads[&id].process].name.replace(char::is_control, "?");
+            self.held_threads.push(HeldThread {
+                host,
+                program,
+                thread: id.as_raw(),
+                from: now,
+                to: runs_at,
+                place,
+                again,
+            });
         }
     }
 
