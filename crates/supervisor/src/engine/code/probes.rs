@@ -25,9 +25,9 @@ impl Supervisor {
         self.options.coverage.is_some() || self.options.holds_in_code
     }
 
-    pub(super) fn add_code(&mut self, id: Pid, code: LoadedCode) {
+    pub(super) fn add_code(&mut self, id: Pid, code: LoadedCode, is_measured: bool) {
         let Ok(memory) = open_memory(id) else { return };
-        if self.options.coverage.is_some() {
+        if is_measured {
             self.programs.has_probes = true;
             write_probes(&memory, &code.mapping, &self.programs.unreached_blocks(code.file));
         }

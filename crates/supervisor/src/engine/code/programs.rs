@@ -128,9 +128,10 @@ impl Supervisor {
             return;
         }
         let program = program_of(id);
-        // Any program may become a server later. The large program of the first process only starts others.
-        let may_become_server = self.options.coverage.is_some() && program != program_of(self.first);
-        if !is_server && !may_become_server {
+        // Any program may become a server later. That of the first process also runs helpers on nodes, which are not under test.
+        let is_measured = self.options.coverage.is_some() && program != program_of(self.first);
+        let allows_holds = is_server && self.options.holds_in_code;
+        if !is_measured && !allows_holds {
             return;
         }
         for mapping in CodeMapping::all_of(id).into_iter().filter(|mapping| mapping.overlaps(addresses)) {
@@ -141,8 +142,8 @@ impl Supervisor {
             }
             match self.program_file(id, &mapping) {
                 Ok(file) => {
-                    self.programs.files[file.0].is_server |= is_server;
-                    self.add_code(id, LoadedCode { mapping, file, is_library, allows_holds: is_server });
+                    self.programs.files[file.0].is_server |= is_server && is_measured;
+                    self.add_code(id, LoadedCode { mapping, file, is_library, allows_holds }, is_measured);
                 }
                 Err(reason) if is_server => {
                     _ = self.programs.unreadable.insert(format!("{} {reason}", mapping.file_name()))
