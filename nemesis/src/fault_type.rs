@@ -301,6 +301,10 @@ impl FromStr for FaultKind {
     type Err = UnknownFaultKind;
 
     fn from_str(name: &str) -> Result<Self, Self::Err> {
+        // Holds have replaced this fault, and scripts still have its name.
+        if name == "starve" {
+            return Ok(Self::Hold);
+        }
         Self::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(|| UnknownFaultKind { name: name.into() })
     }
 }
@@ -311,6 +315,7 @@ mod tests {
 
     #[test]
     fn names_are_read_back() {
+        assert_eq!("starve".parse(), Ok(FaultKind::Hold));
         for kind in FaultKind::ALL {
             assert_eq!(kind.to_string().parse(), Ok(kind));
             assert_eq!(serde_json::to_value(kind).unwrap(), kind.name());
