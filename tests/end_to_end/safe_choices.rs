@@ -79,7 +79,7 @@ fn maintenance_that_hangs_blocks_no_other_fault_and_fails_no_run() {
 fn large_values_reach_the_server_but_not_the_history() {
     if can_install("redis") {
         // As numbers, the values of this run would fill less than 20 kB.
-        let settings = "--set value_bytes=300000 --set rewrite_size=100kb";
+        let settings = "--set value_bytes=300000 --set rewrite_size=32kb";
         let run = Run::in_virtual_time(&format!("redis --workload register {settings} --nemesis none --time-limit 6s"));
         expect_valid(&run);
         assert!(run.read("nodes/n1/node.log").contains("Starting automatic rewriting"));

@@ -202,7 +202,12 @@ fn kill_at_many_times(victim: Victim) {
     if doomed.await_ready().is_none() {
         return;
     }
-    let marked = processes_marked(doomed.start.mark());
+    let started_at = Instant::now();
+    let mut marked = Vec::new();
+    // A process shows no variables while it loads a program.
+    while marked.len() < 13 && started_at.elapsed() < Duration::from_secs(10) {
+        marked = processes_marked(doomed.start.mark());
+    }
     assert!(!doomed.host.mounts.is_empty(), "a mounted /proc would be seen");
     assert!(marked.len() >= 13, "outer, init, controller, five nodes and five orphans are seen: {marked:?}");
     assert!(namespaces_of(&marked).len() >= 5, "they are in namespaces of their own");
