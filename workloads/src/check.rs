@@ -200,6 +200,25 @@ mod tests {
     }
 
     #[test]
+    fn the_mixed_workload_finds_a_loss_in_each_of_its_parts() {
+        let read = |key: &str, returned| (Call::Read { key: key.into() }, returned);
+        for (index, model) in [Model::Register, Model::ListAppend, Model::Set].into_iter().enumerate() {
+            let mut calls = vec![
+                (Call::Write { key: "r1".into(), value: 1.into() }, Returned::Done),
+                (Call::Append { key: "l1".into(), value: 1.into() }, Returned::Done),
+                (Call::Add { key: "s1".into(), value: 1.into() }, Returned::Done),
+                read("r1", Returned::Value(1.into())),
+                read("l1", Returned::List(vec![1.into()])),
+                read("s1", Returned::List(vec![1.into()])),
+            ];
+            calls[3 + index].1 = Returned::Value(Value::Nil);
+            let checks = MIXED.check(&Parameters::default(), &consecutive(calls), &Options::default()).unwrap();
+            let broken = checks.iter().filter(|check| check.is_broken() != Some(false));
+            assert_eq!(Vec::from_iter(broken.map(|check| check.model)), [model]);
+        }
+    }
+
+    #[test]
     fn the_bank_check_knows_the_total_and_ignores_decisions() {
         let map = |entries: &[(&str, Value)]| {
             Returned::Map(entries.iter().map(|(key, value)| (Key::from(*key), value.clone())).collect())

@@ -23,6 +23,7 @@ mod files;
 mod keys;
 mod locks;
 mod log;
+mod mixed;
 mod queue;
 mod ranges;
 mod register;
@@ -45,6 +46,7 @@ pub use files::FILES;
 pub use keys::KeyRotation;
 pub use locks::{FENCED_LOCK, LOCK, LOCK_SET, SEMAPHORE};
 pub use log::{LOG, LOG_TXN};
+pub use mixed::MIXED;
 pub use queue::{QUEUE, TOTAL_QUEUE};
 pub use ranges::{RANGE, RANGE_TXN};
 pub use rashomon_checker::catalog::{
@@ -82,6 +84,7 @@ pub const ALL: &[WorkloadRef] = &[
     DISCOVERY,
     RANGE,
     RANGE_TXN,
+    MIXED,
 ];
 
 /// The workloads that the built-in key-value stores support. Simulated runs choose by position in these lists.

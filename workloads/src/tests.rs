@@ -100,6 +100,7 @@ fn workloads_generate_all_their_calls_and_only_read_at_the_end() {
         (COMMIT, &["txn"]),
         (RANGE, &["delete", "delete-range", "read", "read-range", "write"]),
         (RANGE_TXN, &["txn"]),
+        (MIXED, &["add", "append", "cas", "read", "write"]),
     ] {
         let calls = calls(workload, 9, 1000);
         let names: BTreeSet<_> = calls.iter().map(Call::f).collect();
@@ -133,7 +134,7 @@ fn errors_about_unknown_names_list_the_known_ones() {
         let systems = [
             KEY_VALUE,
             &[COUNTER, QUEUE, WATCH, FILES, TOTAL_QUEUE, DISCOVERY, LOG, LOG_TXN],
-            &[RANGE, RANGE_TXN],
+            &[RANGE, RANGE_TXN, MIXED],
             LOCKS,
             TRANSACTIONS,
         ];

@@ -54,6 +54,10 @@ impl Description {
                 self.nodes, self.min_nodes
             ));
         }
+        let max_nodes = self.max_nodes.unwrap_or(MAX_NODES);
+        if let Some(nodes) = self.safe_nodes.iter().find(|nodes| !(self.min_nodes..=max_nodes).contains(nodes)) {
+            return Err(format!("safe_nodes has {nodes}: each entry must be {} to {max_nodes}", self.min_nodes));
+        }
         if self.port == 0 {
             return Err("port is 0: set it to the port on which a node serves clients".into());
         }

@@ -95,6 +95,11 @@ pub trait Configuration {
         Vec::new()
     }
 
+    /// Further numbers of nodes with which the system promises the same. Runs in virtual time choose among them.
+    fn safe_nodes(&self) -> &[u16] {
+        &[]
+    }
+
     /// How large a run is by default.
     fn sizes(&self, _workload: WorkloadRef, _settings: &Settings) -> Sizes {
         Sizes::default()

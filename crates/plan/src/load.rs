@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use rashomon_workloads::{
-    APPEND, APPEND_TXN, LOG, Pace, QUEUE, REGISTER, RW_TXN, SET, TOTAL_QUEUE, WATCH, WorkloadRef,
+    APPEND, APPEND_TXN, LOG, MIXED, Pace, QUEUE, REGISTER, RW_TXN, SET, TOTAL_QUEUE, WATCH, WorkloadRef,
 };
 use serde::{Deserialize, Serialize};
 
@@ -52,7 +52,7 @@ pub fn values_per_read(workload: WorkloadRef) -> Option<u64> {
     if workload == WATCH {
         return Some(KEYS_PER_RANGE);
     }
-    [APPEND, SET, APPEND_TXN, QUEUE, TOTAL_QUEUE, LOG].contains(&workload).then_some(ELEMENTS_PER_READ)
+    [APPEND, SET, MIXED, APPEND_TXN, QUEUE, TOTAL_QUEUE, LOG].contains(&workload).then_some(ELEMENTS_PER_READ)
 }
 
 impl Plan {
@@ -67,6 +67,13 @@ impl Plan {
     pub fn pace(&self, client: u64) -> Pace {
         // Only the ratio of clients to requests matters.
         Pace::new(self.seed, client, u64::from(self.clients) * PERIOD_SECONDS, self.requests_per_period())
+    }
+
+    /// After which time this client gives up a read, if that is sooner than for other calls.
+    #[must_use]
+    pub fn read_timeout(&self, client: usize) -> Option<Duration> {
+        // The other clients still observe late responses.
+        self.read_timeout_ms.filter(|_| client % 2 == 1).map(Duration::from_millis)
     }
 
     /// The mean time between two requests of all clients together; zero if the rate is unlimited.

@@ -92,6 +92,9 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     /// Requests in addition to those of `rate`; only for real servers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub burst: Option<Burst>,
+    /// Every second client gives up its reads after this time, so that servers must cancel them; only for real servers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub read_timeout_ms: Option<u64>,
     /// The command that creates this plan again, if it does not follow from the other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub command: Option<String>,
@@ -136,6 +139,7 @@ impl SavedPlan {
             max_keys,
             max_calls_per_key: self.max_calls_per_key,
             burst: self.burst,
+            read_timeout_ms: self.read_timeout_ms,
             command,
         })
     }
@@ -345,6 +349,7 @@ impl Plan {
             rows.extend(self.max_calls_per_key.map(|max| ("calls per key", format!("at most {max}"))));
             rows.extend(self.burst.map(|burst| ("burst", burst.to_string())));
         }
+        rows.extend(self.read_timeout_ms.map(|ms| ("read timeout", format!("{ms} ms for every second client"))));
         if !self.kernel.is_empty() {
             rows.push(("kernel behavior", self.kernel.to_string()));
         }

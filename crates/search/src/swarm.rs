@@ -96,6 +96,7 @@ impl Swarm {
         let Some(folder) = &self.folder else { return RunRequest::default() };
         let mut request = RunRequest::saved(Location::Replacing(folder.join(seed.to_string())));
         if Capabilities::of(self.options.environment).repeats_exactly {
+            request.earlier_failures = self.summary.findings.iter().map(|finding| finding.signature.clone()).collect();
             let kept = Arc::clone(&self.kept);
             request.keep = Keep::If(Arc::new(move |verdict| {
                 kept.lock().unwrap_or_else(PoisonError::into_inner).add(seed, verdict)

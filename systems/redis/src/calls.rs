@@ -21,6 +21,8 @@ return all";
 /// A command on one key.
 pub(crate) struct Request {
     pub(crate) key: Key,
+    /// The commands of a transaction before its `EXEC`.
+    pub(crate) queued: Vec<Cmd>,
     pub(crate) command: Cmd,
     pub(crate) only_reads: bool,
 }
@@ -33,11 +35,11 @@ pub(crate) struct Exchange {
 
 impl Request {
     pub(crate) fn read(key: &Key, command: Cmd) -> Self {
-        Self { key: key.clone(), command, only_reads: true }
+        Self { key: key.clone(), queued: Vec::new(), command, only_reads: true }
     }
 
     pub(crate) fn write(key: &Key, command: Cmd) -> Self {
-        Self { key: key.clone(), command, only_reads: false }
+        Self { key: key.clone(), queued: Vec::new(), command, only_reads: false }
     }
 }
 

@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use rashomon_description::short_reason;
 use rashomon_history::{Call, Outcome};
 use rashomon_plan::{Client, ClientConfig, Future};
-use redis::Cmd;
 use tokio::time::Instant;
 
 use crate::calls::{Exchange, Request};
@@ -14,6 +13,7 @@ use crate::outcome::RequestError;
 use crate::sentinel;
 use crate::settings::{Find, InvalidSetting, Reads, Settings};
 use crate::slots::{Redirect, Slots};
+use crate::transactions::Transaction;
 
 /// One client of Redis. It sends each command once; it only follows one redirection of a cluster, which is a certain
 /// refusal.
@@ -48,15 +48,13 @@ impl RedisClient {
         self.responding_node = None;
         let assigned_address = self.config.nodes[self.config.assigned_node];
         let (server, response) = match (self.settings.find, self.settings.reads) {
-            (Find::Home, _) => {
-                (assigned_address, self.links.to(assigned_address).send_request(&request.command, until).await)
-            }
+            (Find::Home, _) => (assigned_address, self.send_to(assigned_address, request, until).await),
             (Find::Sentinel, Reads::Home) if request.only_reads => {
-                (assigned_address, self.links.to(assigned_address).send_request(&request.command, until).await)
+                (assigned_address, self.send_to(assigned_address, request, until).await)
             }
             (Find::Sentinel, _) => {
                 let primary = self.primary(until).await?;
-                (primary, self.links.to(primary).send_request(&request.command, until).await)
+                (primary, self.send_to(primary, request, until).await)
             }
             (Find::Slots, _) => self.request_owner(request, until).await,
         };
@@ -68,6 +66,15 @@ impl RedisClient {
             self.wait_for_copies(server, until).await?;
         }
         response
+    }
+
+    async fn send_to(
+        &mut self,
+        server: SocketAddr,
+        request: &Request,
+        until: Instant,
+    ) -> Result<redis::Value, RequestError> {
+        self.links.to(server).send_after(&request.queued, &request.command, until).await
     }
 
     /// The primary that the client is connected to, otherwise the one that a sentinel names now.
@@ -90,7 +97,7 @@ impl RedisClient {
     ) -> (SocketAddr, Result<redis::Value, RequestError>) {
         let known = self.slots.owner(&request.key);
         let server = known.unwrap_or(self.config.nodes[self.config.assigned_node]);
-        let mut response = self.links.to(server).send_request(&request.command, until).await;
+        let mut response = self.send_to(server, request, until).await;
         let redirect = match &response {
             Err(RequestError::Rejected(error)) => Redirect::of(error, server),
             Ok(_) | Err(_) => None,
@@ -99,11 +106,11 @@ impl RedisClient {
             None => server,
             Some(Redirect::Moved(owner)) => {
                 self.slots.remember(&request.key, owner);
-                response = self.links.to(owner).send_request(&request.command, until).await;
+                response = self.send_to(owner, request, until).await;
                 owner
             }
             Some(Redirect::Ask(target)) => {
-                response = self.request_next_owner(target, &request.command, until).await;
+                response = self.request_next_owner(target, request, until).await;
                 target
             }
         };
@@ -117,13 +124,13 @@ impl RedisClient {
     async fn request_next_owner(
         &mut self,
         target: SocketAddr,
-        command: &Cmd,
+        request: &Request,
         until: Instant,
     ) -> Result<redis::Value, RequestError> {
         let link = self.links.to(target);
         let asking = link.send_request(&redis::cmd("ASKING"), until).await;
         asking.map_err(|error| RequestError::NotSent(format!("ASKING, before it: {error}")))?;
-        link.send_request(command, until).await
+        self.send_to(target, request, until).await
     }
 
     /// The write is done; WAIT only shows how many replicas have it.
@@ -146,14 +153,14 @@ impl RedisClient {
     }
 
     async fn outcome(&mut self, call: &Call, until: Instant) -> Outcome {
-        match Exchange::of(call) {
-            Some(exchange) => {
-                let response = self.send_request(&exchange.request, until).await;
-                let read = |response: redis::Value| exchange.read_response(&response).map_err(RequestError::Malformed);
-                response.and_then(read).map_or_else(Outcome::from, Outcome::Ok)
-            }
-            None => Outcome::Fail("Redis has no such call; no request was sent".into()),
-        }
+        let result = if let Some(exchange) = Exchange::of(call) {
+            self.send_request(&exchange.request, until).await.map(|reply| exchange.read_response(&reply))
+        } else if let Some(transaction) = Transaction::of(call) {
+            self.send_request(&transaction.request, until).await.map(|reply| transaction.read_response(&reply))
+        } else {
+            return Outcome::Fail("Redis has no such call; no request was sent".into());
+        };
+        result.and_then(|read| read.map_err(RequestError::Malformed)).map_or_else(Outcome::from, Outcome::Ok)
     }
 }
 

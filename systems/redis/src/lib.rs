@@ -23,6 +23,7 @@ mod redlock;
 mod sentinel;
 mod settings;
 mod slots;
+mod transactions;
 
 pub use outcome::{ErrorRow, TABLE};
 

@@ -45,9 +45,27 @@ impl Link {
 
     /// Sends a command once.
     pub(crate) async fn send_request(&mut self, command: &Cmd, until: Instant) -> Result<Value, RequestError> {
+        self.send_after(&[], command, until).await
+    }
+
+    /// Sends a command once, after others that have no effect without it. All use the same connection.
+    pub(crate) async fn send_after(
+        &mut self,
+        queued: &[Cmd],
+        command: &Cmd,
+        until: Instant,
+    ) -> Result<Value, RequestError> {
         let request = command.get_packed_command();
         self.pause_gate.pass().await;
         let mut connection = self.connect(until).await?;
+        for command in queued {
+            let reply = timeout_at(until, connection.queue(command)).await.unwrap_or(Err(RequestError::Timeout));
+            // This closes the connection, which discards the transaction.
+            reply.map_err(|error| match error {
+                RequestError::Rejected(_) | RequestError::Malformed(_) | RequestError::NotSent(_) => error,
+                _ => RequestError::NotSent(format!("before EXEC: {error}")),
+            })?;
+        }
         let response = timeout_at(until, connection.send_request(&request)).await.unwrap_or(Err(RequestError::Timeout));
         self.pause_gate.pass().await;
         let value = response?;
@@ -91,6 +109,14 @@ impl Connection {
     async fn send_request(&mut self, request: &[u8]) -> Result<Value, RequestError> {
         self.send(request).await?;
         self.receive().await
+    }
+
+    async fn queue(&mut self, command: &Cmd) -> Result<(), RequestError> {
+        match self.send_request(&command.get_packed_command()).await? {
+            Value::Okay | Value::SimpleString(_) => Ok(()),
+            Value::ServerError(error) => Err(RequestError::Rejected(error)),
+            other => Err(RequestError::Malformed(short_reason(format_args!("{other:?}")))),
+        }
     }
 
     async fn send(&mut self, request: &[u8]) -> Result<(), RequestError> {

@@ -87,6 +87,9 @@ pub struct Description {
     /// The largest number of nodes that works; any number if left out.
     #[serde(rename = "most_nodes", default, skip_serializing_if = "Option::is_none")]
     pub max_nodes: Option<u16>,
+    /// Further numbers of nodes with which the system promises the same. `--simulate` chooses among them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub safe_nodes: Vec<u16>,
     /// The faults that make sense for it; all if left out. Those that it defines by commands need not be listed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<String>>")]

@@ -6,7 +6,7 @@ use minijinja::{Value, context};
 use rashomon_nemesis::FaultKind;
 use rashomon_template::{fill, parse_condition};
 use rashomon_verdict::Remark;
-use rashomon_workloads::{RequestedConsistency, WorkloadRef};
+use rashomon_workloads::{MIXED, RequestedConsistency, WorkloadRef};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -48,6 +48,9 @@ impl Description {
             name => name.parse::<RequestedConsistency>().map(Some).map_err(|error| error.to_string()),
         });
         let level = level.map_err(|problem| format!("in consistency: {problem}"))?;
+        if workload == MIXED && level == Some(RequestedConsistency::Sequential) {
+            return Err("the workload mixed can't check sequential consistency: remove it from `workloads`".into());
+        }
         Ok(level.filter(|level| workload.supports(*level)))
     }
 

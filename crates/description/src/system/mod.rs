@@ -274,6 +274,10 @@ impl Configuration for DescribedSystem {
             .collect()
     }
 
+    fn safe_nodes(&self) -> &[u16] {
+        &self.description.safe_nodes
+    }
+
     fn sizes(&self, workload: WorkloadRef, _settings: &Settings) -> Sizes {
         let Description { nodes, min_nodes, max_nodes, .. } = self.description;
         let sizes = Sizes { nodes, min_nodes, max_nodes: max_nodes.unwrap_or(9), ..Sizes::default() };

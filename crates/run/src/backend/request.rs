@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use rashomon_binary::Coverage;
 use rashomon_core::Time;
 use rashomon_plan::Plan;
-use rashomon_report::VerdictFile;
+use rashomon_report::{Signature, VerdictFile};
 use rashomon_supervisor::Branch;
 
 use crate::Reference;
@@ -38,6 +38,8 @@ pub struct RunRequest {
     pub records_messages: bool,
     /// What earlier runs have reached. If set, a run in virtual time measures what it adds. That does not change the run.
     pub coverage: Option<Arc<Coverage>>,
+    /// The failures of earlier runs of the series. Those have shown that our breakpoints are not the cause.
+    pub earlier_failures: Vec<Signature>,
 }
 
 /// The folder of a run.

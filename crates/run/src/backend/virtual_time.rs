@@ -52,8 +52,11 @@ impl VirtualTime {
         let is_whole = request.branch.is_none() && request.stop_at.is_none();
         // The other runs are variations of a failure that has passed this test.
         let is_reported = request.coverage.is_some() || !matches!(request.keep, Keep::Nothing);
-        let simulate = if is_whole && is_reported { simulate_and_rule_out_probes } else { simulate };
-        let mut run = simulate(&self.children, plan, &options, folder)?;
+        let mut run = if is_whole && is_reported {
+            simulate_and_rule_out_probes(&self.children, plan, &options, folder, &request.earlier_failures)?
+        } else {
+            simulate(&self.children, plan, &options, folder)?
+        };
         run.checked.run.ended_at = run.ended_at;
         if let Some(reference) = &request.reference {
             run.compare_with(reference);

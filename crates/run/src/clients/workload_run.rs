@@ -141,7 +141,9 @@ impl WorkloadRun {
             // The reads of a client of locks depend on what it holds.
             let old_reads =
                 (plan.is_long() && plan.script.is_none() && !plan.workload.has_leases()).then(OldReads::new);
-            let client_loop = ClientLoop { old_reads, process, client, number, calls, timeout, ended: ended.clone() };
+            let read_timeout = plan.read_timeout(number).unwrap_or(timeout);
+            let client_loop =
+                ClientLoop { old_reads, process, client, number, calls, timeout, read_timeout, ended: ended.clone() };
             tasks.spawn(client_loop.run(Arc::clone(self), stop.clone()));
         }
         join_all(tasks).await
@@ -351,6 +353,7 @@ struct ClientLoop {
     calls: Calls,
     old_reads: Option<OldReads>,
     timeout: Duration,
+    read_timeout: Duration,
     ended: watch::Receiver<bool>,
 }
 
@@ -404,7 +407,8 @@ impl ClientLoop {
                 Calls::Scripted(calls) => calls.pop_front().context("a script has no next call")?.1,
             };
             self.read_last_value(&workload, &call).await?;
-            let outcome = workload.operation(&mut self.process, &mut self.client, &call, self.timeout, false).await?;
+            let timeout = if call.only_reads() { self.read_timeout } else { self.timeout };
+            let outcome = workload.operation(&mut self.process, &mut self.client, &call, timeout, false).await?;
             if let Calls::Generated { pace, due, burst, .. } = &mut self.calls {
                 workload.generate(|generator| generator.observe(self.number, &call, &outcome))?;
                 // A delayed client does not catch up: bursts of requests would hide the effect of a fault on latency.

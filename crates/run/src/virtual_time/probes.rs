@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use rashomon_plan::Plan;
-use rashomon_report::{KnownKind, Verdict};
+use rashomon_report::{KnownKind, Signature, Verdict};
 
 use super::{RunOptions, VirtualRun, remove_run_files, simulate};
 use crate::process::ChildRuns;
@@ -22,22 +22,26 @@ struct Experiment<'a> {
     folder: &'a RunFolder,
 }
 
-/// Like [`simulate`], with further runs if that one fails. A failure may already be [repeated](VirtualRun::repeat_if_invalid).
+/// Like [`simulate`], with further runs if that one has a new failure. A failure may already be [repeated](VirtualRun::repeat_if_invalid).
 pub(crate) fn simulate_and_rule_out_probes(
     children: &ChildRuns,
     plan: &Plan,
     options: &RunOptions,
     folder: &RunFolder,
+    earlier_failures: &[Signature],
 ) -> Result<VirtualRun> {
+    let first = simulate(children, plan, options, folder);
+    if first.as_ref().is_ok_and(|run| only_repeats(run, earlier_failures)) {
+        return first;
+    }
     let experiment = Experiment { children, plan, folder };
-    let run = experiment.rule_out_coverage(options)?;
+    let run = experiment.rule_out_coverage(first, options)?;
     experiment.rule_out_holds(run, options)
 }
 
 impl Experiment<'_> {
     /// Coverage must not change a run, so the same run without it shows whether it has.
-    fn rule_out_coverage(&self, options: &RunOptions) -> Result<VirtualRun> {
-        let first = simulate(self.children, self.plan, options, self.folder);
+    fn rule_out_coverage(&self, first: Result<VirtualRun>, options: &RunOptions) -> Result<VirtualRun> {
         if options.coverage.is_none() || self.children.is_stopped() {
             return first;
         }
@@ -95,6 +99,11 @@ impl Experiment<'_> {
         remove_run_files(self.folder);
         simulate(self.children, self.plan, options, self.folder)
     }
+}
+
+fn only_repeats(run: &VirtualRun, earlier_failures: &[Signature]) -> bool {
+    let failures = &run.checked.verdict.failures;
+    !failures.is_empty() && failures.iter().all(|failure| earlier_failures.contains(&failure.signature))
 }
 
 fn has_outage(run: &VirtualRun) -> bool {

@@ -78,6 +78,9 @@ fn burst(plan: &mut Plan, search: &mut Search<'_>) {
             ..plan.clone()
         });
     }
+    if plan.read_timeout_ms.is_some() {
+        search.replace(plan, Plan { read_timeout_ms: None, ..plan.clone() });
+    }
     if plan.max_calls_per_key.is_some() {
         search.replace(plan, Plan { max_calls_per_key: None, ..plan.clone() });
     }

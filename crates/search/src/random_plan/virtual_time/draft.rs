@@ -9,7 +9,10 @@ use rashomon_nemesis::{
 use rashomon_plan::{FaultSettings, Plan, PlanError, Sizes};
 
 /// However short a run is, it has time for this many failovers.
-const MIN_FAILOVERS: u64 = 5;
+pub(super) const MIN_FAILOVERS: u64 = 5;
+/// Without a default of its own, a system may fail over much faster than we assume. So this share of the drafts is faster.
+const FAST_PERCENT: u32 = 25;
+const FAST_DIVISOR: u64 = 3;
 const LEADER_PERCENT: u32 = 35;
 /// The share of the crashes that wait for a sync, among those that are meant to interrupt some work.
 const AT_SYNC_PERCENT: u32 = 35;
@@ -37,14 +40,13 @@ impl Draft {
     pub(super) fn new(plan: &Plan, sizes: &Sizes, all: &[FaultKind], rng: Rng) -> Self {
         let abilities = plan.system.abilities();
         let servers = plan.layout().servers;
-        let default_ms = ScheduleOptions::new(servers, Vec::new(), plan.time_limit_ms).duration_ms.max;
         let mut allowed = abilities.configuration.faults(plan.workload, plan.environment);
         allowed.retain(|kind| all.contains(kind) || matches!(kind, FaultKind::Stop | FaultKind::Custom));
         let mut draft = Self {
             rng,
             servers,
             time_limit_ms: plan.time_limit_ms,
-            failover_ms: sizes.fault_duration_ms.unwrap_or(default_ms).min(plan.time_limit_ms / MIN_FAILOVERS),
+            failover_ms: default_failover_ms(sizes).min(plan.time_limit_ms / MIN_FAILOVERS),
             knows_leader: abilities.health.reports_leader(),
             maintenance: plan.maintenance(),
             crash: None,
@@ -52,6 +54,9 @@ impl Draft {
             faults: Vec::new(),
         };
         draft.crash = draft.pick_allowed(&CRASHES);
+        if sizes.fault_duration_ms.is_none() && draft.rng.chance(FAST_PERCENT) {
+            draft.failover_ms /= FAST_DIVISOR;
+        }
         draft
     }
 
@@ -83,11 +88,12 @@ impl Draft {
     }
 
     pub(super) fn node_or_leader(&mut self) -> ExactTargets {
-        if self.knows_leader && self.rng.chance(LEADER_PERCENT) {
-            ExactTargets::Group(NodeGroup::Leader)
-        } else {
-            only(self.node())
-        }
+        if self.rng.chance(LEADER_PERCENT) { self.leader() } else { only(self.node()) }
+    }
+
+    /// A random node if the system does not report its leader.
+    pub(super) fn leader(&mut self) -> ExactTargets {
+        if self.knows_leader && self.servers > 1 { ExactTargets::Group(NodeGroup::Leader) } else { only(self.node()) }
     }
 
     /// Adds a fault, named as in `--nemesis`. Returns the time of its end.
@@ -121,9 +127,7 @@ impl Draft {
     /// Makes these faults the only ones of the plan, unless there are none.
     pub(super) fn replace_schedule(self, plan: &mut Plan) -> Result<(), PlanError> {
         if !self.faults.is_empty() {
-            plan.schedule = Schedule::default();
-            plan.nemesis.clear();
-            plan.faults = FaultSettings::default();
+            remove_faults(plan);
         }
         self.extend_schedule(plan)
     }
@@ -148,6 +152,17 @@ impl Draft {
         plan.faults.forces_stops = plan.nemesis.contains(&FaultKind::Stop);
         Ok(())
     }
+}
+
+pub(super) fn default_failover_ms(sizes: &Sizes) -> u64 {
+    let defaults = ScheduleOptions::new(sizes.nodes, Vec::new(), sizes.time_limit_ms);
+    sizes.fault_duration_ms.unwrap_or(defaults.duration_ms.max)
+}
+
+pub(super) fn remove_faults(plan: &mut Plan) {
+    plan.schedule = Schedule::default();
+    plan.nemesis.clear();
+    plan.faults = FaultSettings::default();
 }
 
 pub(super) fn only(node: NodeId) -> ExactTargets {

@@ -9,10 +9,12 @@ use super::shapes::Shape;
 
 /// The share of the runs whose kills and power losses wait for a hold.
 const AT_CRASHES_PERCENT: u32 = 50;
-/// The share of the runs that have holds on all nodes from start to end. One hold rarely hits the place of a race.
-const THROUGHOUT_PERCENT: u32 = 30;
+/// The share of the runs with other faults that have holds on all nodes from start to end. One hold rarely hits the place of a race.
+const THROUGHOUT_PERCENT: u32 = 20;
 /// Such a run has so many periods, each with its own kind of places and its own duration.
 const PERIODS: u64 = 6;
+/// Shorter than most holds, so that a client gives up while the server is in the middle of its request.
+const READ_TIMEOUTS_MS: [Option<u64>; 2] = [None, Some(15)];
 /// A node may be idle or down, and a crash must still happen.
 const MAX_WAIT_MS: u64 = 1500;
 
@@ -33,14 +35,17 @@ pub(super) fn add_holds(plan: &mut Plan, all: &[FaultKind], shape: Option<Shape>
     let is_at_crashes = match shape {
         Some(Shape::HeldCrashes) => true,
         // These need their times.
-        Some(Shape::LongOutage | Shape::LaggingNodes | Shape::UnevenLinks | Shape::EarlyCrash) => false,
+        Some(Shape::LongOutage | Shape::Degraded | Shape::LaggingNodes | Shape::UnevenLinks) => false,
+        Some(Shape::Failovers | Shape::EarlyCrash | Shape::Races) => false,
         Some(Shape::CrashInRecovery | Shape::QuickCrashes) | None => rng.chance(AT_CRASHES_PERCENT),
     };
     if is_at_crashes {
         hold_before_crashes(plan, rng);
     }
-    if rng.chance(THROUGHOUT_PERCENT) {
+    if shape == Some(Shape::Races) || rng.chance(THROUGHOUT_PERCENT) {
         hold_throughout(plan, rng);
+        // A client of locks would lose its session.
+        plan.read_timeout_ms = rng.pick(&READ_TIMEOUTS_MS).filter(|_| !plan.workload.has_leases());
     }
 }
 

@@ -1,4 +1,4 @@
-//! The size of a run: its nodes, clients and keys, and its burst of requests.
+//! The load of a run: its clients and keys, and its burst of requests.
 
 use rashomon_core::Rng;
 use rashomon_plan::{Burst, Plan, Sizes, TestOptions, max_value_bytes};
@@ -7,12 +7,11 @@ use rashomon_workloads::{Interface, WorkloadRef};
 use super::shapes::Shape;
 use super::stream;
 
-/// Requests per second. The cost of a run follows its requests, and many cheap runs find more than a few expensive ones.
-const RATE: u32 = 50;
-/// A run with a burst costs about three times as much, so these runs take about a third of the time.
-const BURST_PERCENT: u32 = 12;
+/// A run with a burst costs several times as much as the others.
+const BURST_PERCENT: u32 = 6;
 /// The same share among the runs with a long outage. A node only needs a snapshot if it has missed many writes.
 const OUTAGE_BURST_PERCENT: u32 = 50;
+const RACES_BURST_PERCENT: u32 = 25;
 const BURST_REQUESTS: [u64; 3] = [1_000, 3_000, 10_000];
 /// A user who asks for shorter runs wants them to be cheap.
 const MIN_TIME_FOR_BURST_MS: u64 = 10_000;
@@ -42,7 +41,11 @@ impl Load {
         let is_fixed = options.rate.is_some() || options.faults.schedule_file.is_some();
         // Clients of locks mostly wait, and models of the user are too slow for long histories.
         let is_slow = workload.has_leases() || workload.runs_programs();
-        let percent = if shape == Some(Shape::LongOutage) { OUTAGE_BURST_PERCENT } else { BURST_PERCENT };
+        let percent = match shape {
+            Some(Shape::LongOutage) => OUTAGE_BURST_PERCENT,
+            Some(Shape::Races) => RACES_BURST_PERCENT,
+            _ => BURST_PERCENT,
+        };
         if is_short || is_fixed || is_slow || !rng.chance(percent) {
             return Self::default();
         }
@@ -57,22 +60,12 @@ impl Load {
         }
     }
 
-    /// The options with nodes, clients and a rate.
-    pub(super) fn sized(&self, options: &TestOptions, sizes: &Sizes, rng: &mut Rng) -> TestOptions {
-        // Three nodes have a majority and a minority, too.
-        let nodes = options.nodes.unwrap_or(if sizes.nodes == 5 { sizes.min_nodes.max(3) } else { sizes.nodes });
-        let min_clients = nodes.max(2).min(sizes.clients);
-        let clients = if self.has_crowd {
-            sizes.clients.saturating_mul(CROWD_FACTOR).min(MAX_CROWD)
-        } else {
-            rng.between(min_clients.into(), sizes.clients.into()) as u16
-        };
-        TestOptions {
-            nodes: Some(nodes),
-            clients: options.clients.or(Some(clients)),
-            rate: options.rate.or(Some(if sizes.rate == 0 { RATE } else { sizes.rate.min(RATE) })),
-            ..options.clone()
+    pub(super) fn random_clients(&self, sizes: &Sizes, nodes: u16, rng: &mut Rng) -> u16 {
+        if self.has_crowd {
+            return sizes.clients.saturating_mul(CROWD_FACTOR).min(MAX_CROWD);
         }
+        let min_clients = nodes.max(2).min(sizes.clients);
+        rng.between(min_clients.into(), sizes.clients.into()) as u16
     }
 
     /// Adds the keys and the burst to a plan whose schedule has this shape.

@@ -9,17 +9,20 @@ mod holds;
 mod load;
 mod maintenance;
 mod shapes;
+mod size;
 
 use rashomon_core::{KernelBehavior, KernelBehaviors, Rng};
+use rashomon_nemesis::FaultKind;
 use rashomon_plan::{Plan, PlanError, TestOptions};
 
 use configuration::{shuffled_workloads, with_safe_settings};
-use draft::Draft;
+use draft::{Draft, remove_faults};
 use faults::{plan_with_faults, widen_gaps};
 use holds::{add_holds, with_cores};
 use load::Load;
 use maintenance::add_maintenance;
 use shapes::Shape;
+use size::{default_nodes, default_rate, random_nodes, random_rate, random_time_limit_ms};
 
 /// The share of the runs that has each kernel behavior.
 const BEHAVIOR_PERCENT: u32 = 40;
@@ -57,14 +60,27 @@ fn plan_of(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
     let workload = options.workload()?.unwrap_or(system.workloads()[0]);
     let sizes = system.sizes(workload, &options.settings.complete(system.name(), &system.settings())?);
     let are_faults_open = options.nemesis.is_none() && options.faults.is_default();
-    let shape = Shape::random(&mut stream(seed, "shape")).filter(|_| are_faults_open);
+    let nodes = match options.nodes {
+        Some(nodes) => nodes,
+        None if are_faults_open => random_nodes(options, &sizes, &mut stream(seed, "nodes")),
+        None => default_nodes(&sizes),
+    };
+    let shape = Shape::random(nodes, &mut stream(seed, "shape")).filter(|_| are_faults_open);
     let load = Load::random(options, workload, &sizes, shape, &mut stream(seed, "load"));
-    let sized = load.sized(options, &sizes, &mut stream(seed, "size"));
+    let mut sized = TestOptions { nodes: Some(nodes), ..options.clone() };
+    sized.clients.get_or_insert(load.random_clients(&sizes, nodes, &mut stream(seed, "size")));
+    if are_faults_open && options.time_limit_ms.is_none() {
+        sized.time_limit_ms = Some(random_time_limit_ms(&sizes, nodes, shape, &mut stream(seed, "time")));
+        sized.rate.get_or_insert(random_rate(&sizes, nodes, shape, &mut stream(seed, "rate")));
+    }
+    sized.rate.get_or_insert(default_rate(&sizes));
     let all = sized.all_faults()?;
 
     let mut rng = stream(seed, "faults");
     let mut plan = plan_with_faults(&sized, &sizes, &all, seed, &mut rng)?;
-    if let Some(shape) = shape {
+    if shape == Some(Shape::Races) && all.contains(&FaultKind::Hold) {
+        remove_faults(&mut plan);
+    } else if let Some(shape) = shape {
         let mut draft = Draft::new(&plan, &sizes, &all, stream(seed, "shaped faults"));
         shape.add_to(&mut draft);
         draft.replace_schedule(&mut plan)?;
@@ -75,7 +91,7 @@ fn plan_of(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
         add_maintenance(&mut draft, &plan);
         draft.extend_schedule(&mut plan)?;
         // Slow syncs or holds would leave little of a burst.
-        if plan.burst.is_none() {
+        if plan.burst.is_none() || shape == Some(Shape::Races) {
             widen_gaps(&mut plan, &all, &mut rng);
             add_holds(&mut plan, &all, shape, &mut stream(seed, "holds"));
         }

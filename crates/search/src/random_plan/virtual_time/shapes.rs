@@ -6,7 +6,10 @@ use rashomon_nemesis::{ExactTargets, Links, NodeGroup};
 use super::draft::{Draft, only};
 
 /// The share of the runs with a shape. The others have independent faults.
-const SHAPE_PERCENT: u32 = 60;
+const SHAPE_PERCENT: u32 = 70;
+/// So many nodes work while two of them are out. That is what smaller clusters can't show, so it gets this share of their runs.
+const LARGE_CLUSTER: u16 = 5;
+const DEGRADED_PERCENT: u32 = 50;
 /// Each start of a server costs processor time.
 const MAX_QUICK_STARTS: u64 = 40;
 const ALL_NODES: ExactTargets = ExactTargets::Group(NodeGroup::All);
@@ -20,37 +23,60 @@ pub(super) enum Shape {
     EarlyCrash,
     QuickCrashes,
     HeldCrashes,
+    Failovers,
+    Degraded,
+    /// Many requests in a short time, and no faults but [holds](super::holds) and maintenance.
+    Races,
 }
 
 impl Shape {
-    /// A server has hundreds of places for a crash, so the last shape needs more runs.
-    const ALL: [Self; 8] = [
+    /// A server has hundreds of places for a crash or a race, so those shapes need more runs.
+    const FOR_ONE_NODE: &[Self] = &[
+        Self::CrashInRecovery,
+        Self::QuickCrashes,
+        Self::QuickCrashes,
+        Self::HeldCrashes,
+        Self::HeldCrashes,
+        Self::Races,
+        Self::Races,
+        Self::Races,
+    ];
+    const FOR_CLUSTERS: &[Self] = &[
         Self::LongOutage,
+        Self::Degraded,
         Self::LaggingNodes,
         Self::UnevenLinks,
+        Self::Failovers,
+        Self::Failovers,
         Self::CrashInRecovery,
         Self::EarlyCrash,
         Self::QuickCrashes,
         Self::HeldCrashes,
         Self::HeldCrashes,
+        Self::Races,
     ];
 
-    pub(super) fn random(rng: &mut Rng) -> Option<Self> {
-        rng.chance(SHAPE_PERCENT).then(|| rng.pick(&Self::ALL))
+    pub(super) fn random(nodes: u16, rng: &mut Rng) -> Option<Self> {
+        if nodes >= LARGE_CLUSTER && rng.chance(DEGRADED_PERCENT) {
+            return Some(Self::Degraded);
+        }
+        let shapes = if nodes == 1 { Self::FOR_ONE_NODE } else { Self::FOR_CLUSTERS };
+        rng.chance(SHAPE_PERCENT).then(|| rng.pick(shapes))
     }
 
     /// Adds nothing if the system does not allow the faults of the shape.
     pub(super) fn add_to(self, draft: &mut Draft) {
-        let is_cluster = draft.servers > 1;
         match self {
-            Self::LongOutage if is_cluster => long_outage(draft),
-            Self::LaggingNodes if is_cluster => repeat(draft, lagging_node),
-            Self::UnevenLinks if is_cluster => repeat(draft, uneven_links),
+            Self::LongOutage => long_outage(draft),
+            Self::Degraded => degraded(draft),
+            Self::LaggingNodes => repeat(draft, lagging_node),
+            Self::UnevenLinks => repeat(draft, uneven_links),
+            Self::Failovers => failovers(draft),
             Self::CrashInRecovery => repeat(draft, crash_in_recovery),
             Self::HeldCrashes => repeat(draft, held_crash),
             Self::EarlyCrash => early_crash(draft),
-            // A single node can't fall behind, so its recovery is what there is to test.
-            Self::QuickCrashes | Self::LongOutage | Self::LaggingNodes | Self::UnevenLinks => quick_crashes(draft),
+            Self::QuickCrashes => quick_crashes(draft),
+            Self::Races => {}
         }
     }
 }
@@ -81,6 +107,34 @@ fn long_outage(draft: &mut Draft) {
     let other = draft.node_or_leader();
     let at_ms = end_ms + draft.time_ms(10, 100);
     outage(draft, &other, at_ms, draft.failover_ms);
+}
+
+/// One node is out for most of the run. Meanwhile the others take turns to fail, as in a rolling restart, and then the leader fails.
+fn degraded(draft: &mut Draft) {
+    let mut nodes = Vec::from_iter(NodeId::all(draft.servers));
+    draft.rng.shuffle(&mut nodes);
+    let start_ms = draft.time_ms(10, 50);
+    let mut at_ms = start_ms + draft.time_ms(10, 40);
+    for node in &nodes[1..] {
+        let duration_ms = draft.time_ms(20, 60);
+        at_ms = outage(draft, &only(*node), at_ms, duration_ms) + draft.time_ms(30, 80);
+    }
+    let leader = draft.leader();
+    let end_ms = outage(draft, &leader, at_ms, draft.failover_ms) + draft.time_ms(10, 100);
+    outage(draft, &only(nodes[0]), start_ms, end_ms.min(draft.time_limit_ms).saturating_sub(start_ms));
+}
+
+/// One leader after the other fails. On a slow network, each leaves more unfinished work to the next.
+fn failovers(draft: &mut Draft) {
+    if draft.rng.chance(35) {
+        let delay_ms = (draft.failover_ms / draft.rng.pick(&[30, 100])).max(1);
+        draft.add(&format!("packet:delay={delay_ms}ms"), &ALL_NODES, 0, draft.time_limit_ms);
+    }
+    repeat(draft, |draft, at_ms| {
+        let leader = draft.leader();
+        let duration_ms = draft.time_ms(40, 140);
+        outage(draft, &leader, at_ms, duration_ms)
+    });
 }
 
 /// A node falls behind, and another one fails at about the time of its return.

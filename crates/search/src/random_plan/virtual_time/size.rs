@@ -1,0 +1,68 @@
+//! The nodes, the duration and the rate of a run.
+//!
+//! Many bugs need one combination of workload, settings and faults, and then show soon. So many cheap runs find more than a few
+//! expensive ones.
+
+use rashomon_core::Rng;
+use rashomon_plan::{Sizes, TestOptions};
+
+use super::draft::{MIN_FAILOVERS, default_failover_ms};
+use super::shapes::Shape;
+
+/// Requests per second.
+const RATE: u32 = 50;
+/// Elections and recoveries need few requests.
+const LOW_RATE: u32 = 20;
+/// Other requests must arrive while a thread is held.
+const RATE_OF_RACES: u32 = 300;
+/// Durations, in percent of the default of the system.
+const TIME_OF_RACES: u64 = 15;
+const TIMES_OF_ONE_NODE: [u64; 4] = [20, 35, 35, 70];
+const TIMES_OF_CLUSTERS: [u64; 3] = [60, 60, 100];
+const MIN_TIME_MS: u64 = 4_000;
+/// A number of nodes has this weight, divided by that number. So each gets about the same processor time.
+const NODE_WEIGHT: usize = 15;
+
+/// The nodes of a run whose faults the user has chosen.
+pub(super) fn default_nodes(sizes: &Sizes) -> u16 {
+    // Three nodes have a majority and a minority, too.
+    if sizes.nodes == 5 { sizes.min_nodes.max(3) } else { sizes.nodes }
+}
+
+pub(super) fn random_nodes(options: &TestOptions, sizes: &Sizes, rng: &mut Rng) -> u16 {
+    let default = default_nodes(sizes);
+    let safe = options.system.abilities().configuration.safe_nodes();
+    // The default counts twice.
+    let counts = safe.iter().copied().chain([default, default]);
+    let weighted = counts.flat_map(|nodes| std::iter::repeat_n(nodes, NODE_WEIGHT.div_ceil(nodes.into())));
+    rng.pick(&Vec::from_iter(weighted))
+}
+
+pub(super) fn random_time_limit_ms(sizes: &Sizes, nodes: u16, shape: Option<Shape>, rng: &mut Rng) -> u64 {
+    let (percent, min_ms) = match shape {
+        Some(Shape::Races) => (TIME_OF_RACES, MIN_TIME_MS),
+        Some(Shape::LongOutage | Shape::Degraded) => return sizes.time_limit_ms,
+        _ if nodes == 1 => (rng.pick(&TIMES_OF_ONE_NODE), MIN_TIME_MS),
+        _ => (rng.pick(&TIMES_OF_CLUSTERS), default_failover_ms(sizes) * MIN_FAILOVERS),
+    };
+    (sizes.time_limit_ms * percent / 100).max(min_ms).min(sizes.time_limit_ms)
+}
+
+pub(super) fn default_rate(sizes: &Sizes) -> u32 {
+    limited(RATE, sizes)
+}
+
+pub(super) fn random_rate(sizes: &Sizes, nodes: u16, shape: Option<Shape>, rng: &mut Rng) -> u32 {
+    let rate = match shape {
+        Some(Shape::Races) => RATE_OF_RACES,
+        Some(Shape::HeldCrashes) => RATE,
+        _ if nodes == 1 => RATE,
+        _ => rng.pick(&[LOW_RATE, RATE]),
+    };
+    limited(rate, sizes)
+}
+
+/// A system may be too slow for more than its default.
+fn limited(rate: u32, sizes: &Sizes) -> u32 {
+    if sizes.rate == 0 { rate } else { sizes.rate.min(rate) }
+}
