@@ -101,8 +101,10 @@ def digests_differ_without_disk_errors(run):
     return no_disk_errors(run) and run.logged("Digests are not matching")
 
 
-def reverted_before_truncation(run):
-    """A start cuts the log at a smaller offset than the previous cut did."""
+def truncated_inside_transaction(run):
+    """Either a later transaction completes the torn one, or a start cuts the log at a smaller offset than the previous cut did."""
+    if run.setting("workload") in ("append-txn", "rw") and run.logged("Truncating the AOF"):
+        return True
     for log in run.logs:
         cuts = re.findall(r"Truncating the AOF (\S+) at offset (\d+)", log)
         if any(file == next_file and int(next_offset) < int(offset) for (file, offset), (next_file, next_offset) in zip(cuts, cuts[1:])):

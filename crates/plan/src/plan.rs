@@ -92,6 +92,9 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     /// Requests in addition to those of `rate`; only for real servers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub burst: Option<Burst>,
+    /// Whether all clients send their requests at the same times, so that these conflict even at a low rate; only for real servers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lockstep: bool,
     /// Every second client gives up its reads after this time, so that servers must cancel them; only for real servers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_timeout_ms: Option<u64>,
@@ -139,6 +142,7 @@ impl SavedPlan {
             max_keys,
             max_calls_per_key: self.max_calls_per_key,
             burst: self.burst,
+            lockstep: self.lockstep,
             read_timeout_ms: self.read_timeout_ms,
             command,
         })
@@ -348,6 +352,7 @@ impl Plan {
         if self.script.is_none() {
             rows.extend(self.max_calls_per_key.map(|max| ("calls per key", format!("at most {max}"))));
             rows.extend(self.burst.map(|burst| ("burst", burst.to_string())));
+            rows.extend(self.lockstep.then(|| ("lockstep", "all clients send at the same times".into())));
         }
         rows.extend(self.read_timeout_ms.map(|ms| ("read timeout", format!("{ms} ms for every second client"))));
         if !self.kernel.is_empty() {

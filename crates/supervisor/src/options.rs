@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::CodeSite;
 
-/// Each core makes runtimes start more threads, and so makes a run more expensive.
-const CORE_COUNTS: [u32; 3] = [2, 2, 4];
+/// With more than two, runtimes wake more threads and spin, which makes a run several times as expensive.
+const CORE_COUNTS: [u32; 8] = [2, 2, 2, 2, 2, 2, 2, 4];
 
 /// The options of [`supervise`](crate::supervise). Points in time count from
 /// [`Control::start_clock`](crate::Control::start_clock).

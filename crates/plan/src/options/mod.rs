@@ -199,6 +199,7 @@ impl TestOptions {
             max_keys: None,
             max_calls_per_key: None,
             burst: None,
+            lockstep: false,
             read_timeout_ms: None,
             long_run: self.long_run,
             command: None,

@@ -9,6 +9,7 @@ mod client;
 mod final_results;
 mod last_values;
 mod old_reads;
+mod pacer;
 mod padded_values;
 mod rejections;
 mod renamed_keys;

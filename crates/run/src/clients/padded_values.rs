@@ -6,8 +6,8 @@ use rashomon_plan::{Client, Future};
 use serde_json::Value as Json;
 use tokio::time::Instant;
 
-/// A value has the maximum size, halved up to this many times. So most values are cheap, and files grow in uneven steps.
-const MAX_HALVINGS: u64 = 15;
+/// A value has the maximum size, halved a random number of times, down to about this one. So most values are cheap, and files grow in uneven steps.
+const MIN_BYTES: u64 = 16;
 const SEPARATOR: char = '_';
 /// The padding repeats after this many random letters. It is a prime, so that no two sectors or pages nearby are equal.
 const PERIOD: usize = 251;
@@ -28,7 +28,8 @@ impl Padding {
     fn text(self, number: i64) -> String {
         let mut text = format!("{number}{SEPARATOR}");
         let mut rng = Rng::from_seed(number.unsigned_abs());
-        let limit = self.max_bytes >> rng.between(0, MAX_HALVINGS);
+        let max_halvings = (self.max_bytes / MIN_BYTES).max(1).ilog2();
+        let limit = self.max_bytes >> rng.between(0, max_halvings.into());
         let missing = (rng.between(limit / 2, limit) as usize).saturating_sub(text.len());
         let letters = String::from_iter((0..missing.min(PERIOD)).map(|_| char::from(b'a' + rng.below(26) as u8)));
         text += &letters.repeat(missing.div_ceil(PERIOD))[..missing];

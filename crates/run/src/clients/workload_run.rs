@@ -9,7 +9,7 @@ use anyhow::{Context, Result, anyhow};
 use rashomon_core::{NodeId, Time};
 use rashomon_history::{Call, ErrorCode, Outcome, ProcessId, Recorder, Value};
 use rashomon_plan::{FinalRead, Plan};
-use rashomon_workloads::{Generator, Pace, Role};
+use rashomon_workloads::{Generator, Role};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
@@ -18,12 +18,11 @@ use crate::clients::burst::BurstShare;
 use crate::clients::final_results::FinalResults;
 use crate::clients::last_values::LastValues;
 use crate::clients::old_reads::OldReads;
+use crate::clients::pacer::{Pacer, RETRY_PAUSE};
 use crate::clients::rejections::Rejections;
 use crate::clients::written_keys::WrittenKeys;
 use crate::clients::{Acknowledged, RunClient, Stop, Traffic, is_invalid};
 
-/// How long a client without a rate waits after a failed request. Otherwise it would waste CPU time on failures.
-const RETRY_PAUSE: Duration = Duration::from_millis(5);
 /// The pause before a final read is repeated doubles up to this.
 const MAX_RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// The number of invalid responses after which a final read is not repeated.
@@ -131,11 +130,10 @@ impl WorkloadRun {
                 }
                 None if !plan.sends_requests() => (Calls::Scripted(VecDeque::new()), plan.timeout(role)),
                 None => {
-                    let mut pace = Box::new(plan.pace(number as u64));
-                    let due = start + Duration::from_micros(pace.next_gap_us());
                     // Only writes fill the logs of the servers.
                     let burst = burst.clone().filter(|_| role != Role::Reader);
-                    (Calls::Generated { role, pace, due, burst }, plan.timeout(role))
+                    let pacer = Box::new(Pacer::new(plan, number, start, burst));
+                    (Calls::Generated { role, pacer }, plan.timeout(role))
                 }
             };
             // The reads of a client of locks depend on what it holds.
@@ -359,8 +357,8 @@ struct ClientLoop {
 
 /// What a client sends, and when.
 enum Calls {
-    /// The calls of the generator. `due` is the time of the next one.
-    Generated { role: Role, pace: Box<Pace>, due: Instant, burst: Option<BurstShare> },
+    /// The calls of the generator.
+    Generated { role: Role, pacer: Box<Pacer> },
     /// The remaining calls of a script.
     Scripted(VecDeque<(Instant, Call)>),
 }
@@ -384,7 +382,7 @@ impl ClientLoop {
     async fn run(mut self, workload: Arc<WorkloadRun>, stop: Stop) -> Result<()> {
         loop {
             let next_call = match &self.calls {
-                Calls::Generated { due, .. } => Some(*due),
+                Calls::Generated { pacer, .. } => Some(pacer.due),
                 Calls::Scripted(calls) => calls.front().map(|(due, _)| *due),
             };
             if next_call.is_none_or(|due| due > Instant::now()) {
@@ -409,17 +407,9 @@ impl ClientLoop {
             self.read_last_value(&workload, &call).await?;
             let timeout = if call.only_reads() { self.read_timeout } else { self.timeout };
             let outcome = workload.operation(&mut self.process, &mut self.client, &call, timeout, false).await?;
-            if let Calls::Generated { pace, due, burst, .. } = &mut self.calls {
+            if let Calls::Generated { pacer, .. } = &mut self.calls {
                 workload.generate(|generator| generator.observe(self.number, &call, &outcome))?;
-                // A delayed client does not catch up: bursts of requests would hide the effect of a fault on latency.
-                let mut gap = Duration::from_micros(pace.next_gap_us());
-                if gap.is_zero() && matches!(outcome, Outcome::Fail(_)) {
-                    gap = RETRY_PAUSE;
-                }
-                if burst.as_mut().is_some_and(|burst| burst.take_after(&outcome)) {
-                    gap = Duration::ZERO;
-                }
-                *due = Instant::now().max(*due + gap);
+                pacer.advance(&outcome);
             }
             if let Some(read) = self.old_reads.as_mut().and_then(|reads| reads.after(call, &outcome)) {
                 workload.operation(&mut self.process, &mut self.client, &read, self.timeout, false).await?;

@@ -24,6 +24,8 @@ const SEARCHING_READS: usize = 12;
 const SEARCH_BUDGET: Duration = Duration::from_secs(5);
 /// The timeout of a read as a multiple of the operation deadline: objects are largest at the end.
 const TIMEOUT_FACTOR: u32 = 4;
+/// The pause between two reads grows to this part of the time for which no result has changed.
+const BACKOFF_DIVISOR: u32 = 8;
 const MAX_CALL_CHARS: usize = 60;
 const MAX_RESULT_CHARS: usize = 200;
 
@@ -145,7 +147,7 @@ impl Replicas<'_> {
             if started_at.elapsed() >= limit || run.is_broken() {
                 break samples;
             }
-            overload.sleep(MAX_RETRY_INTERVAL).await;
+            overload.sleep(MAX_RETRY_INTERVAL.max(changed_at.elapsed() / BACKOFF_DIVISOR)).await;
         };
         let doubt = if run.is_broken() {
             Some("A server had ended, or the run was stopped.")

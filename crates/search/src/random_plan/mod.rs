@@ -126,6 +126,7 @@ fn simulation_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
         max_keys: None,
         max_calls_per_key: None,
         burst: None,
+        lockstep: false,
         read_timeout_ms: None,
         long_run: options.long_run,
         command: Some(options.command(seed)),

@@ -13,6 +13,7 @@ use super::Supervisor;
 use super::calls::{Call, PASSED, nr};
 use super::clock::SCRATCH;
 use super::memory::Ptr;
+use super::spin::POLLS;
 
 /// From `linux/audit.h`.
 const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
@@ -74,6 +75,8 @@ fn filter(uses_traps: bool, pass: sock_filter) -> Vec<sock_filter> {
 
     filter.push(load(offset_of!(seccomp_data, nr)));
     for rule in RULES.into_iter().chain(uses_traps.then_some(LOADS_CODE)) {
+        // Some runtimes poll millions of times.
+        let pass = if POLLS.contains(&rule.call) { PASS } else { pass };
         filter.extend(when(BPF_JEQ, rule.call as u32, &rule.instructions(pass)));
     }
     for number in PASSED {

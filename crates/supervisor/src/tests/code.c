@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -102,6 +103,13 @@ int main(int count, char **words) {
         work();
     } else if (!strcmp(words[1], "count")) {
         ((void (*)(unsigned long))dlsym(library, "spin"))(1);
+    } else if (!strcmp(words[1], "poll")) {
+        pthread_t thread;
+        struct epoll_event event;
+        int epoll = epoll_create1(0);
+        pthread_create(&thread, NULL, set_later, NULL);
+        while (!is_set) epoll_wait(epoll, &event, 1, 0);
+        print_with_time(0);
     } else if (!strcmp(words[1], "work-forever")) {
         for (volatile unsigned long count = 1; count != 0; count++) {}
     } else {

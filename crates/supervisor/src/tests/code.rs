@@ -106,6 +106,16 @@ fn a_loop_that_counts_in_a_library_ends_in_the_next_run() {
 }
 
 #[test]
+fn a_loop_that_polls_ends_in_the_next_run() {
+    let Some(mut build) = Build::new() else { return };
+    build.options.stops_at_all_calls = true;
+    let ending = build.run("poll").0.ending;
+    let Ending::NewSpinLoop { site, .. } = ending else { panic!("{ending}") };
+    build.options.spin_loops.push(site);
+    build.expect_same_success_twice("poll");
+}
+
+#[test]
 fn long_work_is_not_a_spin_loop() {
     let Some(mut build) = Build::new() else { return };
     build.options.spin_limit = Duration::from_secs(4);

@@ -6,18 +6,20 @@ use rashomon_core::{NodeId, Rng};
 use rashomon_nemesis::{
     Event, ExactFault, ExactTargets, FaultKind, NodeGroup, NodeSelector, Schedule, ScheduleOptions, Selection,
 };
-use rashomon_plan::{FaultSettings, Plan, PlanError, Sizes};
+use rashomon_plan::{FaultSettings, Plan, PlanError, Sizes, max_value_bytes};
 
 /// However short a run is, it has time for this many failovers.
 pub(super) const MIN_FAILOVERS: u64 = 5;
-/// Without a default of its own, a system may fail over much faster than we assume. So this share of the drafts is faster.
 const FAST_PERCENT: u32 = 25;
 const FAST_DIVISOR: u64 = 3;
 const LEADER_PERCENT: u32 = 35;
 /// The share of the crashes that wait for a sync, among those that are meant to interrupt some work.
 const AT_SYNC_PERCENT: u32 = 35;
 /// The ways in which the servers of a run can end, each as often as it should be chosen.
-const CRASHES: [&str; 7] = ["kill", "kill", "kill", "power", "power:torn", "power:unsynced", "stop"];
+const CRASHES: [&str; 8] = ["kill", "kill", "kill", "power", TEAR, TEAR, "power:unsynced", "stop"];
+const TEAR: &str = "power:torn";
+/// The share of the runs with large values that have this crash in any case.
+const TEAR_PERCENT: u32 = 35;
 
 /// A part of a schedule. It ignores faults that the system does not allow, or that would end after the run.
 pub(super) struct Draft {
@@ -26,6 +28,7 @@ pub(super) struct Draft {
     pub(super) time_limit_ms: u64,
     /// The default duration of a fault, which is about that of a failover. All times follow it.
     pub(super) failover_ms: u64,
+    knows_failover: bool,
     pub(super) knows_leader: bool,
     /// The maintenance commands, with the nodes that can run them.
     pub(super) maintenance: BTreeMap<String, NodeSelector>,
@@ -47,17 +50,25 @@ impl Draft {
             servers,
             time_limit_ms: plan.time_limit_ms,
             failover_ms: default_failover_ms(sizes).min(plan.time_limit_ms / MIN_FAILOVERS),
+            knows_failover: sizes.fault_duration_ms.is_some(),
             knows_leader: abilities.health.reports_leader(),
             maintenance: plan.maintenance(),
             crash: None,
             allowed,
             faults: Vec::new(),
         };
-        draft.crash = draft.pick_allowed(&CRASHES);
-        if sizes.fault_duration_ms.is_none() && draft.rng.chance(FAST_PERCENT) {
-            draft.failover_ms /= FAST_DIVISOR;
-        }
+        // A disk only tears a write that is longer than a sector or a page.
+        let prefers_tears = max_value_bytes(&plan.settings, plan.workload) > 0 && draft.rng.chance(TEAR_PERCENT);
+        let tear = draft.pick_allowed(&[TEAR]).filter(|_| prefers_tears);
+        draft.crash = tear.or(draft.pick_allowed(&CRASHES));
         draft
+    }
+
+    /// Without a default of its own, a system may fail over much faster than we assume.
+    pub(super) fn vary_speed(&mut self) {
+        if !self.knows_failover && self.rng.chance(FAST_PERCENT) {
+            self.failover_ms /= FAST_DIVISOR;
+        }
     }
 
     /// One of these faults, named as in `--nemesis`; `None` if the system allows none.
@@ -105,7 +116,12 @@ impl Draft {
     pub(super) fn interrupt(&mut self, targets: &ExactTargets, at_ms: u64, duration_ms: u64) -> u64 {
         let Some(crash) = self.crash else { return at_ms };
         let event = self.rng.pick(&[&Event::Sync, &Event::AfterSync]);
-        let when = self.rng.chance(AT_SYNC_PERCENT).then(|| event.clone());
+        let when = match self.rng.chance(AT_SYNC_PERCENT) {
+            true => Some(event.clone()),
+            // At other times, there is rarely anything to tear.
+            false if crash == TEAR && self.rng.chance(50) => Some(Event::Sync),
+            false => None,
+        };
         self.add_waiting(crash, targets, at_ms, duration_ms, when)
     }
 

@@ -13,8 +13,10 @@ const AT_CRASHES_PERCENT: u32 = 50;
 const THROUGHOUT_PERCENT: u32 = 20;
 /// Such a run has so many periods, each with its own kind of places and its own duration.
 const PERIODS: u64 = 6;
+/// A race needs only a few other requests, and short holds try more places.
+const REQUESTS_PER_SHORT_HOLD: [u32; 4] = [2, 3, 6, 12];
 /// Shorter than most holds, so that a client gives up while the server is in the middle of its request.
-const READ_TIMEOUTS_MS: [Option<u64>; 2] = [None, Some(15)];
+const READ_TIMEOUTS_MS: [Option<u64>; 2] = [None, Some(5)];
 /// A node may be idle or down, and a crash must still happen.
 const MAX_WAIT_MS: u64 = 1500;
 
@@ -36,14 +38,14 @@ pub(super) fn add_holds(plan: &mut Plan, all: &[FaultKind], shape: Option<Shape>
         Some(Shape::HeldCrashes) => true,
         // These need their times.
         Some(Shape::LongOutage | Shape::Degraded | Shape::LaggingNodes | Shape::UnevenLinks) => false,
-        Some(Shape::Failovers | Shape::EarlyCrash | Shape::Races) => false,
+        Some(Shape::Failovers | Shape::TotalCrashes | Shape::Races) => false,
         Some(Shape::CrashInRecovery | Shape::QuickCrashes) | None => rng.chance(AT_CRASHES_PERCENT),
     };
     if is_at_crashes {
         hold_before_crashes(plan, rng);
     }
     if shape == Some(Shape::Races) || rng.chance(THROUGHOUT_PERCENT) {
-        hold_throughout(plan, rng);
+        hold_throughout(plan, shape == Some(Shape::Races) && plan.rate > 0, rng);
         // A client of locks would lose its session.
         plan.read_timeout_ms = rng.pick(&READ_TIMEOUTS_MS).filter(|_| !plan.workload.has_leases());
     }
@@ -59,12 +61,16 @@ fn hold_before_crashes(plan: &mut Plan, rng: &mut Rng) {
     }
 }
 
-fn hold_throughout(plan: &mut Plan, rng: &mut Rng) {
+fn hold_throughout(plan: &mut Plan, is_short: bool, rng: &mut Rng) {
     let nodes = NodeSelector { group: NodeGroup::All, nodes: NodeId::all(plan.layout().servers).collect() };
     let period_ms = plan.time_limit_ms / PERIODS;
     plan.schedule.entries.retain(|entry| entry.fault.kind() != FaultKind::Hold);
     for period in 0..PERIODS {
-        let hold = Hold::random(nodes.clone(), rng.pick(SITES_THROUGHOUT), rng);
+        let mut hold = Hold::random(nodes.clone(), rng.pick(SITES_THROUGHOUT), rng);
+        if is_short {
+            let requests = rng.pick(&REQUESTS_PER_SHORT_HOLD);
+            hold.options.max_us = hold.options.max_us.min(requests * 1_000_000 / plan.rate);
+        }
         plan.schedule.entries.push(ScheduledFault::new(period * period_ms, period_ms, Fault::Hold(hold)));
     }
     plan.schedule.entries.sort_by_key(|entry| entry.at_ms);

@@ -12,7 +12,9 @@ const BURST_PERCENT: u32 = 6;
 /// The same share among the runs with a long outage. A node only needs a snapshot if it has missed many writes.
 const OUTAGE_BURST_PERCENT: u32 = 50;
 const RACES_BURST_PERCENT: u32 = 25;
-const BURST_REQUESTS: [u64; 3] = [1_000, 3_000, 10_000];
+/// The share of the other runs for races or with transactions that have many clients or short-lived keys, as bursts do.
+const CONTENTION_PERCENT: u32 = 50;
+const BURST_REQUESTS: [u64; 6] = [1_000, 1_000, 1_000, 3_000, 3_000, 10_000];
 /// A user who asks for shorter runs wants them to be cheap.
 const MIN_TIME_FOR_BURST_MS: u64 = 10_000;
 /// The limit for the requests of a burst times the largest value. The files of a run are in memory.
@@ -26,6 +28,7 @@ const MAX_CROWD: u16 = 24;
 pub(super) struct Load {
     burst_requests: Option<u64>,
     has_crowd: bool,
+    lockstep: bool,
     max_calls_per_key: Option<u32>,
 }
 
@@ -46,17 +49,25 @@ impl Load {
             Some(Shape::Races) => RACES_BURST_PERCENT,
             _ => BURST_PERCENT,
         };
-        if is_short || is_fixed || is_slow || !rng.chance(percent) {
+        let has_burst = rng.chance(percent);
+        let is_about_conflicts = shape == Some(Shape::Races) || workload.has_transactions();
+        let has_contention = has_burst || (is_about_conflicts && rng.chance(CONTENTION_PERCENT));
+        if is_short || is_fixed || is_slow {
             return Self::default();
+        }
+        if !has_contention {
+            // Short lists are cheaper to read.
+            return Self { max_calls_per_key: rng.pick(&[None, Some(60), Some(60)]), ..Self::default() };
         }
         let max_requests = MAX_BURST_BYTES / max_value_bytes(&options.settings, workload).max(1);
         let needs = workload.requirements();
         Self {
-            burst_requests: Some(rng.pick(&BURST_REQUESTS).min(max_requests)),
+            burst_requests: has_burst.then(|| rng.pick(&BURST_REQUESTS).min(max_requests)),
             // Other checks search through the orders of concurrent calls.
             has_crowd: matches!(needs.interface, Interface::KeyValue | Interface::Transactions) && !needs.ranges,
+            lockstep: workload.has_transactions() || rng.chance(50),
             // Clients that race to create a key run other code than those that update one.
-            max_calls_per_key: rng.pick(&[None, Some(12), Some(40)]),
+            max_calls_per_key: rng.pick(&[None, Some(12), Some(25), Some(40)]),
         }
     }
 
@@ -72,6 +83,7 @@ impl Load {
     pub(super) fn apply(&self, plan: &mut Plan, shape: Option<Shape>) {
         // With few keys, clients conflict more often.
         plan.max_keys = stream(plan.seed, "keys").pick(&[None, None, Some(1), Some(2)]);
+        plan.lockstep = self.lockstep;
         plan.max_calls_per_key = self.max_calls_per_key;
         let at_ms = match plan.schedule.entries.first() {
             Some(outage) if shape == Some(Shape::LongOutage) => outage.at_ms,

@@ -1,7 +1,6 @@
 //! Maintenance commands during the other faults of a run, and faults that are aimed at these commands.
 
 use rashomon_nemesis::{ExactTargets, NodeGroup, NodeSelector};
-use rashomon_plan::Plan;
 
 use super::draft::{Draft, only};
 
@@ -19,7 +18,7 @@ enum Companion {
     Obstacle(&'static str),
 }
 
-pub(super) fn add_maintenance(draft: &mut Draft, plan: &Plan) {
+pub(super) fn add_maintenance(draft: &mut Draft, allows_companions: bool) {
     let mut commands = Vec::from_iter(draft.maintenance.clone());
     commands.retain(|(_, allowed)| draft.knows_leader || allowed.group != NodeGroup::Leader);
     if commands.is_empty() || !draft.rng.chance(MAINTENANCE_PERCENT) {
@@ -30,8 +29,7 @@ pub(super) fn add_maintenance(draft: &mut Draft, plan: &Plan) {
     commands.truncate(1 + draft.rng.below(commands.len()));
     let obstacle = draft.pick_allowed(&OBSTACLES).map(Companion::Obstacle);
     let companion = draft.rng.pick(&[None, Some(Companion::Crash), Some(Companion::Crash), obstacle]);
-    // A burst needs a cluster that works.
-    let companion = companion.filter(|_| plan.burst.is_none());
+    let companion = companion.filter(|_| allows_companions);
     let mut at_ms = draft.time_ms(10, 60);
     while at_ms < draft.time_limit_ms {
         let (name, allowed) = &commands[draft.rng.below(commands.len())];

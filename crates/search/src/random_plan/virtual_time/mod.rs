@@ -21,7 +21,7 @@ use faults::{plan_with_faults, widen_gaps};
 use holds::{add_holds, with_cores};
 use load::Load;
 use maintenance::add_maintenance;
-use shapes::Shape;
+use shapes::{Shape, maybe_add_early_crash};
 use size::{default_nodes, default_rate, random_nodes, random_rate, random_time_limit_ms};
 
 /// The share of the runs that has each kernel behavior.
@@ -88,7 +88,12 @@ fn plan_of(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
     load.apply(&mut plan, shape);
     if are_faults_open {
         let mut draft = Draft::new(&plan, &sizes, &all, stream(seed, "maintenance"));
-        add_maintenance(&mut draft, &plan);
+        // Bursts and races need a cluster that works.
+        let allows_outages = plan.burst.is_none() && shape != Some(Shape::Races);
+        add_maintenance(&mut draft, allows_outages);
+        if allows_outages {
+            maybe_add_early_crash(&mut draft);
+        }
         draft.extend_schedule(&mut plan)?;
         // Slow syncs or holds would leave little of a burst.
         if plan.burst.is_none() || shape == Some(Shape::Races) {

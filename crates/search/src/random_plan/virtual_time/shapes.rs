@@ -10,6 +10,7 @@ const SHAPE_PERCENT: u32 = 70;
 /// So many nodes work while two of them are out. That is what smaller clusters can't show, so it gets this share of their runs.
 const LARGE_CLUSTER: u16 = 5;
 const DEGRADED_PERCENT: u32 = 50;
+const EARLY_CRASH_PERCENT: u32 = 15;
 /// Each start of a server costs processor time.
 const MAX_QUICK_STARTS: u64 = 40;
 const ALL_NODES: ExactTargets = ExactTargets::Group(NodeGroup::All);
@@ -20,7 +21,7 @@ pub(super) enum Shape {
     LaggingNodes,
     UnevenLinks,
     CrashInRecovery,
-    EarlyCrash,
+    TotalCrashes,
     QuickCrashes,
     HeldCrashes,
     Failovers,
@@ -49,7 +50,7 @@ impl Shape {
         Self::Failovers,
         Self::Failovers,
         Self::CrashInRecovery,
-        Self::EarlyCrash,
+        Self::TotalCrashes,
         Self::QuickCrashes,
         Self::HeldCrashes,
         Self::HeldCrashes,
@@ -66,6 +67,9 @@ impl Shape {
 
     /// Adds nothing if the system does not allow the faults of the shape.
     pub(super) fn add_to(self, draft: &mut Draft) {
+        if matches!(self, Self::LaggingNodes | Self::UnevenLinks | Self::Failovers | Self::TotalCrashes) {
+            draft.vary_speed();
+        }
         match self {
             Self::LongOutage => long_outage(draft),
             Self::Degraded => degraded(draft),
@@ -74,7 +78,7 @@ impl Shape {
             Self::Failovers => failovers(draft),
             Self::CrashInRecovery => repeat(draft, crash_in_recovery),
             Self::HeldCrashes => repeat(draft, held_crash),
-            Self::EarlyCrash => early_crash(draft),
+            Self::TotalCrashes => repeat(draft, total_crash),
             Self::QuickCrashes => quick_crashes(draft),
             Self::Races => {}
         }
@@ -194,14 +198,19 @@ fn crash_again(draft: &mut Draft, targets: &ExactTargets, back_ms: u64) -> u64 {
     draft.interrupt(targets, at_ms, down_ms)
 }
 
-/// All nodes crash before their first snapshot or periodic sync, and again when they have worked with what was left.
-fn early_crash(draft: &mut Draft) {
-    let Some(crash) = draft.crash else { return };
-    let mut at_ms = draft.time_ms(1, 20);
-    while at_ms < draft.time_limit_ms {
-        let down_ms = draft.time_ms(5, 30);
-        at_ms = draft.add(crash, &ALL_NODES, at_ms, down_ms) + draft.time_ms(150, 400);
+/// All nodes crash before their first snapshot or periodic sync. The rest of the run works with what was left.
+pub(super) fn maybe_add_early_crash(draft: &mut Draft) {
+    if draft.rng.chance(EARLY_CRASH_PERCENT) {
+        let at_ms = draft.time_ms(1, 10);
+        let down_ms = draft.time_ms(1, 5);
+        draft.interrupt(&ALL_NODES, at_ms, down_ms);
     }
+}
+
+/// All nodes crash at once, so that none can help another one with its data.
+fn total_crash(draft: &mut Draft, at_ms: u64) -> u64 {
+    let down_ms = draft.time_ms(5, 30);
+    draft.interrupt(&ALL_NODES, at_ms, down_ms) + draft.time_ms(80, 250)
 }
 
 /// A short crash of one node of a cluster that works. It gets a [hold](super::holds) to wait for.

@@ -18,6 +18,11 @@ const LAST_ROUND: u32 = 7;
 /// it has a candidate, so each of its places gets a chance at once.
 const RARE: Duration = Duration::from_millis(700);
 const RARE_PERCENT: u64 = 10;
+/// Just before the sync after such a call, a disk can keep the most combinations of old and new data, names and sizes.
+const LAYOUT_CALLS: [u64; 7] =
+    [nr::ftruncate, nr::fallocate, nr::rename, nr::renameat, nr::renameat2, nr::unlink, nr::unlinkat];
+const SYNC_CALLS: [u64; 2] = [nr::fsync, nr::fdatasync];
+const LAYOUT_SYNC_PERCENT: u64 = 50;
 /// A hold at the clock begins at one of so many reads after a candidate.
 const MAX_CLOCK_READS: u64 = 30;
 
@@ -82,10 +87,16 @@ impl Supervisor {
         let holds = &mut self.host_mut(call.host).holds;
         let last_reached_at = holds.reached_at.insert(operation.0, now);
         let is_rare = last_reached_at.is_none_or(|last| after(last, RARE) < now);
+        holds.has_new_layout |= file.is_some() && LAYOUT_CALLS.contains(&call.number);
+        let syncs_layout = SYNC_CALLS.contains(&call.number) && std::mem::take(&mut holds.has_new_layout);
+        let percent_at_once = match (syncs_layout, is_rare) {
+            (true, _) => LAYOUT_SYNC_PERCENT,
+            (false, true) => RARE_PERCENT,
+            (false, false) => 0,
+        };
         let search = holds.search()?;
         let rank = place.with(&search.seed.to_le_bytes()).0;
-        let is_chosen =
-            rank <= u64::MAX >> LAST_ROUND.saturating_sub(search.rounds) || (is_rare && rank % 100 < RARE_PERCENT);
+        let is_chosen = rank <= u64::MAX >> LAST_ROUND.saturating_sub(search.rounds) || rank % 100 < percent_at_once;
         let number = place.0 as u32;
         search.only_place.map_or(is_chosen, |only| only == number).then_some(number)
     }

@@ -22,6 +22,8 @@ pub(super) use at_calls::CallKind;
 
 /// The candidates double after this time, in which a few requests arrive.
 const ROUND: Duration = Duration::from_millis(25);
+/// Shorter holds only make sense with more requests, so their rounds are shorter, too.
+const MIN_ROUND: Duration = Duration::from_millis(4);
 /// The interesting file operations are rare, so they are worth a longer wait.
 const FILE_ROUND: Duration = Duration::from_millis(200);
 /// Later holds are counted, but not listed.
@@ -39,6 +41,8 @@ pub(super) struct Holds {
     pub(super) count: u64,
     /// When each kind of system call was last made.
     reached_at: BTreeMap<u64, Time>,
+    /// Whether a file has got another name or size since the last sync, other than by a write.
+    has_new_layout: bool,
 }
 
 struct Source {
@@ -68,6 +72,7 @@ struct Search {
     seed: u64,
     rng: Rng,
     rounds: u32,
+    round: Duration,
     next_round_at: Time,
     /// Each with the number of hits that still pass.
     code_candidates: BTreeMap<FileSite, u8>,
@@ -81,6 +86,10 @@ impl Source {
     fn next_search(&mut self) -> Search {
         let seed = self.seeds.next_u64();
         let max_us = u64::from(self.options.max_us);
+        let round = match self.options.sites {
+            HoldSites::File => FILE_ROUND,
+            _ => Duration::from_micros(max_us).clamp(MIN_ROUND, ROUND),
+        };
         Search {
             sites: self.options.sites,
             only_place: self.options.place,
@@ -88,6 +97,7 @@ impl Source {
             seed,
             rng: Rng::from_seed(seed),
             rounds: 0,
+            round,
             next_round_at: Time::ZERO,
             code_candidates: BTreeMap::new(),
         }
@@ -152,7 +162,7 @@ impl Supervisor {
         }
         if let Some(search) = holds.search().filter(|search| search.next_round_at <= now) {
             search.rounds += 1;
-            search.next_round_at = after(now, if search.sites == HoldSites::File { FILE_ROUND } else { ROUND });
+            search.next_round_at = after(now, search.round);
             self.add_code_candidates(host);
         }
     }

@@ -26,7 +26,7 @@ impl Supervisor {
         clock.now().ok().map(Duration::from)
     }
 
-    /// Calls `examine` if the thread is in its own code. The thread then runs on, unless a stop is returned.
+    /// Calls `examine` unless the thread stops for another reason. It then runs on, unless a stop is returned.
     pub(super) fn while_interrupted(
         &mut self,
         id: Pid,
@@ -36,8 +36,6 @@ impl Supervisor {
         let process = self.threads.get(&id).ok_or(Errno::ESRCH)?.process;
         sys::queue_signal(process, Some(id), libc::SIGSTOP)?;
         let stop = match self.wait_for_stop(id, Watch::AllThreads)? {
-            // It is leaving a system call that the seccomp filter has passed.
-            Stop::Signal(libc::SIGSTOP) if tracee.registers()?.orig_rax.cast_signed() >= 0 => None,
             Stop::Signal(libc::SIGSTOP) => examine(self)?,
             // The pending signal would interrupt this call. So the thread takes it first, and then starts the call again.
             Stop::Call => {

@@ -7,12 +7,14 @@
 //!   difference, and the thread yields at once, at an instruction that the seed chooses.
 //! - Other loops count their laps, but make the same [`decisions`] forever. The count has already spoiled the run, so it
 //!   ends with [`Ending::NewSpinLoop`]. The next run has a trap in the loop, and yields after a fixed number of laps.
+//! - So do loops that are [`polling`] with a system call that does not stop.
 //! - Anything else is real work, and goes on.
 
 mod accesses;
 mod decisions;
 mod interrupt;
 mod lap;
+mod polling;
 
 use std::time::Duration;
 
@@ -27,8 +29,10 @@ use super::code::site_at;
 use super::random::Purpose;
 use super::stops::Stop;
 use crate::Ending;
+use crate::sys::Tracee;
 use decisions::Decisions;
 use lap::LapSearch;
+pub(super) use polling::POLLS;
 
 /// A watched instruction takes about 20 µs, so their number grows with the time for which the thread has computed.
 const STEPS_PER_MS: usize = 10;
@@ -57,6 +61,7 @@ pub(super) struct Computation {
     /// It doubles each time.
     next_examination_after: Duration,
     decisions: Option<Decisions>,
+    poll_address: Option<u64>,
 }
 
 impl Supervisor {
@@ -69,11 +74,24 @@ impl Supervisor {
             return Ok(None);
         }
         computation.next_examination_after = elapsed * 2;
+        self.while_interrupted(id, |this| this.examine(id, elapsed, computation))
+    }
+
+    fn examine(&mut self, id: Pid, elapsed: Duration, computation: &mut Computation) -> Result<Option<Stop>> {
+        // A thread that is leaving a system call can't make single steps.
+        let can_step = Tracee(id).registers()?.orig_rax.cast_signed() < 0;
         let max_steps = (elapsed.as_millis() as usize * STEPS_PER_MS).clamp(MIN_STEPS, MAX_STEPS);
-        self.while_interrupted(id, |this| match this.stop_if_idle(id, max_steps)? {
-            None if elapsed >= LONG_COMPUTATION => this.compare_decisions(id, computation),
-            stop => Ok(stop),
-        })
+        if can_step && let Some(stop) = self.stop_if_idle(id, max_steps)? {
+            return Ok(Some(stop));
+        }
+        // A loop that ends by itself must not get a trap: another run of this seed may not notice it.
+        if elapsed < LONG_COMPUTATION {
+            return Ok(None);
+        }
+        if can_step && let Some(stop) = self.compare_decisions(id, computation)? {
+            return Ok(Some(stop));
+        }
+        self.compare_polls(id, computation)
     }
 
     /// Saves the time until the next examination, if a thread has yielded in an idle loop and is still in it.
@@ -103,14 +121,19 @@ impl Supervisor {
         }
         if let Some(earlier) = &computation.decisions
             && let Some(address) = decisions.loop_shared_with(earlier)
-            && let Some(site) = site_at(id, address)
-            && !self.options.spin_loops.contains(&site)
+            && let Some(stop) = self.end_with_new_loop(id, address)
         {
-            self.end(Ending::NewSpinLoop { thread: self.describe(id), site });
-            return Ok(Some(Stop::Spin));
+            return Ok(Some(stop));
         }
         computation.decisions = Some(decisions);
         Ok(None)
+    }
+
+    /// `None` if the address can't have a trap, or has one already.
+    fn end_with_new_loop(&mut self, id: Pid, address: u64) -> Option<Stop> {
+        let site = site_at(id, address).filter(|site| !self.options.spin_loops.contains(site))?;
+        self.end(Ending::NewSpinLoop { thread: self.describe(id), site });
+        Some(Stop::Spin)
     }
 
     /// The thread has hit the trap in a loop. Returns `None` if it can be resumed.

@@ -1,0 +1,39 @@
+//! Loops around `epoll_wait` without a timeout. The seccomp filter passes that call, so they never let another thread run.
+//!
+//! Such a loop can't be watched step by step. It gets its trap just after the call.
+
+use nix::Result;
+use nix::unistd::Pid;
+
+use super::Computation;
+use crate::engine::Supervisor;
+use crate::engine::calls::nr;
+use crate::engine::execution::CALL_BYTES;
+use crate::engine::memory::{Memory, Ptr};
+use crate::engine::stops::Stop;
+use crate::sys::Tracee;
+
+pub(in crate::engine) const POLLS: [u64; 2] = [nr::epoll_wait, nr::epoll_pwait];
+const SYSCALL_INSTRUCTION: [u8; 2] = [0x0f, 0x05];
+
+impl Supervisor {
+    /// Ends the run if an interrupted thread is at the same poll as at an earlier examination.
+    pub(super) fn compare_polls(&mut self, id: Pid, computation: &mut Computation) -> Result<Option<Stop>> {
+        let Some(address) = address_after_poll(id)? else { return Ok(None) };
+        if computation.poll_address.replace(address) != Some(address) {
+            return Ok(None);
+        }
+        Ok(self.end_with_new_loop(id, address))
+    }
+}
+
+/// `None` unless the thread is just before or after a poll.
+fn address_after_poll(id: Pid) -> Result<Option<u64>> {
+    let registers = Tracee(id).registers()?;
+    if POLLS.contains(&registers.orig_rax) {
+        return Ok(Some(registers.rip));
+    }
+    let code = Memory(id).read_bytes(Ptr::new(registers.rip), SYSCALL_INSTRUCTION.len()).unwrap_or_default();
+    let is_before_poll = code == SYSCALL_INSTRUCTION && POLLS.contains(&registers.rax);
+    Ok(is_before_poll.then_some(registers.rip + CALL_BYTES))
+}
