@@ -93,7 +93,7 @@ def skipped_delete_at_compaction(run):
 
 def stream_is_gone(run):
     """The description creates two streams."""
-    return crashed(run) and len({stream.name for stream in run.folder.glob("nodes/*/data/jetstream/$G/streams/[!.]*")}) == 1
+    return crashed(run) and len({stream.name for stream in run.folder.glob("nodes/*/data/jetstream/$G/streams/[!.]*")}) < 2
 
 
 def digests_differ_without_disk_errors(run):

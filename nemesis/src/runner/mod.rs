@@ -24,6 +24,8 @@ const MAX_POLL_INTERVAL: Duration = Duration::from_millis(250);
 const EVENT_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// The leader is only known from other polls, which are slower. A held thread stays where it is.
 const SLOW_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// For events at which the node waits. Polls for one that never comes would cost more than the rest of a run.
+const FAST_POLLS_FOR: Duration = Duration::from_millis(200);
 /// If a step ends later than this, the rest of the schedule moves. Otherwise the next faults would be short or empty.
 const MAX_LATENESS: Duration = Duration::from_millis(500);
 
@@ -175,13 +177,14 @@ impl<'c> Nemesis<'c> {
                 && let Some(trigger) = &entry.when
             {
                 let targets = entry.fault.targets(leader_for(&entry.fault, &leader).await, self.nodes);
-                let interval = match trigger.event {
-                    Event::LeaderChange | Event::Hold { .. } => SLOW_POLL_INTERVAL,
-                    _ => EVENT_POLL_INTERVAL,
+                let fast_polls_for = match trigger.event {
+                    Event::LeaderChange | Event::Hold { .. } => Duration::ZERO,
+                    Event::Sync | Event::AfterSync | Event::AfterBurst | Event::AfterResponse => FAST_POLLS_FOR,
+                    Event::Log(_) => Duration::MAX,
                 };
                 poll = Some(EventWait {
                     poll: watch(&trigger.event, (!trigger.hits_source).then_some(targets)),
-                    interval,
+                    fast_polls_for,
                     since: tokio::time::Instant::now(),
                     timeout: trigger.timeout_ms.map_or(Duration::MAX, Duration::from_millis),
                 });
@@ -362,7 +365,7 @@ async fn leader_for<F: Future<Output = Option<NodeId>>>(fault: &Fault, leader: i
 /// The wait of a fault for its event.
 struct EventWait<'a> {
     poll: EventPoll<'a>,
-    interval: Duration,
+    fast_polls_for: Duration,
     since: tokio::time::Instant,
     timeout: Duration,
 }
@@ -375,7 +378,8 @@ async fn next_event(wait: &mut Option<EventWait<'_>>) -> Option<EventSource> {
         if source.is_some() || wait.since.elapsed() >= wait.timeout {
             return source;
         }
-        sleep(wait.interval).await;
+        let is_fast = wait.since.elapsed() < wait.fast_polls_for;
+        sleep(if is_fast { EVENT_POLL_INTERVAL } else { SLOW_POLL_INTERVAL }).await;
     }
 }
 

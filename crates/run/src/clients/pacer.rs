@@ -11,6 +11,10 @@ use super::burst::BurstShare;
 
 /// How long a client without a rate waits after a failed request. Otherwise it would waste CPU time on failures.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(5);
+/// Clients work beyond the time limit until the cluster has healed. If it never does, most requests of the run would come after that limit.
+/// So the pause after an unsuccessful one grows to this part of the extra time, up to [`MAX_BACKOFF`].
+const BACKOFF_DIVISOR: u32 = 20;
+const MAX_BACKOFF: Duration = Duration::from_secs(1);
 
 pub(super) struct Pacer {
     /// The time of the next request.
@@ -18,6 +22,7 @@ pub(super) struct Pacer {
     pace: Pace,
     burst: Option<BurstShare>,
     started_at: Instant,
+    time_limit: Duration,
     /// In [lockstep](Plan::lockstep), requests are sent at the multiples of this time.
     period: Option<Duration>,
 }
@@ -28,7 +33,7 @@ impl Pacer {
         let due = started_at + Duration::from_micros(pace.next_gap_us());
         let period = plan.request_interval() * plan.clients.into();
         let period = (plan.lockstep && !period.is_zero()).then_some(period);
-        Self { due, pace, burst, started_at, period }
+        Self { due, pace, burst, started_at, time_limit: Duration::from_millis(plan.time_limit_ms), period }
     }
 
     /// The last request has just ended with this outcome.
@@ -47,5 +52,9 @@ impl Pacer {
             // A delayed client does not catch up: bursts of requests would hide the effect of a fault on latency.
             now.max(self.due + gap)
         };
+        if outcome.returned().is_none() {
+            let extra_time = (now - self.started_at).saturating_sub(self.time_limit);
+            self.due = self.due.max(now + MAX_BACKOFF.min(extra_time / BACKOFF_DIVISOR));
+        }
     }
 }

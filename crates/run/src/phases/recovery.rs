@@ -388,9 +388,13 @@ impl<'a> Recovery<'a> {
             let problem = violation(format!("{node} no longer serves reads"), errors(|probe| &probe.read) + hint);
             // A former leader may answer with an error that only its authors know to be a rejection.
             let is_former_leader = watch.leaders().iter().any(|leader| leader.node == node);
+            let serving = self.probes.iter().filter(|probe| probe.read == Response::Success).count();
+            // Of two nodes that serve reads, one is a follower. Then a node that stays silent does not reject them by design.
+            let is_stuck = serving >= 2 && matches!(probe.read, Response::Timeout(_));
+            let may_reject = is_former_leader && plan.system.info().has_custom_clients && !is_stuck;
             let had_time = probe.first_sent_at.is_some_and(|time| time < self.deadline);
             return Some(NotRecovered {
-                is_violation: had_time && !(is_former_leader && plan.system.info().has_custom_clients),
+                is_violation: had_time && !may_reject,
                 may_need_time: matches!(probe.read, Response::Timeout(_)),
                 ..problem
             });
