@@ -7,9 +7,9 @@ use rashomon::find_system;
 use rashomon_nemesis::Fault;
 use rashomon_plan::{Plan, Settings, TestOptions};
 use rashomon_search::random_plan;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::faults::{expect_valid, scheduled};
+use crate::faults::{events, expect_valid, scheduled};
 use crate::rashomon::{Run, can_install};
 
 fn options(system: &str) -> TestOptions {
@@ -98,5 +98,61 @@ fn a_burst_adds_its_requests() {
         let without_burst = total(&run);
         let added = total(&run.replay(&[])) - without_burst;
         assert!((250..500).contains(&added), "{added}");
+    }
+}
+
+#[test]
+fn the_seed_chooses_among_the_safe_numbers_of_nodes() {
+    let servers = |options| BTreeSet::from_iter(plans(&options).iter().map(|plan| plan.layout().servers));
+    assert_eq!(servers(options("etcd")), [1, 3, 5].into());
+    assert_eq!(servers(options("consul")), [3].into());
+    // One node would make this fault impossible.
+    let nemesis = Some(vec!["partition".parse().unwrap()]);
+    assert_eq!(servers(TestOptions { nemesis, ..options("etcd") }), [3].into());
+}
+
+/// Runs the plan of this command with another value in one field.
+fn with_field(command: &str, field: &str, value: Value) -> Run {
+    let run = Run::in_virtual_time(command);
+    let mut plan = run.plan();
+    plan[field] = value;
+    fs::write(run.folder().join("plan.json"), plan.to_string()).unwrap();
+    run.replay(&[])
+}
+
+#[test]
+fn in_lockstep_most_transactions_overlap() {
+    if can_install("redis") {
+        let command = "redis --workload append-txn --clients 6 --nemesis none --time-limit 4s";
+        let run = with_field(command, "lockstep", json!(true));
+        assert_eq!(run.verdict()["verdict"], "valid", "{}", run.output);
+        let events = events(&run);
+        let is_invocation = |event: &Value| event["type"] == "invoke";
+        let overlapping = events.windows(2).filter(|pair| pair.iter().all(is_invocation)).count();
+        assert!(overlapping > 120, "{overlapping} of about 200");
+    }
+}
+
+#[test]
+fn a_read_timeout_only_ends_some_reads() {
+    if can_install("redis") {
+        let faults = "--nemesis pause --fault-duration 100ms --fault-gap 100ms --fault-overlap 1";
+        let command = format!("redis --workload mixed --clients 6 {faults} --operation-deadline 5s --time-limit 6s");
+        let run = with_field(&command, "read_timeout_ms", json!(5));
+        let events = events(&run);
+        let given_up = Vec::from_iter(events.iter().filter(|event| event["error"] == "timeout"));
+        assert!(!given_up.is_empty() && given_up.iter().all(|event| event["f"] == "read"), "{given_up:?}");
+        let reads = events.iter().filter(|event| event["f"] == "read" && event["type"] == "invoke").count();
+        assert!(given_up.len() <= reads / 3, "{} of {reads}", given_up.len());
+    }
+}
+
+#[test]
+fn transactions_and_mixed_calls_show_what_redis_loses() {
+    if can_install("redis") {
+        for workload in ["append-txn", "rw", "mixed"] {
+            let command = format!("redis --simulate --workload {workload} --clients 4 --set appendonly=no");
+            scheduled(&command, &[(2.0, 0.2, "kill", "")]).expect_verdict("invalid", 1);
+        }
     }
 }

@@ -69,13 +69,6 @@ impl Plan {
         Pace::new(self.seed, client, u64::from(self.clients) * PERIOD_SECONDS, self.requests_per_period())
     }
 
-    /// After which time this client gives up a read, if that is sooner than for other calls.
-    #[must_use]
-    pub fn read_timeout(&self, client: usize) -> Option<Duration> {
-        // The other clients still observe late responses.
-        self.read_timeout_ms.filter(|_| client % 2 == 1).map(Duration::from_millis)
-    }
-
     /// The mean time between two requests of all clients together; zero if the rate is unlimited.
     #[must_use]
     pub fn request_interval(&self) -> Duration {

@@ -95,7 +95,7 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     /// Whether all clients send their requests at the same times, so that these conflict even at a low rate; only for real servers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lockstep: bool,
-    /// Every second client gives up its reads after this time, so that servers must cancel them; only for real servers.
+    /// Clients give up every third read after this time, so that servers must cancel them; only for real servers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_timeout_ms: Option<u64>,
     /// The command that creates this plan again, if it does not follow from the other fields.
@@ -354,7 +354,7 @@ impl Plan {
             rows.extend(self.burst.map(|burst| ("burst", burst.to_string())));
             rows.extend(self.lockstep.then(|| ("lockstep", "all clients send at the same times".into())));
         }
-        rows.extend(self.read_timeout_ms.map(|ms| ("read timeout", format!("{ms} ms for every second client"))));
+        rows.extend(self.read_timeout_ms.map(|ms| ("read timeout", format!("{ms} ms for every third read"))));
         if !self.kernel.is_empty() {
             rows.push(("kernel behavior", self.kernel.to_string()));
         }

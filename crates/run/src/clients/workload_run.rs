@@ -27,6 +27,8 @@ use crate::clients::{Acknowledged, RunClient, Stop, Traffic, is_invalid};
 const MAX_RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// The number of invalid responses after which a final read is not repeated.
 const INVALID_RESPONSES_MAX: u32 = 5;
+/// See [`Plan::read_timeout_ms`]. The other reads still observe late responses.
+const READS_PER_SHORT_READ: u64 = 3;
 /// Timers round up to whole milliseconds, and the times of a script were recorded after such a timer.
 const TIMER_ROUNDING_US: u64 = 999;
 
@@ -139,7 +141,7 @@ impl WorkloadRun {
             // The reads of a client of locks depend on what it holds.
             let old_reads =
                 (plan.is_long() && plan.script.is_none() && !plan.workload.has_leases()).then(OldReads::new);
-            let read_timeout = plan.read_timeout(number).unwrap_or(timeout);
+            let read_timeout = plan.read_timeout_ms.map_or(timeout, Duration::from_millis);
             let client_loop =
                 ClientLoop { old_reads, process, client, number, calls, timeout, read_timeout, ended: ended.clone() };
             tasks.spawn(client_loop.run(Arc::clone(self), stop.clone()));
@@ -380,6 +382,7 @@ impl ClientLoop {
     }
 
     async fn run(mut self, workload: Arc<WorkloadRun>, stop: Stop) -> Result<()> {
+        let mut reads = 0;
         loop {
             let next_call = match &self.calls {
                 Calls::Generated { pacer, .. } => Some(pacer.due),
@@ -405,7 +408,9 @@ impl ClientLoop {
                 Calls::Scripted(calls) => calls.pop_front().context("a script has no next call")?.1,
             };
             self.read_last_value(&workload, &call).await?;
-            let timeout = if call.only_reads() { self.read_timeout } else { self.timeout };
+            reads += u64::from(call.only_reads());
+            let gives_up_early = call.only_reads() && reads.is_multiple_of(READS_PER_SHORT_READ);
+            let timeout = if gives_up_early { self.read_timeout } else { self.timeout };
             let outcome = workload.operation(&mut self.process, &mut self.client, &call, timeout, false).await?;
             if let Calls::Generated { pacer, .. } = &mut self.calls {
                 workload.generate(|generator| generator.observe(self.number, &call, &outcome))?;

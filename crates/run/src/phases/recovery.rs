@@ -389,8 +389,9 @@ impl<'a> Recovery<'a> {
             // A former leader may answer with an error that only its authors know to be a rejection.
             let is_former_leader = watch.leaders().iter().any(|leader| leader.node == node);
             let serving = self.probes.iter().filter(|probe| probe.read == Response::Success).count();
-            // Of two nodes that serve reads, one is a follower. Then a node that stays silent does not reject them by design.
-            let is_stuck = serving >= 2 && matches!(probe.read, Response::Timeout(_));
+            let has_roles = !plan.system.abilities().configuration.roles(plan).is_empty();
+            // Of two equal nodes that serve reads, one is a follower. Then a node that stays silent does not reject them by design.
+            let is_stuck = serving >= 2 && !has_roles && matches!(probe.read, Response::Timeout(_));
             let may_reject = is_former_leader && plan.system.info().has_custom_clients && !is_stuck;
             let had_time = probe.first_sent_at.is_some_and(|time| time < self.deadline);
             return Some(NotRecovered {

@@ -1,8 +1,6 @@
 //! Shows where threads were held.
 
 use rashomon_core::Time;
-use rashomon_nemesis::FaultKind;
-use rashomon_plan::Plan;
 use rashomon_report::describe::between;
 use rashomon_report::{OperationRecord, Remark, VerdictFile};
 use rashomon_supervisor::HeldThread;
@@ -37,14 +35,4 @@ pub(super) fn remark(holds: &[HeldThread], verdict: &VerdictFile) -> Option<Rema
 fn describe(hold: &HeldThread) -> String {
     let HeldThread { host, program, thread, from, to, place, .. } = hold;
     format!("{from}: thread {thread} of {program} on {host} was held for {} {place}", between(*from, *to))
-}
-
-/// The plan still lists the fault, so that its guards know that it had no effect.
-pub(super) fn without_holds(plan: &Plan) -> Plan {
-    let mut plan = plan.clone();
-    plan.schedule.entries.retain(|entry| entry.fault.kind() != FaultKind::Hold);
-    for entry in &mut plan.schedule.entries {
-        entry.when.take_if(|trigger| trigger.event.hold_options().is_some());
-    }
-    plan
 }

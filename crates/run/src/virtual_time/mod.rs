@@ -138,16 +138,6 @@ pub(crate) fn simulate(
             remove_run_files(folder);
             return simulate(children, &plan, options, folder);
         }
-        // The owner of a spinlock may be held, and time does not pass while another thread spins.
-        Ending::Spinning { is_during_hold: true, .. } if plan.schedule.hold_sites().next().is_some() => {
-            remove_run_files(folder);
-            let mut run = simulate(children, &holds::without_holds(plan), options, folder)?;
-            run.checked
-                .verdict
-                .not_tested
-                .push("holds: a thread spun during one, so the run was made again without them".into());
-            return Ok(run);
-        }
         _ => Observations::of_aborted(format!("{ending}; leave out --simulate")),
     };
     observations.ignored_options = report.ignored_options;

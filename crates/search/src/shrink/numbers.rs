@@ -78,6 +78,9 @@ fn burst(plan: &mut Plan, search: &mut Search<'_>) {
             ..plan.clone()
         });
     }
+    if plan.lockstep {
+        search.replace(plan, Plan { lockstep: false, ..plan.clone() });
+    }
     if plan.read_timeout_ms.is_some() {
         search.replace(plan, Plan { read_timeout_ms: None, ..plan.clone() });
     }

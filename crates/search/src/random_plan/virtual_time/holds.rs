@@ -3,7 +3,7 @@
 use rashomon_core::{HoldSites, KernelBehavior, KernelBehaviors, NodeId, Rng};
 use rashomon_nemesis::faults::hold::Hold;
 use rashomon_nemesis::{Event, Fault, FaultKind, NodeGroup, NodeSelector, ScheduledFault, Trigger};
-use rashomon_plan::Plan;
+use rashomon_plan::{ClientSource, Plan};
 
 use super::shapes::Shape;
 
@@ -46,8 +46,9 @@ pub(super) fn add_holds(plan: &mut Plan, all: &[FaultKind], shape: Option<Shape>
     }
     if shape == Some(Shape::Races) || rng.chance(THROUGHOUT_PERCENT) {
         hold_throughout(plan, shape == Some(Shape::Races) && plan.rate > 0, rng);
-        // A client of locks would lose its session.
-        plan.read_timeout_ms = rng.pick(&READ_TIMEOUTS_MS).filter(|_| !plan.workload.has_leases());
+        // A client of locks would lose its session, and a client program has one timeout for all calls.
+        let has_programs = matches!(plan.system.info().client_source, ClientSource::Namespace);
+        plan.read_timeout_ms = rng.pick(&READ_TIMEOUTS_MS).filter(|_| !plan.workload.has_leases() && !has_programs);
     }
 }
 

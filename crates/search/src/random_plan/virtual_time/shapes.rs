@@ -115,6 +115,8 @@ fn long_outage(draft: &mut Draft) {
 
 /// One node is out for most of the run. Meanwhile the others take turns to fail, as in a rolling restart, and then the leader fails.
 fn degraded(draft: &mut Draft) {
+    // Each node takes up to one and a half failovers, and the last one must fit into the run.
+    draft.failover_ms = draft.failover_ms.min(draft.time_limit_ms * 2 / (3 * u64::from(draft.servers)));
     let mut nodes = Vec::from_iter(NodeId::all(draft.servers));
     draft.rng.shuffle(&mut nodes);
     let start_ms = draft.time_ms(10, 50);
