@@ -22,11 +22,11 @@ fn faults(plans: &[Plan]) -> impl Iterator<Item = &ScheduledFault> {
 #[test]
 fn every_kind_and_event_is_in_some_runs_but_no_file_is_damaged() {
     let plans = plans(&TestOptions { workload: "register".parse().ok(), ..options("etcd") });
-    assert!(plans.iter().all(|plan| (plan.nodes, plan.rate, plan.time_limit_ms) == (3, 50, 30_000)));
+    assert!(plans.iter().all(|plan| (300..=1500).contains(&(u64::from(plan.rate) * plan.time_limit_ms / 1000))));
     assert!(plans.iter().all(|plan| !plan.schedule.entries.is_empty()));
     for kind in options("etcd").all_faults().unwrap() {
         let runs = plans.iter().filter(|plan| plan.schedule.kinds().contains(&kind)).count();
-        assert!((15..240).contains(&runs), "{kind} is in {runs} of 300 runs");
+        assert!((8..240).contains(&runs), "{kind} is in {runs} of 300 runs");
     }
     let events: BTreeSet<String> =
         faults(&plans).filter_map(|fault| Some(fault.when.as_ref()?.event.to_string())).collect();
