@@ -348,7 +348,7 @@ pub trait Administration {
     ///
     /// # Errors
     /// Why they can't be determined.
-    fn custom_targets(&self, servers: u16, settings: &Settings) -> Result<BTreeMap<String, NodeSelector>, SystemError>;
+    fn custom_targets(&self, plan: &Plan) -> Result<BTreeMap<String, NodeSelector>, SystemError>;
 
     /// The steps of a custom fault on a host, or without a name those that remove and add it as a member.
     ///

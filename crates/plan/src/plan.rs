@@ -221,7 +221,7 @@ impl Plan {
     pub fn maintenance(&self) -> BTreeMap<String, NodeSelector> {
         let Some(administration) = self.system.abilities().administration else { return BTreeMap::new() };
         // A wrong template was reported when the plan was made.
-        let mut faults = administration.custom_targets(self.layout().servers, &self.settings).unwrap_or_default();
+        let mut faults = administration.custom_targets(self).unwrap_or_default();
         faults.retain(|name, targets| administration.is_safe(name) && !targets.nodes.is_empty());
         faults
     }

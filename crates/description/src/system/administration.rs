@@ -6,7 +6,7 @@ use std::path::Path;
 use rashomon_core::NodeId;
 use rashomon_nemesis::{NodeGroup, NodeSelector};
 use rashomon_plan::{
-    Administration, Cluster, FaultSteps, Host, Settings, SystemError, SystemRef, is_version, split_version,
+    Administration, Cluster, FaultSteps, Host, Plan, SystemError, SystemRef, is_version, split_version,
 };
 
 use super::DescribedSystem;
@@ -22,11 +22,12 @@ impl Administration for DescribedSystem {
         self.description.custom_faults.iter().any(|fault| fault.name == name && fault.safe)
     }
 
-    fn custom_targets(&self, servers: u16, settings: &Settings) -> Result<BTreeMap<String, NodeSelector>, SystemError> {
-        let nodes = NodeValues::examples(servers);
+    fn custom_targets(&self, plan: &Plan) -> Result<BTreeMap<String, NodeSelector>, SystemError> {
+        let nodes = NodeValues::examples(plan.layout().servers);
         let mut targets = BTreeMap::new();
         for node in &nodes {
-            let template = Template::new(&self.description, settings.as_map(), &nodes, node, Path::new("/"));
+            let template = Template::new(&self.description, plan.settings.as_map(), &nodes, node, Path::new("/"))
+                .with_workload(plan.workload.name());
             for fault in &self.description.custom_faults {
                 let is_target = template.is_target_of(fault)?;
                 let group = if fault.is_for_leader() { NodeGroup::Leader } else { NodeGroup::One };

@@ -19,7 +19,7 @@ impl TestOptions {
         vary: impl FnOnce(ScheduleOptions) -> ScheduleOptions,
     ) -> Result<Plan, PlanError> {
         let servers = plan.layout().servers;
-        let custom = plan.system.abilities().administration.map(|admin| admin.custom_targets(servers, &plan.settings));
+        let custom = plan.system.abilities().administration.map(|admin| admin.custom_targets(&plan));
         let options = ScheduleOptions {
             clients: plan.clients,
             is_real: true,

@@ -24,6 +24,8 @@ pub(crate) struct ExitFacts {
     pub(crate) is_trap: bool,
     /// Whether the current failure of its disk has affected a request.
     pub(crate) has_disk_errors: bool,
+    /// Whether it died of a nil pointer or the like. A server may give up after an error, but has not chosen this.
+    pub(crate) has_runtime_error: bool,
     /// Whether the last error in its log is a failed connection, a timeout or the like.
     pub(crate) has_io_error: bool,
     /// Whether it ended with a stack trace or a failed assertion.
@@ -137,7 +139,7 @@ impl Timeline {
 
     fn direct_excuse(&self, exit: &ExitFacts, cause: &Cause) -> Option<Excuse> {
         let explains = match cause {
-            Cause::FailingDisk => exit.has_disk_errors,
+            Cause::FailingDisk => exit.has_disk_errors && !exit.has_runtime_error,
             Cause::Removed => !exit.is_trap,
             _ => true,
         };
@@ -192,6 +194,7 @@ mod tests {
         has_served: true,
         is_trap: false,
         has_disk_errors: false,
+        has_runtime_error: false,
         has_io_error: true,
         has_trace: false,
         replacement: None,
@@ -256,6 +259,7 @@ mod tests {
         let after_error = ExitFacts { has_disk_errors: true, ..SERVER };
         assert!(timeline.excuse(&SERVER, at(1)).is_none());
         assert!(timeline.excuse(&after_error, at(1)).is_some());
+        assert!(timeline.excuse(&ExitFacts { has_runtime_error: true, ..after_error }, at(1)).is_none());
         timeline.set(APP, Cause::FailingDisk, false, at(2));
         assert!(timeline.excuse(&after_error, at(2)).is_none());
     }

@@ -285,6 +285,7 @@ impl Shared {
             has_served: true,
             is_trap: is_trap(status),
             has_disk_errors: self.has_disk_errors(),
+            has_runtime_error: self.logged_crash(status).is_runtime_error(),
             has_io_error: false,
             has_trace: false,
             replacement: None,

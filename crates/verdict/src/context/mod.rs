@@ -142,10 +142,10 @@ impl<'a> FaultContext<'a> {
 impl ViolationScope<'_> {
     fn sentence(&self, summary: &str, related: &[(&FaultInterval, Effect)]) -> String {
         let Some((first, effect)) = related.first() else { return summary.into() };
-        let is_during_read = |fault: &FaultInterval| {
-            self.read.is_some_and(|(from, to)| fault.started_at <= to && fault.ended_by(Time(u64::MAX)) >= from)
+        let is_at_response = |fault: &FaultInterval| {
+            self.read.is_some_and(|(_, to)| fault.started_at <= to && fault.ended_by(Time(u64::MAX)) >= to)
         };
-        if self.status.is_some_and(|status| status != MissingStatus::Lost) && effect.is_cut && is_during_read(first) {
+        if self.status.is_some_and(|status| status != MissingStatus::Lost) && effect.is_cut && is_at_response(first) {
             return format!("{} ({}) but still answered: {summary}", effect.text, first.name());
         }
         let alike = related.iter().take_while(|(_, other)| other.text == effect.text).count();

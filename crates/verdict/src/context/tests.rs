@@ -56,6 +56,14 @@ fn missing_after(history: &TestHistory, status: MissingStatus, operations: Vec<O
 }
 
 #[test]
+fn a_response_after_the_end_of_a_partition_is_not_called_one_during_it() {
+    let mut history = history();
+    cut(&mut history, 0, 150, 205, &["n5"]);
+    let summary = missing(&history, MissingStatus::Behind).summary;
+    assert!(summary.contains("meanwhile") && !summary.contains("still answered"), "{summary}");
+}
+
+#[test]
 fn a_node_that_was_cut_off_but_responded_comes_first() {
     let mut history = history();
     kill(&mut history, 0, 120, 140, "n5");

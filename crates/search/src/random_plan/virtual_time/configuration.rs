@@ -1,5 +1,7 @@
 //! The workload and the settings of a run, among those that the system calls safe.
 
+use std::mem::discriminant;
+
 use rashomon_core::Rng;
 use rashomon_plan::{PlanError, TestOptions};
 use rashomon_workloads::WorkloadRef;
@@ -7,7 +9,7 @@ use rashomon_workloads::WorkloadRef;
 use super::stream;
 
 /// In this share of the runs, the first safe workload stays first. Its author considers it the most important one.
-const FIRST_WORKLOAD_PERCENT: u32 = 30;
+const FIRST_WORKLOAD_PERCENT: u32 = 20;
 /// The share of the settings that a run changes. Some bugs need several tiny thresholds at once, and others need none.
 const CHANGED_PERCENTS: [u32; 5] = [0, 30, 60, 60, 90];
 
@@ -18,6 +20,16 @@ pub(super) fn shuffled_workloads(options: &TestOptions, rng: &mut Rng) -> Result
     let mut workloads = system.abilities().configuration.safe_workloads(&settings);
     if !rng.chance(FIRST_WORKLOAD_PERCENT) {
         rng.shuffle(&mut workloads);
+        // Five kinds of transactions run much the same code of a server, and should not get five times the runs of its locks.
+        let interface = |workload: &WorkloadRef| discriminant(&workload.requirements().interface);
+        let mut interfaces = Vec::new();
+        for interface in workloads.iter().map(interface) {
+            if !interfaces.contains(&interface) {
+                interfaces.push(interface);
+            }
+        }
+        rng.shuffle(&mut interfaces);
+        workloads.sort_by_key(|workload| interfaces.first() != Some(&interface(workload)));
     }
     Ok(workloads)
 }

@@ -8,6 +8,7 @@ use rashomon_nemesis::{
 };
 use rashomon_plan::{FaultSettings, Plan, PlanError, Sizes, max_value_bytes};
 
+pub(super) const ALL_NODES: ExactTargets = ExactTargets::Group(NodeGroup::All);
 /// However short a run is, it has time for this many failovers.
 pub(super) const MIN_FAILOVERS: u64 = 5;
 const FAST_PERCENT: u32 = 25;
@@ -34,6 +35,8 @@ pub(super) struct Draft {
     pub(super) maintenance: BTreeMap<String, NodeSelector>,
     /// How servers end in this draft; `None` if they must not.
     pub(super) crash: Option<&'static str>,
+    /// The last result of [`Self::next_node`].
+    last_node: Option<NodeId>,
     allowed: Vec<FaultKind>,
     faults: Vec<ExactFault>,
 }
@@ -54,6 +57,7 @@ impl Draft {
             knows_leader: abilities.health.reports_leader(),
             maintenance: plan.maintenance(),
             crash: None,
+            last_node: None,
             allowed,
             faults: Vec::new(),
         };
@@ -98,6 +102,12 @@ impl Draft {
         self.rng.pick(&Vec::from_iter(NodeId::all(self.servers)))
     }
 
+    /// The nodes in turn. A node that has just failed is not the leader, so this hits the leader more often than random nodes do.
+    pub(super) fn next_node(&mut self) -> NodeId {
+        let last = self.last_node.unwrap_or_else(|| self.node());
+        *self.last_node.insert(NodeId(last.0 % self.servers + 1))
+    }
+
     pub(super) fn node_or_leader(&mut self) -> ExactTargets {
         if self.rng.chance(LEADER_PERCENT) { self.leader() } else { only(self.node()) }
     }
@@ -125,7 +135,8 @@ impl Draft {
         self.add_waiting(crash, targets, at_ms, duration_ms, when)
     }
 
-    fn add_waiting(
+    /// Adds a fault that may wait for an event. Returns the earliest time of its end.
+    pub(super) fn add_waiting(
         &mut self,
         name: &str,
         targets: &ExactTargets,
@@ -157,8 +168,9 @@ impl Draft {
         };
         let mut entries = Schedule::exact(&self.faults, &options, self.rng.next_u64())?.entries;
         for trigger in entries.iter_mut().filter_map(|entry| entry.when.as_mut()) {
-            // A system need not sync.
-            trigger.timeout_ms = Some(self.failover_ms / 4);
+            // A system need not sync, or elect another leader.
+            let is_slow = trigger.event == Event::LeaderChange;
+            trigger.timeout_ms = Some(if is_slow { self.failover_ms } else { self.failover_ms / 4 });
         }
         plan.schedule.entries.extend(entries);
         plan.schedule.entries.sort_by_key(|entry| entry.at_ms);

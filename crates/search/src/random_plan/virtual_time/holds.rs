@@ -12,53 +12,57 @@ const AT_CRASHES_PERCENT: u32 = 50;
 /// The share of the runs with other faults that have holds on all nodes from start to end. One hold rarely hits the place of a race.
 const THROUGHOUT_PERCENT: u32 = 20;
 /// Such a run has so many periods, each with its own kind of places and its own duration.
-const PERIODS: u64 = 6;
+const PERIODS: u64 = 4;
 /// A race needs only a few other requests, and short holds try more places.
 const REQUESTS_PER_SHORT_HOLD: [u32; 4] = [2, 3, 6, 12];
 /// Shorter than most holds, so that a client gives up while the server is in the middle of its request.
-const READ_TIMEOUTS_MS: [Option<u64>; 2] = [None, Some(5)];
+const READ_TIMEOUTS_MS: [Option<u64>; 3] = [None, Some(2), Some(5)];
 /// A node may be idle or down, and a crash must still happen.
 const MAX_WAIT_MS: u64 = 1500;
 
 /// Locks are few, and they are where threads meet.
-const SITES_AT_CRASHES: &[HoldSites] = {
+const SITES_AT_CRASHES_IN_CLUSTERS: &[HoldSites] = {
     use HoldSites::{Block, File, Lock};
-    &[File, File, Lock, Lock, Block]
+    &[File, Lock, Lock, Lock, Lock, Block]
+};
+/// No other node can replace what the files have lost.
+const SITES_AT_CRASHES_OF_ONE_NODE: &[HoldSites] = {
+    use HoldSites::{Block, File, Lock};
+    &[File, File, File, Lock, Block]
 };
 const SITES_THROUGHOUT: &[HoldSites] = {
     use HoldSites::{Block, Call, Clock, Function, Lock};
     &[Lock, Lock, Lock, Block, Block, Call, Call, Function, Clock]
 };
 
-pub(super) fn add_holds(plan: &mut Plan, all: &[FaultKind], shape: Option<Shape>, rng: &mut Rng) {
-    if !all.contains(&FaultKind::Hold) {
-        return;
-    }
-    let is_at_crashes = match shape {
+/// May let the kills and power losses wait for a hold.
+pub(super) fn add_holds_at_crashes(plan: &mut Plan, shape: Option<Shape>, rng: &mut Rng) {
+    let is_chosen = match shape {
         Some(Shape::HeldCrashes) => true,
         // These need their times.
-        Some(Shape::LongOutage | Shape::Degraded | Shape::LaggingNodes | Shape::UnevenLinks) => false,
-        Some(Shape::Failovers | Shape::TotalCrashes | Shape::Races) => false,
+        Some(Shape::LongOutage | Shape::Degraded | Shape::MixedRounds | Shape::Races) => false,
         Some(Shape::CrashInRecovery | Shape::QuickCrashes) | None => rng.chance(AT_CRASHES_PERCENT),
     };
-    if is_at_crashes {
-        hold_before_crashes(plan, rng);
+    if !is_chosen {
+        return;
     }
+    let sites = if plan.layout().servers == 1 { SITES_AT_CRASHES_OF_ONE_NODE } else { SITES_AT_CRASHES_IN_CLUSTERS };
+    for entry in &mut plan.schedule.entries {
+        if matches!(entry.fault.kind(), FaultKind::Kill | FaultKind::Power) && entry.when.is_none() {
+            let event = Event::Hold { sites: rng.pick(sites), seed: None }.with_choices(rng);
+            entry.when =
+                Some(Trigger { event, hits_source: false, is_cancelled: false, timeout_ms: Some(MAX_WAIT_MS) });
+        }
+    }
+}
+
+/// May hold one thread after the other, from the start to the end.
+pub(super) fn add_holds_throughout(plan: &mut Plan, shape: Option<Shape>, rng: &mut Rng) {
     if shape == Some(Shape::Races) || rng.chance(THROUGHOUT_PERCENT) {
         hold_throughout(plan, shape == Some(Shape::Races) && plan.rate > 0, rng);
         // A client of locks would lose its session, and a client program has one timeout for all calls.
         let has_programs = matches!(plan.system.info().client_source, ClientSource::Namespace);
         plan.read_timeout_ms = rng.pick(&READ_TIMEOUTS_MS).filter(|_| !plan.workload.has_leases() && !has_programs);
-    }
-}
-
-fn hold_before_crashes(plan: &mut Plan, rng: &mut Rng) {
-    for entry in &mut plan.schedule.entries {
-        if matches!(entry.fault.kind(), FaultKind::Kill | FaultKind::Power) && entry.when.is_none() {
-            let event = Event::Hold { sites: rng.pick(SITES_AT_CRASHES), seed: None }.with_choices(rng);
-            entry.when =
-                Some(Trigger { event, hits_source: false, is_cancelled: false, timeout_ms: Some(MAX_WAIT_MS) });
-        }
     }
 }
 

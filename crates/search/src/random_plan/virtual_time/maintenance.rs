@@ -1,6 +1,7 @@
 //! Maintenance commands during the other faults of a run, and faults that are aimed at these commands.
 
-use rashomon_nemesis::{ExactTargets, NodeGroup, NodeSelector};
+use rashomon_core::HoldSites;
+use rashomon_nemesis::{Event, ExactTargets, NodeGroup, NodeSelector};
 
 use super::draft::{Draft, only};
 
@@ -15,6 +16,8 @@ const OBSTACLES: [&str; 4] = ["partition", "partition", "disk:full", "disk:io-er
 #[derive(Clone, Copy)]
 enum Companion {
     Crash,
+    /// A crash before one of the next file operations, which are often those of the command.
+    CrashAtFile,
     Obstacle(&'static str),
 }
 
@@ -28,14 +31,16 @@ pub(super) fn add_maintenance(draft: &mut Draft, allows_companions: bool) {
     draft.rng.shuffle(&mut commands);
     commands.truncate(1 + draft.rng.below(commands.len()));
     let obstacle = draft.pick_allowed(&OBSTACLES).map(Companion::Obstacle);
-    let companion = draft.rng.pick(&[None, Some(Companion::Crash), Some(Companion::Crash), obstacle]);
-    let companion = companion.filter(|_| allows_companions);
+    let at_file = draft.pick_allowed(&["hold"]).map(|_| Companion::CrashAtFile);
+    let mut companions = [None, Some(Companion::Crash), Some(Companion::Crash), at_file, obstacle, obstacle];
+    draft.rng.shuffle(&mut companions);
+    let companions = &companions[..=draft.rng.below(companions.len())];
     let mut at_ms = draft.time_ms(10, 60);
     while at_ms < draft.time_limit_ms {
         let (name, allowed) = &commands[draft.rng.below(commands.len())];
         let targets = random_target(draft, allowed);
         let end_ms = draft.add(&format!("custom:{name}"), &targets, at_ms, draft.failover_ms / 2);
-        if let Some(companion) = companion.filter(|_| draft.rng.chance(70)) {
+        if let Some(companion) = draft.rng.pick(companions).filter(|_| allows_companions) {
             add_companion(draft, companion, &targets, at_ms);
         }
         at_ms = end_ms + draft.time_ms(5, 80);
@@ -55,6 +60,12 @@ fn add_companion(draft: &mut Draft, companion: Companion, targets: &ExactTargets
             let at_ms = command_at_ms + draft.delay_ms(MAX_CRASH_DELAY_MS);
             let down_ms = draft.time_ms(1, 15);
             draft.interrupt(targets, at_ms, down_ms);
+        }
+        Companion::CrashAtFile => {
+            let Some(crash) = draft.crash else { return };
+            let down_ms = draft.time_ms(1, 15);
+            let event = Event::Hold { sites: HoldSites::File, seed: None };
+            draft.add_waiting(crash, targets, command_at_ms, down_ms, Some(event));
         }
         Companion::Obstacle(name) => {
             // If a disk fails much earlier, the server has exited before the command.

@@ -8,6 +8,7 @@ mod faults;
 mod holds;
 mod load;
 mod maintenance;
+mod rounds;
 mod shapes;
 mod size;
 
@@ -18,7 +19,7 @@ use rashomon_plan::{Plan, PlanError, TestOptions};
 use configuration::{shuffled_workloads, with_safe_settings};
 use draft::{Draft, remove_faults};
 use faults::{plan_with_faults, widen_gaps};
-use holds::{add_holds, with_cores};
+use holds::{add_holds_at_crashes, add_holds_throughout, with_cores};
 use load::Load;
 use maintenance::add_maintenance;
 use shapes::{Shape, maybe_add_early_crash};
@@ -87,6 +88,13 @@ fn plan_of(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
     }
     load.apply(&mut plan, shape);
     if are_faults_open {
+        // Slow syncs or holds would leave little of a burst.
+        let allows_delays = plan.burst.is_none() || shape == Some(Shape::Races);
+        let allows_holds = allows_delays && all.contains(&FaultKind::Hold);
+        if allows_holds {
+            // The crashes that follow are aimed at commands, and must not be late.
+            add_holds_at_crashes(&mut plan, shape, &mut stream(seed, "holds at crashes"));
+        }
         let mut draft = Draft::new(&plan, &sizes, &all, stream(seed, "maintenance"));
         // Bursts and races need a cluster that works.
         let allows_outages = plan.burst.is_none() && shape != Some(Shape::Races);
@@ -95,10 +103,11 @@ fn plan_of(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
             maybe_add_early_crash(&mut draft);
         }
         draft.extend_schedule(&mut plan)?;
-        // Slow syncs or holds would leave little of a burst.
-        if plan.burst.is_none() || shape == Some(Shape::Races) {
+        if allows_delays {
             widen_gaps(&mut plan, &all, &mut rng);
-            add_holds(&mut plan, &all, shape, &mut stream(seed, "holds"));
+        }
+        if allows_holds {
+            add_holds_throughout(&mut plan, shape, &mut stream(seed, "holds"));
         }
     }
     plan.kernel =

@@ -46,7 +46,9 @@ impl Supervisor {
         let Some(thread) = self.threads.get_mut(&call.thread) else { return false };
         // Also if the search has ended: otherwise the thread would yield at every read.
         let is_at_clock = call.number == nr::sched_yield && thread.reads_left.take_if(|left| *left == 0).is_some();
-        let Some(search) = self.hosts[usize::from(call.host.0)].holds.search() else { return false };
+        let holds = &mut self.hosts[usize::from(call.host.0)].holds;
+        let has_failed_in_code = holds.has_failed_in_code();
+        let Some(search) = holds.search() else { return false };
         let is_held = match search.sites {
             HoldSites::Clock => {
                 if is_candidate && !is_at_clock {
@@ -56,7 +58,7 @@ impl Supervisor {
             }
             HoldSites::Call => is_candidate,
             HoldSites::File => is_candidate && file.is_some(),
-            HoldSites::Function | HoldSites::Lock | HoldSites::Block => is_candidate && search.has_failed_in_code(),
+            HoldSites::Function | HoldSites::Lock | HoldSites::Block => is_candidate && has_failed_in_code,
         };
         if is_held {
             let place = match file {

@@ -6,7 +6,7 @@ use nix::unistd::Pid;
 use rashomon_binary::{CodeMap, Site};
 use rashomon_core::HoldSites;
 
-use super::{Search, State};
+use super::{Holds, Search, State};
 use crate::HostId;
 use crate::engine::Supervisor;
 use crate::engine::code::{FileIndex, FileSite};
@@ -16,13 +16,14 @@ const MAX_ROUNDS: u32 = 11;
 /// A request may reach a site several times, for different callers.
 const PASSING_HITS: [u8; 8] = [0, 0, 0, 1, 1, 2, 3, 5];
 
-impl Search {
+impl Holds {
     pub(super) fn has_failed_in_code(&self) -> bool {
-        self.sites.are_in_code()
-            && self.only_place.is_none()
-            && (self.code_candidates.is_empty() || self.rounds > MAX_ROUNDS)
+        let State::Searching(search) = &self.state else { return false };
+        search.only_place.is_none() && (self.code_candidates.is_empty() || search.rounds > MAX_ROUNDS)
     }
+}
 
+impl Search {
     fn random_sites(&mut self, files: &[(FileIndex, &[Site])]) -> BTreeMap<FileSite, u8> {
         let total = files.iter().map(|(_, sites)| sites.len()).sum();
         let mut chosen = BTreeMap::new();
@@ -60,17 +61,16 @@ impl Supervisor {
             None => search.random_sites(&files),
         };
         let sites = Vec::from_iter(added.keys().copied());
-        search.code_candidates.extend(added);
+        self.host_mut(host).holds.code_candidates.extend(added);
         for id in servers {
             self.set_probes(id, &sites);
         }
     }
 
-    /// The sites at which this thread may be held now.
+    /// The sites at which this thread may be held, now or by the next search.
     pub(in crate::engine) fn code_candidates(&self, id: Pid) -> Option<&BTreeMap<FileSite, u8>> {
         let thread = self.threads.get(&id)?;
-        let State::Searching(search) = &self.host(thread.host).holds.state else { return None };
-        self.processes.get(&thread.process)?.is_server.then_some(&search.code_candidates)
+        self.processes.get(&thread.process)?.is_server.then_some(&self.host(thread.host).holds.code_candidates)
     }
 
     pub(in crate::engine) fn is_code_candidate(&self, id: Pid, site: FileSite) -> bool {
@@ -81,11 +81,12 @@ impl Supervisor {
 
     /// The thread has reached a candidate. Returns whether it is held.
     pub(in crate::engine) fn hold_in_code(&mut self, id: Pid, site: FileSite) -> bool {
-        let Some(search) = self.host_mut(self.threads[&id].host).holds.search() else { return false };
-        let sites = search.sites;
-        let Some(passing_hits) = search.code_candidates.get_mut(&site) else { return false };
-        if *passing_hits > 0 {
-            *passing_hits -= 1;
+        let holds = &mut self.host_mut(self.threads[&id].host).holds;
+        let Some(passing_hits) = holds.code_candidates.remove(&site) else { return false };
+        // Another thread is held. Each further hit would cost two stops, so the candidate is dropped.
+        let Some(sites) = holds.search().map(|search| search.sites) else { return false };
+        if passing_hits > 0 {
+            holds.code_candidates.insert(site, passing_hits - 1);
             return false;
         }
         self.hold(id, self.programs.describe(site), sites, site.1.offset as u32);

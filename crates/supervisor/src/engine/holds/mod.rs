@@ -2,7 +2,7 @@
 //!
 //! The place should be chosen evenly among those that run: a race is as likely in code that runs once per request as in an inner
 //! loop. But which places run is not known. So a [`Search`] begins with a few random candidates, and doubles them until a thread
-//! reaches one. [`in_code`] and [`at_calls`] have the two kinds of candidates.
+//! reaches one. The next search begins with almost that many. [`in_code`] and [`at_calls`] have the two kinds of candidates.
 
 mod at_calls;
 mod in_code;
@@ -26,6 +26,10 @@ const ROUND: Duration = Duration::from_millis(25);
 const MIN_ROUND: Duration = Duration::from_millis(4);
 /// The interesting file operations are rare, so they are worth a longer wait.
 const FILE_ROUND: Duration = Duration::from_millis(200);
+/// A search skips the rounds of the one before it, except for this many. The early ones have too few candidates to be worth their time.
+const REPEATED_ROUNDS: u32 = 2;
+/// A longer search only shows that the server was idle.
+const MAX_SKIPPED_ROUNDS: u32 = 5;
 /// Later holds are counted, but not listed.
 const MAX_LISTED_HOLDS: usize = 100_000;
 
@@ -37,6 +41,10 @@ pub(super) struct Holds {
     /// The one that another fault waits for. The repeated ones pause meanwhile.
     awaited: Option<Source>,
     state: State,
+    /// Each with the number of hits that still pass. Those that no thread has reached stay for the next search. Otherwise code that
+    /// runs rarely, such as an election, would hardly ever have one.
+    code_candidates: BTreeMap<FileSite, u8>,
+    skipped_rounds: u32,
     /// Of the repeated ones, since the start of the run.
     pub(super) count: u64,
     /// When each kind of system call was last made.
@@ -74,8 +82,6 @@ struct Search {
     rounds: u32,
     round: Duration,
     next_round_at: Time,
-    /// Each with the number of hits that still pass.
-    code_candidates: BTreeMap<FileSite, u8>,
 }
 
 impl Source {
@@ -83,7 +89,7 @@ impl Source {
         Self { options, seeds: Rng::stream(options.seed.into(), &format!("holds {}", host.0)) }
     }
 
-    fn next_search(&mut self) -> Search {
+    fn next_search(&mut self, skipped_rounds: u32) -> Search {
         let seed = self.seeds.next_u64();
         let max_us = u64::from(self.options.max_us);
         let round = match self.options.sites {
@@ -96,10 +102,9 @@ impl Source {
             duration: Duration::from_micros(self.seeds.between(max_us / 2, max_us)),
             seed,
             rng: Rng::from_seed(seed),
-            rounds: 0,
+            rounds: skipped_rounds,
             round,
             next_round_at: Time::ZERO,
-            code_candidates: BTreeMap::new(),
         }
     }
 }
@@ -158,7 +163,7 @@ impl Supervisor {
         if matches!(holds.state, State::Idle)
             && let Some(source) = holds.awaited.as_mut().or(holds.repeated.as_mut())
         {
-            holds.state = State::Searching(source.next_search().into());
+            holds.state = State::Searching(source.next_search(holds.skipped_rounds).into());
         }
         if let Some(search) = holds.search().filter(|search| search.next_round_at <= now) {
             search.rounds += 1;
@@ -173,7 +178,8 @@ impl Supervisor {
         let host = self.threads[&id].host;
         let now = self.clock.now();
         let holds = &mut self.host_mut(host).holds;
-        let Some(duration) = holds.search().map(|search| search.duration) else { return };
+        let Some(&mut Search { duration, rounds, .. }) = holds.search() else { return };
+        holds.skipped_rounds = rounds.saturating_sub(REPEATED_ROUNDS).min(MAX_SKIPPED_ROUNDS);
         let until = after(now, duration);
         let description = match until.0 - now.0 {
             0 => place.clone(),
@@ -203,7 +209,10 @@ impl Supervisor {
 
     /// Also ends a search.
     fn end_hold(&mut self, host: HostId) {
-        if let State::Holding { thread, .. } = std::mem::take(&mut self.host_mut(host).holds.state) {
+        let holds = &mut self.host_mut(host).holds;
+        holds.code_candidates.clear();
+        holds.skipped_rounds = 0;
+        if let State::Holding { thread, .. } = std::mem::take(&mut holds.state) {
             self.note_release(thread);
             self.schedule(thread, self.clock.now());
         }
