@@ -3,6 +3,8 @@
 # The version is added to a copy of the sources.
 COPY_SOURCES = mkdir -p $@.sources && cp $^ $@.sources && cd $@.sources
 GO_BUILD = CGO_ENABLED=0 go build -mod=mod -buildvcs=false -o ../$(@F) .
+RUST_MODULES = rust/http.rs rust/program.rs
+CARGO_BUILD = cargo build --quiet --release --target-dir .
 
 target/badger-%: badger/go.mod badger/main.go
 	$(COPY_SOURCES) && go mod edit -require github.com/dgraph-io/badger/v4@v$* && $(GO_BUILD)
@@ -12,8 +14,16 @@ target/hashicorp-raft-%: hashicorp-raft/go.mod hashicorp-raft/main.go hashicorp-
 	$(COPY_SOURCES) && go mod edit -require github.com/hashicorp/raft@v$* && $(GO_BUILD)
 	touch $@
 
-target/redb-%: redb/Cargo.toml redb/main.rs redb/http.rs
-	$(COPY_SOURCES) && echo 'redb = "=$*"' >> Cargo.toml && cargo build --quiet --release --target-dir .
+target/nutsdb-%: nutsdb/go.mod nutsdb/main.go nutsdb/steps.go
+	$(COPY_SOURCES) && go mod edit -require github.com/nutsdb/nutsdb@v$* && $(GO_BUILD)
+	touch $@
+
+target/fjall-%: fjall/Cargo.toml fjall/main.rs fjall/steps.rs $(RUST_MODULES)
+	$(COPY_SOURCES) && echo 'fjall = "=$*"' >> Cargo.toml && $(CARGO_BUILD)
+	cp $@.sources/release/fjall-server $@
+
+target/redb-%: redb/Cargo.toml redb/main.rs $(RUST_MODULES)
+	$(COPY_SOURCES) && echo 'redb = "=$*"' >> Cargo.toml && $(CARGO_BUILD)
 	cp $@.sources/release/redb-server $@
 
 # PySyncObj has no wheels, so `[install]` can't get it.

@@ -1,14 +1,14 @@
 //! A key-value store on redb, with its default durability. It exits after an error of the database.
 
 mod http;
+mod program;
 
-use std::fmt::Display;
 use std::net::TcpListener;
-use std::str::FromStr;
 use std::sync::{Arc, RwLock};
-use std::{env, io, process, thread};
+use std::{io, thread};
 
 use http::{Request, Response};
+use program::{or_exit, setting};
 use redb::{Database, Error, ReadableDatabase, ReadableTable, TableDefinition, TableError};
 
 /// Each key has a JSON text and padding.
@@ -68,18 +68,6 @@ impl Store {
         eprintln!("{path}: {result}");
         Ok(())
     }
-}
-
-fn or_exit<T>(result: Result<T, impl Display>) -> T {
-    result.unwrap_or_else(|error| {
-        eprintln!("database error: {error}");
-        process::exit(1)
-    })
-}
-
-fn setting<T: FromStr>(name: &str) -> io::Result<T> {
-    let value = env::var(name).ok().and_then(|text| text.parse().ok());
-    value.ok_or_else(|| io::Error::other(format!("the environment variable {name} is missing or invalid")))
 }
 
 fn main() -> io::Result<()> {
