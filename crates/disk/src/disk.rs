@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
 use nix::libc;
 use nix::mount::{MntFlags, umount2};
 use nix::sys::statvfs::statvfs;
@@ -77,6 +78,9 @@ impl Disk {
         let mut state = self.shared.lock();
         if !failures.sync_error_once {
             state.syncs.has_failed_once = false;
+        }
+        if !failures.full {
+            state.syncs.overwritten.clear();
         }
         state.failures = failures;
     }
@@ -199,6 +203,8 @@ impl Disk {
                     && let Ok(file) = File::open(entry.path())
                 {
                     clear_write_error(&file);
+                    // Beyond the end of the file, its last page may have the bytes of a rejected write.
+                    let _ = posix_fadvise(&file, 0, 0, PosixFadviseAdvice::POSIX_FADV_DONTNEED);
                 }
             }
         }

@@ -11,9 +11,9 @@ pub struct Failures {
     pub sync_error: bool,
     /// The next sync that has data to write fails with EIO, and [drops it](crate::model::FileSystem::fail_sync).
     pub sync_error_once: bool,
-    /// Writes, syncs, changes of directories and reads of data that the kernel has not cached fail with EIO.
+    /// Appends, syncs, changes of directories and reads of data that the kernel has not cached fail with EIO.
     pub io_error: bool,
-    /// Writes and new files fail with ENOSPC. As on btrfs and ZFS, overwriting needs space, too.
+    /// Appends and new files fail with ENOSPC. After a write inside a file, its syncs do, as on NFS.
     pub full: bool,
 }
 

@@ -19,6 +19,7 @@ use nix::errno::Errno;
 use nix::libc::{FALLOC_FL_KEEP_SIZE, S_IFDIR, S_IFLNK};
 use nix::sys::statvfs::statvfs;
 
+use crate::Failures;
 use crate::attributes::{attributes, file_type};
 use crate::folder::Folder;
 use crate::model::{FileSystem, Inode};
@@ -58,6 +59,16 @@ enum Need {
     Space,
 }
 
+impl Need {
+    fn error(self, failures: Failures) -> Option<Errno> {
+        match self {
+            Self::Access | Self::Change | Self::Space if failures.io_error => Some(Errno::EIO),
+            Self::Space if failures.full => Some(Errno::ENOSPC),
+            _ => None,
+        }
+    }
+}
+
 type Files = FileSystem<Folder>;
 
 impl RequestHandler {
@@ -70,13 +81,35 @@ impl RequestHandler {
         if state.mount_number != self.mount_number {
             return Err(Errno::EIO.into());
         }
-        let error = match need {
-            Need::Access | Need::Change | Need::Space if state.failures.io_error => Errno::EIO,
-            Need::Space if state.failures.full => Errno::ENOSPC,
-            _ => return serve(&mut state.files),
-        };
+        let Some(error) = need.error(state.failures) else { return serve(&mut state.files) };
         state.affected_requests += 1;
         Err(error.into())
+    }
+
+    /// Returns the number of bytes that were written.
+    ///
+    /// The kernel has already copied the data into its cached pages, and some versions keep it there after an error. Programs would
+    /// read bytes that no sync can save. So a failing disk accepts the part inside the file, and the next sync reports the error.
+    fn serve_write(&self, inode: Inode, offset: u64, data: &[u8]) -> io::Result<usize> {
+        let mut state = self.shared.lock();
+        if state.mount_number != self.mount_number {
+            return Err(Errno::EIO.into());
+        }
+        state.write_requests += 1;
+        let mut count = data.len();
+        if let Some(error) = Need::Space.error(state.failures) {
+            let inside = state.files.attributes(inode)?.len.saturating_sub(offset);
+            if inside < count as u64 {
+                count = inside as usize;
+                state.affected_requests += 1;
+            }
+            if count == 0 {
+                return Err(error.into());
+            }
+            state.syncs.overwritten.insert(inode);
+        }
+        state.files.write(inode, offset, &data[..count])?;
+        Ok(count)
     }
 
     fn serve_empty(&self, reply: ReplyEmpty, need: Need, serve: impl FnOnce(&mut Files) -> io::Result<()>) {
@@ -274,9 +307,8 @@ impl Filesystem for RequestHandler {
         _: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
-        let inode = Inode(inode.0);
-        match self.serve(Need::Space, |files| files.write(inode, offset, data)) {
-            Ok(()) => reply.written(data.len() as u32),
+        match self.serve_write(Inode(inode.0), offset, data) {
+            Ok(count) => reply.written(count as u32),
             Err(error) => reply.error(error.into()),
         }
     }

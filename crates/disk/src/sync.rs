@@ -29,6 +29,8 @@ pub(crate) struct SyncState {
     pub(crate) stall: Option<Duration>,
     pub(crate) delay: Option<SyncDelay>,
     pub(crate) delayed: Vec<DelayedSync>,
+    /// The files with a write that the failing disk has accepted. They can't be synced while it is full.
+    pub(crate) overwritten: BTreeSet<Inode>,
     /// The files whose pages were dropped.
     errors: BTreeMap<Inode, WriteBackError>,
 }
@@ -67,6 +69,8 @@ pub(crate) fn serve_syncs(shared: &SharedDisk, mount_number: u64, queue: &Receiv
             let has_error = shared.lock().take_write_back_error(request.inode, request.handle);
             if is_durable && !has_error {
                 request.reply.ok();
+            } else if shared.lock().lacks_space_for(&inodes) {
+                request.reply.error(fuser::Errno::ENOSPC);
             } else {
                 request.reply.error(fuser::Errno::EIO);
             }
@@ -89,7 +93,7 @@ pub(crate) fn sync_inodes(shared: &SharedDisk, mount_number: u64, inodes: &[Inod
     for &inode in inodes {
         pending.push(state.files.begin_sync(inode));
     }
-    let fails = has_dropped_pages || failures.sync_error || failures.io_error;
+    let fails = has_dropped_pages || failures.sync_error || failures.io_error || state.lacks_space_for(inodes);
     if fails || !failures.slow_sync.is_zero() {
         state.affected_requests += inodes.len() as u64;
     }
@@ -136,6 +140,10 @@ impl DiskState {
         for delayed in self.syncs.delayed.extract_if(.., |delayed| delayed.ends_at <= now) {
             self.files.finish_sync(delayed.sync);
         }
+    }
+
+    fn lacks_space_for(&self, inodes: &[Inode]) -> bool {
+        self.failures.full && inodes.iter().any(|inode| self.syncs.overwritten.contains(inode))
     }
 
     fn finish_or_delay(&mut self, sync: PendingSync) {

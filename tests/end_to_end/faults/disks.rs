@@ -70,6 +70,17 @@ fn no_error_of_a_full_disk_is_left_for_the_restarted_server() {
 }
 
 #[test]
+fn what_a_server_reads_and_syncs_after_a_disk_error_survives_a_power_loss() {
+    let errors = [("disk:full", "panic: No space left on device"), ("disk:io-error", "panic: Input/output error")];
+    for (name, error) in errors.into_iter().filter(|_| has_fuse()) {
+        let faults = [(0.5, 0.5, name, ""), (2.5, 0.1, "power:unsynced", "")];
+        let run = scheduled(&format!("{SERVER} --simulate --set mode=overwrite-fsync"), &faults);
+        expect_valid(&run);
+        assert!(run.read("nodes/n1/node.log").contains(error), "{}", run.output);
+    }
+}
+
+#[test]
 fn a_server_that_repeats_a_failed_sync_loses_writes() {
     if has_fuse() {
         let faults = [(1.0, 2.0, "disk:sync-error-once", ""), (2.0, 0.5, "disk:slow-sync=1ms", "")];

@@ -13,6 +13,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 MODE = sys.argv[1]
 RECORD = 512
 MAPPED_BYTES = 16 << 20
+PREALLOCATED_BYTES = 1 << 20
 
 
 def records(path):
@@ -27,9 +28,13 @@ class Log:
         self.name, self.count = name, count
         flags = {"dsync": os.O_DSYNC, "direct": os.O_DIRECT | os.O_DSYNC}.get(name, 0)
         self.file = os.open(name, os.O_RDWR | os.O_CREAT | flags)
-        if name == "fsync" and count:
+        if name.endswith("fsync") and count:
             # The last process may have ended between a write and its sync. Clients will now read that record.
             os.fsync(self.file)
+        if name == "overwrite-fsync":
+            os.ftruncate(self.file, PREALLOCATED_BYTES)
+            # Writes then change pages that the kernel has cached.
+            os.pread(self.file, PREALLOCATED_BYTES, 0)
         if name.startswith("mmap"):
             os.ftruncate(self.file, MAPPED_BYTES)
             self.mapped = mmap.mmap(self.file, MAPPED_BYTES)
@@ -62,7 +67,7 @@ class Log:
             aligned = mmap.mmap(-1, RECORD)
             aligned.write(record)
             os.pwrite(self.file, aligned, at)
-            if self.name == "fsync":
+            if self.name.endswith("fsync"):
                 os.fsync(self.file)
         if self.name.endswith("syncfs"):
             ctypes.CDLL(None).syncfs(self.file)
