@@ -251,6 +251,10 @@ impl Explainer<'_> {
                 }
                 (Step::ReadValue(old), _) => first_read = first_read.or(Some(old)),
                 (Step::Write(new), Step::ReadValue(old)) if self.registers?.is_beginning(key, old) => {
+                    // The value that was read may follow from that write.
+                    if self.registers?.is_beginning(key, new) {
+                        return None;
+                    }
                     let old = self.describer.value(old);
                     let new = self.describer.value(new);
                     let name = self.describer.key(key);

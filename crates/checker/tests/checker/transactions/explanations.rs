@@ -71,6 +71,17 @@ fn a_lost_append_is_reported_as_one() {
 }
 
 #[test]
+fn a_read_of_half_a_transaction_is_explained_by_the_write_that_it_missed() {
+    let torn = [
+        json!([["r", "x", null], ["w", "x", 1], ["r", "y", null], ["w", "y", 2]]),
+        json!([["r", "x", 1], ["r", "y", null]]),
+    ];
+    let report = report(&torn, Consistency::Serializable);
+    let (_, explanation) = only(&report);
+    assert!(explanation.contains("T2 read nil from y, before T1 wrote 2"), "{explanation}");
+}
+
+#[test]
 fn a_stale_register_is_reported_with_the_evidence_for_its_version_order() {
     let stale = [json!([["w", "x", 1]]), json!([["w", "x", 2]]), json!([["r", "x", 1]])];
     let report = report(&stale, Consistency::StrictSerializable);
