@@ -283,7 +283,9 @@ impl Socket {
         let mut bytes = Vec::with_capacity(len);
         while let Some((_, packet)) = self.inbox.front_mut() {
             let taken = packet.len().min(len - bytes.len());
-            bytes.extend(packet.drain(..taken));
+            // An iterator would copy byte by byte.
+            bytes.extend_from_slice(&packet.make_contiguous()[..taken]);
+            packet.drain(..taken);
             if packet.is_empty() {
                 self.inbox.pop_front();
             }
