@@ -38,6 +38,17 @@ fn the_seed_only_chooses_what_is_safe() {
 }
 
 #[test]
+fn maintenance_can_depend_on_the_workload() {
+    let compacts = |workload: &str| {
+        let plans = plans(&TestOptions { workload: workload.parse().ok(), ..options("etcd") });
+        let mut entries = plans.iter().flat_map(|plan| &plan.schedule.entries);
+        entries.any(|entry| matches!(&entry.fault, Fault::Custom(custom) if custom.name == "compact"))
+    };
+    assert!(compacts("set"));
+    assert!(!compacts("watch"));
+}
+
+#[test]
 fn the_seed_changes_nothing_that_the_user_has_chosen() {
     let chosen = TestOptions {
         settings: Settings::default().with("rewrite_size", "64mb"),
