@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rashomon_core::{NodeId, Rng};
+use rashomon_core::{HoldSites, NodeId, Rng};
 use rashomon_nemesis::{
     Event, ExactFault, ExactTargets, FaultKind, NodeGroup, NodeSelector, Schedule, ScheduleOptions, Selection,
 };
@@ -133,6 +133,19 @@ impl Draft {
             false => None,
         };
         self.add_waiting(crash, targets, at_ms, duration_ms, when)
+    }
+
+    /// Adds a fault that begins before one of the next file operations, if the system allows holds. Returns the earliest time of its end.
+    pub(super) fn add_at_file_operation(
+        &mut self,
+        name: &str,
+        targets: &ExactTargets,
+        at_ms: u64,
+        duration_ms: u64,
+    ) -> u64 {
+        let event = Event::Hold { sites: HoldSites::File, seed: None };
+        let when = self.allowed.contains(&FaultKind::Hold).then_some(event);
+        self.add_waiting(name, targets, at_ms, duration_ms, when)
     }
 
     /// Adds a fault that may wait for an event. Returns the earliest time of its end.

@@ -13,6 +13,8 @@ use crate::random_plan::faults::{random_aim, random_subset};
 const ATTEMPTS: usize = 500;
 /// The share of a run for which a fault waits for a random event.
 const MAX_WAIT_PERCENT: u64 = 10;
+/// Each start of a server costs processor time, and a cluster that is always starting shows little.
+const MAX_RESTARTS_PER_S: u64 = 2;
 
 /// The plan with a random schedule, as far as the user has left that open. `all` has the kinds that the seed may choose.
 pub(super) fn plan_with_faults(
@@ -33,13 +35,22 @@ pub(super) fn plan_with_faults(
             plan.faults.target == options.faults.target
                 && (!entry.fault.wants_leader() || plan.faults.target == FaultTarget::Leader)
         });
-        (is_fair && !plan.schedule.entries.is_empty()).then_some(plan)
+        let is_affordable =
+            options.nemesis.is_some() || restarts(&plan) * 1000 <= MAX_RESTARTS_PER_S * plan.time_limit_ms;
+        (is_fair && is_affordable && !plan.schedule.entries.is_empty()).then_some(plan)
     });
     let mut plan = random.map_or_else(|| options.plan(seed), Ok)?;
     if plan.faults.when != options.faults.when {
         limit_waits(&mut plan);
     }
     Ok(plan)
+}
+
+fn restarts(plan: &Plan) -> u64 {
+    let servers = plan.layout().servers;
+    let faults = plan.schedule.entries.iter().map(|entry| &entry.fault);
+    let crashes = faults.filter(|fault| matches!(fault.kind(), FaultKind::Kill | FaultKind::Power));
+    crashes.map(|fault| fault.targets(None, servers).nodes.len() as u64).sum()
 }
 
 /// A system may never have the event that the seed has chosen: it need not sync, for example. The run must still have faults.

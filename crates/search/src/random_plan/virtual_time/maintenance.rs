@@ -1,7 +1,6 @@
 //! Maintenance commands during the other faults of a run, and faults that are aimed at these commands.
 
-use rashomon_core::HoldSites;
-use rashomon_nemesis::{Event, ExactTargets, NodeGroup, NodeSelector};
+use rashomon_nemesis::{ExactTargets, NodeGroup, NodeSelector};
 
 use super::draft::{Draft, only};
 
@@ -31,8 +30,8 @@ pub(super) fn add_maintenance(draft: &mut Draft, allows_companions: bool) {
     draft.rng.shuffle(&mut commands);
     commands.truncate(1 + draft.rng.below(commands.len()));
     let obstacle = draft.pick_allowed(&OBSTACLES).map(Companion::Obstacle);
-    let at_file = draft.pick_allowed(&["hold"]).map(|_| Companion::CrashAtFile);
-    let mut companions = [None, Some(Companion::Crash), Some(Companion::Crash), at_file, obstacle, obstacle];
+    let mut companions =
+        [None, Some(Companion::Crash), Some(Companion::Crash), Some(Companion::CrashAtFile), obstacle, obstacle];
     draft.rng.shuffle(&mut companions);
     let companions = &companions[..=draft.rng.below(companions.len())];
     let mut at_ms = draft.time_ms(10, 60);
@@ -64,8 +63,7 @@ fn add_companion(draft: &mut Draft, companion: Companion, targets: &ExactTargets
         Companion::CrashAtFile => {
             let Some(crash) = draft.crash else { return };
             let down_ms = draft.time_ms(1, 15);
-            let event = Event::Hold { sites: HoldSites::File, seed: None };
-            draft.add_waiting(crash, targets, command_at_ms, down_ms, Some(event));
+            draft.add_at_file_operation(crash, targets, command_at_ms, down_ms);
         }
         Companion::Obstacle(name) => {
             // If a disk fails much earlier, the server has exited before the command.

@@ -9,7 +9,7 @@ use super::draft::{ALL_NODES, Draft, only};
 pub(super) type Round = fn(&mut Draft, u64) -> u64;
 
 /// Each as often as it should be chosen.
-const FOR_CLUSTERS: [Round; 10] = [
+const FOR_CLUSTERS: [Round; 11] = [
     failover,
     failover,
     failover,
@@ -20,6 +20,7 @@ const FOR_CLUSTERS: [Round; 10] = [
     uneven_links,
     crash_in_recovery,
     total_crash,
+    disk_error,
 ];
 /// Many bugs show in the first round of the right kind, so a run should have several kinds. Others need one kind again and again.
 const KINDS_PER_RUN: [usize; 4] = [1, 2, 3, 4];
@@ -29,6 +30,12 @@ const SLOW_NETWORK_PERCENT: u32 = 35;
 const OUTAGES: [&str; 4] = ["partition", "partition", "pause", "pause"];
 /// The share of the failovers in which the messages of the leader are only late.
 const LATE_MESSAGES_PERCENT: u32 = 15;
+/// The shortest and the longest time between two rounds, in percent of a failover.
+const GAP: (u64, u64) = (10, 45);
+/// After a restart, a single node may have to elect itself. With short gaps it would never serve again.
+const LONG_GAP: (u64, u64) = (50, 100);
+/// None of them damages what was synced.
+const DISK_ERRORS: [&str; 4] = ["disk:full", "disk:io-error", "disk:sync-error", "disk:sync-error-once"];
 /// The limit of the fault `packet:delay`.
 const MAX_DELAY_MS: u64 = 10_000;
 
@@ -47,12 +54,14 @@ pub(super) fn mixed_rounds(draft: &mut Draft) {
 
 /// Fills the run with these rounds, in turn.
 pub(super) fn repeat(draft: &mut Draft, rounds: &[Round]) {
-    let mut at_ms = draft.time_ms(10, 40);
+    let is_slow = draft.servers == 1 && draft.rng.chance(50);
+    let (min_gap, max_gap) = if is_slow { LONG_GAP } else { GAP };
+    let mut at_ms = draft.time_ms(min_gap, max_gap);
     for round in rounds.iter().cycle() {
         if at_ms >= draft.time_limit_ms {
             break;
         }
-        at_ms = round(draft, at_ms) + draft.time_ms(10, 45);
+        at_ms = round(draft, at_ms) + draft.time_ms(min_gap, max_gap);
     }
 }
 
@@ -176,4 +185,12 @@ pub(super) fn held_crash(draft: &mut Draft, at_ms: u64) -> u64 {
     let node = only(draft.node());
     let down_ms = draft.time_ms(0, 4);
     draft.add(crash, &node, at_ms, down_ms)
+}
+
+/// The disk of a node fails. Each place that changes a file has its own code for errors, so the fault waits for a random one.
+pub(super) fn disk_error(draft: &mut Draft, at_ms: u64) -> u64 {
+    let Some(name) = draft.pick_allowed(&DISK_ERRORS) else { return at_ms };
+    let node = draft.node_or_leader();
+    let duration_ms = draft.time_ms(10, 60);
+    draft.add_at_file_operation(name, &node, at_ms, duration_ms) + draft.time_ms(20, 60)
 }

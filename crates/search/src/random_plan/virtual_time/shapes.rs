@@ -3,7 +3,7 @@
 use rashomon_core::{NodeId, Rng};
 
 use super::draft::{ALL_NODES, Draft, only};
-use super::rounds::{crash_again, crash_in_recovery, held_crash, mixed_rounds, outage, repeat};
+use super::rounds::{crash_again, crash_in_recovery, disk_error, held_crash, mixed_rounds, outage, repeat};
 
 /// The share of the runs with a shape. The others have independent faults.
 const SHAPE_PERCENT: u32 = 75;
@@ -21,6 +21,7 @@ pub(super) enum Shape {
     CrashInRecovery,
     QuickCrashes,
     HeldCrashes,
+    DiskErrors,
     Degraded,
     /// Many requests in a short time, and no faults but [holds](super::holds) and maintenance.
     Races,
@@ -30,6 +31,7 @@ impl Shape {
     /// A server has hundreds of places for a crash or a race, so those shapes need more runs.
     const FOR_ONE_NODE: &[Self] = &[
         Self::CrashInRecovery,
+        Self::DiskErrors,
         Self::QuickCrashes,
         Self::QuickCrashes,
         Self::HeldCrashes,
@@ -70,6 +72,7 @@ impl Shape {
             Self::MixedRounds => mixed_rounds(draft),
             Self::CrashInRecovery => repeat(draft, &[crash_in_recovery]),
             Self::HeldCrashes => repeat(draft, &[held_crash]),
+            Self::DiskErrors => repeat(draft, &[disk_error]),
             Self::QuickCrashes => quick_crashes(draft),
             Self::Races => {}
         }
