@@ -9,12 +9,14 @@ use super::draft::{ALL_NODES, Draft, only};
 pub(super) type Round = fn(&mut Draft, u64) -> u64;
 
 /// Each as often as it should be chosen.
-const FOR_CLUSTERS: [Round; 11] = [
-    failover,
+const FOR_CLUSTERS: [Round; 13] = [
     failover,
     failover,
     short_lived_leaders,
     crash_in_election,
+    lagging_node,
+    lagging_node,
+    lagging_node,
     lagging_node,
     uneven_links,
     uneven_links,
@@ -30,6 +32,8 @@ const SLOW_NETWORK_PERCENT: u32 = 35;
 const OUTAGES: [&str; 4] = ["partition", "partition", "pause", "pause"];
 /// The share of the failovers in which the messages of the leader are only late.
 const LATE_MESSAGES_PERCENT: u32 = 15;
+/// A node catches up within milliseconds. It only lags in an election if the leader has failed before its return.
+const BEFORE_RETURN_PERCENT: u32 = 70;
 /// The shortest and the longest time between two rounds, in percent of a failover.
 const GAP: (u64, u64) = (10, 45);
 /// After a restart, a single node may have to elect itself. With short gaps it would never serve again.
@@ -116,14 +120,15 @@ fn crash_in_election(draft: &mut Draft, at_ms: u64) -> u64 {
     end_ms
 }
 
-/// A node falls behind, and another one fails at about the time of its return.
+/// A node falls behind, and the leader fails at about the time of its return.
 fn lagging_node(draft: &mut Draft, at_ms: u64) -> u64 {
     let first = draft.node_or_leader();
     let duration_ms = draft.time_ms(50, 150);
     let back_ms = outage(draft, &first, at_ms, duration_ms);
     let offset_ms = draft.delay_ms(draft.failover_ms / 2);
-    let at_ms = if draft.rng.chance(30) { back_ms.saturating_sub(offset_ms) } else { back_ms + offset_ms };
-    let second = draft.node_or_leader();
+    let at_ms =
+        if draft.rng.chance(BEFORE_RETURN_PERCENT) { back_ms.saturating_sub(offset_ms) } else { back_ms + offset_ms };
+    let second = draft.leader();
     let duration_ms = draft.time_ms(50, 120);
     outage(draft, &second, at_ms, duration_ms).max(back_ms)
 }

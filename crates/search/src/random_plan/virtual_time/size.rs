@@ -32,8 +32,8 @@ pub(super) fn default_nodes(sizes: &Sizes) -> u16 {
 pub(super) fn random_nodes(options: &TestOptions, sizes: &Sizes, rng: &mut Rng) -> u16 {
     let default = default_nodes(sizes);
     let safe = options.system.abilities().configuration.safe_nodes();
-    // The default counts twice.
-    let counts = safe.iter().copied().chain([default, default]);
+    // Most code and most bugs need the default, so it counts several times.
+    let counts = safe.iter().copied().chain([default; 4]);
     let weighted = counts.flat_map(|nodes| std::iter::repeat_n(nodes, NODE_WEIGHT.div_ceil(nodes.into())));
     rng.pick(&Vec::from_iter(weighted))
 }
