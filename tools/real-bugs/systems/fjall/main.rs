@@ -55,7 +55,8 @@ fn serve<K: AsRef<Keyspace> + Sync>(
     let handle = |request: Request| {
         if request.method == "GET" {
             for keyspace in &table.keyspaces {
-                let (keyspace, path) = (keyspace.as_ref().clone(), request.path.clone());
+                let keyspace = keyspace.as_ref().clone();
+                let path = request.path.clone();
                 thread::spawn(move || maintain(&keyspace, &path));
             }
             return (202, String::new());
