@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use crate::browser::Browser;
+use crate::events::Shop;
 use crate::rashomon::run_rashomon;
 
 const CLIENTS: u64 = 50;
@@ -68,4 +69,22 @@ fn report_speed() {
     for operations in [10_000, 100_000, 1_000_000] {
         measure(operations, folder.path());
     }
+}
+
+#[test]
+#[ignore = "a benchmark, see above"]
+fn report_speed_with_events() {
+    let Some(shop) = Shop::with_faults(&["partition"], "--rate 750 --time-limit 40s --clients 4") else { return };
+    let Some(mut browser) = Browser::start() else { return };
+    browser.open_file(&shop.run.folder().join("report.html"));
+    browser.wait_until("Boolean(eventList)");
+    let ready = browser.evaluate("Math.round(performance.now())");
+    let search = browser.evaluate(
+        "(() => { const start = performance.now(); eventList.form.elements.text.value = 'o77'; eventList.update(); \
+         return Math.round(performance.now() - start); })()",
+    );
+    println!(
+        "{} events: usable after {ready} ms, a search takes {search} ms",
+        browser.evaluate("eventList.events.length")
+    );
 }

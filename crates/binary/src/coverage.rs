@@ -62,15 +62,11 @@ impl Coverage {
         self.log_kinds.0.retain(|kind| !earlier.log_kinds.0.contains(kind));
     }
 
-    /// Adds the kinds of the lines in a log. Words with digits are times, ids or values, and make no difference.
+    /// Adds the kinds of the lines in a log.
     pub fn add_log(&mut self, log: &[u8]) {
         for line in log.split(|byte| *byte == b'\n').filter(|line| !line.is_empty() && !line.starts_with(OWN_MARK)) {
-            let words = line.split(|byte| !byte.is_ascii_alphanumeric());
-            let words =
-                words.filter(|word| !word.iter().all(u8::is_ascii_hexdigit) && !word.iter().any(u8::is_ascii_digit));
-            let kind = Vec::from_iter(words.take(WORDS_PER_KIND)).join(&b' ');
             if self.log_kinds.0.len() < MAX_LOG_KINDS {
-                self.log_kinds.0.insert(crc32fast::hash(&kind));
+                self.log_kinds.0.insert(log_line_kind(line));
             }
         }
     }
@@ -85,4 +81,12 @@ impl Coverage {
     pub fn reached_blocks(&self) -> usize {
         self.servers().map(|(_, file)| file.reached.0.len()).sum()
     }
+}
+
+/// The same number for lines that only differ in words with digits, which are times, ids or values.
+#[must_use]
+pub fn log_line_kind(line: &[u8]) -> u32 {
+    let words = line.split(|byte| !byte.is_ascii_alphanumeric());
+    let words = words.filter(|word| !word.iter().all(u8::is_ascii_hexdigit) && !word.iter().any(u8::is_ascii_digit));
+    crc32fast::hash(&Vec::from_iter(words.take(WORDS_PER_KIND)).join(&b' '))
 }

@@ -24,7 +24,7 @@ mod unreached;
 
 pub use cache::{BuildId, CodeCache};
 pub use code_map::{CodeMap, Site, UnreadableCode};
-pub use coverage::{Coverage, FileCoverage};
+pub use coverage::{Coverage, FileCoverage, log_line_kind};
 pub use cpuid::{CPUID, find_cpuid};
 pub use index_set::IndexSet;
 pub use infrastructure::{is_infrastructure_file, is_language_runtime};

@@ -37,5 +37,5 @@ pub use opened::{
 pub use quote::quote;
 pub use restart_rule::RestartRule;
 pub use run::{Finished, RunError, run, run_watched};
-pub use secrets::{OWN_SECRETS, Secrets, masked, masked_start};
+pub use secrets::{OWN_SECRETS, Secrets, masked};
 pub use tested_variables::tested_variables;

@@ -10,7 +10,10 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::LazyLock;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use memchr::memmem;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// The variables from which Rashomon itself reads credentials.
 pub const OWN_SECRETS: [&str; 5] = [
@@ -25,6 +28,13 @@ pub const OWN_SECRETS: [&str; 5] = [
 const SECRET_SUFFIXES: [&str; 9] =
     ["PASSWORD", "PASSWD", "_PASS", "SECRET", "TOKEN", "API_KEY", "ACCESS_KEY", "SECRET_KEY", "PRIVATE_KEY"];
 
+/// What is escaped in a query or a form (RFC 3986, section 2.3), and in a path.
+const URL_SETS: [&AsciiSet; 2] = [RESERVED, &RESERVED.remove(b'/')];
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+/// Shorter parts of a secret often occur by chance.
+const MIN_FRAGMENT_BYTES: usize = 3;
+
 /// Files are searched in blocks of this size.
 const BLOCK_BYTES: usize = 1 << 20;
 
@@ -38,12 +48,6 @@ pub struct Secrets {
 #[must_use]
 pub fn masked(text: &str) -> Cow<'_, str> {
     Secrets::of_process().mask(text)
-}
-
-/// Like [`masked`], for a text that was cut off, maybe in the middle of a secret.
-#[must_use]
-pub fn masked_start(text: &str) -> String {
-    Secrets::of_process().mask_start(text)
 }
 
 impl Secrets {
@@ -66,7 +70,11 @@ impl Secrets {
                 (is_secret_name(&name) && !is_path).then_some(value.as_str()).into_iter().chain(url_password(&value));
             // Logs are quoted line by line.
             let lines = secrets.flat_map(str::lines).map(str::trim);
-            forms.extend(lines.filter(|line| is_distinctive(line)).flat_map(escaped_forms));
+            for line in lines.filter(|line| is_distinctive(line)) {
+                forms.extend(escaped_forms(line));
+                forms.extend(base64_forms(line));
+                forms.extend(URL_SETS.iter().map(|set| utf8_percent_encode(line, set).to_string()));
+            }
         }
         let mut forms = Vec::from_iter(forms);
         forms.sort_by_key(|form| Reverse(form.len()));
@@ -80,11 +88,24 @@ impl Secrets {
         })
     }
 
-    fn mask_start(&self, text: &str) -> String {
-        let text = self.mask(text);
-        let starts_secret = |at: &usize| self.forms.iter().any(|form| form.starts_with(&text[*at..]));
-        let cut = text.char_indices().map(|(at, _)| at).find(starts_secret).unwrap_or(text.len());
-        format!("{}{}", &text[..cut], "*".repeat(text.len() - cut))
+    /// Overwrites the secrets in a part of a stream or a file with `*`, also those that begin or end in another part.
+    pub fn mask_part(&self, bytes: &mut [u8]) {
+        let end = bytes.len();
+        for form in self.forms.iter().map(String::as_bytes) {
+            for start in Vec::from_iter(memmem::find_iter(bytes, form)) {
+                bytes[start..start + form.len()].fill(b'*');
+            }
+            if end >= MIN_FRAGMENT_BYTES && memmem::find(form, bytes).is_some() {
+                bytes.fill(b'*');
+            }
+            let fragments = || MIN_FRAGMENT_BYTES..form.len();
+            if let Some(len) = fragments().rfind(|len| bytes.ends_with(&form[..*len])) {
+                bytes[end - len..].fill(b'*');
+            }
+            if let Some(len) = fragments().rfind(|len| bytes.starts_with(&form[form.len() - len..])) {
+                bytes[..len].fill(b'*');
+            }
+        }
     }
 
     /// Whether there are no secrets.
@@ -141,6 +162,17 @@ fn escaped_forms(secret: &str) -> impl Iterator<Item = String> + use<> {
     })
 }
 
+/// The characters that only depend on the secret, for each of its three possible positions in a group of Base64. HTTP sends passwords like that.
+fn base64_forms(secret: &str) -> [String; 3] {
+    const BITS_PER_CHAR: usize = 6;
+    [0, 1, 2].map(|bytes_before: usize| {
+        let text = " ".repeat(bytes_before) + secret;
+        let start = (8 * bytes_before).div_ceil(BITS_PER_CHAR);
+        let end = 8 * text.len() / BITS_PER_CHAR;
+        STANDARD.encode(&text)[start..end].into()
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use std::fs;
@@ -163,7 +195,17 @@ mod tests {
         ]);
         let masked = secrets.mask("hunter2 ghp_abc me:pass-1@db memory-only postgres 1000000");
         assert_eq!(masked, "******* ******* me:******@db memory-only postgres 1000000");
-        assert_eq!(secrets.mask_start("AUTH hunter2 ghp_a"), "AUTH ******* *****");
+    }
+
+    #[test]
+    fn secrets_are_masked_in_base64_and_at_the_ends_of_a_message() {
+        let secrets = secrets(&[("RASHOMON_PASSWORD", "hunter2")]);
+        let mut message = *b"ter2 \xff hunter2 hunt";
+        secrets.mask_part(&mut message);
+        assert_eq!(&message, b"**** \xff ******* ****");
+        for user in ["a", "ab", "abc"] {
+            assert!(secrets.mask(&STANDARD.encode(format!("{user}:hunter2"))).contains("********"));
+        }
     }
 
     #[test]
@@ -172,7 +214,7 @@ mod tests {
         let secrets = secrets(&[("RASHOMON_PASSWORD", password)]);
         let json = serde_json::to_string(password).unwrap();
         assert_eq!(serde_json::from_str::<String>(&secrets.mask(&json)).unwrap(), "*".repeat(10));
-        for escaped in ["a&quot;b&lt;c'd\\", "a\"b<c'\\''d\\"] {
+        for escaped in ["a%22b%3Cc%27d%5C", "a&quot;b&lt;c'd\\", "a\"b<c'\\''d\\"] {
             assert_eq!(secrets.mask(escaped), "*".repeat(escaped.len()));
         }
     }

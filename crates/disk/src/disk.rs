@@ -16,7 +16,7 @@ use rashomon_command::FileAccess;
 use rashomon_core::{Rng, Time};
 
 use crate::folder::Folder;
-use crate::model::Loss;
+use crate::model::{Loss, Snapshot};
 use crate::outside::{OutsideFiles, OutsideWrites};
 use crate::state::SharedDisk;
 use crate::sync::{SyncDelay, sync_inodes};
@@ -191,6 +191,16 @@ impl Disk {
         self.set_power(Power::On);
         session::start(&self.shared, &self.mount_point)?;
         Ok(loss)
+    }
+
+    /// Call it before [`Self::lose_unsynced`], to [list the losses](Self::losses_since).
+    pub fn snapshot(&self) -> Snapshot {
+        self.shared.lock().files.snapshot()
+    }
+
+    /// What has been undone, with paths below the mount point.
+    pub fn losses_since(&self, snapshot: &Snapshot) -> Vec<(PathBuf, rashomon_events::Loss)> {
+        self.shared.lock().files.losses_since(snapshot)
     }
 
     /// Takes the errors of failed writes from the kernel, which would report them to the next program that syncs. It makes

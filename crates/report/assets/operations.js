@@ -6,11 +6,7 @@ const OUTCOMES = ['ok', 'fail', 'info'];
 class Operations {
   /** Unpacks the text that `report/src/page/packed.rs` writes. */
   static async read(run, text) {
-    const binary = atob(text);
-    const packed = new Uint8Array(binary.length);
-    for (let i = 0; i < binary.length; i++) packed[i] = binary.charCodeAt(i);
-    const stream = new Blob([packed]).stream().pipeThrough(new DecompressionStream('deflate'));
-    return new Operations(run, new Uint8Array(await new Response(stream).arrayBuffer()));
+    return new Operations(run, await unpack(text));
   }
 
   constructor(run, data) {
@@ -159,4 +155,13 @@ function lowerBound(sorted, value) {
     if (sorted[middle] < value) low = middle + 1; else high = middle;
   }
   return low;
+}
+
+/** The bytes of a compressed text in Base64. */
+async function unpack(text) {
+  const binary = atob(text);
+  const packed = new Uint8Array(binary.length);
+  for (let i = 0; i < binary.length; i++) packed[i] = binary.charCodeAt(i);
+  const stream = new Blob([packed]).stream().pipeThrough(new DecompressionStream('deflate'));
+  return new Uint8Array(await new Response(stream).arrayBuffer());
 }

@@ -1,9 +1,22 @@
-// Starts the timeline, and connects it with its filters and with links.
+// Starts the timeline and the list of events, and connects the timeline with its filters and with links.
 'use strict';
 
-let timeline;
+let timeline, eventList;
 
-(async () => {
+startTimeline().then(async () => {
+  const root = document.getElementById('events');
+  if (root && window.DecompressionStream) eventList = await startEvents(root, timeline);
+});
+
+/** Calls `follow` for the address of the page, and for each link within the page. */
+function onLink(follow) {
+  addEventListener('hashchange', follow);
+  // Following the same link again does not change the address.
+  addEventListener('click', ({ target }) => { if (target.hash && target.hash === location.hash) follow(); });
+  follow();
+}
+
+async function startTimeline() {
   const byId = (id) => document.getElementById(id);
   const root = byId('timeline');
   if (!root) return;
@@ -57,13 +70,10 @@ let timeline;
     if (kind === 't') timeline.show(number - (timeline.to - timeline.from) / 2, +number + (timeline.to - timeline.from) / 2);
     root.scrollIntoView();
   };
-  addEventListener('hashchange', follow);
-  // Following the same link again does not change the address.
-  addEventListener('click', ({ target }) => { if (target.hash && target.hash === location.hash) follow(); });
-  follow();
+  onLink(follow);
 
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => {
     colors.clear();
     timeline.paint();
   });
-})();
+}

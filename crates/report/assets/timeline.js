@@ -38,6 +38,7 @@ class Timeline {
     const length = Math.min(Math.max(to - from, end * 1e-7), end);
     this.from = Math.min(Math.max((from + to - length) / 2, 0), end - length);
     this.to = this.from + length;
+    this.onShow?.();
     this.repaint();
   }
 
@@ -147,6 +148,7 @@ class Timeline {
       history.replaceState(null, '', `#op-${this.operations.index[i]}`);
       this.status.textContent = this.describe(i).filter(Boolean).join(', ');
     }
+    this.onSelect?.();
     this.repaint();
   }
 

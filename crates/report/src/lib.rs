@@ -10,6 +10,7 @@
 
 mod chart;
 mod comparison;
+pub mod export;
 mod html;
 mod page;
 pub mod palette;
@@ -20,7 +21,7 @@ pub use comparison::{Compared, comparison_page, comparison_table};
 pub use html::{GENERATOR, STYLES, command, document, verdict_class};
 pub use page::{ReportInput, render};
 pub use terminal::wrap::wrap;
-pub use terminal::{TerminalOptions, terminal_summary};
+pub use terminal::{TerminalOptions, terminal_summary, terminal_trail};
 
 // The data that reports show.
 pub use rashomon_verdict::*;

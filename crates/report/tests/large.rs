@@ -72,6 +72,7 @@ fn long_runs_have_small_reports() {
         history: &history,
         plan: &[],
         links: &[],
+        events: None,
         lamport: None,
         lease_ttl: None,
     });

@@ -1,5 +1,6 @@
 //! Reads saved plans, and explains why a plan can't be run here.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -8,12 +9,12 @@ use anyhow::{Context, Result, bail, ensure};
 use rashomon_core::NodeId;
 use rashomon_history::history_file;
 use rashomon_nemesis::FaultKind;
-use rashomon_plan::{Environment, PLAN_VERSION, Plan, SavedPlan, Script};
+use rashomon_plan::{Environment, PLAN_VERSION, Plan, SavedPlan, Script, split_version};
 use rashomon_report::VerdictFile;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::moved_project::with_moved_project;
+use crate::moved_project::{description_file, with_moved_project};
 use crate::results::{no_links, read_verdict};
 use crate::{LoadedFiles, Systems};
 
@@ -76,6 +77,22 @@ impl PlanFile {
     pub fn verdict(&self) -> Result<Option<VerdictFile>> {
         let folder = self.path.parent().filter(|folder| folder.join("verdict.json").is_file());
         folder.map(read_verdict).transpose()
+    }
+
+    /// A sentence about the keys in which the file of the description now differs from the copy in the plan.
+    pub fn changed_description(&self, systems: &dyn Systems) -> Option<String> {
+        let saved = self.plan.system.saved();
+        let file = description_file(&saved)?;
+        let version = split_version(saved["named"].as_str()?).1.map(|version| format!("@{version}"));
+        let current = systems.find(&format!("{}{}", file.display(), version.unwrap_or_default())).ok()?.saved();
+        let old = saved["description"].as_object()?;
+        let new = current["description"].as_object()?;
+        let keys = BTreeSet::from_iter(old.keys().chain(new.keys()).map(String::as_str));
+        // The default of `about` has the path, too.
+        let changed = Vec::from_iter(
+            keys.into_iter().filter(|key| !["folder", "about"].contains(key) && old.get(*key) != new.get(*key)),
+        );
+        (!changed.is_empty()).then(|| format!("{} now differs in: {}", file.display(), changed.join(", ")))
     }
 
     /// The version of Rashomon that created the plan, if it is not this one.

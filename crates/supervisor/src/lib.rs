@@ -40,7 +40,7 @@ pub use machine::Machine;
 pub use node_files::{NodeFiles, NodeMounts};
 pub use options::{Branch, Options};
 pub use origin::Origin;
-pub use report::{Ending, HeldThread, Message, Report, SupervisorError};
+pub use report::{Ending, HeldThread, Report, SupervisorError};
 pub use site::CodeSite;
 pub use trace::{RunHash, Trace};
 pub use wall_clock::WallClock;

@@ -29,8 +29,8 @@ pub struct Options {
     pub spin_limit: Duration,
     /// The loops with which earlier runs have [ended](crate::Ending::NewSpinLoop). Those of other builds are ignored.
     pub spin_loops: Vec<CodeSite>,
-    /// Whether to record [messages](crate::Report::messages). It does not change the run.
-    pub records_messages: bool,
+    /// Whether to record [events](crate::Report::events). It does not change the run.
+    pub records_events: bool,
     /// Whether threads can be held. Like the next four options, it only costs time, and changes nothing until a hold is requested.
     pub has_holds: bool,
     /// Whether they can be held in the machine code of servers.
@@ -55,7 +55,7 @@ impl Options {
             time_limit: Duration::from_secs(24 * 3600),
             spin_limit: Duration::from_secs(10),
             spin_loops: Vec::new(),
-            records_messages: false,
+            records_events: false,
             has_holds: false,
             holds_in_code: false,
             stops_at_all_calls: false,

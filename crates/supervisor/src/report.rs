@@ -2,13 +2,13 @@
 
 use std::fmt;
 use std::io;
-use std::net::SocketAddr;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
 use rashomon_binary::Coverage;
 use rashomon_command::OpenedFiles;
 use rashomon_core::{HoldOptions, Time};
+use rashomon_events::Events;
 use serde::{Deserialize, Serialize};
 
 use crate::{CodeSite, RunHash, Trace};
@@ -24,9 +24,9 @@ pub struct Report {
     pub hash: RunHash,
     /// It shows where two runs begin to differ.
     pub trace: Trace,
-    /// In the order in which they were sent; empty without
-    /// [`Options::records_messages`](crate::Options::records_messages).
-    pub messages: Vec<Message>,
+    /// The messages between all hosts, and the files and processes of the hosts `n1`, `n2` and so on. Empty without
+    /// [`Options::records_events`](crate::Options::records_events).
+    pub events: Events,
     /// The programs that were executed, and the files that other processes than the first have opened.
     pub opened: OpenedFiles,
     /// The system calls of other hosts than the first that failed only because of the supervisor, such as
@@ -137,23 +137,6 @@ impl fmt::Display for Ending {
             }
         }
     }
-}
-
-/// Bytes that a program has sent to another host with one system call.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Message {
-    /// The address of the sender.
-    pub from: SocketAddr,
-    /// The address of the receiver.
-    pub to: SocketAddr,
-    /// When the system call was made.
-    pub sent_at: Time,
-    /// When the bytes reached the host of the receiver; `None` if they never did.
-    pub received_at: Option<Time>,
-    /// In bytes.
-    pub len: usize,
-    /// At most the first 160 bytes.
-    pub start: Vec<u8>,
 }
 
 /// A run could not be started.

@@ -129,6 +129,6 @@ impl Trace {
         let Some(Step { at, host, thread, call, .. }) = step else { return "nothing happens".into() };
         let host = self.hosts.get(usize::from(*host)).map_or("?", String::as_str);
         let seconds = at.as_secs_f64() - self.origin.as_secs_f64();
-        format!("thread {thread} on {host} calls {} at {seconds:.6} s", call_name((*call).into()))
+        format!("thread {thread} on {host} calls {} at {seconds:.9} s", call_name((*call).into()))
     }
 }

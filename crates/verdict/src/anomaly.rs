@@ -31,6 +31,9 @@ pub struct Anomaly {
     /// The cycle of transactions, if the violation is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cycle: Option<Cycle>,
+    /// What became of its value. Only the first violations of a saved run of real servers have one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trail: Option<Trail>,
 }
 
 impl Anomaly {
@@ -51,6 +54,33 @@ impl Anomaly {
     pub fn may_be_loss(&self) -> bool {
         self.lost_writes.is_some() || can_follow_from_loss(&self.kind) && !self.is_behind()
     }
+}
+
+/// The few events that carried the value of a violation, or that came before a crash.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Trail {
+    /// `the trail of value 3 of key r1`.
+    pub title: String,
+    /// What the events show, and what they can't show, in a few sentences.
+    pub summary: String,
+    /// In order of time.
+    pub steps: Vec<TrailStep>,
+}
+
+/// An event of a [`Trail`].
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct TrailStep {
+    /// When it began.
+    pub time_ns: Time,
+    /// `worker n4`, `clients` or `nemesis`.
+    pub origin: String,
+    /// What happened.
+    pub text: String,
+    /// The bytes around the value, as printable text. Empty if the event has no bytes.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub excerpt: String,
+    /// Whether it is a fault, or something was lost or has failed.
+    pub is_unusual: bool,
 }
 
 /// How many acknowledged writes were lost.

@@ -28,7 +28,7 @@ pub mod testing;
 mod text;
 mod verdict;
 
-pub use anomaly::{Anomaly, Cycle, CycleEdge, LostWrites, Missing, MissingStatus, RelatedFault};
+pub use anomaly::{Anomaly, Cycle, CycleEdge, LostWrites, Missing, MissingStatus, RelatedFault, Trail, TrailStep};
 pub use context::FaultContext;
 pub use failure::{Failure, Signature};
 pub use gap::{Gap, GapScope};

@@ -10,7 +10,7 @@ use rashomon_core::{NodeId, list_nodes};
 use rashomon_history::{FaultPhase, FaultTargets};
 use serde::{Deserialize, Serialize};
 
-use crate::{Fault, FaultCommand, FaultKind, NodeState, Schedule, Step, Targets};
+use crate::{Fault, FaultCommand, FaultKind, NodeGroup, NodeState, Schedule, Step, Targets};
 
 /// Decides on the commands that start and end faults, on their events in the history, and on their results.
 ///
@@ -158,12 +158,19 @@ impl Executor {
             // A request that was never sent needs no undoing.
             targets = Targets::default();
         }
-        let leader = match leader {
-            _ if !fault.wants_leader() => String::new(),
-            Some(node) => format!(" ({node})"),
-            None => " (unknown)".into(),
+        let description = (**fault).to_string();
+        let size = self.active.cluster_size;
+        // The system may have no leader at all. Then the fault hits a node that the plan has chosen.
+        let is_substitute = |node: &NodeId| !fault.has_fixed_targets() && fault.targets(Some(*node), size) == targets;
+        let target = match leader {
+            _ if !fault.wants_leader() => description,
+            Some(node) => format!("{description} ({node})"),
+            None => match NodeId::all(size).find(is_substitute) {
+                Some(node) => description.replace(NodeGroup::Leader.name(), &node.to_string()),
+                None => format!("{description} (unknown)"),
+            },
         };
-        let detail = format!("{}{leader}{remark}", &**fault);
+        let detail = target + remark;
         self.events.push(FaultEvent { number, kind, phase: FaultPhase::Begin, detail, targets: (&targets).into() });
         self.summary.kinds.entry(kind).or_default().injected += 1;
         let active =

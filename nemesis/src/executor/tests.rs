@@ -69,7 +69,7 @@ fn the_description_names_the_leader() {
     assert_eq!(cluster.executor.describe(), "power n2");
     assert_eq!(cluster.executor.active.down(), BTreeSet::from([NodeId(2)]));
     cluster.executor.start(8, &leader, None, "");
-    assert_eq!(cluster.last_detail(), "the leader (unknown)");
+    assert_eq!(cluster.last_detail(), "n1");
     assert!(cluster.executor.end(9).is_none());
 }
 

@@ -128,6 +128,12 @@ impl File {
         self.unsynced.as_ref().map_or(0, |changes| changes.written.len())
     }
 
+    /// The offsets of the pages whose writes a power loss may undo.
+    pub(super) fn volatile_pages(&self) -> BTreeSet<u64> {
+        let written = self.syncing.iter().chain(&self.unsynced).flat_map(|changes| &changes.written);
+        written.chain(self.dropped.keys()).copied().collect()
+    }
+
     /// Undoes all changes that are not durable, or with `tear` a random part of them. Returns the number of lost bytes.
     /// `first_lost` is the number of the first transaction that the journal has lost.
     pub(super) fn lose_unsynced(

@@ -11,7 +11,7 @@ use super::{Inode, Storage};
 /// The kernel writes back or drops this many bytes together.
 pub(super) const PAGE_BYTES: u64 = 4096;
 /// A disk writes this many bytes completely or not at all.
-const SECTOR_BYTES: u64 = 512;
+pub(super) const SECTOR_BYTES: u64 = 512;
 /// The chance that a torn write loses an overwritten sector.
 const SECTOR_LOST_PERCENT: u32 = 50;
 

@@ -25,6 +25,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             history: &sample.history,
             plan: &sample.plan,
             links: &sample.links,
+            events: None,
             lamport: sample.lamport.as_ref(),
             lease_ttl: sample.lease_ttl,
         };

@@ -87,11 +87,13 @@ impl Page<'_> {
                 summary {
                     @if let Some(started_at) = started_at.filter(|_| self.has_times()) { span.when { (started_at) } " " }
                     @if let Some(key) = &anomaly.key { code.key { (clip(key, 60)) } " " }
-                    (clip(title, 300))
+                    (clip(&self.with_roles(title), 300))
                 }
                 (explanation(anomaly))
                 (self.cycle(anomaly, &format!("cycle-{}", number + 1)))
                 (self.operation_list(&anomaly.operations))
+                // The first one has a section of its own.
+                @if let Some(trail) = anomaly.trail.as_ref().filter(|_| number > 0) { (self.trail(trail)) }
             }
         }
     }
@@ -124,7 +126,7 @@ impl Page<'_> {
             (OutcomeKind::Info, Some(completed)) => (format!("gave up{}", at(completed)), UNKNOWN),
             (OutcomeKind::Ok | OutcomeKind::Fail | OutcomeKind::Info, None) => ("no response".into(), UNKNOWN),
         };
-        let process = process_of(operation).replacen("process", "Process", 1);
+        let process = self.with_roles(&process_of(operation)).replacen("process", "Process", 1);
         format!("{process}: sent{}, {result}. {meaning}", at(operation.invoked_ns)).trim_end().into()
     }
 }

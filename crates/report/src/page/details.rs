@@ -38,7 +38,7 @@ impl Page<'_> {
                     tbody {
                         @for line in lines {
                             tr {
-                                td.number { (self.time_link(line.time_ns)) } td.word { (clip(&line.node, 40)) }
+                                td.number { (self.time_link(line.time_ns)) } td.word { (clip(&self.with_roles(&line.node), 40)) }
                                 td.text { code { (clip(&line.text, 400)) } }
                             }
                         }
@@ -51,7 +51,8 @@ impl Page<'_> {
     pub(super) fn exits_and_restarts(&self) -> Markup {
         let events = &self.input.verdict.exits_and_restarts;
         let total = count(events.iter().map(|event| event.count).fold(0, u64::saturating_add));
-        let content = html! { ul { @for event in events { li { (clip(&event.to_string(), 400)) } } } };
+        let content =
+            html! { ul { @for event in events { li { (clip(&self.with_roles(&event.to_string()), 400)) } } } };
         html! { @if !events.is_empty() { (self.collapsed("exits", "Exits and restarts", &total, false, &content)) } }
     }
 
@@ -122,7 +123,7 @@ impl Page<'_> {
         html! {
             @if !self.input.links.is_empty() {
                 nav.files aria-label="Files of the run" {
-                    "Files: " @for (label, path) in self.input.links { a href=(path) { (label) } " " }
+                    "Files: " @for (label, path) in self.input.links { a href=(path) { (self.with_roles(label)) } " " }
                 }
             }
         }

@@ -59,7 +59,7 @@ impl Page<'_> {
             tr {
                 td.number { (fault.number) }
                 td.word { span.swatch style={ "background: var(--" (fault_color(&fault.kind)) ")" } {} (clip(&fault.kind, 40)) }
-                td.text { (clip(&fault.detail, 200)) }
+                td.text { (clip(&self.with_roles(&fault.detail), 200)) }
                 td.text { (self.effect(fault)) }
                 @if self.has_times() {
                     td.number { (self.time_link(fault.started_at)) }
@@ -78,7 +78,7 @@ impl Page<'_> {
                 (Some(reason), _) => { strong.bad { "failed" } @if !reason.is_empty() { ": " (clip(reason, 200)) } }
                 (None, Some((time, proof))) => {
                     span.good { "yes" } @if self.has_times() { ", after " (between(fault.started_at, *time)) }
-                    @if !proof.is_empty() { ": " (clip(proof, 200)) }
+                    @if !proof.is_empty() { ": " (clip(&self.with_roles(proof), 200)) }
                 }
                 (None, None) => { strong.doubt { "not confirmed" } }
             }

@@ -31,7 +31,7 @@ impl Page<'_> {
                 h1 {
                     span.badge { span aria-hidden="true" { (mark) } " " (file.verdict.as_str()) } " "
                     @if !figure.is_empty() { span.figure { (figure) } " " }
-                    span.damage { (clip(rest, 400)) }
+                    span.damage { (clip(&self.with_roles(rest), 400)) }
                 }
                 @if !unmet.is_empty() {
                     div.remark {
@@ -39,13 +39,13 @@ impl Page<'_> {
                         ul { @for guard in unmet { li { (guard.name) ": " (clip(&guard.detail, 400)) } } }
                     }
                 } @else if let Some(reason) = self.reason() {
-                    p.reason { (clip(&reason, 2000)) }
+                    p.reason { (clip(&self.with_roles(&reason), 2000)) }
                 }
                 @if !checked.is_empty() { p.note { "Checked: " (clip(&checked.join(", "), 400)) } }
                 @if file.verdict != Verdict::Invalid && !file.not_tested.is_empty() {
                     div.remark {
                         p.title { "Not tested" }
-                        ul { @for gap in file.not_tested.iter().take(20) { li { (clip(gap, 400)) } } }
+                        ul { @for gap in file.not_tested.iter().take(20) { li { (clip(&self.with_roles(gap), 400)) } } }
                     }
                 }
                 @for remark in &file.remarks {

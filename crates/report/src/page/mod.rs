@@ -5,6 +5,7 @@ mod bisection;
 mod curves;
 mod cycle;
 mod details;
+mod events;
 mod faults;
 mod header;
 mod lamport;
@@ -21,6 +22,7 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 use rashomon_core::Time;
+use rashomon_events::Events;
 use rashomon_history::{History, Operation};
 use rashomon_verdict::VerdictFile;
 use rashomon_verdict::describe::clip;
@@ -42,6 +44,8 @@ pub struct ReportInput<'a> {
     pub plan: &'a [(&'a str, String)],
     /// Links to other files, with label and relative path: `("n1", "nodes/n1/node.log")`.
     pub links: &'a [(String, String)],
+    /// The events of a run of real servers, with those of the history.
+    pub events: Option<&'a Events>,
     /// The messages of the run, if they were recorded.
     pub lamport: Option<&'a Lamport>,
     /// The lease duration of a lock service, if it has leases.
@@ -58,7 +62,7 @@ struct Page<'a> {
 }
 
 /// The scripts of the page, in the order in which they need each other.
-const SCRIPTS: [&str; 8] = [
+const SCRIPTS: [&str; 9] = [
     include_str!("../../assets/format.js"),
     include_str!("../../assets/operations.js"),
     include_str!("../../assets/tracks.js"),
@@ -66,18 +70,20 @@ const SCRIPTS: [&str; 8] = [
     include_str!("../../assets/overview.js"),
     include_str!("../../assets/timeline.js"),
     include_str!("../../assets/gestures.js"),
+    include_str!("../../assets/events.js"),
     include_str!("../../assets/report.js"),
 ];
 
 /// Renders the report. Styles, scripts and data are part of the page, and it needs no network.
 ///
-/// The page has at most 20 MB: it contains up to a million operations, and long texts and lists are shortened.
+/// The page has at most 20 MB, and 8 MB for events: it contains up to a million operations, and long texts and lists are shortened.
 #[must_use]
 pub fn render(input: &ReportInput<'_>) -> String {
     let operations = input.history.operations();
     let client_times = operations.iter().map(|operation| operation.completed.unwrap_or(operation.invoked));
     let marks = input.lamport.iter().flat_map(|lamport| lamport.marks.iter().map(|mark| mark.at));
-    let end = client_times.chain(input.history.nemesis().map(|event| event.time)).chain(marks).max();
+    let last_event = input.events.and_then(|events| events.list.last()).map(|last| last.time);
+    let end = client_times.chain(input.history.nemesis().map(|event| event.time)).chain(marks).chain(last_event).max();
     let page = Page { input, operations, faults: fault_intervals(input.history), end: end.unwrap_or_default() };
     let verdict = input.verdict.verdict.as_str().to_uppercase();
     let title = format!("{verdict}: {} · {}", clip(&input.verdict.summary, 200), input.title);
@@ -91,7 +97,11 @@ impl Page<'_> {
             main {
                 (self.bisection())
                 // The timeline shows a proof that consists of operations, but not a crash.
-                @if self.input.verdict.witness.is_empty() { (self.anomalies()) (self.timeline()) } @else { (self.timeline()) (self.anomalies()) }
+                @if self.input.verdict.witness.is_empty() {
+                    (self.anomalies()) (self.first_trail()) (self.timeline()) (self.events())
+                } @else {
+                    (self.first_trail()) (self.timeline()) (self.events()) (self.anomalies())
+                }
                 (self.server_logs())
                 (self.messages())
                 (self.tiles())

@@ -19,7 +19,16 @@ pub(super) fn page_of(file: &VerdictFile, history: &History, lease_ttl: Option<D
     let links = [("log of n1".to_string(), "nodes/n1/node.log".to_string())];
     let plan = [("seed", "7".to_string()), ("nodes", "n1 n2 n3".to_string())];
     let title = "raft register";
-    render(&ReportInput { title, verdict: file, history, plan: &plan, links: &links, lamport: None, lease_ttl })
+    render(&ReportInput {
+        title,
+        verdict: file,
+        history,
+        plan: &plan,
+        links: &links,
+        events: None,
+        lamport: None,
+        lease_ttl,
+    })
 }
 
 /// The text of the page without scripts, styles and tags.
@@ -97,6 +106,7 @@ fn everything_from_a_history_is_escaped() {
         history: &history,
         plan: &plan,
         links: &links,
+        events: None,
         lamport: None,
         lease_ttl: None,
     });
@@ -263,6 +273,7 @@ fn recorded_messages_have_their_own_section() {
         history: &history,
         plan: &[],
         links: &[],
+        events: None,
         lamport: Some(&lamport),
         lease_ttl: None,
     };

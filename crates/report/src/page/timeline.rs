@@ -119,8 +119,10 @@ impl Page<'_> {
     /// The first violation and the time around it, or the run from its first operation on.
     fn focus(&self) -> [f64; 2] {
         let witness = &self.input.verdict.witness;
-        let from = witness.iter().map(|record| record.invoked_ns).min().or_else(|| self.broken_invariant());
-        let to = witness.iter().map(|record| record.completed_ns.unwrap_or(record.invoked_ns)).max().or(from);
+        let from = witness.iter().map(|record| record.invoked_ns).min();
+        let from = from.or_else(|| self.trail_times().min()).or_else(|| self.broken_invariant());
+        let to = witness.iter().map(|record| record.completed_ns.unwrap_or(record.invoked_ns)).max();
+        let to = to.or_else(|| self.trail_times().max()).or(from);
         let (Some(from), Some(to)) = (from, to) else {
             // Real servers may need longer to start than the clients run.
             let start = self.operations.first().map(|first| first.invoked).filter(|start| *start < self.end);
@@ -165,7 +167,12 @@ impl Page<'_> {
                 let last = anomaly.operations.iter().max_by_key(|operation| operation.invoked_ns);
                 let (from, to) = match last {
                     Some(last) => (last.invoked_ns, last.completed_ns.unwrap_or(last.invoked_ns)),
-                    None => self.broken_invariant().map(|time| (time, time))?,
+                    None => {
+                        let trail =
+                            anomaly.trail.as_ref().and_then(|trail| trail.steps.first().zip(trail.steps.last()));
+                        let trail = trail.map(|(first, last)| (first.time_ns, last.time_ns));
+                        trail.or_else(|| self.broken_invariant().map(|time| (time, time)))?
+                    }
                 };
                 Some(self.span(from, to, "bad", clip(&anomalies::name(anomaly), 100).into_owned()))
             })
@@ -176,7 +183,12 @@ impl Page<'_> {
 
     fn fault_spans(&self) -> Vec<Span> {
         let span = |fault: &FaultInterval| {
-            self.span(fault.started_at, fault.ended_by(self.end), &fault_color(&fault.kind), faults::label(fault))
+            self.span(
+                fault.started_at,
+                fault.ended_by(self.end),
+                &fault_color(&fault.kind),
+                self.with_roles(&faults::label(fault)),
+            )
         };
         self.faults.iter().map(span).collect()
     }
@@ -186,13 +198,25 @@ impl Page<'_> {
         let until = leaders.iter().skip(1).map(|next| next.time_ns).chain([self.end]);
         let spans = leaders.iter().zip(until);
         spans
-            .map(|(leader, to)| self.span(leader.time_ns, to, "lead", format!("{}, term {}", leader.node, leader.term)))
+            .map(|(leader, to)| {
+                self.span(
+                    leader.time_ns,
+                    to,
+                    "lead",
+                    format!("{}, term {}", self.with_roles(&leader.node), leader.term),
+                )
+            })
             .collect()
     }
 
     fn log_lines(&self) -> Vec<Span> {
         let span = |line: &LogLine| {
-            self.span(line.time_ns, line.time_ns, "muted", format!("{}: {}", line.node, clip(&line.text, 300)))
+            self.span(
+                line.time_ns,
+                line.time_ns,
+                "muted",
+                format!("{}: {}", self.with_roles(&line.node), clip(&line.text, 300)),
+            )
         };
         self.input.verdict.log_lines.iter().map(span).collect()
     }

@@ -7,8 +7,8 @@ use rashomon_core::{NodeEventKind, Time};
 use rashomon_verdict::describe::{between, bytes, clip, count, counted, duration, ellipsis, process_of};
 use rashomon_verdict::statistics::{FaultAvailability, Quantiles, Statistics, fault_name};
 use rashomon_verdict::{
-    Anomaly, CheckerReport, LogLine, NodeEvent, OperationRecord, OutcomeKind, Remark, Verdict, VerdictFile, printable,
-    printable_lines, with_short_values,
+    Anomaly, CheckerReport, LogLine, NodeEvent, OperationRecord, OutcomeKind, Remark, Trail, Verdict, VerdictFile,
+    printable, printable_lines, with_short_values,
 };
 
 use wrap::wrap;
@@ -27,11 +27,15 @@ pub struct TerminalOptions<'a> {
 /// The verdict with its reason, the operations that prove it, and the main statistics. Ends with a line break.
 #[must_use]
 pub fn terminal_summary(file: &VerdictFile, options: &TerminalOptions<'_>) -> String {
-    let mut summary = Summary { text: String::new(), color: options.color, columns: options.columns.clamp(60, 100) };
+    let mut summary = Summary::new(options);
     summary.headline(file);
     summary.paragraph(&clip(&printable_lines(&file.reason), 1500), "  ");
     summary.remarks(&file.remarks);
     summary.witness(file);
+    if let Some(trail) = file.anomalies.first().and_then(|first| first.trail.as_ref()) {
+        summary.line("");
+        summary.trail(trail);
+    }
     summary.log_lines(&file.log_lines);
     summary.line("");
     for (label, text) in [("version", &file.system_version), ("client", &file.client_library)] {
@@ -58,6 +62,14 @@ pub fn terminal_summary(file: &VerdictFile, options: &TerminalOptions<'_>) -> St
     for (label, path) in options.paths {
         summary.copyable(label, path);
     }
+    summary.text
+}
+
+/// A trail as it is in the summary. Ends with a line break.
+#[must_use]
+pub fn terminal_trail(trail: &Trail, options: &TerminalOptions<'_>) -> String {
+    let mut summary = Summary::new(options);
+    summary.trail(trail);
     summary.text
 }
 
@@ -89,6 +101,10 @@ struct Summary {
 }
 
 impl Summary {
+    fn new(options: &TerminalOptions<'_>) -> Self {
+        Self { text: String::new(), color: options.color, columns: options.columns.clamp(60, 100) }
+    }
+
     fn line(&mut self, line: &str) {
         self.text.push_str(line.trim_end());
         self.text.push('\n');
@@ -182,6 +198,34 @@ impl Summary {
         self.line(&format!("{number}  {start}{}", lines.next().unwrap_or_default()));
         for line in lines {
             self.line(&format!("     {}{line}", " ".repeat(start.chars().count())));
+        }
+    }
+
+    fn trail(&mut self, trail: &Trail) {
+        const MAX_ORIGIN_CHARS: usize = 18;
+        let title = self.styled(Style::Bold, &ellipsis(&printable(&trail.title), self.columns - 2));
+        self.line(&format!("  {title}"));
+        self.paragraph(&clip(&printable(&trail.summary), 1500), "  ");
+        self.line("");
+        let width = trail.steps.iter().map(|step| step.origin.chars().count()).max().unwrap_or(0).min(MAX_ORIGIN_CHARS);
+        for step in &trail.steps {
+            let mark = if step.is_unusual { '!' } else { ' ' };
+            let mut start = format!(
+                "{mark} {:<8}  {:<width$}  ",
+                step.time_ns.to_string(),
+                ellipsis(&printable(&step.origin), width)
+            );
+            let indent = " ".repeat(start.chars().count());
+            let columns = self.columns - indent.len();
+            for line in wrap(&with_short_values(&printable(&step.text)), columns) {
+                self.line(&format!("{start}{line}"));
+                start.clone_from(&indent);
+            }
+            if !step.excerpt.is_empty() {
+                for line in wrap(&printable(&step.excerpt), columns - 2) {
+                    self.line(&format!("{indent}{}", self.styled(Style::Dim, &format!("| {line}"))));
+                }
+            }
         }
     }
 

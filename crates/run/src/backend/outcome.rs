@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Backend, Keep, RunRequest};
 use crate::phases::{ObservedRun, write_verdict_and_report};
-use crate::results::RunFolder;
+use crate::results::{RunFolder, read_events};
 use crate::{HeldThread, LoadedFiles, Logs};
 
 /// How a run has ended.
@@ -167,7 +167,8 @@ impl CheckedRun {
             bail!("writing the report again: the files or the details of the run were not kept");
         };
         let rows = Vec::from_iter(details.rows.iter().map(|(name, value)| (name.as_str(), value.clone())));
-        write_verdict_and_report(&details.run, &self.verdict, &rows, folder)
+        let events = details.run.plan.environment.starts_processes().then(|| read_events(folder.path())).transpose()?;
+        write_verdict_and_report(&details.run, &self.verdict, events.as_ref(), &rows, folder)
     }
 
     /// Notes where the files are, and whether all of them were `written`.

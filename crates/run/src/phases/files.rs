@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use crate::clients::CLIENT_LOG;
 use anyhow::Result;
+use rashomon_events::Events;
 use rashomon_plan::{Environment, FinishedRun, Plan};
 use rashomon_report::{ReportInput, Verdict, VerdictFile, render};
 use rashomon_sandbox::Inside;
@@ -25,13 +26,14 @@ pub(super) fn save_real(
     run: &FinishedRun,
     verdict: &VerdictFile,
     loaded: &LoadedFiles,
+    events: &Events,
     environment_rows: &[(&str, String)],
     folder: &RunFolder,
 ) -> Result<()> {
     folder.compress_large_files();
     let saved = retry_write(|| {
         write_json(&folder.plan(), &PlanOfRun { plan: &plan_to_repeat(run), loaded })?;
-        write_verdict_and_report(run, verdict, environment_rows, folder)?;
+        write_verdict_and_report(run, verdict, Some(events), environment_rows, folder)?;
         // The data is only useful if something went wrong.
         let is_data_useless = run.plan.environment.starts_processes() && verdict.verdict == Verdict::Valid;
         if is_data_useless { folder.forget_data() } else { Ok(()) }
@@ -59,7 +61,7 @@ pub(crate) fn save_simulated(run: &FinishedRun, verdict: &VerdictFile, folder: &
     write_json(&folder.plan(), &run.plan)?;
     write_bytes(&folder.history(), &run.history.to_jsonl())?;
     let virtual_s = Duration::from_micros(run.ended_at.as_micros()).as_secs_f64();
-    write_verdict_and_report(run, verdict, &[("virtual time", format!("{virtual_s:.3} s"))], folder)
+    write_verdict_and_report(run, verdict, None, &[("virtual time", format!("{virtual_s:.3} s"))], folder)
 }
 
 /// Repeats a write for some seconds: a full disk may soon have space again.
@@ -95,6 +97,7 @@ pub(super) fn environment_rows(
 pub(crate) fn write_verdict_and_report(
     run: &FinishedRun,
     verdict: &VerdictFile,
+    events: Option<&Events>,
     environment_rows: &[(&str, String)],
     folder: &RunFolder,
 ) -> Result<()> {
@@ -116,16 +119,28 @@ pub(crate) fn write_verdict_and_report(
             }
         }
     }
+    let events = events.map(|events| events_of_page(run, verdict, events));
     let page = render(&ReportInput {
         title: &title(plan, verdict),
         verdict,
         history: &run.history,
         plan: &rows,
         links: &links,
+        events: events.as_ref(),
         lamport: run.lamport.as_ref(),
         lease_ttl: Some(plan.guarantees().ttl).filter(|ttl| !ttl.is_zero()),
     });
     write_file(&folder.report(), &page)
+}
+
+/// Nobody debugs a valid run, so its page stays small, and only has the roles.
+fn events_of_page(run: &FinishedRun, verdict: &VerdictFile, events: &Events) -> Events {
+    if verdict.verdict == Verdict::Valid {
+        return Events { roles: events.roles.clone(), ..Events::default() };
+    }
+    let mut all = events.clone();
+    all.add(rashomon_trail::events_of(&run.history, &events.roles));
+    all
 }
 
 /// What was tested: `postgres 15.4 · append-txn · isolation=read-committed`.

@@ -1,24 +1,28 @@
 //! What servers logged at a given time.
 //!
 //! Every server writes other timestamps, or none. So the sizes of the logs are recorded during the run: a line was written by the
-//! first moment at which its log was long enough to contain it.
+//! first moment at which its log was long enough to contain it. In virtual time, the recorded writes give the exact time.
 
-use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::collections::{BTreeSet, VecDeque};
+use std::fs;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use flate2::read::GzDecoder;
+use rashomon_binary::log_line_kind;
 use rashomon_command::masked;
 use rashomon_core::{NodeId, Time};
+use rashomon_events::{Action, Event, Events, FileCall, FileChange};
 use rashomon_history::{Recorder, shortened};
-use rashomon_report::{Anomaly, LogLine, OperationRecord};
+use rashomon_report::{Anomaly, KnownKind, LogLine, OperationRecord};
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use serde::{Deserialize, Serialize};
 use tokio::net::unix::pipe::Receiver;
 use tokio::task::JoinHandle;
+
+use crate::results::no_links;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The longest part of a line that is read, in bytes.
@@ -32,6 +36,13 @@ const LINES_OF_NODE_MAX: usize = 5;
 /// Lines that were written longer before or after an operation say little about it.
 const FARTHEST_NS: u64 = 1_000_000_000;
 
+/// The events have the last lines of each log, up to this size.
+const EVENT_BYTES_MAX: usize = 8 << 20;
+/// The path of the log in the events of the supervisor.
+const LOG_IN_EVENTS: &str = "../node.log";
+/// The sandbox writes a line that begins like this at each start.
+const START_MARK: &str = "--- start ";
+
 /// The log of a node, and its sizes over time.
 #[derive(Clone, Serialize, Deserialize)]
 struct Log {
@@ -42,7 +53,13 @@ struct Log {
 
 /// The logs of all nodes, and their sizes over time.
 #[derive(Default, Serialize, Deserialize)]
-pub struct Logs(Vec<Log>);
+pub struct Logs {
+    all: Vec<Log>,
+    /// When the teardown began; `None` if the run was aborted.
+    ended_at: Option<Time>,
+    /// The kinds of lines before this time are those of a healthy system. Without faults, it is the start of the clients.
+    pub(super) first_fault_at: Time,
+}
 
 /// Records the sizes of all logs until it is dropped.
 pub(super) struct LogWatch {
@@ -82,7 +99,7 @@ impl LogWatch {
     pub(super) fn finish(self, recorder: &Recorder) -> Logs {
         let mut logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner).clone();
         logs.iter_mut().for_each(|log| log.poll(recorder));
-        Logs(logs)
+        Logs { all: logs, ended_at: Some(recorder.now()), ..Logs::default() }
     }
 }
 
@@ -104,12 +121,12 @@ impl Drop for LogWatch {
 impl Logs {
     /// The logs have been copied to this folder, which contains the folders of the nodes.
     pub(super) fn move_to(&mut self, folder: &Path) {
-        self.0.iter_mut().for_each(|log| log.path = folder.join(&log.node).join("node.log"));
+        self.all.iter_mut().for_each(|log| log.path = folder.join(&log.node).join("node.log"));
     }
 
     /// The size of a node's log before the teardown, in bytes.
     pub(super) fn size(&self, node: NodeId) -> u64 {
-        let log = self.0.iter().find(|log| log.node == node.to_string());
+        let log = self.all.iter().find(|log| log.node == node.to_string());
         log.and_then(|log| log.sizes.last()).map_or(0, |(_, size)| *size)
     }
 
@@ -125,33 +142,73 @@ impl Logs {
         let during = |operation: &OperationRecord| {
             (operation.invoked_ns, operation.completed_ns.unwrap_or(operation.invoked_ns))
         };
-        let faults = anomaly.faults.iter().flat_map(|fault| [Some(fault.from_ns), fault.to_ns]);
-        let intervals: Vec<(Time, Time)> =
-            operations.iter().map(during).chain(faults.flatten().map(|time| (time, time))).collect();
-        self.closest(&intervals, |node| nodes.contains(node))
+        let trail = anomaly.trail.as_ref().filter(|_| anomaly.kind != KnownKind::CRASH);
+        let steps = Vec::from_iter(trail.iter().flat_map(|trail| &trail.steps).map(|step| step.time_ns));
+        // A trail knows better which faults matter.
+        let faults = anomaly.faults.iter().filter(|fault| steps.is_empty() || steps.contains(&fault.from_ns));
+        let times = faults.flat_map(|fault| [Some(fault.from_ns), fault.to_ns]).flatten().chain(steps.clone());
+        let intervals = Vec::from_iter(operations.iter().map(during).chain(times.map(|time| (time, time))));
+        self.closest(&intervals, |node| nodes.is_empty() || nodes.contains(node))
     }
 
-    /// The lines of the wanted nodes that are closest to any of these periods, in order of time.
+    /// The lines of the wanted nodes that are closest to any of these periods, in order of time. If any of them is of a new kind, it
+    /// leaves out the ordinary ones, such as the banners of a start.
     pub fn closest(&self, intervals: &[(Time, Time)], is_wanted: impl Fn(&str) -> bool) -> Vec<LogLine> {
-        let mut lines: Vec<(u64, LogLine)> = Vec::new();
-        for log in self.0.iter().filter(|log| is_wanted(&log.node)) {
-            // A log that can't be read explains nothing.
-            lines.extend(log.around(intervals).unwrap_or_default());
+        let ordinary = self.ordinary_kinds();
+        let logs = self.all.iter().filter(|log| is_wanted(&log.node) && !intervals.is_empty());
+        let mut lines = Vec::from_iter(logs.flat_map(|log| log.around(intervals, &ordinary)));
+        if lines.iter().any(|close| !close.is_ordinary) {
+            lines.retain(|close| !close.is_ordinary);
         }
-        lines.sort_by_key(|(distance, _)| *distance);
+        lines.sort_by_key(|close| close.distance_ns);
         lines.truncate(LINES_MAX);
-        let mut lines: Vec<LogLine> = lines.into_iter().map(|(_, line)| line).collect();
+        let mut lines: Vec<LogLine> = lines.into_iter().map(|close| close.line).collect();
         lines.sort_by_key(|line| line.time_ns);
         lines
     }
+
+    /// Replaces the writes to the logs with their lines, and removes the events of the teardown.
+    pub(super) fn add_to(&mut self, events: &mut Events) {
+        events.list.retain(|event| self.ended_at.is_none_or(|end| event.time <= end));
+        for log in &mut self.all {
+            log.use_exact_times(events);
+        }
+        let ordinary = self.ordinary_kinds();
+        for log in &self.all {
+            log.add_to(events, &ordinary);
+        }
+    }
+
+    fn ordinary_kinds(&self) -> BTreeSet<u32> {
+        let mut kinds = BTreeSet::new();
+        for log in &self.all {
+            let is_early = |time| time <= self.first_fault_at;
+            log.for_each_line(is_early, |line| _ = kinds.insert(log_line_kind(line.text.as_bytes())));
+        }
+        kinds
+    }
+}
+
+struct Line {
+    time: Time,
+    /// Of its first byte in the log.
+    offset: u64,
+    text: String,
+}
+
+/// A line near a violation.
+struct CloseLine {
+    is_ordinary: bool,
+    distance_ns: u64,
+    line: LogLine,
 }
 
 impl Log {
     /// A large log is compressed when its run is saved.
     fn open(&self) -> io::Result<Box<dyn Read>> {
-        match File::open(&self.path) {
+        match no_links::open_file(&self.path) {
             Ok(plain) => Ok(Box::new(plain)),
-            Err(_) => Ok(Box::new(GzDecoder::new(File::open(self.path.with_extension("log.gz"))?))),
+            Err(_) => Ok(Box::new(GzDecoder::new(no_links::open_file(&self.path.with_extension("log.gz"))?))),
         }
     }
 
@@ -166,40 +223,121 @@ impl Log {
         }
     }
 
-    /// The lines closest to any of these periods, each with its distance.
-    fn around(&self, intervals: &[(Time, Time)]) -> io::Result<Vec<(u64, LogLine)>> {
-        let mut log = BufReader::new(self.open()?);
+    fn use_exact_times(&mut self, events: &Events) {
+        let final_size = self.sizes.last().map_or(0, |(_, size)| *size);
+        for event in &events.list {
+            self.sizes.extend(self.size_after(event).map(|size| (event.time, size.min(final_size))));
+        }
+        self.sizes.sort_by_key(|(time, _)| *time);
+    }
+
+    /// `None` unless the event is a write to this log.
+    fn size_after(&self, event: &Event) -> Option<u64> {
+        let Action::File(FileCall { path, change: FileChange::Write { offset, content, .. }, .. }) = &event.action
+        else {
+            return None;
+        };
+        let is_own = path == LOG_IN_EVENTS && event.node == self.node.parse().ok();
+        offset.filter(|_| is_own).map(|offset| offset + content.len)
+    }
+
+    fn add_to(&self, events: &mut Events, ordinary: &BTreeSet<u32>) {
+        let (mut lines, dropped_until) = self.last_lines();
+        let omission =
+            |time| format!("The log of {} is too large: its lines until {time} are only in nodes/.\n", self.node);
+        events.omissions.extend(dropped_until.map(omission));
+        // The supervisor has the exact starts.
+        lines.retain(|line| !(events.has_details && line.text.starts_with(START_MARK)));
+        let to_event = |Line { time, text, .. }| {
+            let action = if text.starts_with(START_MARK) {
+                Action::Start { text: text.trim_matches(['-', ' ']).into() }
+            } else {
+                Action::Log { is_new: !ordinary.contains(&log_line_kind(text.as_bytes())), line: text }
+            };
+            Event { time, node: self.node.parse().ok(), action }
+        };
+        // A line takes the place of its write, which keeps the order of events that have the same time.
+        for event in std::mem::take(&mut events.list) {
+            match self.size_after(&event) {
+                Some(size) => {
+                    let written = lines.partition_point(|line| line.offset < size);
+                    events.list.extend(lines.drain(..written).map(to_event));
+                }
+                None => events.list.push(event),
+            }
+        }
+        events.add(lines.into_iter().map(to_event));
+    }
+
+    /// As many as fit into the events, and the time of the last one that does not.
+    fn last_lines(&self) -> (VecDeque<Line>, Option<Time>) {
+        let size = |line: &Line| line.text.len() + size_of::<Event>();
+        let mut lines = VecDeque::new();
+        let mut bytes = 0;
+        let mut dropped_until = None;
+        let keep = |line| {
+            bytes += size(&line);
+            lines.push_back(line);
+            while bytes > EVENT_BYTES_MAX
+                && let Some(oldest) = lines.pop_front()
+            {
+                bytes -= size(&oldest);
+                dropped_until = Some(oldest.time);
+            }
+        };
+        self.for_each_line(|_| true, keep);
+        (lines, dropped_until)
+    }
+
+    /// The lines closest to any of these periods. Those of a new kind come first.
+    fn around(&self, intervals: &[(Time, Time)], ordinary: &BTreeSet<u32>) -> Vec<CloseLine> {
+        let distance = |time: Time| {
+            let to_interval =
+                |(from, to): &(Time, Time)| from.0.saturating_sub(time.0).max(time.0.saturating_sub(to.0));
+            intervals.iter().map(to_interval).min().unwrap_or(u64::MAX)
+        };
         let mut closest = Vec::new();
+        self.for_each_line(
+            |time| distance(time) <= FARTHEST_NS,
+            |Line { time, text, .. }| {
+                if text.starts_with(START_MARK) {
+                    return;
+                }
+                let is_ordinary = ordinary.contains(&log_line_kind(text.as_bytes()));
+                let line = LogLine { node: self.node.clone(), time_ns: time, text: shortened(text, CHARS_MAX) };
+                closest.push(CloseLine { is_ordinary, distance_ns: distance(time), line });
+                closest.sort_by_key(|close| (close.is_ordinary, close.distance_ns));
+                closest.truncate(LINES_OF_NODE_MAX);
+            },
+        );
+        closest
+    }
+
+    /// Visits the lines of the wanted times, without colors and secrets. What can't be read explains nothing, so errors only end it.
+    fn for_each_line(&self, is_wanted: impl Fn(Time) -> bool, mut visit: impl FnMut(Line)) {
+        let Some(last) = self.sizes.iter().rposition(|(time, _)| is_wanted(*time)) else { return };
+        let Ok(mut log) = self.open().map(BufReader::new) else { return };
         let mut bytes = Vec::new();
         let mut end = 0;
-        for (time, size) in &self.sizes {
-            let distance = |(from, to): &(Time, Time)| from.0.saturating_sub(time.0).max(time.0.saturating_sub(to.0));
-            let distance = intervals.iter().map(distance).min().unwrap_or(u64::MAX);
+        for (time, size) in &self.sizes[..=last] {
+            let is_wanted = is_wanted(*time);
             while end < *size {
+                let offset = end;
                 bytes.clear();
-                let read = log.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut bytes)?;
-                if read == 0 {
-                    return Ok(closest);
-                }
+                let Ok(read @ 1..) = log.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut bytes) else { return };
                 end += read as u64;
                 if !bytes.ends_with(b"\n") {
-                    end += log.skip_until(b'\n')? as u64;
+                    end += log.skip_until(b'\n').unwrap_or(0) as u64;
                 }
-                if distance > FARTHEST_NS {
-                    continue;
-                }
-                let text = without_colors(String::from_utf8_lossy(&bytes).trim_end());
                 // Zeros are the part that was rotated.
-                if !text.is_empty() && !text.starts_with('\0') {
-                    let line =
-                        LogLine { node: self.node.clone(), time_ns: *time, text: shortened(masked(&text), CHARS_MAX) };
-                    closest.push((distance, line));
-                    closest.sort_by_key(|(distance, _)| *distance);
-                    closest.truncate(LINES_OF_NODE_MAX);
+                if is_wanted && bytes[0] != 0 {
+                    let text = without_colors(String::from_utf8_lossy(&bytes).trim_end());
+                    if !text.is_empty() {
+                        visit(Line { time: *time, offset, text: masked(&text).into() });
+                    }
                 }
             }
         }
-        Ok(closest)
     }
 }
 
@@ -236,11 +374,21 @@ mod tests {
         let sizes = (0..100).map(|line| (Time(line * 100_000_000), (line + 1) * length)).collect();
         let log = Log { node: "n1".into(), path, sizes };
         let read = Time(5_000_000_000);
-        let found = log.around(&[(read, read)]).unwrap();
-        let mut texts: Vec<&str> = found.iter().map(|(_, line)| line.text.as_str()).collect();
+        let found = log.around(&[(read, read)], &BTreeSet::new());
+        let mut texts: Vec<&str> = found.iter().map(|close| close.line.text.as_str()).collect();
         texts.sort_unstable();
         assert_eq!(texts, ["line 48", "line 49", "line 50", "line 51", "line 52"]);
-        assert!(log.around(&[(Time(60_000_000_000), Time(60_000_000_000))]).unwrap().is_empty());
+        assert!(log.around(&[(Time(60_000_000_000), Time(60_000_000_000))], &BTreeSet::new()).is_empty());
+    }
+
+    #[test]
+    fn the_banner_of_a_restart_does_not_hide_a_new_line() {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&log, "server 1\nserver 2\nlog is torn\n").unwrap();
+        let sizes = vec![(Time(0), 9), (Time(20), 18), (Time(30), 30)];
+        let all = vec![Log { node: "n1".into(), path: log.path().into(), sizes }];
+        let lines = Logs { all, ended_at: None, first_fault_at: Time(10) }.closest(&[(Time(20), Time(20))], |_| true);
+        assert_eq!(Vec::from_iter(lines.iter().map(|line| line.text.as_str())), ["log is torn"]);
     }
 
     #[tokio::test]
@@ -254,8 +402,8 @@ mod tests {
         let logs = watch.finish(&recorder);
         fs::write(&path, "panic: in the run\npanic: the other nodes are gone\n").unwrap();
 
-        let lines = logs.0[0].around(&[(Time(0), recorder.now())]).unwrap();
-        assert_eq!(lines.iter().map(|(_, line)| line.text.as_str()).collect::<Vec<_>>(), ["panic: in the run"]);
+        let lines = logs.closest(&[(Time(0), recorder.now())], |_| true);
+        assert_eq!(lines.iter().map(|line| line.text.as_str()).collect::<Vec<_>>(), ["panic: in the run"]);
         let matches = rashomon_description::logs::scan(&path, logs.size(NodeId(1)), &[], &["panic:".into()]).unwrap();
         assert_eq!(matches.len(), 1, "{matches:?}");
     }

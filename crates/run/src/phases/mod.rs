@@ -6,6 +6,7 @@
 mod after_faults;
 mod catch_up;
 mod earlier_data;
+mod event_list;
 mod events;
 mod faults;
 mod files;
@@ -94,7 +95,8 @@ pub(crate) async fn run_until(
         let observations = observe(plan, folder, inside, &stop, &progress).await?;
         let mut checked = observations.check(plan, folder, started_at)?;
         checked.add_opened_files(&OpenedFiles::of_children(), folder.path(), started_at);
-        let saved = checked.save(folder);
+        checked.collect_events();
+        let saved = checked.save(folder).inspect(|()| checked.save_events(folder));
         Ok((checked, saved))
     }
     .await;

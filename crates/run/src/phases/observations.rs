@@ -6,6 +6,7 @@ use anyhow::{Context, Result};
 use jiff::Timestamp;
 use rashomon_command::OpenedFiles;
 use rashomon_core::{NodeId, Time};
+use rashomon_events::Events;
 use rashomon_history::{History, HistoryError, read_history};
 use rashomon_plan::{CheckResult, DamagedNode, FinalState, FinishedRun, MissedFiles, Plan};
 use rashomon_report::{Leadership, NodeEvent, Remark, VerdictFile};
@@ -61,6 +62,8 @@ pub(crate) struct ObservedRun {
     pub(crate) rows: Vec<(String, String)>,
     /// When the nodes wrote which part of their logs.
     pub(crate) logs: Logs,
+    /// What the supervisor has recorded, until [`Self::collect_events`] adds the rest.
+    pub(crate) events: Events,
     /// It is known after the check, because models are programs, too.
     pub(crate) loaded: LoadedFiles,
 }
@@ -116,9 +119,16 @@ impl Observations {
         });
         verdict.remarks.extend(stopped.into_iter().chain(self.long_run.remark));
         self.logs.move_to(&folder.nodes());
-        verdict.log_lines = verdict.anomalies.first().map_or_else(Vec::new, |first| self.logs.around(first));
+        self.logs.first_fault_at = run.history.nemesis().next().map_or(run.clients_started_at, |first| first.time);
         verdict.system_version = self.system_version.or(verdict.system_version);
-        Ok(ObservedRun { run, verdict, rows: self.rows, logs: self.logs, loaded: LoadedFiles::default() })
+        Ok(ObservedRun {
+            run,
+            verdict,
+            rows: self.rows,
+            logs: self.logs,
+            events: Events::default(),
+            loaded: LoadedFiles::default(),
+        })
     }
 }
 
@@ -134,6 +144,6 @@ impl ObservedRun {
     /// Writes the plan, the verdict and the report, and frees disk space.
     pub(crate) fn save(&self, folder: &RunFolder) -> Result<()> {
         let rows = Vec::from_iter(self.rows.iter().map(|(name, value)| (name.as_str(), value.clone())));
-        files::save_real(&self.run, &self.verdict, &self.loaded, &rows, folder)
+        files::save_real(&self.run, &self.verdict, &self.loaded, &self.events, &rows, folder)
     }
 }

@@ -17,8 +17,17 @@ use super::no_links;
 use super::removed_runs::mark_removed;
 
 /// The files that a run writes to its folder. The plan is removed last, so that an interrupted `clean` finds the run again.
-const FILES: [&str; 6] =
-    ["history.jsonl", "history.jsonl.gz", "progress.json", "report.html", "verdict.json", "plan.json"];
+const FILES: [&str; 9] = [
+    super::events_file::EVENTS_FILE,
+    "trace.gz",
+    "holds.log",
+    "history.jsonl",
+    "history.jsonl.gz",
+    "progress.json",
+    "report.html",
+    "verdict.json",
+    "plan.json",
+];
 /// The files that a run writes to the folder of a node, besides the server's `data`. Logs may be compressed and rotated.
 const NODE_FILES: [&str; 5] = ["command", "processes.json", "node.log", "setup.log", CLIENT_LOG];
 

@@ -3,6 +3,7 @@
 mod clean;
 mod difference;
 mod disk_space;
+mod events_file;
 mod find;
 pub mod no_links;
 mod removed_runs;
@@ -25,6 +26,7 @@ use serde::Serialize;
 pub use clean::{Cleaning, Retention};
 pub use difference::first_different_line;
 pub(crate) use disk_space::{archive, disk_usage};
+pub use events_file::read_events;
 pub use find::{FoundResults, FoundRun, FoundSetting, FoundVerdict, RunState};
 
 /// The beginning of a warning that must also reach the user from a run in a child process.

@@ -1,6 +1,7 @@
 //! Shows where threads were held.
 
 use rashomon_core::Time;
+use rashomon_events::{Action, Event};
 use rashomon_report::describe::between;
 use rashomon_report::{OperationRecord, Remark, VerdictFile};
 use rashomon_supervisor::HeldThread;
@@ -30,6 +31,13 @@ pub(super) fn remark(holds: &[HeldThread], verdict: &VerdictFile) -> Option<Rema
     };
     sentences.push(format!("{HOLDS_FILE} lists all holds."));
     Some(Remark { title: title.into(), text: sentences.join(". "), source: None })
+}
+
+pub(super) fn event(hold: &HeldThread) -> Event {
+    let HeldThread { host, program, thread, from, to, place, .. } = hold;
+    let text = format!("thread {thread} of {program} was held for {} {place}", between(*from, *to));
+    let action = Action::Hold { text: rashomon_command::masked(&text).into(), until_ns: *to };
+    Event { time: *from, node: host.parse().ok(), action }
 }
 
 fn describe(hold: &HeldThread) -> String {

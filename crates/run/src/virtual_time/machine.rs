@@ -32,7 +32,10 @@ pub(super) fn properties(plan: &Plan) -> Properties {
     let is_fixed =
         |name: &str| REMOVED_VARIABLES.contains(&name) || FIXED_VARIABLES.iter().any(|(fixed, _)| *fixed == name);
     // Results must not list all variables of a user, even if the nodes inherit them.
-    for (name, value) in tested_variables(&named, false) {
+    let mut variables = tested_variables(&named, false);
+    // It is not part of the tested version, but programs copy it, and even its length can change a run.
+    variables.extend(std::env::var("PATH").map(|path| ("PATH".to_owned(), path)));
+    for (name, value) in variables {
         if !is_fixed(&name) {
             // The checksum is too short to confirm a guess of the value.
             let checksum = crc32fast::hash(value.as_bytes()) as u16;

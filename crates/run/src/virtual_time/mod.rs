@@ -8,6 +8,7 @@
 //! ```
 
 mod controller;
+mod events;
 mod holds;
 mod machine;
 mod messages;
@@ -29,7 +30,7 @@ use rashomon_binary::{CodeCache, Coverage};
 use rashomon_command::{OpenedFiles, OpenedPath, observe_children};
 use rashomon_core::{HoldSites, NodeId, Time};
 use rashomon_plan::Plan;
-use rashomon_supervisor::{Branch, Ending, HeldThread, Message, Options, Report, RunHash, Trace};
+use rashomon_supervisor::{Branch, Ending, HeldThread, Options, Report, RunHash, Trace};
 
 use crate::phases::{Observations, ObservedRun};
 use crate::process::{ChildRuns, command_with_input};
@@ -61,7 +62,7 @@ pub(crate) struct RunOptions {
     pub(crate) branch: Option<Branch>,
     /// When to pause the processes for a debugger.
     pub(crate) until: Option<Time>,
-    /// Whether to record the messages, and to keep the data of the servers. It does not change the run.
+    /// Whether to record messages and files, and to keep the data of the servers. It does not change the run.
     pub(crate) keeps_details: bool,
     /// See [`RunRequest::coverage`](crate::RunRequest::coverage).
     pub(crate) coverage: Option<Arc<Coverage>>,
@@ -120,9 +121,8 @@ pub(crate) fn simulate(
     let report = take(REPORT_FILE);
     ensure!(!children.is_stopped() || status.success(), "the run was stopped");
     let Some(report) = Report::from_bytes(&report) else { bail!("the supervisor failed ({status})") };
-    let Report {
-        ending, ended_at, hash, trace, messages, opened, rejected, holds, has_cpuid_faults, has_probes, ..
-    } = report;
+    let Report { ending, ended_at, hash, trace, events, opened, rejected, holds, has_cpuid_faults, has_probes, .. } =
+        report;
     let rejected = Some(rejected.join(", ")).filter(|calls| !calls.is_empty());
     let hint = rejected.iter().map(|calls| format!("\nthese system calls failed because of virtual time: {calls}"));
     let hint = String::from_iter(hint);
@@ -153,7 +153,7 @@ pub(crate) fn simulate(
     let hash = hash.with(&history.context("reading back what was recorded")?);
     observe_children(folder.path(), false);
     let mut checked = observations.check(plan, folder, started_at)?;
-    checked.run.lamport = messages::diagram(&checked, &messages);
+    checked.events = events::prepared(events, &holds);
     checked.rows.push(("virtual time".into(), ended_at.to_string()));
     checked.rows.extend(rejected.map(|calls| ("rejected system calls".into(), calls)));
     checked.add_opened_files(&all_opened(opened), Path::new(RUN_FOLDER), started_at);
@@ -240,7 +240,7 @@ fn supervisor_command(children: &ChildRuns, plan: &Plan, options: &RunOptions, f
             until: options.until,
             time_limit: Duration::from_millis(plan.time_limit_ms) * 2 + EXTRA_TIME,
             spin_loops,
-            records_messages: options.keeps_details,
+            records_events: options.keeps_details,
             has_holds: !hold_sites.is_empty(),
             holds_in_code: !options.skips_holds_in_code && hold_sites.iter().any(|sites| sites.are_in_code()),
             stops_at_all_calls: hold_sites.contains(&HoldSites::Call),

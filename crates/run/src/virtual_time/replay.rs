@@ -105,7 +105,7 @@ impl VirtualRun {
         if hash != self.hash {
             return second.forget_data();
         }
-        self.checked.run.lamport = checked.run.lamport;
+        self.checked.events = checked.events;
         no_links::remove_folder(&folder.nodes())?;
         fs::rename(second.nodes(), folder.nodes()).context("keeping the data of the servers")?;
         second.remove()
@@ -116,12 +116,16 @@ impl VirtualRun {
         let hash = self.hash.to_string();
         let machine = self.machine();
         self.checked.verdict.replay.get_or_insert(Replay { hash, machine, ..Replay::default() });
+        self.checked.collect_events();
+        self.checked.run.lamport = super::messages::diagram(&self.checked);
         self.checked.save(folder)?;
         // Only the whole plan has the same hash, also if a violation has ended the run early.
         write_json(&folder.plan(), &PlanOfRun { plan: &self.checked.run.plan, loaded: &self.checked.loaded })?;
         let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
         packed.write_all(&self.trace.to_bytes())?;
-        write_bytes(&folder.path().join(TRACE_FILE), &packed.finish()?)
+        write_bytes(&folder.path().join(TRACE_FILE), &packed.finish()?)?;
+        self.checked.save_events(folder);
+        Ok(())
     }
 }
 

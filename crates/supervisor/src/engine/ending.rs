@@ -46,11 +46,7 @@ impl Supervisor {
     pub(super) fn finish(mut self, ending: Ending) -> Report {
         let since_origin = |time: Time| Time(time.0.saturating_sub(self.trace.origin.0));
         let ended_at = since_origin(self.clock.now());
-        let mut messages = self.network.take_messages();
-        for message in &mut messages {
-            message.sent_at = since_origin(message.sent_at);
-            message.received_at = message.received_at.map(since_origin);
-        }
+        let events = self.network.recorder.finish(since_origin);
         for hold in &mut self.held_threads {
             hold.from = since_origin(hold.from);
             hold.to = since_origin(hold.to);
@@ -68,7 +64,7 @@ impl Supervisor {
             ended_at,
             hash: self.trace.hash,
             trace: self.trace,
-            messages,
+            events,
             has_cpuid_faults: self.has_cpuid_faults,
             holds: self.held_threads,
             coverage: self.options.coverage.map(|_| self.programs.coverage()).unwrap_or_default(),

@@ -42,7 +42,7 @@ impl Supervisor {
             }
             self.opened.add(access);
         }
-        let handled = self.handle(&mut call);
+        let handled = self.handle_and_record(&mut call);
         if self.ending.is_some() {
             return Ok(Attempt::Waiting);
         }

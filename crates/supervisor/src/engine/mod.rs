@@ -19,6 +19,7 @@ mod network;
 mod new_program;
 pub(crate) mod procfs;
 mod random;
+mod recorder;
 mod scheduler;
 mod seccomp;
 mod spin;

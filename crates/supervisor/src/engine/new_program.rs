@@ -57,6 +57,7 @@ impl Supervisor {
         // As in Linux, a new program keeps its alarm, but no POSIX timers.
         self.timers.retain(|(owner, timer), _| *owner != id || !matches!(timer, TimerId::Posix(_)));
         self.note_program(id);
+        self.record_start(host, id);
 
         let registers = Tracee(id).registers()?;
         if self.make_deterministic(id, host, registers).is_err() {

@@ -30,7 +30,7 @@ fn supervise_the_job() {
     let seed = arguments.next().unwrap().parse().unwrap();
     let spin_limit = Duration::from_millis(arguments.next().unwrap().parse().unwrap());
     let kernel = job.lines().find_map(|line| line.strip_prefix(KERNEL_ARGUMENT)).unwrap_or("none").parse().unwrap();
-    let options = Options { spin_limit, kernel, records_messages: true, ..Options::new(seed) };
+    let options = Options { spin_limit, kernel, records_events: true, ..Options::new(seed) };
     let mut files = PrivateFiles::default();
     files.keep_named_in(&job);
     files.mount().unwrap();

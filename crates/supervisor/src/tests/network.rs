@@ -66,7 +66,12 @@ fn hosts_notice_faults_as_in_linux() {
     assert_eq!(observed, ["full-backlog"]);
     let (second, _) = check("hosts_", "all").unwrap();
     assert_eq!(first.trace.first_difference(&second.trace), None);
-    let large_write = &first.messages[0];
-    assert_eq!((large_write.len, large_write.received_at.is_some()), (2_000_000, true));
+    let mut messages = first.events.list.iter().filter_map(|event| match &event.action {
+        rashomon_events::Action::Message(message) => Some(message),
+        _ => None,
+    });
+    let large_write = messages.next().unwrap();
+    assert_eq!((large_write.content.len, large_write.arrived_ns.is_some()), (2_000_000, true));
+    assert!(large_write.content.is_cut);
     assert!(check("hosts_", "none").unwrap().1.is_empty());
 }

@@ -143,7 +143,9 @@ fn a_service_may_exit_while_its_dependency_is_down() {
         let kill = "{ at = '2s', duration = '3s', name = 'kill', target = 'n1' }";
         let run = Project::compose(&services).with_fault(kill, environment);
         expect_no_crash(&run);
-        expect_listed(&run, "excused: n1 was down");
+        // The report has the role between these.
+        expect_listed(&run, "excused: ");
+        expect_listed(&run, "n1 was down");
         expect_listed(&run, "restarted at the end of a fault");
     }
 }

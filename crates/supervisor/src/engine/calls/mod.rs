@@ -14,6 +14,7 @@ mod cores;
 mod descriptor_cache;
 mod descriptors;
 mod epoll;
+mod file_events;
 mod file_status;
 mod file_times;
 mod futex;
@@ -52,6 +53,7 @@ use rashomon_core::Time;
 
 use super::Supervisor;
 use super::memory::{Memory, Ptr};
+use super::recorder::EventId;
 use crate::sys::Registers;
 use crate::{Ending, HostId};
 pub(super) use async_io::Completions;
@@ -94,6 +96,8 @@ pub(super) struct Call {
     sync: Option<PendingSync>,
     /// The file for which it waits. Another thread may close the descriptor meanwhile, and use its number again.
     file: Option<File>,
+    /// The event that gets its result.
+    event: Option<EventId>,
 }
 
 pub(super) enum Action {
@@ -146,6 +150,7 @@ impl Call {
             done: 0,
             sync: None,
             file: None,
+            event: None,
         }
     }
 

@@ -67,11 +67,14 @@ impl Supervisor {
             Request::Hello => {
                 // The caller will send `StartClock` when its set-up is done.
                 self.is_clock_started = false;
+                self.network.recorder.is_setting_up = true;
                 response.send(Ok(()))
             }
             Request::StartClock => {
-                self.trace.origin = self.clock.now();
+                // The caller has just started its own clock, and may have been preempted since.
+                self.trace.origin = call.started_at;
                 self.is_clock_started = true;
+                self.network.recorder.is_setting_up = false;
                 response.send(Ok(()))
             }
             Request::AddHost(name) => response.send(self.add_host(name)),
@@ -129,6 +132,7 @@ impl Supervisor {
         let host = Host::create()?;
         let (namespace, path) = with_fixed_path(&host.namespace)?;
         self.hosts.push(Host { namespace, ..host });
+        self.network.recorder.add_host(id, &name);
         self.trace.hosts.push(name);
         Ok((id, path))
     }
@@ -195,12 +199,17 @@ impl Supervisor {
             // The supervisor applies this delay. The disk would wait in real time.
             host.slow_sync = std::mem::take(&mut failures.slow_sync);
         }
-        let disk = host.disk.as_ref().ok_or_else(|| io::Error::other("the host has no disk"))?;
+        let disk = self.host(id).disk.as_ref().ok_or_else(|| io::Error::other("the host has no disk"))?;
         let remounts = matches!(request, DiskRequest::LoseUnsynced { .. });
+        let snapshot = (remounts && self.network.recorder.watches(id)).then(|| disk.snapshot());
         let loss = request.apply(disk)?;
+        let losses = snapshot.map(|snapshot| disk.losses_since(&snapshot)).unwrap_or_default();
         if remounts {
             let mount_point = disk.mount_point().to_owned();
             self.metadata.note_disk(id, &mount_point);
+        }
+        for (path, lost) in losses {
+            self.record(id, rashomon_events::Action::Loss { path: path.to_string_lossy().into(), lost });
         }
         Ok(loss)
     }

@@ -2,19 +2,30 @@
 
 use nix::errno::Errno;
 
-use super::packets::{Payload, Route, Segment};
+use super::messages::MessageEnd;
+use super::packets::{Packet, Payload, Route, Segment};
 use super::{Network, SocketId, State};
 
 impl Network {
-    pub(super) fn arrive(&mut self, sender: SocketId, route: Route, payload: Payload) {
+    pub(super) fn arrive(&mut self, Packet { sender, route, payload, message, .. }: Packet) {
+        if let Some(message) = message {
+            self.record_arrival(message);
+        }
         match payload {
             Payload::Connect => self.handle_connect(sender, route),
-            Payload::Segment(receiver, segment) => self.handle_segment(sender, receiver, route, segment),
-            Payload::Datagram(datagram) => self.handle_datagram(sender, route, datagram),
+            Payload::Segment(receiver, segment) => self.handle_segment(sender, receiver, route, segment, message),
+            Payload::Datagram(datagram) => self.handle_datagram(sender, route, datagram, message),
         }
     }
 
-    pub(super) fn handle_segment(&mut self, sender: SocketId, receiver: SocketId, route: Route, segment: Segment) {
+    pub(super) fn handle_segment(
+        &mut self,
+        sender: SocketId,
+        receiver: SocketId,
+        route: Route,
+        segment: Segment,
+        message: Option<MessageEnd>,
+    ) {
         let is_expected = |state: &State| match state {
             State::Connecting => matches!(segment, Segment::Accept | Segment::Reject),
             state => *state == State::Connected(sender),
@@ -33,7 +44,7 @@ impl Network {
                 self.send_segment(receiver, Segment::Reject);
                 self.fail(receiver, Errno::ECONNRESET);
             }
-            Segment::Data(bytes) => socket.push(None, bytes),
+            Segment::Data(bytes) => socket.push(None, bytes, message),
             Segment::Repeat(_) => {}
             Segment::Finish => {
                 socket.has_received_all = true;

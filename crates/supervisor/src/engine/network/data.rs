@@ -82,7 +82,7 @@ impl Network {
         let bytes = &outgoing.bytes[..len];
         let message = match socket.last_message {
             Some(end) if outgoing.is_continuation => self.extend_message(end, bytes),
-            _ => self.record_message(route, bytes),
+            _ => self.record_message(id, route, bytes),
         };
         self.socket(id).last_message = message;
         let packet = self.new_packet(id, route, Payload::Segment(peer, Segment::Data(bytes.into())));
@@ -127,17 +127,21 @@ impl Network {
         if reports_error && let Some(error) = socket.take_error(program_end) {
             return Err(error);
         }
-        let Some(&(header, ref first_packet)) = socket.inbox.front() else { return receive_from_empty(socket) };
-        let len = if socket.is_datagram { first_packet.len() } else { max.min(socket.inbox_len) };
+        let Some(first_packet) = socket.inbox.front() else { return receive_from_empty(socket) };
+        let header = first_packet.header;
+        let len = if socket.is_datagram { first_packet.bytes.len() } else { max.min(socket.inbox_len) };
         if is_peek {
             return Ok(Received { header, bytes: socket.peek(len) });
         }
-        let bytes = socket.pop(len);
+        let (bytes, messages) = socket.pop(len);
         socket.announce_if_empty(program_end);
         if let State::Connected(peer) = socket.state
             && self.is_window_open(&self.sockets[&id])
         {
             self.resume_flow(peer);
+        }
+        for message in messages {
+            self.record_read(message);
         }
         Ok(Received { header, bytes })
     }

@@ -8,6 +8,7 @@ use nix::errno::Errno;
 use nix::libc::{self, SOL_IP, SOL_IPV6};
 use rashomon_core::Time;
 
+use super::messages::MessageEnd;
 use super::packets::{Endpoint, Payload, Route};
 use super::{Network, Sent, Socket, SocketId};
 use crate::HostId;
@@ -106,7 +107,7 @@ impl Network {
     }
 
     fn transmit_datagram(&mut self, sender: SocketId, route: Route, datagram: Datagram) {
-        let message = self.record_message(route, &datagram.bytes);
+        let message = self.record_message(sender, route, &datagram.bytes);
         let copies = if self.hits(route, |faults| faults.duplicate_per_mille) { 2 } else { 1 };
         for datagram in std::iter::repeat_n(datagram, copies) {
             let mut packet = self.new_packet(sender, route, Payload::Datagram(datagram));
@@ -152,7 +153,13 @@ impl Network {
         is_host_member && socket.options.is_on(SOL_IP, libc::IP_MULTICAST_ALL)
     }
 
-    pub(super) fn handle_datagram(&mut self, sender: SocketId, route: Route, datagram: Datagram) {
+    pub(super) fn handle_datagram(
+        &mut self,
+        sender: SocketId,
+        route: Route,
+        datagram: Datagram,
+        message: Option<MessageEnd>,
+    ) {
         let Datagram { destination, hop_limit, traffic_class, bytes } = datagram;
         let from = route.from.address;
         let receivers = if self.is_group(destination.ip()) {
@@ -176,7 +183,7 @@ impl Network {
         };
         for id in receivers {
             if self.window(&self.sockets[&id]) > 0 {
-                self.socket(id).push(Some(header), bytes.clone());
+                self.socket(id).push(Some(header), bytes.clone(), message);
             }
         }
     }

@@ -102,8 +102,7 @@ impl Network {
         }
         self.acknowledge(id, &packet);
         self.schedule_flow(id);
-        self.record_arrival(&packet);
-        self.arrive(packet.sender, packet.route, packet.payload);
+        self.arrive(packet);
     }
 
     fn is_lost(&mut self, packet: &Packet) -> bool {

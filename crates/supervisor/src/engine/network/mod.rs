@@ -15,6 +15,7 @@ mod flows;
 mod links;
 mod listener_table;
 mod listeners;
+mod messages;
 mod option_table;
 mod options;
 mod packets;
@@ -32,7 +33,8 @@ use nix::poll::PollTimeout;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use rashomon_core::Time;
 
-use crate::{HostId, Message, Options};
+use super::recorder::Recorder;
+use crate::{HostId, Options};
 pub(super) use addresses::interface_index;
 use behaviors::Behaviors;
 pub(super) use data::{Outgoing, Received, Sent};
@@ -79,8 +81,8 @@ pub(super) struct Network {
     /// Where the search for a free port starts.
     next_ports: BTreeMap<HostId, u16>,
     next_id: u64,
-    /// `None` if they are not recorded.
-    messages: Option<Vec<Message>>,
+    /// Files and processes use it, too, so that all events have one order.
+    pub(super) recorder: Recorder,
 }
 
 impl Network {
@@ -100,7 +102,7 @@ impl Network {
             events: BTreeSet::new(),
             next_ports: BTreeMap::new(),
             next_id: 0,
-            messages: options.records_messages.then(Vec::new),
+            recorder: Recorder::new(options.records_events),
         })
     }
 
@@ -209,9 +211,5 @@ impl Network {
             // Other processes may still have doorbells that were replaced.
             events.resize(2 * count, EpollEvent::empty());
         }
-    }
-
-    pub(super) fn take_messages(&mut self) -> Vec<Message> {
-        self.messages.take().unwrap_or_default()
     }
 }

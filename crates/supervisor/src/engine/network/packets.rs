@@ -6,14 +6,13 @@ use std::time::Duration;
 use rashomon_core::Time;
 
 use super::datagrams::Datagram;
+use super::messages::MessageEnd;
 use super::timeouts::{MAX_RETRANSMISSION, MIN_RETRANSMISSION};
 use super::{Network, SocketId};
 use crate::engine::clock::after;
-use crate::{Disturbance, HostId, Link, Message};
+use crate::{Disturbance, HostId, Link};
 
 const LOOPBACK_LATENCY: Duration = Duration::from_micros(10);
-const RECORDED_BYTES: usize = 160;
-const MAX_MESSAGES: usize = 1 << 20;
 
 #[derive(Clone, Copy)]
 pub(super) struct Endpoint {
@@ -72,13 +71,6 @@ pub(super) struct Packet {
 pub(super) enum Obstacle {
     Lost,
     FullWindow,
-}
-
-/// A recorded message so far. It grows if its write continues after a wait.
-#[derive(Clone, Copy)]
-pub(super) struct MessageEnd {
-    index: usize,
-    len: usize,
 }
 
 impl Endpoint {
@@ -173,41 +165,5 @@ impl Network {
     /// Decides whether a fault with this probability hits a packet.
     pub(super) fn hits(&mut self, route: Route, per_mille: impl Fn(&Disturbance) -> u16) -> bool {
         route.link().is_some_and(|link| self.links.hits(link, per_mille))
-    }
-
-    /// `None` if it is not recorded.
-    pub(super) fn record_message(&mut self, route: Route, bytes: &[u8]) -> Option<MessageEnd> {
-        let messages = self.messages.as_mut()?;
-        let index = messages.len();
-        if route.link().is_none() || bytes.is_empty() || index >= MAX_MESSAGES {
-            return None;
-        }
-        messages.push(Message {
-            from: route.from.address,
-            to: route.to.address,
-            sent_at: self.now,
-            received_at: None,
-            len: bytes.len(),
-            start: bytes[..bytes.len().min(RECORDED_BYTES)].into(),
-        });
-        Some(MessageEnd { index, len: bytes.len() })
-    }
-
-    pub(super) fn extend_message(&mut self, end: MessageEnd, bytes: &[u8]) -> Option<MessageEnd> {
-        let message = &mut self.messages.as_mut()?[end.index];
-        message.start.extend(bytes.iter().take(RECORDED_BYTES - message.start.len()));
-        message.len += bytes.len();
-        message.received_at = None;
-        Some(MessageEnd { len: message.len, ..end })
-    }
-
-    pub(super) fn record_arrival(&mut self, packet: &Packet) {
-        if let Some(messages) = &mut self.messages
-            && let Some(MessageEnd { index, len }) = packet.message
-            && messages[index].len == len
-        {
-            // Of a duplicated datagram, the first copy counts.
-            messages[index].received_at.get_or_insert(self.now);
-        }
     }
 }

@@ -10,8 +10,8 @@ use nix::poll::PollFlags;
 
 use super::buffers::SendBuffer;
 use super::listeners::AcceptQueue;
+use super::messages::MessageEnd;
 use super::options::SocketOptions;
-use super::packets::MessageEnd;
 use super::timeouts::SocketTimer;
 use super::{DatagramHeader, Doorbell};
 use crate::HostId;
@@ -29,6 +29,15 @@ pub(in crate::engine) enum State {
     Connected(SocketId),
     /// The connection was refused or reset, or has timed out.
     Failed,
+}
+
+/// The part of a packet that no program has read yet.
+pub(super) struct UnreadPacket {
+    /// Only a datagram has one.
+    pub(super) header: Option<DatagramHeader>,
+    pub(super) bytes: VecDeque<u8>,
+    /// The recorded message that is complete with it.
+    message: Option<MessageEnd>,
 }
 
 /// Addresses of IPv4 are stored as such, also in a socket of IPv6.
@@ -52,8 +61,8 @@ pub(in crate::engine) struct Socket {
     pub(in crate::engine) has_timeout: bool,
     /// `None` until a program has accepted the connection.
     pub(super) doorbell: Option<Doorbell>,
-    /// The packets that have arrived. Only datagrams have a header.
-    pub(super) inbox: VecDeque<(Option<DatagramHeader>, VecDeque<u8>)>,
+    /// The packets that have arrived.
+    pub(super) inbox: VecDeque<UnreadPacket>,
     /// In bytes.
     pub(super) inbox_len: usize,
     pub(super) send_buffer: SendBuffer,
@@ -112,7 +121,7 @@ impl Socket {
 
     /// What `FIONREAD` returns.
     pub(in crate::engine) fn readable_len(&self) -> usize {
-        if self.is_datagram { self.inbox.front().map_or(0, |(_, bytes)| bytes.len()) } else { self.inbox_len }
+        if self.is_datagram { self.inbox.front().map_or(0, |packet| packet.bytes.len()) } else { self.inbox_len }
     }
 
     /// Whether a stream has received some of this many bytes, and may still get the rest.
@@ -267,26 +276,28 @@ impl Socket {
         }
     }
 
-    pub(super) fn push(&mut self, header: Option<DatagramHeader>, bytes: Vec<u8>) {
+    pub(super) fn push(&mut self, header: Option<DatagramHeader>, bytes: Vec<u8>, message: Option<MessageEnd>) {
         self.inbox_len += bytes.len();
-        self.inbox.push_back((header, bytes.into()));
+        self.inbox.push_back(UnreadPacket { header, bytes: bytes.into(), message });
         self.announce();
     }
 
     /// Copies the first bytes of the inbox.
     pub(super) fn peek(&self, len: usize) -> Vec<u8> {
-        self.inbox.iter().flat_map(|(_, packet)| packet).copied().take(len).collect()
+        self.inbox.iter().flat_map(|packet| &packet.bytes).copied().take(len).collect()
     }
 
-    /// Removes the first bytes from the inbox, which must have that many.
-    pub(super) fn pop(&mut self, len: usize) -> Vec<u8> {
+    /// Removes the first bytes from the inbox, which must have that many. Also returns the messages that end in them.
+    pub(super) fn pop(&mut self, len: usize) -> (Vec<u8>, Vec<MessageEnd>) {
+        let mut messages = Vec::new();
         let mut bytes = Vec::with_capacity(len);
-        while let Some((_, packet)) = self.inbox.front_mut() {
+        while let Some(UnreadPacket { bytes: packet, message, .. }) = self.inbox.front_mut() {
             let taken = packet.len().min(len - bytes.len());
             // An iterator would copy byte by byte.
             bytes.extend_from_slice(&packet.make_contiguous()[..taken]);
             packet.drain(..taken);
             if packet.is_empty() {
+                messages.extend(*message);
                 self.inbox.pop_front();
             }
             // This comes last, so that an empty datagram is removed, too.
@@ -295,6 +306,6 @@ impl Socket {
             }
         }
         self.inbox_len -= len;
-        bytes
+        (bytes, messages)
     }
 }

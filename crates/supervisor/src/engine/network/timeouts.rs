@@ -106,7 +106,7 @@ impl Network {
         }
         if !self.drop_if_cut(route.reversed()) {
             self.socket(id).timer.note_response(now);
-            self.handle_segment(id, peer, route, Segment::Repeat(0));
+            self.handle_segment(id, peer, route, Segment::Repeat(0), None);
         }
     }
 }

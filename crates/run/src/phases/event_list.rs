@@ -1,0 +1,67 @@
+//! Collects the events of a run that is saved, and explains its violations with them.
+
+use rashomon_command::masked;
+use rashomon_core::NodeEventKind;
+use rashomon_events::{Action, Event, Roles};
+use rashomon_plan::Plan;
+use rashomon_report::{NodeEvent, Verdict};
+use rashomon_trail::Tracer;
+
+use super::ObservedRun;
+use crate::results::RunFolder;
+
+/// So many violations get a trail, besides the first one of each kind. Each trail searches all events.
+const MAX_TRAILS: usize = 10;
+
+impl ObservedRun {
+    /// Adds the logs to what the supervisor has recorded, and the trails to the verdict.
+    pub(crate) fn collect_events(&mut self) {
+        let events = &mut self.events;
+        events.roles = roles(&self.run.plan);
+        if self.run.plan.is_long() && self.verdict.verdict == Verdict::Valid {
+            return events.omissions.push_str("A long run that is valid has no log lines here: see nodes/.\n");
+        }
+        self.logs.add_to(events);
+        if !events.has_details {
+            events.add(self.run.exits_and_restarts.iter().flat_map(exits));
+        }
+        if self.verdict.anomalies.is_empty() {
+            return;
+        }
+
+        let tracer = Tracer::new(&self.run.history, events);
+        let mut kinds = std::collections::BTreeSet::new();
+        for (position, anomaly) in self.verdict.anomalies.iter_mut().enumerate() {
+            if kinds.insert(anomaly.kind.clone()) || position < MAX_TRAILS {
+                anomaly.trail = tracer.follow(anomaly);
+            }
+        }
+        self.verdict.log_lines = self.logs.around(&self.verdict.anomalies[0]);
+    }
+
+    /// Call it last: on a full disk, the events must not take the space of other files.
+    pub(crate) fn save_events(&self, folder: &RunFolder) {
+        if let Err(error) = folder.write_events(&self.events) {
+            errln!("warning: `rashomon show` will only have the history of this run: {error:#}");
+        }
+    }
+}
+
+/// A role that all nodes have says nothing.
+fn roles(plan: &Plan) -> Roles {
+    let mut roles = Roles::default();
+    for (role, nodes) in plan.system.abilities().configuration.roles(plan) {
+        if nodes.len() < plan.nodes.into() {
+            roles.0.extend(nodes.into_iter().map(|node| (node, role.clone())));
+        }
+    }
+    roles
+}
+
+/// The logs have the starts.
+fn exits(event: &NodeEvent) -> impl Iterator<Item = Event> {
+    let action = Action::Exit { text: masked(&event.description).into(), is_failure: true };
+    let is_exit = matches!(event.kind, NodeEventKind::ExcusedExit | NodeEventKind::UnclearExit);
+    let times = event.times_ns.iter().filter(move |_| is_exit);
+    times.map(move |time| Event { time: *time, node: event.node.parse().ok(), action: action.clone() })
+}

@@ -1,0 +1,234 @@
+//! The events that carried one value, and what else happened to its messages, files and nodes.
+
+use std::collections::BTreeSet;
+use std::ops::{Range, RangeInclusive};
+
+use rashomon_core::{NodeId, Time};
+use rashomon_events::{Action, Event, FileCall, FileChange, Kind, Message};
+use rashomon_history::Operation;
+use rashomon_nemesis::FaultKind;
+use rashomon_verdict::statistics::FaultInterval;
+use rashomon_verdict::{Anomaly, Trail};
+
+use crate::Tracer;
+use crate::history::responder;
+use crate::subject::{Subject, operations_of};
+
+/// How long a message may still wait after a fault, until TCP sends it again.
+const RETRANSMISSION_US: u64 = 1_000_000;
+/// How long after a violation the removal of a file is still shown.
+const CLEANUP_US: u64 = 1_000_000;
+
+/// An event that has the value.
+pub(crate) struct Match<'a> {
+    pub(crate) event: &'a Event,
+    pub(crate) bytes: &'a [u8],
+    /// Where the value is in the bytes.
+    pub(crate) range: Range<usize>,
+}
+
+pub(crate) struct Journey<'a> {
+    pub(crate) tracer: &'a Tracer<'a>,
+    pub(crate) subject: Subject<'a>,
+    pub(crate) anomaly: &'a Anomaly,
+    /// The operations of the violation.
+    pub(crate) witness: Vec<&'a Operation>,
+    /// From the write to the violation, or to the end of the run.
+    pub(crate) period: RangeInclusive<Time>,
+    /// All in the period, in order.
+    pub(crate) matches: Vec<Match<'a>>,
+}
+
+impl<'a> Journey<'a> {
+    pub(crate) fn new(tracer: &'a Tracer<'a>, subject: Subject<'a>, anomaly: &'a Anomaly) -> Self {
+        let witness = operations_of(anomaly, tracer.history.operations());
+        let start = subject.writer.invoked;
+        let end = witness.iter().filter_map(|operation| operation.completed).max().filter(|end| *end > start);
+        let period = start..=end.unwrap_or(Time::MAX);
+        let matches = tracer.matches(&subject, period.clone()).collect();
+        Self { tracer, subject, anomaly, witness, period, matches }
+    }
+
+    pub(crate) fn trail(&self) -> Trail {
+        Trail { title: format!("the trail of {}", self.subject.pattern), summary: self.summary(), steps: self.steps() }
+    }
+
+    /// The nodes that have had the value, should have got it, or have responded to the witness.
+    pub(crate) fn nodes(&self) -> BTreeSet<NodeId> {
+        let responders = self.witness.iter().chain([&self.subject.writer]).filter_map(|it| responder(it));
+        self.matches.iter().flat_map(|found| found.event.nodes()).chain(responders).collect()
+    }
+
+    pub(crate) fn messages(&self) -> impl Iterator<Item = (&'a Event, &'a Message)> {
+        self.matches.iter().filter_map(|found| match &found.event.action {
+            Action::Message(message) => Some((found.event, message)),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn is_read_in_time(&self, message: &Message) -> bool {
+        message.read_ns.is_some_and(|time| self.period.contains(&time))
+    }
+
+    /// The first write of the value to each file of each node.
+    pub(crate) fn first_writes(&self) -> Vec<(&'a Event, &'a FileCall)> {
+        let mut files = BTreeSet::new();
+        let writes = self.matches.iter().filter_map(|found| Some((found.event, file_call(found.event)?)));
+        writes.filter(|(event, call)| call.error.is_none() && files.insert((event.node, &call.path))).collect()
+    }
+
+    /// If no write has the value: the writes of the node that has responded, while the operation ran.
+    pub(crate) fn writes_during_operation(&self) -> Vec<&'a Event> {
+        let writer = self.subject.writer;
+        let Some(end) = writer.completed.filter(|_| self.first_writes().is_empty()) else { return Vec::new() };
+        self.tracer
+            .between(writer.invoked..=end)
+            .iter()
+            .filter(|event| is_successful_write(event))
+            .filter(|event| event.node == responder(writer))
+            .collect()
+    }
+
+    /// The bytes of its file that the next power loss has dropped, if this write was not synced by then. Its record may be torn.
+    pub(crate) fn loss_after(&self, write: &Event) -> Option<&'a Event> {
+        let call = file_call(write).filter(|_| self.synced_at(write).is_none())?;
+        let later = self.tracer.between(write.time..=*self.period.end()).iter();
+        let mut losses = later.filter(|event| event.kind() == Kind::Loss && event.node == write.node).peekable();
+        let time = losses.peek()?.time;
+        let has_path = |loss: &&Event| matches!(&loss.action, Action::Loss { path, .. } if *path == call.path);
+        losses.take_while(|loss| loss.time == time).filter(has_path).find(|loss| loss.content().is_some())
+    }
+
+    /// Without a violation, nothing needs an explanation.
+    pub(crate) fn has_violation(&self) -> bool {
+        !self.anomaly.summary.is_empty()
+    }
+
+    /// When a sync first covered this write. `None` if none did in the period, before the disk lost anything.
+    pub(crate) fn synced_at(&self, write: &Event) -> Option<Time> {
+        let call = file_call(write)?;
+        if let FileChange::Write { is_synchronous: true, .. } = call.change {
+            return call.returned_ns;
+        }
+        let mut later = self.tracer.between(write.time..=*self.period.end()).iter();
+        let loss = later.find(|event| event.kind() == Kind::Loss && event.node == write.node);
+        let covers =
+            |it: &FileCall| it.change == FileChange::Sync && (it.file_id == call.file_id || it.path.is_empty());
+        let mut calls = self.later_calls(write, loss.map_or(*self.period.end(), |loss| loss.time));
+        let (_, sync) = calls.find(|(_, later)| covers(later) && later.returned_ns.is_some())?;
+        // A failed sync drops the pages, so no later one covers them.
+        sync.returned_ns.filter(|_| sync.error.is_none())
+    }
+
+    /// The first call that removes, replaces or truncates the file of this write. Servers do that routinely, so a power loss takes precedence.
+    pub(crate) fn removal_of(&self, write: &Event) -> Option<&'a Event> {
+        let FileCall { path, change: FileChange::Write { offset, .. }, .. } = file_call(write)? else { return None };
+        if !self.has_violation() || self.loss_after(write).is_some() {
+            return None;
+        }
+        let mut path = path;
+        // A server may drop the value from its memory first.
+        let end = self.period.end().plus_micros(CLEANUP_US);
+        for (event, later) in self.later_calls(write, end).filter(|(_, call)| call.error.is_none()) {
+            match &later.change {
+                FileChange::Rename { to } if later.path == *path => path = to,
+                FileChange::Rename { to } if to == path => return Some(event),
+                FileChange::Create | FileChange::Remove if later.path == *path => return Some(event),
+                FileChange::Resize { len } if later.path == *path && Some(*len) <= *offset => return Some(event),
+                _ => {}
+            }
+        }
+        None
+    }
+
+    /// The calls of the same node after this event, up to `end`.
+    fn later_calls(&self, earlier: &Event, end: Time) -> impl Iterator<Item = (&'a Event, &'a FileCall)> {
+        let events = self.tracer.between(earlier.time..=end).iter();
+        // Several events may have the same time.
+        let later = events.skip_while(move |event| !std::ptr::eq(*event, earlier)).skip(1);
+        later.filter(move |event| event.node == earlier.node).filter_map(|event| Some((event, file_call(event)?)))
+    }
+
+    /// The first kill or power loss of a node that has not ended at this time, in the period.
+    pub(crate) fn next_crash(&self, node: NodeId, time: Time) -> Option<&'a FaultInterval> {
+        self.tracer.faults_during(time..=*self.period.end()).find(|fault| is_crash_of(fault, node))
+    }
+
+    /// The faults between a message and its reader: the partition of its link, a pause of the receiver, and the next crash of the
+    /// receiver or else of the sender.
+    pub(crate) fn obstacles(&self, event: &Event, message: &Message) -> Vec<&'a FaultInterval> {
+        /// A message is rarely on its way for longer.
+        const LATENCY_US: u64 = 50_000;
+        let Some(receiver) = message.receiver else { return Vec::new() };
+        let cuts = |fault: &FaultInterval, from: NodeId, to: NodeId| {
+            fault.targets.drops.get(&to.to_string()).is_some_and(|senders| senders.contains(&from.to_string()))
+        };
+        let blocks = |fault: &&FaultInterval| match fault.known_kind() {
+            // TCP also needs the way back.
+            Some(FaultKind::Partition) => {
+                event.node.is_some_and(|it| cuts(fault, it, receiver) || cuts(fault, receiver, it))
+            }
+            Some(FaultKind::Pause) => hits(fault, receiver),
+            _ => false,
+        };
+        let blocking = self.tracer.faults_during(event.time..=event.time.plus_micros(LATENCY_US)).find(blocks);
+        let end = blocking.map_or(event.time, |fault| fault.ended_by(Time::MAX)).plus_micros(RETRANSMISSION_US);
+        let crashes = [Some(receiver), event.node].into_iter().filter_map(|node| self.next_crash(node?, event.time));
+        let crash = crashes.filter(|fault| fault.started_at <= end).min_by_key(|fault| fault.started_at);
+        blocking.into_iter().chain(crash).collect()
+    }
+}
+
+impl<'a> Tracer<'a> {
+    pub(crate) fn matches<'t, 's>(
+        &'t self,
+        subject: &'s Subject<'s>,
+        period: RangeInclusive<Time>,
+    ) -> impl Iterator<Item = Match<'t>> {
+        let first = self.carriers.partition_point(|(event, _)| event.time < *period.start());
+        let carriers = self.carriers[first..].iter().take_while(move |(event, _)| period.contains(&event.time));
+        carriers.filter_map(|(event, bytes)| Some(Match { event, bytes, range: subject.pattern.find(bytes)? }))
+    }
+
+    pub(crate) fn between(&self, period: RangeInclusive<Time>) -> &'a [Event] {
+        let list = &self.events.list;
+        let later = &list[list.partition_point(|event| event.time < *period.start())..];
+        &later[..later.partition_point(|event| event.time <= *period.end())]
+    }
+
+    pub(crate) fn faults_during(&self, period: RangeInclusive<Time>) -> impl Iterator<Item = &FaultInterval> {
+        let overlaps =
+            move |it: &&FaultInterval| it.started_at <= *period.end() && it.ended_by(Time::MAX) >= *period.start();
+        self.faults.iter().filter(overlaps).filter(|fault| fault.took_effect() || fault.has_halted_nodes())
+    }
+
+    /// Of those that began up to this time. A disk fault only counts if it has ended with a loss.
+    pub(crate) fn last_crash_or_disk_fault(&self, node: NodeId, time: Time) -> Option<&FaultInterval> {
+        let has_lost = |fault: &FaultInterval| self.losses_in(fault, node).any(|loss| loss.time <= time);
+        let is_disk = |fault: &FaultInterval| fault.known_kind() == Some(FaultKind::Disk) && hits(fault, node);
+        let mut earlier = self.faults.iter().filter(|fault| fault.started_at <= time && fault.failed.is_none());
+        earlier.rfind(|fault| is_crash_of(fault, node) || is_disk(fault) && has_lost(fault))
+    }
+
+    /// What the disk of a node has lost in this fault.
+    pub(crate) fn losses_in(&self, fault: &FaultInterval, node: NodeId) -> impl Iterator<Item = &'a Event> + use<'a> {
+        let events = self.between(fault.started_at..=fault.ended_by(Time::MAX)).iter();
+        events.filter(move |event| event.kind() == Kind::Loss && event.node == Some(node))
+    }
+}
+
+pub(crate) fn file_call(event: &Event) -> Option<&FileCall> {
+    if let Action::File(call) = &event.action { Some(call) } else { None }
+}
+
+pub(crate) fn is_successful_write(event: &Event) -> bool {
+    event.content().is_some() && file_call(event).is_some_and(|call| call.error.is_none())
+}
+
+pub(crate) fn hits(fault: &FaultInterval, node: NodeId) -> bool {
+    fault.targets.nodes.contains(&node.to_string())
+}
+
+pub(crate) fn is_crash_of(fault: &FaultInterval, node: NodeId) -> bool {
+    matches!(fault.known_kind(), Some(FaultKind::Kill | FaultKind::Power)) && hits(fault, node)
+}

@@ -1,0 +1,75 @@
+//! Follows the value of a violation through the events of a run: who sent it, who wrote it to a file, and where it was lost.
+//!
+//! It knows no protocol and no file format. `subject.rs` chooses the value, `pattern.rs` finds it in bytes, and `journey.rs` collects its
+//! events. `steps.rs` and `summary.rs` describe them. They state what happened, never that it is the cause.
+//!
+//! ```
+//! use rashomon_trail::Tracer;
+//!
+//! let (history, events) = Default::default();
+//! assert!(Tracer::new(&history, &events).follow_operation(0).is_none());
+//! ```
+
+mod crash;
+mod history;
+mod journey;
+mod pattern;
+mod steps;
+mod subject;
+mod summary;
+#[cfg(test)]
+mod tests;
+
+use std::borrow::Cow;
+
+use rashomon_events::{Action, Event, Events};
+use rashomon_history::History;
+use rashomon_verdict::statistics::{FaultInterval, fault_intervals};
+use rashomon_verdict::{Anomaly, KnownKind, Trail};
+
+pub use history::events_of;
+use journey::Journey;
+use subject::Subject;
+
+/// A run in which values can be followed.
+pub struct Tracer<'a> {
+    history: &'a History,
+    events: &'a Events,
+    faults: Vec<FaultInterval>,
+    /// The events that can carry a value, each with the bytes to search.
+    carriers: Vec<(&'a Event, Cow<'a, [u8]>)>,
+}
+
+impl<'a> Tracer<'a> {
+    /// The events need not include those of the history.
+    #[must_use]
+    pub fn new(history: &'a History, events: &'a Events) -> Self {
+        let with_bytes = |event: &'a Event| match &event.action {
+            Action::Log { line, .. } => Some((event, line.as_bytes().into())),
+            _ => Some((event, event.content()?.decoded())),
+        };
+        let carriers = events.list.iter().filter_map(with_bytes).collect();
+        Self { history, events, faults: fault_intervals(history), carriers }
+    }
+
+    /// `None` if the violation names no value that a client has written, and is no crash.
+    #[must_use]
+    pub fn follow(&self, anomaly: &Anomaly) -> Option<Trail> {
+        if anomaly.kind == KnownKind::CRASH {
+            return self.before_crash(anomaly).filter(|_| self.events.has_details);
+        }
+        let subject = Subject::of_anomaly(anomaly, self.history.operations())?;
+        let journey = Journey::new(self, subject, anomaly);
+        // Otherwise the trail would only repeat the witness.
+        let adds_something = self.events.has_details || anomaly.operations.is_empty() || !journey.matches.is_empty();
+        adds_something.then(|| journey.trail())
+    }
+
+    /// Follows a value of the operation whose invocation has this index, to the end of the run. `None` if it writes none.
+    #[must_use]
+    pub fn follow_operation(&self, index: u64) -> Option<Trail> {
+        let operation = self.history.operations().iter().find(|operation| operation.invoke_index == index)?;
+        let subject = Subject::most_specific(Subject::written_by(operation).into_iter(), self.history.operations())?;
+        Some(Journey::new(self, subject, &Anomaly::default()).trail())
+    }
+}

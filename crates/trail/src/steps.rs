@@ -1,0 +1,184 @@
+//! Chooses the few events that a trail shows.
+
+use std::collections::BTreeSet;
+
+use rashomon_core::Time;
+use rashomon_events::{Action, Content, Event, Kind, readable};
+use rashomon_verdict::statistics::FaultInterval;
+use rashomon_verdict::{TrailStep, clipped};
+
+use crate::Tracer;
+use crate::history::{completion, invocation};
+use crate::journey::{Journey, Match, hits, is_successful_write};
+
+const MAX_MATCHES: usize = 16;
+const MAX_FAULTS: usize = 4;
+/// Of the operations of the witness, of holds, of removed files, and of writes and losses that don't have the value.
+const MAX_OF_OTHER_KINDS: usize = 3;
+const MAX_TEXT_CHARS: usize = 240;
+/// An excerpt has so many bytes on each side of the value. It also has the first ones of a message, which are often its command.
+const CONTEXT_BYTES: usize = 32;
+const MAX_EXCERPT_CHARS: usize = 150;
+
+impl Journey<'_> {
+    pub(crate) fn steps(&self) -> Vec<TrailStep> {
+        let tracer = self.tracer;
+        let writer = self.subject.writer;
+        let others = self.witness.iter().rev().filter(|other| other.invoke_index != writer.invoke_index);
+        let operations = others.take(MAX_OF_OTHER_KINDS).chain([&writer]);
+        let completions = operations.filter_map(|operation| completion(operation, &tracer.events.roles));
+        let faults = self.faults();
+
+        let mut steps = vec![tracer.step(&invocation(writer))];
+        steps.extend(faults.iter().map(|fault| tracer.fault_step(fault)));
+        steps.extend(self.shown_matches().into_iter().map(|found| self.match_step(found)));
+        steps.extend(self.other_events(&faults).into_iter().map(|event| self.step_with_sync(event)));
+        steps.extend(completions.filter(|event| event.time >= writer.invoked).map(|event| tracer.step(&event)));
+        steps.sort_by_key(|step| step.time_ns);
+        steps.dedup();
+        steps
+    }
+
+    /// Later events of a link, a file or a log mostly repeat the first one, unless they end differently.
+    fn shown_matches(&self) -> Vec<&Match<'_>> {
+        let mut shown = BTreeSet::new();
+        let mut matches = Vec::new();
+        for found in &self.matches {
+            let (receiver, path) = match &found.event.action {
+                // The completions show what clients have got.
+                Action::Message(message) if message.receiver.is_none() => continue,
+                Action::Message(message) => (message.receiver, ""),
+                Action::File(call) => (None, call.path.as_str()),
+                Action::Loss { path, .. } => (None, path.as_str()),
+                _ => (None, ""),
+            };
+            if shown.insert((found.event.kind(), found.event.node, receiver, path, found.event.is_unusual())) {
+                matches.push(found);
+            }
+        }
+        while matches.len() > MAX_MATCHES {
+            let ordinary = matches.iter().rposition(|found| !found.event.is_unusual());
+            matches.remove(ordinary.unwrap_or(matches.len() - 1));
+        }
+        matches
+    }
+
+    fn match_step(&self, found: &Match<'_>) -> TrailStep {
+        let mut step = self.step_with_sync(found.event);
+        match &found.event.action {
+            Action::Log { .. } => return step,
+            Action::Message(message) => step.is_unusual = !self.is_read_in_time(message),
+            _ => {}
+        }
+        TrailStep { excerpt: excerpt(found), ..step }
+    }
+
+    fn step_with_sync(&self, event: &Event) -> TrailStep {
+        let mut step = self.tracer.step(event);
+        if is_successful_write(event) {
+            step.text +=
+                &self.synced_at(event).map_or_else(|| "; not synced".into(), |time| format!("; synced at {time}"));
+        }
+        step
+    }
+
+    /// The most relevant ones first.
+    fn faults(&self) -> Vec<&FaultInterval> {
+        let tracer = self.tracer;
+        let writer = self.subject.writer;
+        let unread = self.messages().filter(|(_, message)| !self.is_read_in_time(message));
+        let mut faults = Vec::from_iter(unread.flat_map(|(event, message)| self.obstacles(event, message)));
+        let dropped = self.matches.iter().map(|found| found.event).filter(|event| event.kind() == Kind::Loss);
+        let writes =
+            self.first_writes().into_iter().map(|(write, _)| write).chain(self.writes_during_operation().pop());
+        for loss in dropped.chain(writes.filter_map(|write| self.loss_after(write))) {
+            faults.extend(loss.node.and_then(|node| tracer.last_crash_or_disk_fault(node, loss.time)));
+        }
+        let has_visible_end = !faults.is_empty();
+        faults.extend(tracer.faults_during(writer.invoked..=writer.completed.unwrap_or(writer.invoked)));
+        if !has_visible_end && self.has_violation() {
+            let nodes = self.nodes();
+            let crashes = nodes.iter().filter_map(|node| self.next_crash(*node, writer.invoked));
+            faults.extend(crashes.min_by_key(|fault| fault.started_at));
+            // A node may still suffer from it: it may be an old leader, or have a torn log.
+            let has_ended = |fault: &&FaultInterval| fault.ended_by(Time::MAX) < writer.invoked;
+            let earlier = tracer.faults_during(Time::ZERO..=writer.invoked).filter(has_ended);
+            faults.extend(
+                earlier.filter(|fault| nodes.iter().any(|node| hits(fault, *node))).max_by_key(|fault| fault.ended),
+            );
+            let related = self.anomaly.faults.first();
+            faults.extend(tracer.faults.iter().find(|fault| related.is_some_and(|it| it.fault == fault.number)));
+        }
+
+        let mut numbers = BTreeSet::new();
+        faults.retain(|fault| numbers.insert(fault.number));
+        faults.truncate(MAX_FAULTS);
+        faults
+    }
+
+    /// These don't have the value, but may have affected it.
+    fn other_events(&self, faults: &[&FaultInterval]) -> Vec<&Event> {
+        let nodes = self.nodes();
+        let writer = self.subject.writer;
+        let is_relevant_hold = |event: &&Event| {
+            let Action::Hold { until_ns, .. } = event.action else { return false };
+            let overlaps = event.time <= writer.completed.unwrap_or(Time::MAX) && until_ns >= writer.invoked;
+            let meets_fault = faults.iter().any(|fault| (event.time..=until_ns).contains(&fault.started_at));
+            (overlaps || meets_fault) && event.nodes().any(|node| nodes.contains(&node))
+        };
+        let mut events =
+            Vec::from_iter(self.tracer.events.list.iter().filter(is_relevant_hold).take(MAX_OF_OTHER_KINDS));
+        let during = self.writes_during_operation();
+        events.extend(&during[during.len().saturating_sub(MAX_OF_OTHER_KINDS)..]);
+        let writes = self.first_writes();
+        events.extend(writes.iter().filter_map(|(write, _)| self.removal_of(write)).take(MAX_OF_OTHER_KINDS));
+        if self.matches.iter().all(|found| found.event.kind() != Kind::Loss) {
+            let losses = faults
+                .iter()
+                .filter(|it| it.has_halted_nodes())
+                .flat_map(|fault| nodes.iter().flat_map(|node| self.tracer.losses_in(fault, *node)));
+            events.extend(losses.filter(|loss| loss.time <= *self.period.end()).take(MAX_OF_OTHER_KINDS));
+        }
+        events
+    }
+}
+
+impl Tracer<'_> {
+    pub(crate) fn step(&self, event: &Event) -> TrailStep {
+        let roles = &self.events.roles;
+        let verb = if event.kind() == Kind::Log { "logged: " } else { "" };
+        TrailStep {
+            time_ns: event.time,
+            origin: event.origin(roles),
+            text: format!("{verb}{}", clipped(&event.headline(roles), MAX_TEXT_CHARS)),
+            excerpt: event.content().map(beginning).unwrap_or_default(),
+            is_unusual: event.is_unusual() && event.kind() != Kind::Log,
+        }
+    }
+
+    pub(crate) fn fault_step(&self, fault: &FaultInterval) -> TrailStep {
+        let until = fault.ended.map(|end| format!(", until {end}")).unwrap_or_default();
+        let detail = self.events.roles.add_to(&fault.detail);
+        TrailStep {
+            time_ns: fault.started_at,
+            origin: "nemesis".into(),
+            text: format!("{}{until}: {}", fault.name(), clipped(&detail, MAX_TEXT_CHARS)),
+            excerpt: String::new(),
+            is_unusual: true,
+        }
+    }
+}
+
+fn beginning(content: &Content) -> String {
+    readable(&content.start[..content.start.len().min(MAX_EXCERPT_CHARS)])
+}
+
+fn excerpt(Match { event, bytes, range }: &Match<'_>) -> String {
+    let start = range.start.saturating_sub(CONTEXT_BYTES);
+    let end = bytes.len().min(range.end + CONTEXT_BYTES);
+    let head = if event.kind() == Kind::Message { start.min(CONTEXT_BYTES) } else { 0 };
+    let gap = if head < start { "…" } else { "" };
+    let rest = if end < bytes.len() { "…" } else { "" };
+    let text = format!("{}{gap}{}{rest}", readable(&bytes[..head]), readable(&bytes[start..end]));
+    clipped(text.trim(), MAX_EXCERPT_CHARS).into()
+}

@@ -1,0 +1,93 @@
+//! Trails of small runs. They must not claim more than the events show.
+
+use rashomon_core::{NodeId, Time};
+use rashomon_events::{Content, FileCall, FileChange, Loss, Message};
+use rashomon_verdict::testing::{MS, TestHistory};
+
+use super::*;
+
+fn on_n1(ms: u64, action: Action) -> Event {
+    Event { time: Time(ms * MS), node: Some(NodeId(1)), action }
+}
+
+fn call(ms: u64, path: &str, change: FileChange, error: Option<&str>) -> Event {
+    // `new` is another name of `log`.
+    let file_id = Some((1, u64::from(matches!(path, "log" | "new"))));
+    let returned_ns = Some(Time(ms * MS));
+    on_n1(ms, Action::File(FileCall { path: path.into(), file_id, change, returned_ns, error: error.map(Into::into) }))
+}
+
+fn write(ms: u64, bytes: &[u8]) -> Event {
+    call(ms, "log", FileChange::Write { offset: Some(0), is_synchronous: false, content: Content::whole(bytes) }, None)
+}
+
+fn request(bytes: &[u8]) -> Event {
+    let address = "127.0.0.1:1".parse().unwrap();
+    let message = Message {
+        receiver: Some(NodeId(1)),
+        source: address,
+        destination: address,
+        is_datagram: false,
+        arrived_ns: Some(Time(11 * MS)),
+        read_ns: Some(Time(11 * MS)),
+        content: Content::whole(bytes),
+    };
+    Event { node: None, ..on_n1(11, Action::Message(message)) }
+}
+
+/// Clients write 1 from 0 to 5 ms, and 3 from 10 to 20 ms. An invariant misses 3.
+fn summary(list: Vec<Event>) -> String {
+    let mut history = TestHistory::default();
+    history.ok(0, "n1", 0, 5 * MS, "write", "r1", "1");
+    history.ok(0, "n1", 10 * MS, 20 * MS, "write", "r1", "3");
+    let history = history.build();
+    let events = Events { list, has_details: true, ..Events::default() };
+    let anomaly = Anomaly { summary: "r1 lacks 3".into(), ..Anomaly::default() };
+    Tracer::new(&history, &events).follow(&anomaly).unwrap().summary
+}
+
+#[track_caller]
+fn assert_says(list: Vec<Event>, expected: &str) {
+    let summary = summary(list);
+    assert!(summary.contains(expected), "{summary}");
+}
+
+#[test]
+fn only_a_later_successful_sync_of_the_same_file_counts() {
+    let written = || write(12, b"r1=3");
+    let sync = |ms, path| call(ms, path, FileChange::Sync, None);
+    assert_says(vec![written(), sync(12, "log")], "n1 wrote it to log and synced it.");
+    assert_says(vec![written(), sync(30, "log")], "synced it after the response");
+    assert_says(vec![sync(12, "log"), written(), sync(13, "other")], "without a completed sync");
+    let failed = call(13, "log", FileChange::Sync, Some("EIO"));
+    assert_says(vec![written(), failed, sync(14, "log")], "without a completed sync");
+    let rename = call(13, "log", FileChange::Rename { to: "new".into() }, None);
+    assert_says(vec![written(), rename, sync(14, "new")], "and synced it.");
+}
+
+#[test]
+fn a_power_loss_is_only_named_if_the_write_was_not_synced() {
+    let loss = |bytes| {
+        on_n1(30, Action::Loss { path: "log".into(), lost: Loss::Bytes { offset: 0, content: Content::whole(bytes) } })
+    };
+    assert_says(vec![write(12, b"r1=3"), loss(b"r1=3")], "n1 lost power at 0.030 s");
+    let sync = call(40, "log", FileChange::Sync, None);
+    assert_says(vec![write(12, b"r1=3"), loss(b"r1=3"), sync], "without a completed sync");
+    assert_says(vec![write(12, b"r1=3"), loss(b"r1=4")], "sync; at 0.030 s, the power loss dropped 4 bytes of log");
+    assert!(
+        !summary(vec![write(12, b"r1=3"), call(13, "log", FileChange::Sync, None), loss(b"r1=4")]).contains("power")
+    );
+}
+
+#[test]
+fn a_write_is_only_missed_if_it_would_have_been_recognized() {
+    assert_says(
+        vec![write(1, b"r1=1"), request(b"r1=3")],
+        "n1 wrote other values to log, but no single write has this one",
+    );
+    assert_says(vec![write(1, b"\x01"), request(b"r1=3"), write(12, b"\x03")], "can't be followed into files");
+    assert_says(vec![request(b"\x17\x03\x03 r1=3")], "TLS");
+    let mut large = write(12, b"...");
+    large.content_mut().unwrap().is_cut = true;
+    assert!(!summary(vec![write(1, b"r1=1"), request(b"r1=3"), large]).contains("this one"));
+}

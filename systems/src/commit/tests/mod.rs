@@ -1,0 +1,7 @@
+mod bugs;
+mod claims;
+mod faults;
+mod random;
+mod three_phase;
+mod workload;
+mod world;
