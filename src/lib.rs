@@ -35,7 +35,7 @@ mod serve;
 mod systems;
 
 // Run a test.
-pub use library::run;
+pub use library::{run, run_regression_test};
 pub use rashomon_nemesis::FaultKind;
 pub use rashomon_plan::{Environment, FaultSettings, FaultTarget, HostCommands, Hosts, Plan, PlanError, TestOptions};
 pub use rashomon_report::{Verdict, VerdictFile};

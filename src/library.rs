@@ -2,12 +2,14 @@
 
 use std::path::Path;
 
-use anyhow::{Result, bail};
-use rashomon_plan::{Plan, TestOptions};
+use anyhow::{Context, Result, bail};
+use rashomon_plan::{Plan, RegressionTest, TestOptions};
 use rashomon_report::{Verdict, VerdictFile};
+use rashomon_run::args::RunArgs;
 use rashomon_run::process::ChildRuns;
+use rashomon_run::results::RunFolder;
 use rashomon_run::{Backend, Location, RunRequest, embedded_backend};
-use rashomon_search::random_plan;
+use rashomon_search::{Finding, Limits, Swarm, random_plan, run_series};
 
 use crate::systems;
 
@@ -21,6 +23,36 @@ pub fn run(options: &TestOptions, seed: u64, out: &Path) -> Result<VerdictFile> 
     match run.file_error {
         Some(error) if run.verdict.verdict != Verdict::Invalid => bail!(error),
         Some(_) | None => Ok(run.verdict),
+    }
+}
+
+/// Runs a file that `rashomon keep` has written, and returns a sentence about how sure the pass is. Failed runs are saved below `out`.
+///
+/// ```no_run
+/// // In a function with `#[test]`:
+/// let results = std::path::Path::new("target/rashomon");
+/// println!("{}", rashomon::run_regression_test("regressions/lost-order.toml", results)?);
+/// # anyhow::Ok(())
+/// ```
+///
+/// # Errors
+/// A variation is invalid, the result is unknown, the file does not fit its system, or those of [`backend`].
+pub fn run_regression_test(file: &str, out: &Path) -> Result<String> {
+    let options = RunArgs::default().test_options(file, RegressionTest::FIRST_SEED, &systems::BuiltInSystems)?;
+    let test = options.regression_test.clone().with_context(|| format!("{file} is not a regression test"))?;
+    let backend = backend(&options)?;
+    let mut swarm = Swarm::new(options, (RegressionTest::FIRST_SEED..).take(test.runs() as usize));
+    swarm.folder = Some(RunFolder::of_tries(out, &test.plan)?.path().into());
+    run_series(&*backend, &mut swarm, &Limits::default());
+
+    let summary = swarm.summary();
+    if let Some(Finding { description, smallest, .. }) = summary.findings.first() {
+        let files = smallest.folder.as_ref().map(|folder| format!("\nits files are in {}", folder.display()));
+        bail!("{file} failed: {description}\nrepeat it with `{}`{}", smallest.command, files.unwrap_or_default());
+    }
+    match summary.unknown_reason() {
+        Some(reason) => bail!("the result of {file} is unknown: {reason}"),
+        None => Ok(test.reproduced.describe_pass(summary.runs.valid)),
     }
 }
 

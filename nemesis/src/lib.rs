@@ -1,41 +1,50 @@
-//! Faults as data, schedules drawn from a seed, and the hands that inject them on Linux.
+//! Faults, random fault schedules, and their execution.
 //!
-//! A [`Fault`] says what is done to whom, a [`Schedule`] which fault when. Both are plain data, drawn from a seed and saved
-//! with the plan of a run, so that every world can carry out the same ones. Only who leads is asked when a fault begins
-//! ([`Fault::resolve`]).
+//! A [`Schedule`] lists [`Fault`]s with their times. It is plain data, generated from a random seed and saved in the plan of a
+//! run. Each kind of fault is one file in [`faults`].
 //!
-//! [`ActiveFaults`] decides what a fault's begin and end mean for the cluster, given what else is active, as a list of
-//! [`Deed`]s. It does nothing itself, so that a simulation and the real hands follow the same decisions.
+//! The [`Executor`] turns a schedule into [`FaultCommand`]s and events for the history. It does no I/O, so simulated and real
+//! clusters behave alike. [`Nemesis`] drives it in real time, and passes the commands to a [`FaultInjector`].
 //!
-//! [`Nemesis`] follows a schedule in real time. It injects through [`Hands`], believes a fault only when it was seen to
-//! bite, ends every fault by itself without asking any client, and writes all of it into the history. [`linux`] holds what
-//! such hands are made of: network namespaces, iptables, signals.
+//! ```
+//! use rashomon_core::NodeId;
+//! use rashomon_nemesis::{Executor, FaultKind, Schedule, ScheduleOptions};
+//!
+//! // In 2.5 s there is time for one fault, and it targets the leader.
+//! let schedule = Schedule::random(&ScheduleOptions::new(3, vec![FaultKind::Kill], 2_500), 7)?;
+//! let mut executor = Executor::new(&schedule, 3);
+//! let commands = executor.start(0, &schedule.entries[0].fault, Some(NodeId(2)), "").unwrap();
+//! assert_eq!(commands[0].to_string(), "kill n2");
+//! assert_eq!(executor.end(0).unwrap().commands[0].to_string(), "start n2");
+//! # Ok::<(), rashomon_nemesis::ScheduleError>(())
+//! ```
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
-mod active;
-mod deed;
-mod fault;
+mod executor;
+mod fault_type;
+pub mod faults;
 mod grudge;
-mod kind;
-#[cfg(target_os = "linux")]
-#[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the real hands")]
-pub mod linux;
-mod node;
-#[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it follows a schedule in real time")]
+#[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it runs in real time")]
 mod runner;
 mod schedule;
-mod timeline;
+mod targets;
+mod trigger;
+mod variant;
 
-pub use active::{ActiveFaults, Begun, Ended};
-pub use deed::{Deed, DiskState};
-pub use fault::{
-    Action, AtLinks, Choice, Clients, ClockFault, ClockTrouble, Cut, DiskFault, DiskTrouble, Fault, Links, PacketFault,
-    PacketTrouble, Partition, Shape, Target,
+pub use executor::{
+    ActiveFault, ActiveFaults, Effect, EndingFault, Executor, FaultEvent, KindSummary, NemesisError, Summary,
 };
+pub use fault_type::{
+    Confirmation, Explanation, FaultGenerator, FaultInfo, FaultType, NodeState, SelectionError, UnknownFaultKind,
+};
+pub use faults::{Fault, FaultCommand, FaultKind};
 pub use grudge::{Direction, Grudge};
-pub use kind::{FaultKind, Place, SelectionError, UnknownFaultKind};
-pub use node::{Node, list_nodes};
-pub use runner::{Hands, HandsError, KindSummary, Nemesis, NemesisError, Summary};
-pub use schedule::{RangeMs, Schedule, ScheduleError, ScheduleOptions, ScheduledFault};
-pub use timeline::{Step, StepKind};
+pub use runner::{EffectObserver, EventPoll, EventSource, FaultInjector, InjectError, Nemesis, NoEffect};
+pub use schedule::{
+    ExactFault, ExactTargets, RangeMs, Retarget, Schedule, ScheduleError, ScheduleOptions, ScheduledFault, Step,
+    StepKind, Storms,
+};
+pub use targets::{Clients, Links, NodeGroup, NodeSelector, Selector, Targets};
+pub use trigger::{Event, Trigger, UnknownEvent};
+pub use variant::{Amount, Parameter, Selection, Variant, VariantInfo};

@@ -1,229 +1,192 @@
-//! `rashomon compare`: runs side by side.
+//! `rashomon compare`: compares systems or runs.
 
-use std::collections::BTreeSet;
-use std::fs;
 use std::path::{Component, Path, PathBuf};
-use std::process::{Command, ExitCode, Stdio};
+use std::process::ExitCode;
 
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use jiff::Timestamp;
-use rashomon_history::{History, read_history};
-use rashomon_report::{Compared, VerdictFile, comparison_page, comparison_table};
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use rashomon_campaign::random_seed;
+use rashomon_command::masked;
+use rashomon_nemesis::FaultKind;
+use rashomon_plan::{FaultTarget, Plan};
+use rashomon_report::{comparison_page, comparison_table};
+use rashomon_run::args::{Length, Millis, RunArgs};
+use rashomon_run::process::ChildRuns;
+use rashomon_run::results::saved_runs::SavedRuns;
+use rashomon_run::results::{check_page, write_page};
+use rashomon_run::{CheckedRun, ChildProcess};
+use rashomon_search::{Comparison, Limits, RunRecord, RunStatus, compared_plan, comparison_verdict, run_series};
 
-use crate::cli::Failure;
-use crate::cli::exit;
-use crate::cli::test::fresh_seed;
-use crate::plan::Plan;
-use crate::plan_file::PlanFile;
-use crate::results::write_file;
+use crate::cli::given_options::GivenOptions;
+use crate::cli::{Failure, exit, install};
 
 const EXAMPLES: &str = "\
 Examples:
   rashomon compare results/raft-register/20260101T000000Z-7 results/etcd-register/20260101T000100Z-7
   rashomon compare raft etcd zookeeper+reads=plain --workload register --nemesis partition,kill
+  rashomon compare etcd@3.6 etcd@3.7
+  rashomon compare raft paxos --simulate
+  rashomon compare --cap raft etcd+reads=serializable redis-sentinel
 
-Names of systems are run first, one after the other, with the same workload, faults, sizes and seed, and so with the same calls
-and with faults of the same kinds at the same times; whom they hit depends on the number of nodes. A setting of a real system
-stands behind its name with a plus. Folders of runs are taken as they are.
+Systems are run one after the other with the same workload, faults, sizes and seed: the same requests, and faults of the same kinds at
+the same times. Add settings to the name of a system with a plus sign. Folders of runs are compared without running anything.
+With --simulate, the seed chooses the times of the faults for each system, and the settings of our own systems that are not given.
 
-Prints a table and writes a page, comparison.html, beside what was run, or where --page says.";
+Prints a table and writes a page with diagrams (comparison.html, or --page).";
 
 #[derive(Args)]
-#[command(after_help = EXAMPLES)]
+// The help lists the options of a run first.
+#[command(after_help = EXAMPLES, next_display_order = 100)]
 pub(crate) struct CompareArgs {
-    /// Systems, each with its settings: `etcd+reads=serializable`; or folders of runs
+    #[command(flatten)]
+    given: GivenOptions,
+    /// Systems with their settings, such as `etcd+reads=serializable`, or folders of runs
     #[arg(required = true, value_name = "SYSTEM|RUN")]
     what: Vec<String>,
-    /// What the clients ask of each system
+    /// Measure what the systems keep during long partitions: consistency, availability, or neither
     #[arg(long)]
-    workload: Option<String>,
-    /// Faults to inject into each
-    #[arg(long)]
-    nemesis: Option<String>,
-    /// Servers of each [default: as is usual for each]
-    #[arg(long)]
-    nodes: Option<u16>,
-    /// Concurrent clients of each
-    #[arg(long)]
-    clients: Option<u16>,
-    /// Calls a second of all clients together
-    #[arg(long)]
-    rate: Option<u32>,
-    /// How long clients ask and faults come, such as 30s
-    #[arg(long)]
-    time_limit: Option<String>,
-    /// How long one operation may take, such as 1s
-    #[arg(long)]
-    operation_deadline: Option<String>,
-    /// All choices of all runs come from it; drawn when left out
+    cap: bool,
+    /// Random seed of all runs [default: random]
     #[arg(long)]
     seed: Option<u64>,
-    /// Where to write the page
+    /// File for the page [default: comparison.html in the folder of the results]
     #[arg(long)]
     page: Option<PathBuf>,
+    /// Replace the file at --page even if this command did not create it
+    #[arg(long)]
+    force: bool,
     /// Folder for the results
     #[arg(long, default_value = "results")]
     out: PathBuf,
-    /// Whether a verdict of `unknown` exits with 2 instead of 0
+    /// Whether the verdict `unknown` exits with 2 instead of 0
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set)]
     fail_on_unknown: bool,
+    #[command(flatten)]
+    run: RunArgs,
 }
 
-/// A run, read back.
-struct Run {
-    folder: PathBuf,
-    plan: Plan,
-    verdict: VerdictFile,
-    history: History,
-}
-
-/// Compares; the worst verdict gives the exit code.
+/// Compares the runs. The worst verdict determines the exit code.
 pub(crate) fn run(args: &CompareArgs) -> Result<ExitCode, Failure> {
+    if let Some(page) = &args.page {
+        check_page(page, "compare", args.force).map_err(Failure::Input)?;
+    }
     let is_run = |what: &String| Path::new(what).join("plan.json").is_file();
-    let (folders, home) = if args.what.iter().all(is_run) {
-        (args.what.iter().map(PathBuf::from).collect(), args.out.clone())
-    } else if let Some(mixed) = args.what.iter().find(|what| is_run(what)) {
-        return Err(Failure::Input(anyhow!("{mixed} is a run, and others are not: name either runs or systems")));
-    } else {
-        args.run_all()?
-    };
-    let runs = folders.iter().map(|folder| Run::read(folder)).collect::<Result<Vec<_>>>().map_err(Failure::Input)?;
-    let page = args.page.clone().unwrap_or_else(|| home.join("comparison.html"));
-    let names = names(&runs);
-    let compared: Vec<Compared<'_>> = runs.iter().zip(names).map(|(run, name)| run.compared(name, &page)).collect();
-    write_file(&page, &comparison_page(&title(&runs), &compared)).map_err(Failure::Internal)?;
-    print!("{}", comparison_table(&compared));
-    println!("\npage  {}", page.display());
-    let worst = runs.iter().map(|run| run.verdict.verdict).reduce(rashomon_report::Verdict::worse);
-    Ok(worst.map_or(ExitCode::SUCCESS, |worst| exit::of_verdict(worst, args.fail_on_unknown)))
+    if args.what.iter().all(is_run) {
+        return args.compare_runs().map_err(Failure::Input);
+    }
+    if let Some(run) = args.what.iter().find(|what| is_run(what)) {
+        return Err(Failure::Input(anyhow!("{run} is a run, but other arguments are not: use either runs or systems")));
+    }
+    args.compare_systems()
 }
 
 impl CompareArgs {
-    /// Runs each system, in a process and so in a sandbox of its own. Says where the runs are, and where all of them are.
-    fn run_all(&self) -> Result<(Vec<PathBuf>, PathBuf), Failure> {
-        let time = Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
-        let home = self.out.join(format!("comparison-{time}"));
-        let seed = self.seed.unwrap_or_else(fresh_seed);
+    fn compare_runs(&self) -> Result<ExitCode> {
+        let for_new_runs = [RunArgs::names(), vec!["cap", "seed"]].concat();
+        self.given.reject(&for_new_runs, "runs that have finished")?;
+        if self.page.is_some() {
+            self.given.reject(&["out"], "finished runs with --page")?;
+        }
+        let folders = Vec::from_iter(self.what.iter().map(Path::new));
+        let runs = self.show(&folders, &self.out)?;
+        let records = runs.compared(|_| None).into_iter().map(|run| {
+            let checked = CheckedRun::of_verdict(run.verdict.clone());
+            // The verdict does not depend on the seed.
+            Some(RunRecord::of_checked(0, &checked))
+        });
+        Ok(exit::of_verdict(comparison_verdict(&Vec::from_iter(records)), self.fail_on_unknown))
+    }
+
+    fn compare_systems(&self) -> Result<ExitCode, Failure> {
+        let parent = self.out.join(format!("comparison-{}", Timestamp::now().strftime("%Y%m%dT%H%M%SZ")));
+        let records = self.run_all(&parent)?;
         let mut folders = Vec::new();
-        for (number, system) in self.what.iter().enumerate() {
-            eprintln!("run {} of {}: {system}", number + 1, self.what.len());
-            let out = home.join(format!("{}", number + 1));
-            let status = Command::new("/proc/self/exe")
-                .args(self.test_of(system, seed))
-                .arg("--out")
-                .arg(&out)
-                // The table says it in the end.
-                .stdout(Stdio::null())
-                .status()
-                .context("starting a run")
-                .map_err(Failure::Internal)?;
-            match status.code() {
-                Some(0..=2) => {}
-                Some(254) => return Err(Failure::Input(anyhow!("{system} can't be run so"))),
-                Some(_) | None => return Err(Failure::Internal(anyhow!("the run of {system} failed: {status}"))),
+        for (system, record) in self.what.iter().zip(&records) {
+            match record {
+                None => errln!("rashomon: there is no result for {system}: the comparison was stopped"),
+                Some(RunRecord { outcome, folder: Some(folder), .. }) if *outcome != RunStatus::Error => {
+                    folders.push(folder.as_path());
+                }
+                Some(record) => errln!("rashomon: there is no report for {system}: {}", masked(&record.reason)),
             }
-            let latest = out.join("latest");
-            let folder = latest.canonicalize().with_context(|| format!("finding {}", latest.display()));
-            folders.push(folder.map_err(Failure::Internal)?);
         }
-        Ok((folders, home))
+        let verdict = comparison_verdict(&records);
+        if !folders.is_empty() {
+            self.show(&folders, &parent).map_err(Failure::Input)?;
+        }
+        // Missing runs never give 0.
+        Ok(exit::of_verdict(verdict, self.fail_on_unknown || folders.len() < records.len()))
     }
 
-    fn test_of(&self, system: &str, seed: u64) -> Vec<String> {
-        let mut parts = system.split('+');
-        let mut words = vec!["test".to_owned(), parts.next().unwrap_or_default().to_owned()];
-        let mut give = |option: &str, value: Option<String>| {
-            words.extend(value.map(|value| format!("--{option}={value}")));
+    /// Prints the table and writes the page, by default to `parent`.
+    fn show(&self, folders: &[&Path], parent: &Path) -> Result<SavedRuns> {
+        let folders =
+            folders.iter().map(|run| run.canonicalize().with_context(|| format!("finding {}", run.display())));
+        let runs = SavedRuns::read(&folders.collect::<Result<Vec<_>>>()?, &crate::BuiltInSystems)?;
+        let page = self.page.clone().unwrap_or_else(|| parent.join("comparison.html"));
+        let compared = runs.compared(|folder| relative(&page, &folder.join("report.html")));
+        write_page(&page, &comparison_page(&runs.title(), &compared), "compare", self.force)?;
+        out!("{}", comparison_table(&compared));
+        outln!("\npage  {}", page.display());
+        Ok(runs)
+    }
+
+    fn run_all(&self, parent: &Path) -> Result<Vec<Option<RunRecord>>, Failure> {
+        let seed = self.seed.unwrap_or_else(random_seed);
+        let plan = |system: &String| {
+            self.plan(system, seed).with_context(|| format!("{system} can't be run with these options"))
         };
+        let plans = self.what.iter().map(plan).collect::<Result<Vec<_>>>().map_err(Failure::Input)?;
+        for plan in plans.iter().filter(|plan| plan.environment.starts_processes()) {
+            install::offer(&plan.system, &plan.programs)?;
+        }
+        // With --simulate, some systems may run in the simulation and others in virtual time. A child process can do both.
+        let children = ChildRuns::new().map_err(Failure::Internal)?;
+        let backend = ChildProcess { environment: plans[0].environment, children, timeout: None };
+        let announce = |index: usize| errln!("run {} of {}: {}", index + 1, self.what.len(), self.what[index]);
+        let mut comparison = Comparison::new(plans, parent.into(), announce);
+        run_series(&backend, &mut comparison, &Limits::default());
+        Ok(comparison.into_records())
+    }
+
+    /// The plan for a system with its settings: `etcd+reads=serializable`.
+    fn plan(&self, system_and_settings: &str, seed: u64) -> Result<Plan> {
+        let mut parts = system_and_settings.split('+');
+        let system = parts.next().unwrap_or_default();
+        let mut run = self.run.clone();
         for setting in parts {
-            give("set", Some(setting.to_owned()));
+            run.set.push(setting.parse().map_err(|reason| anyhow!("invalid setting {setting:?}: {reason}"))?);
         }
-        give("workload", self.workload.clone());
-        give("nemesis", self.nemesis.clone());
-        give("nodes", self.nodes.map(|nodes| nodes.to_string()));
-        give("clients", self.clients.map(|clients| clients.to_string()));
-        give("rate", self.rate.map(|rate| rate.to_string()));
-        give("time-limit", self.time_limit.clone());
-        give("operation-deadline", self.operation_deadline.clone());
-        give("seed", Some(seed.to_string()));
-        words
+        if self.cap {
+            add_long_partitions(&mut run);
+        }
+        Ok(compared_plan(run.test_options(system, seed, &crate::BuiltInSystems)?, seed)?)
     }
 }
 
-impl Run {
-    fn read(folder: &Path) -> Result<Self> {
-        let plan = PlanFile::read(folder)?.plan;
-        let path = folder.join("verdict.json");
-        let text = fs::read(&path).with_context(|| format!("reading {}", path.display()))?;
-        let verdict = serde_json::from_slice(&text).with_context(|| format!("{} is no verdict", path.display()))?;
-        let history = folder.join("history.jsonl");
-        let history = read_history(&history).with_context(|| format!("reading {}", history.display()))?;
-        Ok(Self { folder: folder.to_owned(), plan, verdict, history })
-    }
-
-    fn compared(&self, name: String, page: &Path) -> Compared<'_> {
-        let plan = &self.plan;
-        let what = format!(
-            "{} under {}, {} nodes, {} clients, {} ms, seed {}",
-            plan.workload,
-            plan.nemesis_text(),
-            plan.nodes,
-            plan.clients,
-            plan.time_limit_ms,
-            plan.seed
-        );
-        let link = relative(page, &self.folder.join("report.html"));
-        Compared { name, what, verdict: &self.verdict, history: &self.history, link }
-    }
+/// The defaults of `--cap`: partitions that cut off the leader and its clients for longer than any election takes.
+fn add_long_partitions(run: &mut RunArgs) {
+    run.workload.get_or_insert_with(|| rashomon_workloads::REGISTER.to_string());
+    run.rate.get_or_insert(200);
+    run.time_limit.get_or_insert(Millis(50_000));
+    run.faults.nemesis.get_or_insert_with(|| FaultKind::Partition.to_string());
+    run.faults.fault_target.get_or_insert(FaultTarget::Leader);
+    run.faults.fault_duration.get_or_insert(Length(12_000));
+    run.faults.fault_gap.get_or_insert(Millis(4_000));
+    run.faults.partition_clients = true;
 }
 
-/// What tells each run from the others: its system, settings that are not as usual, and a number where that is not enough.
-fn names(runs: &[Run]) -> Vec<String> {
-    let mut taken = BTreeSet::new();
-    let named = runs.iter().map(|run| {
-        let plan = &run.plan;
-        let mut name = plan.system_name();
-        if let Some(real) = &plan.real {
-            let is_usual = |setting: &str, value: &String| {
-                real.description.settings.get(setting).is_some_and(|setting| setting.usual == *value)
-            };
-            for (setting, value) in real.settings.iter().filter(|(setting, value)| !is_usual(setting, value)) {
-                name += &format!("+{setting}={value}");
-            }
-        }
-        if let Some(bug) = plan.bug {
-            name += &format!(" {bug}");
-        }
-        let mut unique = name.clone();
-        let mut number = 2;
-        while !taken.insert(unique.clone()) {
-            unique = format!("{name} ({number})");
-            number += 1;
-        }
-        unique
-    });
-    named.collect()
-}
-
-fn title(runs: &[Run]) -> String {
-    let all = |of: &dyn Fn(&Plan) -> String| {
-        let different: BTreeSet<String> = runs.iter().map(|run| of(&run.plan)).collect();
-        different.into_iter().collect::<Vec<_>>().join(", ")
-    };
-    format!("{} under {}", all(&|plan| plan.workload.to_string()), all(&|plan| plan.nemesis_text()))
-}
-
-/// The way from a page to a file, as a link; `None` where there is none.
+/// The relative link from a page to a file; `None` if one of them can't be found.
 fn relative(page: &Path, file: &Path) -> Option<String> {
+    const RESERVED: AsciiSet = CONTROLS.add(b'%').add(b'#').add(b'?');
     let folder = std::path::absolute(page).ok()?.parent()?.canonicalize().ok()?;
     let file = file.canonicalize().ok()?;
     let common = folder.components().zip(file.components()).take_while(|(a, b)| a == b).count();
     let up = folder.components().skip(common).map(|_| "..".to_owned());
     let down = file.components().skip(common).filter_map(|part| match part {
-        Component::Normal(name) => {
-            Some(name.to_string_lossy().replace('%', "%25").replace('#', "%23").replace('?', "%3f"))
-        }
+        Component::Normal(name) => Some(utf8_percent_encode(&name.to_string_lossy(), &RESERVED).to_string()),
         Component::Prefix(_) | Component::RootDir | Component::CurDir | Component::ParentDir => None,
     });
     Some(up.chain(down).collect::<Vec<_>>().join("/"))

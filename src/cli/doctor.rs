@@ -1,52 +1,64 @@
-//! `rashomon doctor`: what this machine can and can't do, and the one command that mends it. It does not look for files, it
-//! tries: a throw-away sandbox with two nodes, a real partition, a real kill.
+//! `rashomon doctor`: checks whether this machine can run tests, and shows how to fix what is missing. It tries
+//! everything out, in a temporary sandbox with two nodes, and real faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::process::{Command, ExitCode, Stdio};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use nix::sys::statvfs::statvfs;
 use nix::unistd::geteuid;
-use rashomon_external::description::Install;
-use rashomon_external::{Description, Installer};
-use rashomon_nemesis::{Direction, Grudge, Hands, HandsError, Node};
+use rashomon_core::NodeId;
+use rashomon_description::Description;
+use rashomon_install::{Installer, missing_tools};
+use rashomon_nemesis::{FaultCommand, FaultInjector, InjectError};
+use rashomon_sandbox::{
+    Entered, Inside, Node, NodeCommand, SUBORDINATE_IDS_ADVICE, Sandbox, SandboxError, enter_with_subordinate_ids,
+    has_several_users,
+};
+use rashomon_supervisor::{Ending, Machine, Options, RunHash, supervise};
 
 use super::Failure;
-use crate::world::netns::{Entered, Inside, NodeCommand, Sandbox, SandboxError, enter};
+use rashomon_run::SandboxInjector;
 
-/// The exit code where something is missing.
+/// The exit code if something is missing.
 const MISSING: u8 = 255;
+/// Its output depends on the clock, on random bytes, and on the order of two processes.
+const SIMULATED_SCRIPT: &str = "head -c 16 /dev/urandom & date +%N && sleep 3600";
 
-/// Prints what can be done here. Exit code 0 where a run is possible, 255 where something is missing.
+/// Checks the prerequisites and prints the findings. Exit code 0 if tests can run, 255 if something is missing.
 ///
-/// Must be called while this process has one thread, and returns in two processes, see [`enter`].
+/// Must be called while this process has one thread. Returns in two processes, see [`rashomon_sandbox::enter`].
 pub(crate) fn command() -> Result<ExitCode, Failure> {
     let here = [user(), machine(), disk(&results_folder())];
     for finding in here.into_iter().chain(real_systems()) {
-        println!("{finding}");
+        outln!("{finding}");
     }
     let folder = std::env::temp_dir().join(format!("rashomon-doctor-{}", std::process::id()));
-    match enter() {
+    match enter_with_subordinate_ids() {
         Ok(Entered::Inside(inside)) => {
-            let findings = try_sandbox(&inside, &folder);
-            let is_fine = findings.iter().all(|finding| finding.state != State::Missing);
-            findings.iter().for_each(|finding| println!("{finding}"));
-            Ok(ExitCode::from(if is_fine { 0 } else { MISSING }))
+            let virtual_time = virtual_time();
+            let mut findings = try_sandbox(&inside, &folder);
+            findings.extend([images(), virtual_time, replay()]);
+            let is_ok = findings.iter().all(|finding| finding.state != State::Missing);
+            findings.iter().for_each(|finding| outln!("{finding}"));
+            Ok(ExitCode::from(if is_ok { 0 } else { MISSING }))
         }
         Ok(Entered::Finished(code)) => {
-            // What is not there need not be removed.
+            // The folder may not exist.
             let _ = fs::remove_dir_all(&folder);
-            let sum = if code == 0 { "`rashomon test` works here." } else { "`rashomon test` does not work here yet." };
-            println!("\n{sum}");
+            let conclusion =
+                if code == 0 { "`rashomon test` works here." } else { "`rashomon test` does not work here yet." };
+            outln!("\n{conclusion}");
             Ok(ExitCode::from(code))
         }
         Err(error) => {
-            println!("{}", Finding::missing("sandbox", &error));
-            println!("\n`rashomon test` does not work here yet.");
+            outln!("{}", Finding::missing("sandbox", &error));
+            outln!("\n`rashomon test` does not work here yet.");
             Ok(ExitCode::from(MISSING))
         }
     }
@@ -55,37 +67,37 @@ pub(crate) fn command() -> Result<ExitCode, Failure> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
     Ok,
-    /// It works, but one should know.
+    /// It works, but with a limitation.
     Note,
-    /// No run is possible without it.
+    /// Tests can't run without it.
     Missing,
 }
 
-/// One thing that was tried.
+/// The result of one check.
 #[derive(PartialEq, Eq, Debug)]
 struct Finding {
     state: State,
     what: &'static str,
-    seen: String,
-    mend: Option<&'static str>,
+    detail: String,
+    fix: Option<&'static str>,
 }
 
 impl Finding {
-    fn ok(what: &'static str, seen: impl Into<String>) -> Self {
-        Self { state: State::Ok, what, seen: seen.into(), mend: None }
+    fn ok(what: &'static str, detail: impl Into<String>) -> Self {
+        Self { state: State::Ok, what, detail: detail.into(), fix: None }
     }
 
-    fn note(what: &'static str, seen: impl Into<String>) -> Self {
-        Self { state: State::Note, ..Self::ok(what, seen) }
+    fn note(what: &'static str, detail: impl Into<String>) -> Self {
+        Self { state: State::Note, ..Self::ok(what, detail) }
     }
 
     fn missing(what: &'static str, error: &SandboxError) -> Self {
-        Self { state: State::Missing, mend: error.mend(), ..Self::ok(what, error.to_string()) }
+        Self { state: State::Missing, fix: error.fix(), ..Self::ok(what, error.to_string()) }
     }
 
-    fn of_hands(what: &'static str, done: Result<String, HandsError>) -> Self {
+    fn of_injector(what: &'static str, done: Result<String, InjectError>) -> Self {
         match done {
-            Ok(seen) => Self::ok(what, seen),
+            Ok(detail) => Self::ok(what, detail),
             Err(error) => Self { state: State::Missing, ..Self::ok(what, error.to_string()) },
         }
     }
@@ -98,10 +110,10 @@ impl fmt::Display for Finding {
             State::Note => "note",
             State::Missing => "missing",
         };
-        write!(f, "{state:<8} {:<10} {}", self.what, self.seen)?;
-        // Some errors name the command themselves.
-        match self.mend {
-            Some(mend) if !self.seen.contains(mend) => write!(f, "\n{:19} mend it with: {mend}", ""),
+        write!(f, "{state:<8} {:<10} {}", self.what, self.detail)?;
+        // Some errors already contain the command.
+        match self.fix {
+            Some(fix) if !self.detail.contains(fix) => write!(f, "\n{:19} fix it with: {fix}", ""),
             Some(_) | None => Ok(()),
         }
     }
@@ -116,16 +128,72 @@ fn user() -> Finding {
     }
 }
 
+/// Must be called in a sandbox.
+fn images() -> Finding {
+    if has_several_users() {
+        Finding::ok("images", "containers can switch users")
+    } else {
+        Finding::note("images", format!("containers can't switch users or change owners: {SUBORDINATE_IDS_ADVICE}"))
+    }
+}
+
+/// Must be called in a sandbox, while this process has no children.
+fn virtual_time() -> Finding {
+    let start = Instant::now();
+    match simulate_script().and_then(|first| Ok(first == simulate_script()?)) {
+        Ok(true) => {
+            let detail =
+                format!("two runs of an hour in virtual time had the same hash, and took {:.0?}", start.elapsed());
+            Finding::ok("simulate", detail)
+        }
+        Ok(false) => {
+            Finding::note("simulate", "two runs in virtual time had different hashes: failures may not repeat")
+        }
+        Err(problem) => Finding::note("simulate", format!("real servers can't run in virtual time: {problem}")),
+    }
+}
+
+fn simulate_script() -> Result<RunHash, String> {
+    let mut command = Command::new("sh");
+    command.args(["-c", SIMULATED_SCRIPT]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    let run = move || {
+        // The hash covers the ids of processes, so both runs must get the same. Nearly all kernels have this file.
+        let _ = fs::write("/proc/sys/kernel/ns_last_pid", "1000");
+        supervise(&mut command, &Options::new(0))
+    };
+    // The supervisor moves its thread to another network namespace.
+    let result = std::thread::spawn(run).join();
+    let report = result.map_err(|_| "the supervisor crashed")?.map_err(|error| error.to_string())?;
+    match report.ending {
+        Ending::Exited { status: 0 } => Ok(report.hash),
+        ending => Err(ending.to_string()),
+    }
+}
+
+/// What may give a seed another run here than on other machines.
+fn replay() -> Finding {
+    let Machine { kernel, processor, traps_cpuid, low_limits } = Machine::current();
+    let mut problems = Vec::from_iter(low_limits.iter().map(|(name, value)| format!("the {name} is only {value}")));
+    if !traps_cpuid {
+        problems.push("the processor can't trap cpuid".into());
+    }
+    let detail = format!("Linux {kernel} on {processor}");
+    if problems.is_empty() {
+        return Finding::ok("replay", format!("{detail}; it traps cpuid, and the limits are high enough"));
+    }
+    Finding::note("replay", format!("{detail}; runs of other machines may differ here: {}", problems.join(", ")))
+}
+
 fn machine() -> Finding {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let memory = fs::read_to_string("/proc/meminfo").unwrap_or_default();
     let megabytes = |field: &str| kilobytes_of(&memory, field).map_or_else(|| "?".into(), |kb| (kb / 1024).to_string());
-    let seen =
+    let detail =
         format!("{cores} cores, {} of {} MiB memory available", megabytes("MemAvailable"), megabytes("MemTotal"));
     if cores < 2 {
-        Finding::note("machine", format!("{seen}; elections may be slow"))
+        Finding::note("machine", format!("{detail}; elections may be slow"))
     } else {
-        Finding::ok("machine", seen)
+        Finding::ok("machine", detail)
     }
 }
 
@@ -134,62 +202,67 @@ fn kilobytes_of(meminfo: &str, field: &str) -> Option<u64> {
     line.split_ascii_whitespace().next()?.parse().ok()
 }
 
-/// What real systems can be tested, those with the same programs together.
+/// Which real systems are installed, and which tools are missing to install the others.
 fn real_systems() -> Vec<Finding> {
-    let mut by_install: Vec<(&Install, Vec<&str>)> = Vec::new();
-    for Description { name, install, .. } in Description::built_in() {
-        match by_install.iter_mut().find(|(known, _)| *known == install) {
-            Some((_, names)) => names.push(name),
-            None => by_install.push((install, vec![name])),
+    let installer = match Installer::new() {
+        Ok(installer) => installer,
+        Err(error) => return vec![Finding::note("servers", error.to_string())],
+    };
+    let mut installed = Vec::new();
+    let mut missing = Vec::new();
+    for Description { name, install, .. } in crate::systems::CATALOG.descriptions() {
+        let versions = installer.cached_versions(install);
+        installed.extend(versions.iter().map(|version| format!("{name}@{version}")));
+        if install.versions.is_empty() && installer.find(install, &BTreeMap::new()).is_ok() {
+            installed.push(name.clone());
+        } else if versions.is_empty() {
+            missing.push(name.as_str());
         }
     }
-    let installer = Installer::new();
-    let finding = |(install, names): (&Install, Vec<&str>)| {
-        let names = names.join(", ");
-        let found = installer.as_ref().map_err(ToString::to_string);
-        let found = found.and_then(|installer| installer.find(install, &BTreeMap::new()).map_err(|e| e.to_string()));
-        match found {
-            Ok(programs) => Finding::ok("servers", format!("{names}: {programs}")),
-            Err(error) => {
-                let mend = Some("rashomon install");
-                Finding { mend, ..Finding::note("servers", format!("{names} can't be tested: {error}")) }
-            }
-        }
-    };
-    by_install.into_iter().map(finding).collect()
+    let mut findings = Vec::from_iter((!installed.is_empty()).then(|| Finding::ok("servers", installed.join(", "))));
+    if !missing.is_empty() {
+        let note = Finding::note("servers", format!("not installed: {}", missing.join(", ")));
+        findings.push(Finding { fix: Some("rashomon install NAME"), ..note });
+    }
+    let tool = |error| Finding::note("tools", format!("{error} (only some systems need it)"));
+    findings.extend(missing_tools().into_iter().map(tool));
+    findings
 }
 
-/// Where runs land by default, or would.
+/// The default folder for results, or the folder in which it would be created.
 fn results_folder() -> PathBuf {
     let results = PathBuf::from("results");
     if results.is_dir() { results } else { PathBuf::from(".") }
 }
 
 const SYNCS: usize = 20;
-const ROOM_MIB: u64 = 1024;
+const MIN_FREE_MIB: u64 = 1024;
 
-/// How long the disk of the results takes to make a page durable, and how much room it has.
+/// Measures how long the disk of the results takes to sync a page, and how much space is free.
 fn disk(folder: &Path) -> Finding {
     let name = folder.canonicalize().unwrap_or_else(|_| folder.into()).display().to_string();
     let (median, slowest) = match sync_times(folder) {
         Ok(times) => (times[times.len() / 2], times[times.len() - 1]),
         Err(error) => {
-            let seen = format!("{name} can't be written ({error}); give `rashomon test` another folder with --out");
-            return Finding::note("disk", seen);
+            let detail = format!("{name} can't be written ({error}); give `rashomon test` another folder with --out");
+            return Finding::note("disk", detail);
         }
     };
     let free_mib = statvfs(folder).map_or(0, |stat| stat.blocks_available() * stat.fragment_size() / (1024 * 1024));
-    let seen = format!("{name}: fsync {median:.1?}, at most {slowest:.1?}; {free_mib} MiB free");
-    if free_mib < ROOM_MIB {
-        Finding::note("disk", format!("{seen}; a long run may need more"))
+    let detail = format!("{name}: fsync {median:.1?}, at most {slowest:.1?}; {free_mib} MiB free");
+    if free_mib < MIN_FREE_MIB {
+        Finding::note("disk", format!("{detail}; a long run may need more"))
     } else if median < Duration::from_micros(20) {
-        Finding::note("disk", format!("{seen}; so fast is no real disk: nothing there survives a crash of the machine"))
+        Finding::note(
+            "disk",
+            format!("{detail}; too fast for a real disk: data there does not survive a machine crash"),
+        )
     } else {
-        Finding::ok("disk", seen)
+        Finding::ok("disk", detail)
     }
 }
 
-/// Sorted.
+/// The durations of several syncs, sorted.
 fn sync_times(folder: &Path) -> io::Result<Vec<Duration>> {
     let path = folder.join(format!(".rashomon-doctor-{}", std::process::id()));
     let measure = || {
@@ -197,49 +270,63 @@ fn sync_times(folder: &Path) -> io::Result<Vec<Duration>> {
         let mut times = Vec::with_capacity(SYNCS);
         for _ in 0..SYNCS {
             file.write_all(&[0; 4096])?;
-            let began = Instant::now();
+            let start = Instant::now();
             file.sync_data()?;
-            times.push(began.elapsed());
+            times.push(start.elapsed());
         }
         times.sort_unstable();
         Ok(times)
     };
     let times = measure();
-    // Where it could not be made there is nothing to remove.
+    // The file may not exist.
     let _ = fs::remove_file(&path);
     times
 }
 
-/// Builds a sandbox with two nodes, and does to them all that a nemesis does.
+/// Builds a sandbox with two nodes, and tries what each fault needs.
 fn try_sandbox(inside: &Inside, folder: &Path) -> Vec<Finding> {
-    let began = Instant::now();
+    let start = Instant::now();
     let built = match Sandbox::build(inside, 2, folder) {
         Ok((sandbox, _)) => sandbox,
         Err(error) => return vec![Finding::missing("sandbox", &error)],
     };
     let how = if inside.in_user_namespace { " in a user namespace" } else { "" };
-    let seen = format!("two nodes on a bridge{how}, built in {:.0?}", began.elapsed());
-    let mut findings = vec![Finding::ok("sandbox", seen)];
+    let detail = format!("two nodes on a bridge{how}, built in {:.0?}", start.elapsed());
+    let mut findings = vec![Finding::ok("sandbox", detail)];
     findings.push(match built.tcp_rto_max_ms() {
         Some(limit) => Finding::ok("tcp", format!("tries again at least every {limit} ms after a partition")),
-        None => {
-            Finding::note("tcp", "this kernel has no tcp_rto_max_ms: connections may come back seconds after a heal")
-        }
+        None => Finding::note(
+            "tcp",
+            "this kernel has no tcp_rto_max_ms: connections may take seconds to recover after a partition",
+        ),
     });
-    findings.push(Finding::of_hands("partition", try_partition(&built)));
-    findings.push(match launch(&built) {
+    findings.push(Finding::of_injector("partition", built.try_partition().map_err(Into::into)));
+    let has_disk = built.node(NodeId(1)).and_then(Node::mount_disk);
+    let has_queues = built.start_packet_queues(0);
+    findings.push(match built.separate_files(|files| files.share(folder)).and_then(|()| launch(&built)) {
         Ok(()) => Finding::ok("nodes", "processes run in their namespaces"),
         Err(error) => Finding::missing("nodes", &error),
     });
-    let first = BTreeSet::from([Node(1)]);
-    findings.push(Finding::of_hands("pause", both(built.pause(&first), || built.resume(&first))));
-    findings.push(Finding::of_hands("kill", both(built.kill(&first), || built.start(&first))));
+    let injector = SandboxInjector::for_trial(Arc::new(built));
+    let both = |start, end| Ok(format!("{}; {}", injector.apply(&start)?, injector.apply(&end)?));
+    let first = || BTreeSet::from([NodeId(1)]);
+    findings.push(Finding::of_injector("pause", both(FaultCommand::Pause(first()), FaultCommand::Resume(first()))));
+    findings.push(Finding::of_injector("kill", both(FaultCommand::Kill(first()), FaultCommand::Start(first()))));
+    // Runs without these faults work anyway.
+    let optional = |what, result: Result<String, InjectError>| match result {
+        Ok(detail) => Finding::ok(what, detail),
+        Err(error) => Finding::note(what, error.to_string()),
+    };
+    let power_off = |()| {
+        fs::write(folder.join("n1/data/not-synced"), "lost")?;
+        injector.apply(&FaultCommand::PowerOff { nodes: first(), is_torn: false })
+    };
+    findings.push(optional("power", has_disk.map_err(Into::into).and_then(power_off)));
+    let queues = has_queues.map(|()| "NFQUEUE can delay, lose and duplicate packets".into());
+    findings.push(optional("packet", queues.map_err(Into::into)));
+    let jump = FaultCommand::JumpClocks { nodes: BTreeSet::from([NodeId(2)]), ahead_ms: -1000 };
+    findings.push(optional("clock", injector.apply(&jump)));
     findings
-}
-
-fn try_partition(sandbox: &Sandbox) -> Result<String, HandsError> {
-    let grudge = Grudge::around(&BTreeSet::from([Node(1)]), 2, Direction::Both);
-    both(sandbox.cut(&grudge), || sandbox.cut(&Grudge::default()))
 }
 
 fn launch(sandbox: &Sandbox) -> Result<(), SandboxError> {
@@ -247,24 +334,17 @@ fn launch(sandbox: &Sandbox) -> Result<(), SandboxError> {
     sandbox.nodes().try_for_each(|node| sandbox.launch(node, sleep.clone()))
 }
 
-fn both(
-    first: Result<String, HandsError>,
-    second: impl FnOnce() -> Result<String, HandsError>,
-) -> Result<String, HandsError> {
-    Ok(format!("{}; {}", first?, second()?))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_finding_names_the_command_that_mends_it_once() {
+    fn a_finding_names_the_command_that_fixes_it_once() {
         let found =
-            Finding { state: State::Missing, what: "sandbox", seen: "no bridge".into(), mend: Some("modprobe it") };
-        assert_eq!(found.to_string(), "missing  sandbox    no bridge\n                    mend it with: modprobe it");
-        let told = Finding { seen: "no bridge; modprobe it".into(), ..found };
-        assert_eq!(told.to_string(), "missing  sandbox    no bridge; modprobe it");
+            Finding { state: State::Missing, what: "sandbox", detail: "no bridge".into(), fix: Some("modprobe it") };
+        assert_eq!(found.to_string(), "missing  sandbox    no bridge\n                    fix it with: modprobe it");
+        let finding = Finding { detail: "no bridge; modprobe it".into(), ..found };
+        assert_eq!(finding.to_string(), "missing  sandbox    no bridge; modprobe it");
     }
 
     #[test]
@@ -275,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn the_disk_is_measured_and_left_as_it_was() {
+    fn measuring_the_disk_leaves_it_unchanged() {
         let folder = tempfile::tempdir().unwrap();
         let times = sync_times(folder.path()).unwrap();
         assert_eq!(times.len(), SYNCS);
@@ -283,6 +363,6 @@ mod tests {
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
         let nowhere = disk(&folder.path().join("nowhere"));
         assert_eq!(nowhere.state, State::Note);
-        assert!(nowhere.seen.contains("--out"), "{nowhere}");
+        assert!(nowhere.detail.contains("--out"), "{nowhere}");
     }
 }

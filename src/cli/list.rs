@@ -1,78 +1,89 @@
-//! `rashomon list`: what there is to choose from.
+//! `rashomon list`: lists systems, workloads, faults, planted bugs and models.
 
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
-use rashomon_external::Description;
-use rashomon_external::description::Setting;
 use rashomon_nemesis::FaultKind;
-use rashomon_systems::planted::{PlantedBug, PlantedBugDescription};
-use rashomon_workloads::{Model, Workload};
+use rashomon_plan::SystemRef;
+use rashomon_server::BugDescription;
+use rashomon_workloads::Model;
 
-use crate::plan::System;
+use crate::systems;
 
 #[derive(Args)]
 pub(crate) struct ListArgs {
-    /// What to list; everything when left out
-    what: Option<Catalogue>,
+    /// What to list [default: the names of everything]
+    what: Option<Category>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
-enum Catalogue {
-    /// Clusters that can be tested
+enum Category {
+    /// Systems that can be tested, with their settings
     Systems,
-    /// What clients can ask
+    /// What the clients can do
     Workloads,
-    /// What the nemesis can do
+    /// Faults that can be injected
     Faults,
-    /// Bugs that can be planted in the own systems with --bug
+    /// Bugs that can be planted with --bug
     Bugs,
     /// What `rashomon check` can check
     Models,
 }
 
 pub(crate) fn run(args: &ListArgs) -> ExitCode {
-    let chosen = match args.what {
-        Some(what) => vec![what],
-        None => Catalogue::value_variants().to_vec(),
+    let Some(what) = args.what else {
+        for what in Category::value_variants() {
+            let (title, rows) = what.rows();
+            let names: Vec<String> = rows.into_iter().map(|(name, _)| name).collect();
+            outln!("{title}: {}", names.join(", "));
+        }
+        outln!("\n`rashomon list systems` and so on describe them.");
+        return ExitCode::SUCCESS;
     };
-    let alone = chosen.len() == 1;
-    for what in chosen {
-        let (title, rows) = what.rows();
-        if !alone {
-            println!("{title}");
-        }
-        let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
-        for (name, description) in rows {
-            let names = std::iter::once(name.as_str()).chain(std::iter::repeat(""));
-            for (name, line) in names.zip(description.lines()) {
-                println!("  {name:width$}  {line}");
-            }
-        }
-        if !alone {
-            println!();
+    let (_, rows) = what.rows();
+    let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
+    for (name, description) in rows {
+        let names = std::iter::once(name.as_str()).chain(std::iter::repeat(""));
+        for (name, line) in names.zip(description.lines()) {
+            outln!("  {name:width$}  {line}");
         }
     }
     ExitCode::SUCCESS
 }
 
-impl Catalogue {
-    /// Names and what they mean, in one line or several.
+/// The description of a fault, and a line for each of its variants.
+fn fault_row(kind: FaultKind) -> String {
+    let variants = kind.info().variants.iter();
+    let lines = variants.map(|variant| format!("\n  {:29} {}", format!("{kind}:{variant}"), variant.description));
+    lines.fold(kind.info().description.into(), |row, line| row + &line)
+}
+
+impl Category {
+    /// The title, and the names with their descriptions, which may have several lines.
     fn rows(self) -> (&'static str, Vec<(String, String)>) {
         match self {
             Self::Systems => {
-                let own = System::OWN.iter().map(|system| (system.to_string(), system_row(*system)));
-                let real = Description::built_in().iter().map(|system| (system.name.clone(), real_row(system)));
-                ("Systems", own.chain(real).collect())
+                let rows =
+                    systems::built_in().into_iter().map(|system| (system.name().to_owned(), system_row(&system)));
+                ("Systems", rows.collect())
             }
             Self::Workloads => (
                 "Workloads",
-                Workload::ALL.iter().map(|workload| (workload.to_string(), workload.description().into())).collect(),
+                rashomon_workloads::ALL
+                    .iter()
+                    .map(|workload| (workload.to_string(), workload.description().into()))
+                    .collect(),
             ),
             Self::Faults => {
-                ("Faults", FaultKind::ALL.iter().map(|kind| (kind.to_string(), kind.description().into())).collect())
+                ("Faults", FaultKind::ALL.iter().map(|kind| (kind.to_string(), fault_row(*kind))).collect())
             }
-            Self::Bugs => ("Bugs", PlantedBug::all().map(|bug| (bug.to_string(), bug_row(bug))).collect()),
+            Self::Bugs => {
+                let rows = |system: SystemRef| {
+                    let bugs = system.bugs();
+                    bugs.into_iter().map(move |bug| (bug.id.to_owned(), bug_row(system.name(), &bug)))
+                };
+                ("Bugs", systems::built_in().into_iter().flat_map(rows).collect())
+            }
             Self::Models => {
                 ("Models", Model::ALL.iter().map(|model| (model.to_string(), model.description().into())).collect())
             }
@@ -80,24 +91,22 @@ impl Catalogue {
     }
 }
 
-fn system_row(system: System) -> String {
+fn system_row(system: &SystemRef) -> String {
     let workloads: Vec<_> = system.workloads().iter().map(ToString::to_string).collect();
-    format!("{}\nworkloads: {}", system.description(), workloads.join(", "))
+    let settings = system.settings().into_iter().map(|setting| {
+        format!("\n--set {}={} [default: {}]: {}", setting.name, setting.values(), setting.default, setting.about)
+    });
+    let description = systems::CATALOG.descriptions().iter().find(|description| description.name == system.name());
+    let versions =
+        description.map(|description| description.install.versions.join(", ")).filter(|text| !text.is_empty());
+    let versions = versions.map_or(String::new(), |versions| format!("\nversions: {versions}"));
+    format!("{}{versions}\nworkloads: {}{}", system.info().about, workloads.join(", "), settings.collect::<String>())
 }
 
-fn real_row(system: &Description) -> String {
-    let workloads: Vec<_> = system.workloads.iter().map(ToString::to_string).collect();
-    let setting = |(name, setting): (&String, &Setting)| {
-        let values = if setting.values.is_empty() { "any value".into() } else { setting.values.join("|") };
-        format!("\n--set {name}={values}, usually {}: {}", setting.usual, setting.about)
-    };
-    let settings: String = system.settings.iter().map(setting).collect();
-    format!("{}\nworkloads: {}{settings}", system.about, workloads.join(", "))
-}
-
-fn bug_row(bug: PlantedBug) -> String {
-    let (system, PlantedBugDescription { wrong, switched_off: off, breaks, found_by }) =
-        (System::of(bug), bug.description());
-    let off = if off.is_empty() { String::new() } else { format!(" (without {}, which hides it)", off.join(" and ")) };
-    format!("{system}: {wrong}{off}; breaks {}; found by {found_by}", breaks.join(", "))
+fn bug_row(system: &str, bug: &BugDescription) -> String {
+    let join = |names: Vec<String>, word: &str| names.join(word);
+    let off = join(bug.switched_off.iter().map(ToString::to_string).collect(), " and ");
+    let off = if off.is_empty() { off } else { format!(" (without {off}, which hides it)") };
+    let breaks = join(bug.breaks.iter().map(ToString::to_string).collect(), ", ");
+    format!("{system}: {}{off}; breaks {breaks}; found by {}", bug.mistake, bug.found_by)
 }

@@ -1,39 +1,51 @@
-//! The command line: one file a command.
+//! The command line, with one file per command.
 
+mod bisect;
+mod campaign;
 mod check;
+mod clean;
 mod compare;
+mod completions;
 mod detect;
 mod doctor;
-mod duration;
 mod exit;
+mod foreign_commands;
+mod given_options;
+mod init;
 mod install;
+mod keep;
 mod list;
-mod many;
-mod netns;
+mod maelstrom;
 mod node;
+mod output;
 mod replay;
+mod serve;
+mod show;
 mod shrink;
-mod sim;
-mod summary;
+mod single_run;
 mod test;
+mod tries;
+mod variation;
 
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
+use crate::systems;
 pub(crate) use exit::Failure;
+pub(crate) use output::Output;
 
 const EXIT_CODES: &str = "\
 Exit codes:
-  0    valid: every check that was made holds
-  1    invalid: a violation was found; the report tells its story
-  2    unknown: nothing wrong was found, but not enough was seen to say more
-  254  bad arguments or input
-  255  internal error";
+  0    valid: all checks passed
+  1    invalid: a violation was found
+  2    unknown: no violation was found, but the run shows too little, or a check ran out of its budget
+  254  invalid arguments or input
+  255  internal error, or the test could not start";
 
 #[derive(Parser)]
 #[command(name = "rashomon", version, about, long_about = None, after_help = EXIT_CODES)]
-/// Drives clients against a cluster while it is broken on purpose, and decides whether what they saw can be one story.
+/// Run clients against a cluster, inject faults, and check whether the history is linearizable.
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -41,50 +53,101 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Run a workload against a cluster while a nemesis breaks it, and check what the clients saw
-    Test(test::TestArgs),
-    /// Carry out the plan of a run again: exactly, in the simulation
-    Replay(replay::ReplayArgs),
-    /// Check recorded histories on their own
+    /// Test a system: run clients, inject faults, check the history
+    Test(Box<test::TestArgs>),
+    /// Create a small server, a client and their description, as a start for testing your own
+    Init(init::InitArgs),
+    /// Test a program that speaks the protocol of Maelstrom, with Maelstrom's options
+    Maelstrom(Box<maelstrom::MaelstromArgs>),
+    /// Check recorded histories
     Check(check::CheckArgs),
-    /// Lay runs side by side, of several systems or of one: verdict, anomalies, availability, recovery, throughput, latency
-    Compare(compare::CompareArgs),
-    /// Measure how soon the simulation finds each planted bug
-    Detect(detect::DetectArgs),
-    /// Make a failing simulated run as small as it can be
+    /// Print, search and export the events of a run
+    Show(show::ShowArgs),
+    /// Repeat a run from its plan
+    Replay(replay::ReplayArgs),
+    /// Find the smallest run that fails in the same way
     Shrink(shrink::ShrinkArgs),
-    /// List what there is: systems, workloads, faults, bugs, models
+    /// Save a failure as a regression test
+    Keep(keep::KeepArgs),
+    /// Find the time at which a run in virtual time went wrong
+    Bisect(bisect::BisectArgs),
+    /// Compare systems, or runs: verdict, availability, throughput, latency
+    Compare(Box<compare::CompareArgs>),
+    /// Run a matrix of tests from a TOML file, for nightly CI
+    Campaign(campaign::CampaignArgs),
+    /// Browse results in the browser
+    Serve(serve::ServeArgs),
+    /// Remove old runs
+    Clean(clean::CleanArgs),
+    /// Measure how fast the simulation finds planted bugs
+    Detect(detect::DetectArgs),
+    /// List systems, workloads, faults, planted bugs and models
     List(list::ListArgs),
-    /// Say what this machine can and can't do, and the command that mends it
+    /// Check this machine's prerequisites and show how to fix what is missing
     Doctor,
-    /// Fetch the servers of real systems: Redis, etcd, ZooKeeper
+    /// Download built-in systems, or the packages of a description, to a cache folder
     Install(install::InstallArgs),
-    /// Run one server of an own system, by hand
+    /// Run one server of a built-in system
     Node(node::NodeArgs),
+    /// Run the plan on standard input. Commands with several runs start this in child processes
+    #[command(hide = true)]
+    RunPlan,
+    /// Supervise the run on standard input in virtual time
+    #[command(hide = true)]
+    Supervise,
+    /// Run the plan on standard input below the supervisor
+    #[command(hide = true)]
+    RunSupervised,
+    /// Print a completion script for a shell
+    Completions(completions::CompletionsArgs),
+    /// Print the JSON Schema of descriptions, for editors
+    Schema,
+    /// Print the manual page
+    Man,
 }
 
-/// Parses the arguments, does what they say, and says how it went.
-pub(crate) fn main() -> ExitCode {
+/// Parses the arguments, runs the command, and returns the exit code.
+pub fn main() -> ExitCode {
+    rashomon_run::process::use_this_program();
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) => {
             let is_help = !error.use_stderr();
-            // Nothing can be done about a closed terminal.
+            // Printing fails if the terminal is closed.
             let _ = error.print();
             return if is_help { ExitCode::SUCCESS } else { ExitCode::from(254) };
         }
     };
     let result = match cli.command {
         Command::Test(args) => test::run(&args),
+        Command::Init(args) => init::run(&args),
+        Command::Maelstrom(args) => maelstrom::run(*args),
         Command::Replay(args) => replay::run(&args),
+        Command::Show(args) => show::run(&args),
         Command::Check(args) => check::run(&args),
         Command::Compare(args) => compare::run(&args),
+        Command::Campaign(args) => campaign::run(&args),
+        Command::Serve(args) => serve::run(&args),
+        Command::Clean(args) => clean::run(&args),
         Command::Detect(args) => detect::run(&args),
         Command::Shrink(args) => shrink::run(&args),
+        Command::Keep(args) => keep::run(&args),
+        Command::Bisect(args) => bisect::run(&args),
         Command::List(args) => Ok(list::run(&args)),
         Command::Doctor => doctor::command(),
         Command::Install(args) => install::run(&args),
         Command::Node(args) => node::run(args),
+        Command::RunPlan => rashomon_run::run_for_parent(&crate::BuiltInSystems).map_err(Failure::Internal),
+        Command::Supervise => rashomon_run::virtual_time::supervise().map_err(Failure::Internal),
+        Command::RunSupervised => {
+            rashomon_run::virtual_time::control(&crate::BuiltInSystems).map_err(Failure::Internal)
+        }
+        Command::Completions(args) => Ok(completions::completions(&args)),
+        Command::Schema => {
+            outln!("{:#}", systems::CATALOG.schema());
+            Ok(ExitCode::SUCCESS)
+        }
+        Command::Man => completions::man(),
     };
     result.unwrap_or_else(|failure| failure.report())
 }

@@ -1,85 +1,117 @@
-//! `rashomon shrink`: the smallest plan that still fails in the same way.
+//! `rashomon shrink`: finds the smallest plan that still fails in the same way.
 
-use std::io::IsTerminal;
-use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::Duration;
 
-use anyhow::{Context, anyhow};
 use clap::Args;
-use indicatif::ProgressBar;
-use rashomon_report::{TerminalOptions, terminal_summary};
+use rashomon_plan::Environment;
+use rashomon_report::describe::clip;
+use rashomon_report::{TerminalOptions, VerdictFile, printable, terminal_summary};
+use rashomon_run::results::RunFolder;
+use rashomon_run::{RunOutcome, prepared_backend};
+use rashomon_search::shrink::{
+    Confirmation, FINAL_TRIES, SHRUNK_SUFFIX, ShrinkEvent, Shrunk, Size, find_simulated, shrink,
+};
+use rashomon_search::{Rate, TryResult};
 
-use crate::cli::Failure;
-use crate::cli::duration::parse_duration;
-use crate::interrupt::on_interrupt;
-use crate::plan::World;
-use crate::plan_file::PlanFile;
-use crate::results::RunFolder;
-use crate::run::write_simulated;
-use crate::shrink::{ShrinkOptions, Shrunk, shrink};
-use crate::swarm::{all_cores, look_traced};
+use crate::cli::output::{columns, has_colors};
+use crate::cli::variation::{CUT_SHORT, VariationArgs};
+use crate::cli::{Failure, tries};
 
 const EXAMPLES: &str = "\
 Examples:
-  rashomon test raft --world sim --bug RR-01 --count 1000     stops at the first run that is not valid
-  rashomon shrink results/latest                              and this makes it small
+  rashomon test raft --simulate --bug RR-01 --count 1000     stops at the first violation
+  rashomon shrink results/latest                             finds the smallest run that fails in the same way
 
-What is kept is the violation: the same check must find the same kind of it. Operations, clients, faults, nodes and
-disturbances of the network that it does not take are left out, and times are shortened. A smaller run is another run, so
-other seeds are tried where the recorded one does not show the violation any more.";
+Operations, clients, faults, nodes and network delays that the violation does not need are removed, and times are shortened. The
+failure must keep its signature. A smaller run is a different run, so other seeds are tried, too.
+
+Runs of real servers in real time are repeated, since a failure may come back only sometimes. A smaller run is accepted if it fails about as often as
+the original one. If the system can run in the simulation, a simulated run that fails in the same way is searched for, too.";
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct ShrinkArgs {
-    /// The folder of a simulated run that failed, or its plan
-    run: PathBuf,
-    /// When to be content with what is there
-    #[arg(long, default_value = "60s", value_parser = parse_duration)]
-    budget: Duration,
-    /// Threads that run [default: all cores]
-    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
-    threads: Option<u16>,
+    #[command(flatten)]
+    variation: VariationArgs,
 }
 
-/// Shrinks the run, and leaves what it came to in a folder beside it.
+/// Shrinks the run, and writes the result to a folder beside it.
 pub(crate) fn run(args: &ShrinkArgs) -> Result<ExitCode, Failure> {
-    let plan = PlanFile::read(&args.run).map_err(Failure::Input)?.plan;
-    if plan.world != World::Sim {
-        let reason =
-            anyhow!("{} is a run in the world {}: only simulated runs repeat exactly", args.run.display(), plan.world);
-        return Err(Failure::Input(reason));
-    }
-    let stop = on_interrupt().map_err(Failure::Internal)?;
-    let threads = args.threads.map_or_else(all_cores, usize::from);
-    let options = ShrinkOptions { budget: args.budget, threads, stop: &stop };
-    let bar = ProgressBar::new_spinner();
-    bar.enable_steady_tick(Duration::from_millis(200));
-    let shrunk = shrink(&plan, &options, |size, runs| bar.set_message(format!("{size} after {runs} runs")));
-    bar.finish_and_clear();
-    let shrunk = shrunk.map_err(Failure::Input)?;
-    write(&args.run, shrunk).map_err(Failure::Internal)?;
-    Ok(ExitCode::SUCCESS)
+    let file = args.variation.read_plan()?;
+    let saved = file.verdict().map_err(Failure::Input)?;
+    let (backend, children) = prepared_backend(&file.plan).map_err(Failure::Internal)?;
+    args.variation.in_new_folder(SHRUNK_SUFFIX, |options| {
+        let shrunk = shrink(&*backend, &file.plan, saved.as_ref(), options, print_event)?;
+        print_result(&shrunk, options.folder);
+        if !backend.capabilities().repeats_exactly {
+            let simulation = rashomon_run::backend(Environment::Simulation, &children);
+            if let Some(command) = find_simulated(&*simulation, &file.plan, &shrunk.signature, options) {
+                outln!("simulated   {command}");
+                outln!(
+                    "  This run fails in the same way and repeats exactly, so `rashomon shrink` shrinks it further."
+                );
+            }
+        }
+        Ok(())
+    })
 }
 
-/// Leaves the files of the shrunk run beside the other, and tells of it.
-fn write(run: &Path, shrunk: Shrunk) -> anyhow::Result<()> {
-    let Shrunk { mut plan, finding, from, to, runs } = shrunk;
-    let folder = RunFolder::beside(run, "shrunk")?;
-    let folder_text = folder.path().display().to_string();
-    let command = format!("rashomon replay {folder_text}");
-    plan.simulation.get_or_insert_default().command.clone_from(&command);
-    let looked = look_traced(&plan).context("running the shrunk plan")?;
-    let verdict = write_simulated(&plan, &folder, &looked)?;
-    let report = folder.report().display().to_string();
-    let options = TerminalOptions {
-        colour: std::io::stdout().is_terminal(),
-        columns: 100,
-        paths: &[("report", &report), ("folder", &folder_text)],
+pub(super) fn print_event(event: ShrinkEvent<'_>) {
+    let line = match event {
+        ShrinkEvent::Smaller(size) => format!("still fails with {size}"),
+        ShrinkEvent::Repeated(size, outcome) => {
+            let result = match outcome {
+                RunOutcome::Finished(run) => format!("{}: {}", run.verdict.verdict, run.verdict.summary),
+                RunOutcome::Error(error) => format!("no verdict: {}", error.reason),
+                RunOutcome::Interrupted => return,
+            };
+            format!("  ran {size}: {}", clip(&result, tries::SUMMARY_CHARS))
+        }
+        ShrinkEvent::Measured(size, rate) => format!("{} of {} runs failed with {size}", rate.failed, rate.runs),
+        ShrinkEvent::Tried(ended) => return tries::print_try(ended, FINAL_TRIES),
     };
-    print!("{}", terminal_summary(&verdict, &options));
-    println!("\nshrunk      {}: {} ({runs} runs)", finding.check, finding.kind);
-    println!("  from      {from}");
-    println!("  to        {to}");
-    Ok(())
+    errln!("{}", printable(&line));
+}
+
+fn print_result(shrunk: &Shrunk, folder: &RunFolder) {
+    match &shrunk.confirmation {
+        Confirmation::Run(run) => {
+            print_verdict(&run.verdict, folder);
+            print_sizes(shrunk, None, None);
+        }
+        Confirmation::Rates { original, smallest } => {
+            print_sizes(shrunk, Some(*original), Some(smallest.rate()));
+            let mut same = smallest.tries.iter().filter(|one| one.result == TryResult::Same);
+            if let Some(report) = same.find_map(tries::link) {
+                outln!("report      {}", report.display());
+            }
+            outln!("replay      {} --tries {FINAL_TRIES}", shrunk.plan.command());
+        }
+        Confirmation::Stopped => outln!("stopped; the smallest run so far: {}", shrunk.plan.command()),
+    }
+}
+
+fn print_verdict(verdict: &VerdictFile, folder: &RunFolder) {
+    let report = folder.report().display().to_string();
+    let folder = folder.path().display().to_string();
+    let options =
+        TerminalOptions { color: has_colors(), columns: columns(), paths: &[("report", &report), ("folder", &folder)] };
+    outln!("{}", terminal_summary(verdict, &options));
+}
+
+fn print_sizes(shrunk: &Shrunk, rate_before: Option<Rate>, rate_after: Option<Rate>) {
+    let label = if shrunk.to == shrunk.from { "not shrunk" } else { "shrunk" };
+    outln!("{label:<11} {} ({} runs)", shrunk.signature, shrunk.runs);
+    print_size("from", &shrunk.from, rate_before);
+    print_size("to", &shrunk.to, rate_after);
+    if shrunk.is_cut_short {
+        outln!("  {CUT_SHORT}");
+    }
+}
+
+fn print_size(label: &str, size: &Size, rate: Option<Rate>) {
+    outln!("  {label:<9} {}", printable(&size.to_string()));
+    if let Some(rate) = rate {
+        outln!("            failed in {} of {} runs: {rate}", rate.failed, rate.runs);
+    }
 }

@@ -1,11 +1,11 @@
-//! The arguments that `rashomon shrink` and `rashomon bisect` share.
+//! The arguments that `rashomon shrink`, `bisect` and `keep` share.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use rashomon_plan::parse_duration;
+use rashomon_plan::{Plan, parse_duration};
 use rashomon_run::Capabilities;
 use rashomon_run::plan_file::PlanFile;
 use rashomon_run::results::RunFolder;
@@ -51,6 +51,16 @@ impl VariationArgs {
         Ok(file)
     }
 
+    /// Lets the user agree to the commands of the description in the checkout, if it has changed since the run.
+    pub(super) fn confirm_current_description(&self, file: &PlanFile) -> Result<(), Failure> {
+        match file.current_system(&crate::BuiltInSystems) {
+            Some(system) if system.foreign_effects() != file.plan.system.foreign_effects() => {
+                confirm_plan(&Plan { system, ..file.plan.clone() }, self.allow_commands)
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
     /// Does the work in a new folder `RUN-<suffix>`. The folder is removed if the work fails.
     pub(super) fn in_new_folder(
         &self,
@@ -74,6 +84,7 @@ impl VariationArgs {
             VariationError::NotInvalid(_)
             | VariationError::Signature { .. }
             | VariationError::NotReproduced(_)
+            | VariationError::TooRare(_)
             | VariationError::CannotBranch => Failure::Input(error.into()),
         })
     }

@@ -1,77 +1,87 @@
-//! Wrong arguments: one clear line, exit code 254, nothing written.
+//! Wrong arguments: one clear line, exit code 254, and no files.
 
-use crate::rashomon::ask;
+use crate::rashomon::{Finish, rashomon, run_rashomon, split};
 
-/// Expects exit code 254, nothing on stdout, and a complaint with all of these words in it.
-fn refused(arguments: &[&str], words: &[&str]) {
+/// Runs `rashomon test`. Expects exit code 254, nothing on stdout, and an error that contains all of these texts.
+#[track_caller]
+fn rejected(arguments: &str, expected_texts: &[&str]) {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().join("results");
-    let mut arguments = arguments.to_vec();
-    let out_text = out.to_str().unwrap();
-    if arguments.first() == Some(&"test") {
-        arguments.extend(["--out", out_text]);
-    }
-    let answer = ask(&arguments);
-    assert_eq!(answer.code, Some(254), "{arguments:?}: {}", answer.stderr);
-    assert_eq!(answer.stdout, "", "{arguments:?}");
-    for word in words {
-        assert!(answer.stderr.contains(word), "{arguments:?} should say {word:?}: {}", answer.stderr);
-    }
+    let output = rashomon(&["test"]).args(split(arguments)).arg("--out").arg(&out).finish();
+    output.expect_error(254, expected_texts);
+    assert_eq!(output.stdout, "", "{arguments:?}");
     assert!(!out.exists(), "{arguments:?} wrote results");
 }
 
 #[test]
 fn unknown_names_list_the_known_ones() {
-    refused(&["test", "reft"], &["reft", "raft"]);
-    refused(&["test", "--workload", "regster"], &["regster", "register, append, set"]);
-    refused(&["test", "--nemesis", "partition,meteor"], &["meteor", "partition", "kill", "pause"]);
-    refused(&["test", "--nemesis", "kill,power"], &["power", "only to simulated ones", "partition, kill, pause"]);
-    refused(&["test", "--bug", "RR-99"], &["RR-99", "RR-01"]);
-    refused(&["test", "raft", "--bug", "LK-01"], &["LK-01 is a bug of lock", "rashomon test lock --bug LK-01"]);
-    refused(&["test", "commit", "--workload", "register"], &["commit can't serve", "bank"]);
-    refused(&["test", "commit", "--protocol", "2pc-raft", "--nodes", "3"], &["at least 4"]);
-    refused(&["test", "--world", "moon"], &["moon", "netns"]);
+    rejected("reft", &["reft", "raft"]);
+    rejected("--workload regster", &["regster", "register, append, set"]);
+    rejected("--nemesis partition,meteor", &["meteor", "partition", "kill", "pause"]);
+    rejected("--simulate --nemesis kill,wipe", &["the fault wipe has no effect on raft", "partition, kill, pause"]);
+    rejected("--bug RR-99", &["RR-99", "RR-01"]);
+    rejected("raft --bug LK-01", &["LK-01 is a bug of lock", "rashomon test lock --bug LK-01"]);
+    rejected("raft --simulate --bug LK-01", &["rashomon test lock --simulate --bug LK-01"]);
+    rejected("txn --workload register", &["txn does not support", "bank"]);
+    rejected("txn --set protocol=2pc-raft --nodes 3", &["at least 4"]);
 }
 
 #[test]
 fn numbers_out_of_range_name_the_range() {
-    refused(&["test", "--nodes", "0"], &["0", "1..=9"]);
-    refused(&["test", "--nodes", "many"], &["many"]);
-    refused(&["test", "--nodes", "1", "--nemesis", "partition"], &["partition needs at least two nodes"]);
-    refused(&["test", "--time-limit", "soon"], &["soon", "30s"]);
-    refused(&["test", "--time-limit", "10ms"], &["at least 1s"]);
-    refused(&["test", "--fault-duration", "28s"], &["28000 ms", "no fault fits", "30000 ms"]);
-    refused(&["test", "--fault-gap", "31s"], &["31000 ms", "no fault fits", "30000 ms"]);
+    rejected("--nodes 0", &["0", "use 1 to 9"]);
+    rejected("--nodes many", &["many"]);
+    rejected("--nodes 1 --nemesis partition", &["partition needs at least two nodes"]);
+    rejected("--time-limit soon", &["soon", "30s"]);
+    rejected("--time-limit 10ms", &["at least 1s"]);
+    rejected("--fault-duration 28s", &["28000 ms", "no fault fits", "30000 ms"]);
+    rejected("--fault-gap 31s", &["31000 ms", "no fault fits", "30000 ms"]);
 }
 
 #[test]
-fn faults_that_mean_nothing_to_the_system_are_refused_with_those_that_do() {
-    let clock = ["the fault clock means nothing to raft in world netns", "partition, kill, pause, membership"];
-    refused(&["test", "raft", "--nemesis", "kill,clock"], &clock);
-    let client = ["the fault client means nothing to commit in world sim", "packet"];
-    refused(&["test", "commit", "--world", "sim", "--nemesis", "client"], &client);
+fn a_fault_without_effect_is_rejected_with_the_supported_ones() {
+    let membership = ["the fault membership has no effect on lock", "partition, kill, pause, power"];
+    rejected("lock --nemesis kill,membership", &membership);
+    let client = ["the fault client has no effect on txn", "packet"];
+    rejected("txn --simulate --nemesis client", &client);
 }
 
 #[test]
-fn help_and_version_are_no_errors_and_teach() {
+fn help_and_version_succeed_and_help_has_examples() {
     for arguments in [&["--help"][..], &["test", "--help"], &["check", "--help"], &["node", "raft", "--help"]] {
-        let answer = ask(arguments);
-        assert_eq!(answer.code, Some(0), "{arguments:?}");
-        assert!(answer.stdout.contains("xample") || answer.stdout.contains("Exit codes"), "{}", answer.stdout);
+        let output = run_rashomon(arguments);
+        assert_eq!(output.code, Some(0), "{arguments:?}");
+        assert!(output.stdout.contains("xample") || output.stdout.contains("Exit codes"), "{}", output.stdout);
     }
-    assert!(ask(&["--version"]).stdout.starts_with("rashomon "));
-    assert_eq!(ask(&[]).code, Some(254));
+    assert!(run_rashomon(&["--version"]).stdout.starts_with("rashomon "));
+    assert_eq!(run_rashomon(&[]).code, Some(254));
 }
 
 #[test]
 fn list_names_everything_that_can_be_chosen() {
-    let answer = ask(&["list"]);
-    assert_eq!(answer.code, Some(0));
-    for word in
-        ["raft", "register", "append", "set", "partition", "kill", "pause", "RR-01", "RR-02", "RL-11", "LK-01", "TC-01"]
-    {
-        assert!(answer.stdout.contains(word), "{word}: {}", answer.stdout);
-    }
-    let bugs = ask(&["list", "bugs"]);
+    let names = split("raft register append set partition kill pause RR-01 RR-02 RL-11 LK-01 TC-01");
+    run_rashomon(&["list"]).expect_printed(0, &names);
+    let bugs = run_rashomon(&["list", "bugs"]);
     assert!(bugs.stdout.lines().all(|line| line.len() > 40), "each bug is described: {}", bugs.stdout);
+}
+
+#[test]
+fn an_option_that_would_be_ignored_is_an_error() {
+    let odd = "tests/end_to_end/odd_server.toml";
+    rejected(&format!("{odd} --nodes 3 --fault-target leader"), &["--fault-target leader", "add `leader`"]);
+    rejected(&format!("{odd} --partition-clients"), &["--partition-clients needs partitions"]);
+    rejected(&format!("{odd} --consistency serializable"), &["register", "--consistency serializable"]);
+    rejected(&format!("{odd} --hosts localhost:1 --user me"), &["does not support --user"]);
+    rejected("txn --consistency linearizable", &["--consistency linearizable"]);
+    rejected("lock --consistency sequential", &["--consistency sequential"]);
+    rejected("postgres --workload bank --consistency read-committed", &["allows every"]);
+    rejected("lock --consistency linearizable", &["--consistency linearizable"]);
+    rejected("postgres --workload bank --consistency strict-serializable", &["bank can't be checked"]);
+    rejected("--nemesis none --fault-gap 1s", &["--fault-gap does not apply"]);
+    rejected("--simulate --nemesis none --fault-target leader", &["--fault-target does not apply"]);
+    rejected("redis --hosts localhost:1 --fault-duration 1s", &["--fault-duration does not apply"]);
+    rejected("--threads 2", &["--threads", "--simulate"]);
+    rejected("raft --hosts localhost:1 --bug RR-01", &["--bug", "--hosts"]);
+    rejected("redis --hosts localhost:1 --set appendfsync=no", &["--set appendfsync", "--hosts"]);
+    rejected("redis --hosts localhost:1 --binary redis-server=/bin/sh", &["--binary", "Rashomon starts"]);
+    rejected("redis --hosts localhost:1 --kill-command true", &["--start-command"]);
 }

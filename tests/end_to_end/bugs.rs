@@ -1,19 +1,18 @@
-//! Every planted bug is found, with a witness that a person can follow.
+//! Every planted bug is found, with a witness that is easy to follow.
 
 use crate::rashomon::{Run, can_build_sandboxes};
 
-/// A bug may hide once: the schedule of a seed repeats, the timing does not.
+/// A bug may not show in every run: the schedule of a seed repeats, the timing does not.
 const TRIES: u64 = 3;
 
-fn is_found(bug: &str, nodes: &str) {
+fn expect_found(bug: &str) {
     if !can_build_sandboxes() {
         return;
     }
     for seed in 1..=TRIES {
-        let run =
-            Run::new(&["raft", "--bug", bug, "--nodes", nodes, "--seed", &seed.to_string(), "--time-limit", "20s"]);
-        if run.answer.code != Some(1) {
-            println!("{bug} was not found with seed {seed}: {:?}", run.answer.code);
+        let run = Run::of(&format!("raft --bug {bug} --nodes 5 --seed {seed} --time-limit 20s --rate 300"));
+        if run.output.code != Some(1) {
+            println!("{bug} was not found with seed {seed}: {:?}", run.output.code);
             continue;
         }
         run.expect_verdict("invalid", 1);
@@ -22,28 +21,28 @@ fn is_found(bug: &str, nodes: &str) {
         assert!((1..=6).contains(&witness.len()), "{witness:?}");
         let explanation = verdict["anomalies"][0]["explanation"].as_str().unwrap_or_default();
         assert!(explanation.contains("process "), "{explanation}");
-        assert!(run.answer.stdout.contains(&format!("--bug {bug}")), "how to run it again: {}", run.answer.stdout);
+        assert!(run.output.stdout.contains(&format!("--bug {bug}")), "how to run it again: {}", run.output.stdout);
         return;
     }
     panic!("{bug} was not found in {TRIES} runs");
 }
 
 #[test]
-fn rr_01_a_leader_that_answers_reads_without_asking_a_majority() {
-    is_found("RR-01", "5");
+fn rr_01_a_leader_serves_reads_without_a_quorum() {
+    expect_found("RR-01");
 }
 
 #[test]
-fn rr_02_a_follower_that_answers_reads() {
-    is_found("RR-02", "5");
+fn rr_02_a_follower_serves_reads() {
+    expect_found("RR-02");
 }
 
 #[test]
-fn rl_11_a_leader_that_acknowledges_before_a_quorum_has_the_entry() {
-    is_found("RL-11", "5");
+fn rl_11_a_leader_acknowledges_before_a_quorum_has_the_entry() {
+    expect_found("RL-11");
 }
 
 #[test]
-fn re_12_a_majority_of_half() {
-    is_found("RE-12", "5");
+fn re_12_half_of_the_nodes_count_as_a_majority() {
+    expect_found("RE-12");
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::symlink;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rashomon_testing::shifted_seed;
@@ -54,6 +54,14 @@ fn run(folder: &Path, command: &str) -> (Option<i32>, String) {
     (output.status.code(), String::from_utf8_lossy(&text).into_owned())
 }
 
+/// Runs a line of a guide as it is printed, and returns its output. `cd` changes the folder.
+fn run_line(folder: &mut PathBuf, line: &str) -> String {
+    let (code, output) = run(folder, line);
+    assert_eq!(code, Some(line.ends_with("# invalid").into()), "{line}\n{output}");
+    folder.extend(line.strip_prefix("cd "));
+    output
+}
+
 /// Runs the commands of a document, which must be at least as many.
 fn run_all(folder: &Path, document: &str, min: usize) {
     let commands = commands(document);
@@ -92,10 +100,7 @@ fn every_command_of_the_second_tutorial_works() {
             fs::write(folder.join(file.1), block).unwrap();
         }
         for line in block.lines().filter(|_| language == "sh") {
-            let (code, output) = run(&folder, line);
-            assert_eq!(code, Some(line.ends_with("# invalid").into()), "{line}\n{output}");
-            folder.extend(line.strip_prefix("cd "));
-            printed += &output;
+            printed += &run_line(&mut folder, line);
         }
     }
     assert!(printed.lines().any(|line| line.starts_with("INVALID  k") && line.contains(": seat ")), "{printed}");
@@ -105,6 +110,23 @@ fn every_command_of_the_second_tutorial_works() {
     fs::write(folder.join("booking.toml"), description.replace("count(*) > 1", "count(*) > 0")).unwrap();
     let (code, output) = run(&folder, "rashomon test booking.toml --nemesis none --time-limit 2s --quiet --json");
     assert!(code == Some(1) && output.contains(r#"two seats\" is violated: \"c"#), "{output}");
+}
+
+#[test]
+fn every_command_of_the_guide_to_debugging_works() {
+    if !cfg!(target_arch = "x86_64") || !has(&["python3"]) || !has_fuse() {
+        return;
+    }
+    let root = tempfile::tempdir().unwrap();
+    symlink(Path::new("examples").canonicalize().unwrap(), root.path().join("examples")).unwrap();
+    let mut folder = root.path().to_owned();
+    let text = fs::read_to_string("docs/guides/debugging.md").unwrap();
+    let blocks = text.split("```sh\n").skip(1).map(|rest| rest.split("```").next().unwrap());
+    let printed = String::from_iter(blocks.flat_map(str::lines).map(|line| run_line(&mut folder, line)));
+    let printed = Vec::from_iter(printed.split_whitespace()).join(" ");
+    for part in ["to journal without a completed sync", "the power loss dropped", "the failure did not come back"] {
+        assert!(printed.contains(part), "{part:?} is missing: {printed}");
+    }
 }
 
 /// A register that is written and read in the format of Jepsen.

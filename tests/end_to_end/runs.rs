@@ -1,15 +1,17 @@
-//! Runs of the right Raft in the sandbox.
+//! Runs of the correct Raft in the sandbox.
 
 use std::fs;
 use std::process::Command;
 
-use crate::rashomon::{Answer, Run, can_build_sandboxes, rashomon};
+use rashomon_testing::not_run;
 
-/// Long enough for each kind of fault to come at least once.
+use crate::rashomon::{Finish, Run, can_build_sandboxes, rashomon, run_rashomon};
+
+/// Long enough for each kind of fault to happen at least once.
 const SHORT: &str = "12s";
 
 fn valid_run(workload: &str, seed: &str, more: &[&str]) -> Run {
-    let arguments = ["raft", "--workload", workload, "--time-limit", SHORT, "--seed", seed];
+    let arguments = ["raft", "--workload", workload, "--time-limit", SHORT, "--seed", seed, "--rate", "300"];
     let run = Run::new(&[&arguments, more].concat());
     run.expect_verdict("valid", 0);
     run
@@ -22,7 +24,7 @@ fn a_register_run_is_valid_and_leaves_its_files() {
     }
     let run = valid_run("register", "1", &[]);
     let folder = run.folder();
-    for file in ["plan.json", "history.jsonl", "verdict.json", "report.html"] {
+    for file in ["plan.json", "verdict.json", "report.html"] {
         let length = fs::metadata(folder.join(file)).unwrap_or_else(|error| panic!("{file}: {error}")).len();
         assert!(length > 200, "{file} has {length} bytes");
     }
@@ -35,33 +37,36 @@ fn a_register_run_is_valid_and_leaves_its_files() {
     assert!(statistics["operations"]["ok"].as_u64() > Some(500), "{statistics}");
     for kind in ["partition", "kill", "pause"] {
         let counts = &statistics["faults"][kind];
-        assert!(counts["bitten"].as_u64() >= Some(1) && counts["bitten"] == counts["injected"], "{kind}: {counts}");
+        assert!(
+            counts["confirmed"].as_u64() >= Some(1) && counts["confirmed"] == counts["injected"],
+            "{kind}: {counts}"
+        );
     }
     assert!(statistics["leader_changes"].as_u64() >= Some(1), "{statistics}");
     let report = fs::read_to_string(folder.join("report.html")).unwrap();
     assert!(report.contains("valid") && report.contains("--seed 1"), "the report says what was run");
     assert!(!report.contains("src=\"http") && !report.contains("href=\"http"), "the report needs no network");
-    assert!(run.answer.stdout.contains("report.html"), "{}", run.answer.stdout);
-    let again = crate::rashomon::ask(&["check", folder.join("history.jsonl").to_str().unwrap()]);
-    assert_eq!(again.code, Some(0), "check agrees: {}{}", again.stdout, again.stderr);
+    assert!(run.output.stdout.contains("report.html"), "{}", run.output.stdout);
+    let again = run_rashomon(&["check", folder.to_str().unwrap()]);
+    assert_eq!(again.code, Some(0), "check agrees: {again}");
 }
 
 #[test]
-fn members_and_leaders_come_and_go_while_clients_are_answered() {
+fn a_run_with_membership_changes_is_valid() {
     if !can_build_sandboxes() {
         return;
     }
     let run = valid_run("register", "5", &["--nemesis", "membership"]);
     let counts = &run.verdict()["statistics"]["faults"]["membership"];
-    assert!(counts["bitten"].as_u64() >= Some(2) && counts["bitten"] == counts["injected"], "{counts}");
-    let history = fs::read_to_string(run.folder().join("history.jsonl")).unwrap();
-    assert!(history.contains(" removed by n") && history.contains("it had caught up and votes"), "the history tells");
+    assert!(counts["confirmed"].as_u64() >= Some(2) && counts["confirmed"] == counts["injected"], "{counts}");
+    let history = run.history();
+    assert!(history.contains(" removed by n") && history.contains("a voter again after"), "changes are recorded");
 }
 
 #[test]
 fn an_append_run_with_sessions_is_valid() {
     if can_build_sandboxes() {
-        valid_run("append", "2", &["--sessions"]);
+        valid_run("append", "2", &["--set", "sessions=true"]);
     }
 }
 
@@ -77,20 +82,20 @@ fn three_nodes_without_faults_are_valid() {
     if !can_build_sandboxes() {
         return;
     }
-    let run = Run::new(&["raft", "--nodes", "3", "--nemesis", "none", "--time-limit", "3s", "--seed", "4"]);
+    let run = Run::of("raft --nodes 3 --nemesis none --time-limit 3s --seed 4");
     run.expect_verdict("valid", 0);
     assert!(run.verdict()["statistics"]["faults"].as_object().is_some_and(serde_json::Map::is_empty));
 }
 
 #[test]
-fn a_run_that_shows_too_little_is_unknown() {
+fn a_run_with_too_few_operations_is_unknown() {
     if !can_build_sandboxes() {
         return;
     }
-    let run = Run::new(&["raft", "--rate", "2", "--clients", "1", "--nemesis", "none", "--time-limit", "2s"]);
+    let run = Run::of("raft --rate 2 --clients 1 --nemesis none --time-limit 2s");
     run.expect_verdict("unknown", 2);
     let reason = run.verdict()["reason"].as_str().unwrap().to_owned();
-    assert!(reason.contains("enough was acknowledged"), "{reason}");
+    assert!(reason.contains("enough operations succeeded"), "{reason}");
 }
 
 #[test]
@@ -98,12 +103,9 @@ fn two_runs_at_the_same_time_do_not_disturb_each_other() {
     if !can_build_sandboxes() {
         return;
     }
-    let arguments = ["raft", "--nodes", "3", "--time-limit", "12s", "--rate", "300"];
     std::thread::scope(|scope| {
-        let runs = ["5", "6"].map(|seed| {
-            let arguments = [&arguments[..], &["--seed", seed]].concat();
-            scope.spawn(move || Run::new(&arguments))
-        });
+        let run = |seed| Run::of(&format!("raft --nodes 3 --time-limit 12s --rate 300 --seed {seed}"));
+        let runs = [5, 6].map(|seed| scope.spawn(move || run(seed)));
         for run in runs {
             run.join().unwrap().expect_verdict("valid", 0);
         }
@@ -115,18 +117,18 @@ fn results_that_cant_be_written_are_an_internal_error_and_leave_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("file");
     fs::write(&file, "in the way").unwrap();
-    let answer = crate::rashomon::ask(&["test", "--time-limit", "1s", "--out", file.to_str().unwrap()]);
-    assert_eq!(answer.code, Some(255), "{}", answer.stdout);
-    assert_eq!(answer.stderr.lines().count(), 1, "{}", answer.stderr);
-    assert!(answer.stderr.contains("results folder"), "{}", answer.stderr);
+    let output = run_rashomon(&["test", "--time-limit", "1s", "--out", file.to_str().unwrap()]);
+    output.expect_code(255);
+    assert_eq!(output.stderr.lines().count(), 1, "{}", output.stderr);
+    assert!(output.stderr.contains("results folder"), "{}", output.stderr);
     assert_eq!(fs::read_to_string(&file).unwrap(), "in the way");
 }
 
-/// Mounted while it lives.
+/// A small disk that is mounted until this is dropped.
 struct SmallDisk(tempfile::TempDir);
 
 impl SmallDisk {
-    /// `None`, with the reason printed, where we may not mount.
+    /// `None` if this process may not mount disks; then the reason is recorded.
     fn mount(megabytes: u32) -> Option<Self> {
         let folder = tempfile::tempdir().unwrap();
         let size = format!("size={megabytes}m");
@@ -134,7 +136,7 @@ impl SmallDisk {
         if mounted.as_ref().is_ok_and(|output| output.status.success()) {
             return Some(Self(folder));
         }
-        println!("skipped: a small disk can't be mounted here: {mounted:?}");
+        not_run(format!("a small disk can't be mounted here: {mounted:?}"));
         None
     }
 }
@@ -146,41 +148,31 @@ impl Drop for SmallDisk {
 }
 
 #[test]
-fn a_full_disk_is_an_internal_error_that_says_so() {
+fn a_disk_that_stays_full_ends_the_run_and_is_reported() {
     if !can_build_sandboxes() {
         return;
     }
     // Full at the start of the servers, and full while the history grows.
     for (megabytes, arguments) in
-        [(2, &["--nodes", "3"][..]), (60, &["--nodes", "1", "--rate", "0", "--time-limit", "60s"])]
+        [(2, &["--nodes", "3"][..]), (12, &["--nodes", "1", "--rate", "0", "--time-limit", "5m"])]
     {
         let Some(disk) = SmallDisk::mount(megabytes) else { return };
         let mut command = rashomon(&["test", "raft", "--nemesis", "none", "--clients", "20"]);
-        let answer: Answer = command.args(arguments).arg("--out").arg(disk.0.path()).output().unwrap().into();
-        assert_eq!(answer.code, Some(255), "{megabytes} MB: {}{}", answer.stdout, answer.stderr);
-        assert!(answer.stderr.contains("No space left"), "{megabytes} MB: {}", answer.stderr);
+        let output = command.args(arguments).arg("--out").arg(disk.0.path()).finish();
+        let all = format!("{megabytes} MB: {output}");
+        // 255 if there was no space for the verdict either.
+        assert!(matches!(output.code, Some(2 | 255)), "{all}");
+        assert!(all.contains("No space left"), "{all}");
     }
 }
 
 #[test]
-fn a_taken_port_is_one_clear_line() {
+fn a_port_in_use_is_reported_in_one_line() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap();
     let data = tempfile::tempdir().unwrap();
-    let answer = crate::rashomon::ask(&[
-        "node",
-        "raft",
-        "--id",
-        "1",
-        "--peer",
-        &format!("1={address}"),
-        "--client",
-        "1=127.0.0.1:0",
-        "--data",
-        data.path().join("n1").to_str().unwrap(),
-    ]);
-    assert_eq!(answer.code, Some(255), "{}", answer.stderr);
-    assert!(answer.stderr.contains(&address.to_string()), "{}", answer.stderr);
-    assert!(answer.stderr.contains("in use"), "{}", answer.stderr);
+    let mut command = rashomon(&["node", "raft", "--id", "1", "--client", "1=127.0.0.1:0"]);
+    command.args(["--peer", &format!("1={address}"), "--data"]).arg(data.path().join("n1"));
+    command.finish().expect_error(255, &[&address.to_string(), "in use"]);
     assert!(!data.path().join("n1").exists(), "nothing is left behind");
 }

@@ -1,79 +1,64 @@
-//! ZooKeeper in the sandbox, and what was run there beside what was run of ours.
+//! ZooKeeper in the sandbox, and comparisons of its runs with those of our own systems.
 
 use std::fs;
 
 use tempfile::tempdir;
 
-use crate::rashomon::{Run, ask, can_build_sandboxes};
-
-/// Whether ZooKeeper can be run here: it is unpacked where it is missing. Says why not.
-fn can_run_zookeeper() -> bool {
-    if !can_build_sandboxes() {
-        return false;
-    }
-    let answer = ask(&["install", "zookeeper"]);
-    if answer.code != Some(0) {
-        println!("skipped: there is no ZooKeeper, and it can't be fetched:\n{}", answer.stderr);
-    }
-    answer.code == Some(0)
-}
+use crate::rashomon::{Finish, Run, can_install, rashomon, run_rashomon, split};
 
 #[test]
-fn a_follower_that_is_cut_off_serves_old_reads() {
-    if !can_run_zookeeper() {
+fn a_partitioned_follower_serves_stale_reads() {
+    if !can_install("zookeeper") {
         return;
     }
-    let plain = ["zookeeper", "--set", "reads=plain", "--nemesis", "partition", "--time-limit", "20s"];
-    let run = Run::new(&[&plain[..], &["--seed", "1"]].concat());
+    let run = Run::of("zookeeper --set reads=plain --nemesis partition --time-limit 20s --rate 200 --seed 1");
     run.expect_verdict("invalid", 1);
     let kinds = run.verdict()["anomalies"].to_string();
-    assert!(kinds.contains("stale read"), "{kinds}");
+    // A compare-and-set begins with a read, so it may be the first to return an old value.
+    assert!(kinds.contains("stale read") || kinds.contains("not swapped, found"), "{kinds}");
 }
 
 #[test]
-fn reads_after_a_write_of_ones_own_and_all_writes_are_valid_while_servers_stand_still() {
-    if !can_run_zookeeper() {
+fn quorum_reads_and_writes_are_valid_while_servers_are_paused() {
+    if !can_install("zookeeper") {
         return;
     }
-    // After kills a server of 3.8.0 may lack what was committed: docs/FINDINGS.md, Z-5.
-    let run =
-        Run::new(&["zookeeper", "--set", "reads=quorum", "--nemesis", "pause", "--time-limit", "12s", "--seed", "2"]);
+    // After a kill, a server of 3.8.0 may lack committed data: docs/evidence/findings.md, Z-5.
+    let run = Run::of("zookeeper --set reads=quorum --nemesis pause --time-limit 12s --rate 200 --seed 2");
     run.expect_verdict("valid", 0);
-    assert!(run.verdict()["statistics"]["faults"]["pause"]["bitten"].as_u64() >= Some(1));
+    assert!(run.verdict()["statistics"]["faults"]["pause"]["confirmed"].as_u64() >= Some(1));
 }
 
 #[test]
 fn counters_queues_and_locks_are_valid_without_faults() {
-    if !can_run_zookeeper() {
+    if !can_install("zookeeper") {
         return;
     }
-    // A sync that the leader is asked for waits for nothing: docs/FINDINGS.md, Z-2.
-    let calm = ["zookeeper", "--set", "reads=quorum", "--nemesis", "none", "--seed", "3"];
-    // A machine under load is slow, and what clients don't wait for makes a queue hard to decide on.
-    let patient = ["--rate", "80", "--operation-deadline", "10s"];
-    // Who dies with a lock leaves it to its session, and the others wait for that.
+    // A sync that a client sends to the leader waits for nothing: docs/evidence/findings.md, Z-2.
+    let calm = "zookeeper --set reads=quorum --nemesis none --seed 3";
+    // On a busy machine, requests time out, and their unknown outcomes make a queue hard to check.
+    let slow = "--rate 80 --operation-deadline 10s";
+    // A client that dies with a lock keeps it until its session expires, and the others wait for that.
     for (workload, time_limit) in [("counter", "4s"), ("queue", "4s"), ("fenced-lock", "12s")] {
-        Run::new(&[&calm[..], &patient, &["--workload", workload, "--time-limit", time_limit]].concat())
-            .expect_verdict("valid", 0);
+        Run::of(&format!("{calm} {slow} --workload {workload} --time-limit {time_limit}")).expect_verdict("valid", 0);
     }
 }
 
 #[test]
-fn systems_are_laid_side_by_side() {
-    if !can_run_zookeeper() {
+fn systems_are_compared_in_one_table() {
+    if !can_install("zookeeper") {
         return;
     }
     let results = tempdir().expect("room on the disk");
     let out = results.path().to_str().expect("a plain path");
-    let systems =
-        ["compare", "raft", "zookeeper+reads=quorum", "--nemesis", "none", "--time-limit", "3s", "--seed", "4"];
-    let answer = ask(&[&systems[..], &["--out", out]].concat());
-    assert_eq!(answer.code, Some(0), "{}{}", answer.stdout, answer.stderr);
+    let systems = split("compare raft zookeeper+reads=quorum --nemesis none --time-limit 3s --seed 4");
+    let output = rashomon(&systems).args(["--out", out]).finish();
+    output.expect_code(0);
     for name in ["raft ", "zookeeper+reads=quorum "] {
-        let row = answer.stdout.lines().find(|line| line.starts_with(name));
-        assert!(row.is_some_and(|row| row.contains(" valid ")), "{name}: {}", answer.stdout);
+        let row = output.stdout.lines().find(|line| line.starts_with(name));
+        assert!(row.is_some_and(|row| row.contains(" valid ")), "{name}: {}", output.stdout);
     }
-    let page = answer.stdout.lines().find_map(|line| line.strip_prefix("page  ")).expect("it says where the page is");
+    let page = output.stdout.lines().find_map(|line| line.strip_prefix("page  ")).expect("the output contains the URL");
     let page = fs::read_to_string(page).expect("a page");
     assert!(page.contains("/report.html\"") && page.matches("<svg").count() == 2);
 
@@ -82,9 +67,8 @@ fn systems_are_laid_side_by_side() {
         fs::canonicalize(fs::read_dir(out).unwrap().flatten().next().unwrap().path().join(number).join("latest"))
     };
     let [first, second] = ["1", "2"].map(|number| folder(number).unwrap().to_str().unwrap().to_owned());
-    let again = ask(&["compare", &first, &second, "--page", &format!("{out}/again.html")]);
-    assert_eq!(again.code, Some(0), "{}{}", again.stdout, again.stderr);
+    let again = run_rashomon(&["compare", &first, &second, "--page", &format!("{out}/again.html")]);
+    again.expect_code(0);
     assert!(fs::read_to_string(results.path().join("again.html")).unwrap().contains("zookeeper+reads=quorum"));
-    let mixed = ask(&["compare", &first, "raft"]);
-    assert_eq!(mixed.code, Some(254), "{}", mixed.stderr);
+    run_rashomon(&["compare", &first, "raft"]).expect_code(254);
 }

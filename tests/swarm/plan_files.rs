@@ -3,7 +3,11 @@
 use std::fs;
 use std::path::Path;
 
+use rashomon::search::{Rate, random_plan};
+use rashomon::{Plan, TestOptions};
+use rashomon_report::{Failure, Signature};
 use rashomon_run::plan_file::PlanFile;
+use rashomon_run::regression_file::{KeptFailure, Overrides, parse};
 
 const PLAN: &str = r#"{
   "plan_version": 3, "rashomon_version": "0.1.0", "system": "raft", "workload": "register", "environment": "sandbox",
@@ -106,4 +110,34 @@ fn a_plan_of_another_version_is_read_and_says_so() {
         fs::write(&path, PLAN.replace("0.1.0", version)).unwrap();
         assert_eq!(PlanFile::read(&path, &rashomon::BuiltInSystems).unwrap().other_version(), expected);
     }
+}
+
+#[test]
+fn each_random_plan_can_be_saved_as_a_regression_test() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("test.toml");
+    let failure = Failure { signature: Signature::new("crash: \"x\""), description: "one\nline".into() };
+    for system in ["raft", "shards", "lock", "etcd", "redis-sentinel", "examples/python/kv.toml"] {
+        let options = TestOptions::new(rashomon::find_system(system).unwrap()).simulated();
+        for seed in 0..30 {
+            let plan = random_plan(&options, seed).unwrap();
+            let kept = KeptFailure { failure: &failure, plan: &plan, reproduced: Rate { failed: 1, runs: 2 } };
+            let text = kept.to_toml(folder.path()).unwrap();
+            let test = parse(path.to_str().unwrap(), &text, &Overrides::default(), &rashomon::BuiltInSystems);
+            let read = test.unwrap_or_else(|error| panic!("{error:#}\n{text}")).plan;
+            let Plan { system, nemesis, command, .. } = plan.clone();
+            assert_eq!(Plan { system, nemesis, command, seed, ..read }, plan, "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_plan_of_a_built_in_system_can_not_make_a_test_name_a_file() {
+    let mut saved = rashomon::find_system("redis").unwrap().saved();
+    saved["named"] = "../evil.toml".into();
+    let system = rashomon_run::Systems::restore(&rashomon::BuiltInSystems, &saved).unwrap();
+    let plan = TestOptions::new(system).plan(1).unwrap();
+    let failure = Failure { signature: Signature::new("crash"), description: String::new() };
+    let kept = KeptFailure { failure: &failure, plan: &plan, reproduced: Rate::default() };
+    assert!(kept.to_toml(Path::new(".")).unwrap().contains("system = \"redis\""));
 }

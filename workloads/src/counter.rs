@@ -1,40 +1,78 @@
-//! Counters: increments that tell what they came to, and reads.
+//! Counters: increments that return the new value, and reads.
 
-use rashomon_draw::Draw;
-use rashomon_history::{Call, Outcome};
+use rashomon_core::Rng;
+use rashomon_history::{Call, Returned, Value};
 
-use crate::rotation::Rotation;
-use crate::{Asker, Generator};
+use crate::keys::KeyRotation;
+use crate::response::expect;
+use crate::{Check, Generator, Interface, Model, Parameters, Requirements, Role, Workload, WorkloadRef};
 
-const OPEN_KEYS: usize = 3;
-const CALLS_A_KEY: u32 = 400;
+/// Increments and reads of several counters.
+pub const COUNTER: WorkloadRef = &Counters;
 
-pub(crate) struct CounterGenerator {
-    draw: Draw,
-    keys: Rotation,
-}
+struct Counters;
 
-impl CounterGenerator {
-    pub(crate) fn new(seed: u64) -> Self {
-        Self { draw: Draw::stream(seed, "calls"), keys: Rotation::new('c', OPEN_KEYS, CALLS_A_KEY) }
+impl Workload for Counters {
+    fn name(&self) -> &'static str {
+        "counter"
+    }
+
+    fn description(&self) -> &'static str {
+        "increments and reads of counters; checks linearizability, finds lost and duplicated increments"
+    }
+
+    fn generator(&self, seed: u64) -> Box<dyn Generator> {
+        let keys = KeyRotation::new('c', OPEN_KEYS, CALLS_PER_KEY);
+        Box::new(CounterGenerator { rng: Rng::stream(seed, "calls"), keys })
+    }
+
+    fn checks(&self, guarantees: &Parameters) -> Vec<Check> {
+        vec![Check::consistency(Model::Counter, guarantees)]
+    }
+
+    fn requirements(&self) -> Requirements {
+        Requirements::new(Interface::Objects, &["read", "increment"])
+    }
+
+    fn check_response(&self, call: &Call, returned: &Returned) -> Result<(), &'static str> {
+        match call {
+            Call::Read { .. } => {
+                expect(matches!(returned, Returned::Value(Value::Int(_) | Value::Nil)), "a whole number")
+            }
+            Call::Increment { .. } => expect(
+                matches!(returned, Returned::Done | Returned::Value(Value::Int(_))),
+                "nothing, or the new value as a whole number",
+            ),
+            _ => Ok(()),
+        }
     }
 }
 
+const OPEN_KEYS: usize = 3;
+const CALLS_PER_KEY: u32 = 400;
+
+struct CounterGenerator {
+    rng: Rng,
+    keys: KeyRotation,
+}
+
 impl Generator for CounterGenerator {
-    fn next_call(&mut self, asker: Asker) -> Call {
-        let key = self.keys.draw(&mut self.draw);
-        if self.draw.chance(asker.role.reads_percent()) {
+    fn next_call(&mut self, _client: usize, role: Role) -> Call {
+        let key = self.keys.choose(&mut self.rng);
+        if self.rng.chance(role.reads_percent()) {
             Call::Read { key }
         } else {
-            // All add the same: which of those of unknown outcome make up a difference is a hard question otherwise.
+            // All increments are equal. Otherwise it is hard to find out which of those with an unknown outcome took effect.
             Call::Increment { key, by: 1 }
         }
     }
 
-    fn observe(&mut self, _client: usize, _call: &Call, _outcome: &Outcome) {}
-
     fn final_reads(&self) -> Vec<Call> {
         self.keys.all().map(|key| Call::Read { key }).collect()
+    }
+
+    fn limit_keys(&mut self, max: usize) {
+        self.keys.limit(max);
     }
 }
 
@@ -42,23 +80,22 @@ impl Generator for CounterGenerator {
 mod tests {
     use std::collections::BTreeMap;
 
-    use rashomon_history::{Key, Returned, Value};
+    use rashomon_history::{Key, Outcome};
 
     use super::*;
-    use crate::Workload;
-    use crate::play::{Store, play, verdicts};
+    use crate::test_store::{Store, run, verdicts};
 
-    /// Counters that leave every hundredth outcome open.
+    /// Counters on which the outcome of every hundredth increment is unknown.
     #[derive(Default)]
-    struct Counters {
+    struct CounterStore {
         sums: BTreeMap<Key, i64>,
         calls: u64,
-        /// Forgets the increment that is answered then, counted from the first.
-        forgets: Option<u64>,
+        /// Loses the first increment from this call on.
+        loses_from: Option<u64>,
     }
 
-    impl Store for Counters {
-        fn answer(&mut self, call: &Call) -> Outcome {
+    impl Store for CounterStore {
+        fn execute(&mut self, call: &Call) -> Outcome {
             self.calls += 1;
             let sum = self.sums.entry(call.key().expect("a counter").clone()).or_default();
             if let Call::Increment { by, .. } = call {
@@ -66,9 +103,9 @@ mod tests {
             }
             let returned = Outcome::Ok(Returned::Value(Value::Int(*sum)));
             match call {
-                Call::Increment { by, .. } if self.forgets.is_some_and(|place| place <= self.calls) => {
+                Call::Increment { by, .. } if self.loses_from.is_some_and(|call| call <= self.calls) => {
                     *sum -= by;
-                    self.forgets = None;
+                    self.loses_from = None;
                     returned
                 }
                 Call::Increment { .. } if self.calls.is_multiple_of(100) => Outcome::Info("timed out".into()),
@@ -78,13 +115,13 @@ mod tests {
     }
 
     #[test]
-    fn counters_are_valid_and_one_that_forgets_is_not() {
+    fn lost_increments_are_found() {
         for seed in 0..10 {
-            let history = play(Workload::Counter, seed, 3000, &mut Counters::default());
-            assert_eq!(verdicts(Workload::Counter, &history), [("counter", Some(false))]);
-            let mut forgetful = Counters { forgets: Some(1500), ..Counters::default() };
-            let history = play(Workload::Counter, seed, 3000, &mut forgetful);
-            assert_eq!(verdicts(Workload::Counter, &history), [("counter", Some(true))]);
+            let history = run(COUNTER, seed, 3000, &mut CounterStore::default());
+            assert_eq!(verdicts(COUNTER, &history), [("counter", Some(false))]);
+            let mut lossy = CounterStore { loses_from: Some(1500), ..CounterStore::default() };
+            let history = run(COUNTER, seed, 3000, &mut lossy);
+            assert_eq!(verdicts(COUNTER, &history), [("counter", Some(true))]);
         }
     }
 }

@@ -1,36 +1,98 @@
-//! Queues: unique values are put in and taken out, and at the end all queues are emptied.
+//! Queues: clients enqueue unique values and dequeue them, and drain all queues at the end.
 //!
-//! What comes out in between shows the order, and what comes out at all shows what was lost or given to two.
+//! The dequeued values show the order, and whether values were lost or delivered twice.
 
-use rashomon_draw::Draw;
-use rashomon_history::{Call, Outcome, Value};
+use rashomon_core::Rng;
+use rashomon_history::{Call, Operation, Outcome, Returned, Value};
 
-use crate::rotation::Rotation;
-use crate::{Asker, Generator, Role};
+use crate::keys::KeyRotation;
+use crate::response::{expect, expect_nothing, expect_value};
+use crate::{
+    Check, Generator, Interface, Model, Parameters, RequestedConsistency, Requirements, Role, Workload, WorkloadRef,
+};
 
-const OPEN_QUEUES: usize = 3;
-/// What a dequeue of unknown outcome took is searched for, and a search takes longer the more there is to order.
-const CALLS_A_QUEUE: u32 = 150;
+/// Enqueues of unique values, dequeues, and a drain at the end.
+pub const QUEUE: WorkloadRef = &Queues { is_exactly_once: true };
 
-pub(crate) struct QueueGenerator {
-    draw: Draw,
-    queues: Rotation,
-    next_value: i64,
+/// Like [`QUEUE`], for message brokers that deliver at least once: duplicates and any order are allowed.
+pub const TOTAL_QUEUE: WorkloadRef = &Queues { is_exactly_once: false };
+
+struct Queues {
+    is_exactly_once: bool,
 }
 
-impl QueueGenerator {
-    pub(crate) fn new(seed: u64) -> Self {
-        Self {
-            draw: Draw::stream(seed, "calls"),
-            queues: Rotation::new('q', OPEN_QUEUES, CALLS_A_QUEUE),
-            next_value: 1,
+impl Workload for Queues {
+    fn name(&self) -> &'static str {
+        if self.is_exactly_once { "queue" } else { "total-queue" }
+    }
+
+    fn description(&self) -> &'static str {
+        if self.is_exactly_once {
+            "enqueues and dequeues, with a drain at the end; checks the order, finds lost and duplicated values"
+        } else {
+            "like queue, for delivery at least once; finds lost values, allows duplicates and any order"
         }
+    }
+
+    fn generator(&self, seed: u64) -> Box<dyn Generator> {
+        // Only the check of the order needs short histories.
+        let calls_per_queue = if self.is_exactly_once { CALLS_PER_QUEUE } else { u32::MAX / 4 };
+        let queues = KeyRotation::new('q', OPEN_QUEUES, calls_per_queue);
+        Box::new(QueueGenerator { rng: Rng::stream(seed, "calls"), queues, next_value: 1 })
+    }
+
+    fn checks(&self, guarantees: &Parameters) -> Vec<Check> {
+        let guarantees = Parameters { exactly_once: self.is_exactly_once, ..guarantees.clone() };
+        let total = Check::property(Model::TotalQueue, &guarantees);
+        if !self.is_exactly_once {
+            return vec![total.after(|history| Some(without_empty_dequeues(history)))];
+        }
+        // Values that are drained at the end have no order.
+        let order = Check::consistency(Model::Queue, &guarantees).only(|call| !matches!(call, Call::Drain { .. }));
+        vec![order, total]
+    }
+
+    fn supports(&self, level: RequestedConsistency) -> bool {
+        self.is_exactly_once && matches!(level, RequestedConsistency::Linearizable | RequestedConsistency::Sequential)
+    }
+
+    fn requirements(&self) -> Requirements {
+        Requirements::new(Interface::Objects, &["enqueue", "dequeue", "drain"])
+    }
+
+    fn check_response(&self, call: &Call, returned: &Returned) -> Result<(), &'static str> {
+        match call {
+            Call::Enqueue { .. } => expect_nothing(returned),
+            Call::Dequeue { .. } => expect_value(returned),
+            Call::Drain { .. } => expect(matches!(returned, Returned::List(_)), "a list"),
+            _ => Ok(()),
+        }
+    }
+
+    /// A probe must not take anything out of a queue of the workload.
+    fn probe(&self) -> Option<Call> {
+        Some(Call::Drain { key: "rashomon-probe".into() })
     }
 }
 
-/// How many of a hundred calls take. Who takes writes too, so nobody only takes; and where there are as many of each
-/// role, as much is taken as put, and the queues are neither long nor always empty.
-fn takes_percent(role: Role) -> u32 {
+/// A broker hides a message while it waits for the acknowledgement, so only a drain shows that a queue is empty.
+fn without_empty_dequeues(history: &[Operation]) -> Vec<Operation> {
+    history.iter().filter(|operation| operation.outcome != Outcome::Ok(Returned::Value(Value::Nil))).cloned().collect()
+}
+
+const OPEN_QUEUES: usize = 3;
+/// After a dequeue with an unknown outcome, a violation requires a search, which takes longer for larger queues.
+const CALLS_PER_QUEUE: u32 = 150;
+
+struct QueueGenerator {
+    rng: Rng,
+    queues: KeyRotation,
+    next_value: i64,
+}
+
+/// The percentage of calls that dequeue. All clients also enqueue. With equal numbers of readers and writers, the queues are
+/// neither long nor always empty.
+fn dequeue_percent(role: Role) -> u32 {
     match role {
         Role::Writer => 30,
         Role::Mixed => 50,
@@ -39,9 +101,9 @@ fn takes_percent(role: Role) -> u32 {
 }
 
 impl Generator for QueueGenerator {
-    fn next_call(&mut self, asker: Asker) -> Call {
-        let key = self.queues.draw(&mut self.draw);
-        if self.draw.chance(takes_percent(asker.role)) {
+    fn next_call(&mut self, _client: usize, role: Role) -> Call {
+        let key = self.queues.choose(&mut self.rng);
+        if self.rng.chance(dequeue_percent(role)) {
             return Call::Dequeue { key };
         }
         let value = Value::Int(self.next_value);
@@ -49,10 +111,12 @@ impl Generator for QueueGenerator {
         Call::Enqueue { key, value }
     }
 
-    fn observe(&mut self, _client: usize, _call: &Call, _outcome: &Outcome) {}
-
     fn final_reads(&self) -> Vec<Call> {
         self.queues.all().map(|key| Call::Drain { key }).collect()
+    }
+
+    fn limit_keys(&mut self, max: usize) {
+        self.queues.limit(max);
     }
 }
 
@@ -60,43 +124,42 @@ impl Generator for QueueGenerator {
 mod tests {
     use std::collections::{BTreeMap, VecDeque};
 
-    use rashomon_history::{Key, Returned};
+    use rashomon_history::Key;
 
     use super::*;
-    use crate::Workload;
-    use crate::play::{Store, play, verdicts};
+    use crate::test_store::{Store, run, verdicts};
 
     #[derive(Clone, Copy, Debug)]
-    enum Wrong {
-        Nothing,
-        Loses,
-        GivesTwice,
-        Reorders,
+    enum Bug {
+        None,
+        Loss,
+        Duplicate,
+        Reorder,
     }
 
-    /// Queues that leave every hundredth outcome open, and do wrong once there is something to do it with.
-    struct Queues {
+    /// Queues on which every hundredth outcome is unknown. The bug occurs once, as soon as a queue is long enough.
+    struct QueueStore {
         queues: BTreeMap<Key, VecDeque<Value>>,
         calls: u64,
-        wrong: Wrong,
+        bug: Bug,
     }
 
-    impl Queues {
-        fn new(wrong: Wrong) -> Self {
-            Self { queues: BTreeMap::new(), calls: 0, wrong }
+    impl QueueStore {
+        fn new(bug: Bug) -> Self {
+            Self { queues: BTreeMap::new(), calls: 0, bug }
         }
     }
 
-    impl Store for Queues {
-        fn answer(&mut self, call: &Call) -> Outcome {
+    impl Store for QueueStore {
+        fn execute(&mut self, call: &Call) -> Outcome {
             self.calls += 1;
             let queue = self.queues.entry(call.key().expect("a queue").clone()).or_default();
             if queue.len() >= 3 && self.calls > 1000 {
-                match std::mem::replace(&mut self.wrong, Wrong::Nothing) {
-                    Wrong::Nothing => {}
-                    Wrong::Loses => drop(queue.pop_front()),
-                    Wrong::GivesTwice => queue.push_back(queue[0].clone()),
-                    Wrong::Reorders => queue.swap(0, 2),
+                match std::mem::replace(&mut self.bug, Bug::None) {
+                    Bug::None => {}
+                    Bug::Loss => drop(queue.pop_front()),
+                    Bug::Duplicate => queue.push_back(queue[0].clone()),
+                    Bug::Reorder => queue.swap(0, 2),
                 }
             }
             let returned = match call {
@@ -113,17 +176,33 @@ mod tests {
     }
 
     #[test]
-    fn queues_are_valid_and_what_is_lost_doubled_or_reordered_is_found() {
-        let found =
-            |seed, wrong| verdicts(Workload::Queue, &play(Workload::Queue, seed, 2000, &mut Queues::new(wrong)));
+    fn lost_duplicated_and_reordered_values_are_found() {
+        let found = |seed, bug| verdicts(QUEUE, &run(QUEUE, seed, 2000, &mut QueueStore::new(bug)));
         for seed in 0..4 {
-            assert_eq!(found(seed, Wrong::Nothing), [("queue", Some(false)), ("total-queue", Some(false))]);
+            assert_eq!(found(seed, Bug::None), [("queue", Some(false)), ("total-queue", Some(false))]);
         }
-        for wrong in [Wrong::Loses, Wrong::GivesTwice, Wrong::Reorders] {
-            let is_found = |seed: &u64| found(*seed, wrong).iter().any(|(_, is_broken)| *is_broken == Some(true));
+        for bug in [Bug::Loss, Bug::Duplicate, Bug::Reorder] {
+            let is_found = |seed: &u64| found(*seed, bug).iter().any(|(_, is_broken)| *is_broken == Some(true));
             let count = (0..8).filter(is_found).count();
-            // An open dequeue may have taken what was lost, and what is put in at once has no order.
-            assert!(count >= 4, "{wrong:?} was found in {count} of 8 runs");
+            // A dequeue with an unknown outcome may explain a loss, and concurrent enqueues have no order.
+            assert!(count >= 4, "{bug:?} was found in {count} of 8 runs");
         }
+    }
+
+    #[test]
+    fn delivery_at_least_once_only_forbids_losses() {
+        let found = |seed, bug| verdicts(TOTAL_QUEUE, &run(TOTAL_QUEUE, seed, 2000, &mut QueueStore::new(bug)));
+        for bug in [Bug::None, Bug::Duplicate, Bug::Reorder] {
+            assert_eq!(found(1, bug), [("total-queue", Some(false))], "{bug:?}");
+        }
+        // A dequeue with an unknown outcome may explain a loss.
+        assert!((0..4).any(|seed| found(seed, Bug::Loss) == [("total-queue", Some(true))]));
+    }
+
+    #[test]
+    fn an_empty_dequeue_does_not_show_a_loss() {
+        let mut history = run(TOTAL_QUEUE, 1, 2000, &mut QueueStore::new(Bug::Loss));
+        history.retain(|operation| !matches!(operation.call, Call::Drain { .. }));
+        assert_eq!(verdicts(TOTAL_QUEUE, &history), [("total-queue", None)]);
     }
 }

@@ -1,185 +1,279 @@
-//! The workloads by name.
+//! The interface of a workload.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
+use std::sync::LazyLock;
+use std::time::Duration;
 
-use rashomon_history::{Call, Outcome};
-use serde::{Deserialize, Serialize};
+use rashomon_checker::transactions::Consistency;
+use rashomon_history::{Call, Outcome, Returned};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-use crate::Asker;
-use crate::counter::CounterGenerator;
-use crate::elements::ElementGenerator;
-use crate::locks::LockGenerator;
-use crate::queue::QueueGenerator;
-use crate::register::RegisterGenerator;
-use crate::transactions::{AtomicGenerator, BankGenerator, LongForkGenerator, MixedGenerator, WriteSkewGenerator};
-use crate::watch::WatchGenerator;
+use crate::{ALL, Check, Parameters, RequestedConsistency, Role};
 
-/// Draws the calls of one run. What a client is asked to do may rest on what became of its earlier calls.
-pub trait Generator: Send {
-    /// The next call of this client.
-    fn next_call(&mut self, asker: Asker) -> Call;
+/// A reference to a workload, such as [`REGISTER`](crate::REGISTER) or `&MyWorkload`. Workloads with the same name are equal.
+pub type WorkloadRef = &'static dyn Workload;
 
-    /// Learns what became of a call of this client, to ask for something more interesting next.
-    fn observe(&mut self, client: usize, call: &Call, outcome: &Outcome);
+/// What the clients do, and how their history is checked.
+///
+/// Only [`name`](Self::name), [`generator`](Self::generator) and [`checks`](Self::checks) are required. The defaults of the other
+/// methods suit independent objects, such as registers.
+pub trait Workload: Sync {
+    /// The name in plans, in result folders and on the command line: lower-case letters, digits and dashes.
+    fn name(&self) -> &'static str;
 
-    /// What each node is asked once all faults are healed.
-    fn final_reads(&self) -> Vec<Call>;
-}
+    /// One line for reports and for `rashomon list workloads`.
+    fn description(&self) -> &'static str {
+        "a custom workload"
+    }
 
-/// Declares the workloads with their names, what they decide and who draws their calls, so that each stands in one place.
-macro_rules! workloads {
-    ($($(#[$doc:meta])* $workload:ident = $name:literal, $description:literal, $generator:expr;)*) => {
-        /// What the clients ask for.
-        #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-        pub enum Workload {
-            $($(#[$doc])* #[serde(rename = $name)] $workload,)*
-        }
+    /// Creates the generator of one run. All its random choices must come from the seed.
+    fn generator(&self, seed: u64) -> Box<dyn Generator>;
 
-        impl Workload {
-            /// All of them.
-            pub const ALL: &[Self] = &[$(Self::$workload,)*];
+    /// The checks for a system with these guarantees, the most important one first.
+    fn checks(&self, guarantees: &Parameters) -> Vec<Check>;
 
-            /// The name on the command line.
-            #[must_use]
-            pub fn name(self) -> &'static str {
-                match self {
-                    $(Self::$workload => $name,)*
-                }
-            }
+    /// Whether its checks or its generator are programs of the user. Those of a saved plan need the user's consent.
+    fn runs_programs(&self) -> bool {
+        false
+    }
 
-            /// One sentence for `rashomon list workloads`.
-            #[must_use]
-            pub fn description(self) -> &'static str {
-                match self {
-                    $(Self::$workload => $description,)*
-                }
-            }
+    /// Whether its [custom](Call::Custom) calls never depend on earlier ones. Then any selection of them is a correct use of the
+    /// system, and shrinking can remove single ones.
+    fn has_independent_calls(&self) -> bool {
+        false
+    }
 
-            /// The calls of a run with this seed.
-            #[must_use]
-            pub fn generator(self, seed: u64) -> Box<dyn Generator> {
-                match self {
-                    $(Self::$workload => Box::new($generator(seed)),)*
-                }
-            }
-        }
-    };
-}
+    /// Whether its generator may still return a call that an earlier version has returned.
+    fn has_call(&self, _call: &Call) -> bool {
+        true
+    }
 
-workloads! {
-    /// Reads, writes and compare-and-set of unique values over several registers.
-    Register = "register",
-        "reads, writes and compare-and-set of unique values over several keys; linearizable?",
-        RegisterGenerator::new;
-    /// Appends of unique elements to several lists, and reads of whole lists.
-    Append = "append",
-        "appends of unique elements to lists, reads of whole lists; linearizable, nothing lost or twice?",
-        ElementGenerator::lists;
-    /// Adds of unique elements to several sets, and reads of whole sets.
-    Set = "set",
-        "adds of unique elements to sets, reads of whole sets; linearizable, nothing lost?",
-        ElementGenerator::sets;
-    /// Increments and reads of several counters.
-    Counter = "counter",
-        "increments and reads of counters; linearizable, no increment lost or counted twice?",
-        CounterGenerator::new;
-    /// Enqueues of unique values, dequeues, and at the end all that is left.
-    Queue = "queue",
-        "enqueues of unique values and dequeues, at the end all that is left; in order, nothing lost or twice?",
-        QueueGenerator::new;
-    /// Locks that are held for a short while.
-    Lock = "lock",
-        "sessions that acquire a lock, write what it guards, release it; never two at once, tokens that only grow?",
-        LockGenerator::locks;
-    /// Locks that are acquired again and held for longer.
-    FencedLock = "fenced-lock",
-        "the same, with locks acquired again by their holder and more writes under each; tokens kept and enforced?",
-        LockGenerator::fenced_locks;
-    /// Permits of semaphores.
-    Semaphore = "semaphore",
-        "sessions that acquire and release one or two of the three permits of a semaphore; never too many?",
-        LockGenerator::semaphores;
-    /// Sets that are read and written back under a lock.
-    LockSet = "lock-set",
-        "sets that are read and written back under a lock; no element lost because two held it at once?",
-        LockGenerator::guarded_sets;
-    /// Transfers between the accounts of a bank, and reads of all accounts.
-    Bank = "bank",
-        "transfers between accounts, reads of all accounts; the same total in every read, nobody overdrawn?",
-        BankGenerator::new;
-    /// Transactions that read and append to several lists.
-    AppendTxn = "append-txn",
-        "transactions of reads of and appends to lists (`append` where a system has transactions); anomalies?",
-        MixedGenerator::lists;
-    /// Transactions that read and write several registers.
-    RwTxn = "rw",
-        "transactions of reads and writes of registers, each read before it is written; anomalies?",
-        MixedGenerator::registers;
-    /// Transactions that read two registers and write one.
-    WriteSkew = "write-skew",
-        "transactions that read two registers and write one of them; as if one came after the other?",
-        WriteSkewGenerator::new;
-    /// Single writes of registers, and transactions that read several.
-    LongFork = "long-fork",
-        "single writes, and transactions that read several keys; do all see the writes in one order?",
-        LongForkGenerator::new;
-    /// Transactions that put one element into several lists.
-    Commit = "commit",
-        "transactions that put an element into lists of several nodes; in all or in none, as every node and client says?",
-        AtomicGenerator::new;
-    /// Records that are sent to logs and watched.
-    Watch = "watch",
-        "unique records sent to logs, whose readers go on where they stopped; in order, no gap, none twice, none lost?",
-        WatchGenerator::new;
-}
+    /// What a system must offer to run the workload.
+    fn requirements(&self) -> Requirements {
+        Requirements::new(Interface::Objects, &[])
+    }
 
-/// There is no workload of that name.
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("there is no workload {name:?}; known are {}", names())]
-pub struct UnknownWorkload {
-    /// The name that was asked for.
-    pub name: String,
-}
+    /// The [types](Call::type_name) of calls that its generator can [leave out](Generator::exclude).
+    fn optional_calls(&self) -> &'static [&'static str] {
+        &[]
+    }
 
-fn names() -> String {
-    Workload::ALL.iter().map(|workload| workload.name()).collect::<Vec<_>>().join(", ")
-}
+    /// Rejects a result that the checks can't use: a server under test may return anything, such as an error page in place of a
+    /// value. `returned` has no version.
+    ///
+    /// # Errors
+    /// What the result must be instead, such as "a list".
+    fn check_response(&self, _call: &Call, _returned: &Returned) -> Result<(), &'static str> {
+        Ok(())
+    }
 
-impl Workload {
-    /// Those of a key-value store.
-    pub const KEY_VALUE: &[Self] = &[Self::Register, Self::Append, Self::Set];
-    /// Those of a store that knows such objects; none of our own does.
-    pub const OBJECTS: &[Self] = &[Self::Counter, Self::Queue, Self::Watch];
-    /// Those of a lock service and what it guards.
-    pub const LOCKS: &[Self] = &[Self::Lock, Self::FencedLock, Self::Semaphore, Self::LockSet];
-    /// Those of a store with transactions.
-    pub const TRANSACTIONS: &[Self] =
-        &[Self::Bank, Self::AppendTxn, Self::RwTxn, Self::WriteSkew, Self::LongFork, Self::Commit];
+    /// Whether histories can be checked against this level.
+    fn supports(&self, level: RequestedConsistency) -> bool {
+        matches!(level, RequestedConsistency::Linearizable | RequestedConsistency::Sequential)
+    }
 
-    /// The workload that is meant by this one's name where a system serves these. A system with transactions calls its
-    /// transactions of appends `append`.
-    #[must_use]
-    pub fn among(self, served: &[Self]) -> Option<Self> {
-        let in_transactions = (self == Self::Append).then_some(Self::AppendTxn);
-        [Some(self), in_transactions].into_iter().flatten().find(|workload| served.contains(workload))
+    /// The role of the client with this index, if `clients` clients are spread over `nodes` nodes.
+    fn role(&self, client: usize, clients: usize, nodes: usize) -> Role {
+        Role::of(client, clients, nodes)
+    }
+
+    /// How long a client with this role waits for a response, if the plan allows `max`.
+    fn timeout(&self, role: Role, max: Duration) -> Duration {
+        role.timeout(max)
+    }
+
+    /// A call that succeeds only if the cluster works, and changes nothing that is checked. `None` to use the first final read.
+    fn probe(&self) -> Option<Call> {
+        None
+    }
+
+    /// Whether the final reads may go to replicas that lag. Then a run waits for the replicas first.
+    fn may_read_from_replicas(&self) -> bool {
+        true
+    }
+
+    /// The workload that runs instead on a system that doesn't support this one.
+    fn substitute(&self) -> Option<WorkloadRef> {
+        None
     }
 }
 
-impl fmt::Display for Workload {
+/// Generates the calls of one run. They may depend on the results of earlier calls.
+pub trait Generator: Send {
+    /// The next call of the client with this index, from 0.
+    fn next_call(&mut self, client: usize, role: Role) -> Call;
+
+    /// Learns the outcome of a call of this client.
+    fn observe(&mut self, _client: usize, _call: &Call, _outcome: &Outcome) {}
+
+    /// The calls for each node after all faults have ended.
+    fn final_reads(&self) -> Vec<Call>;
+
+    /// Learns the settings of the system, which may have options for its own workloads. Called before all other methods.
+    fn configure(&mut self, _settings: &BTreeMap<String, String>) {}
+
+    /// Generates no more calls of this [type](Call::type_name), if the workload can do without them.
+    fn exclude(&mut self, _type_name: &str) {}
+
+    /// Uses at most this many keys at a time, if the workload allows it. Must be called before the first call.
+    fn limit_keys(&mut self, _max: usize) {}
+
+    /// Replaces each key after at most this many calls, if the workload allows it. Must be called before the first call.
+    fn limit_calls_per_key(&mut self, _max: u32) {}
+
+    /// Whether calls may be dropped without being sent, to find a write. Otherwise it observes the outcome of each one.
+    fn can_skip_calls(&self) -> bool {
+        true
+    }
+
+    /// Why the generator does not work any more. Then its last call must not be sent, and the run is `unknown`.
+    fn error(&self) -> Option<String> {
+        None
+    }
+}
+
+/// What a system must offer to run a workload.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Requirements {
+    /// The kind of service.
+    pub interface: Interface,
+    /// The calls that its clients must support, by the field `f` of their events.
+    pub calls: &'static [&'static str],
+    /// Whether the system must start with the accounts of a bank.
+    pub accounts: bool,
+    /// Whether nodes must report their decisions about transactions.
+    pub decisions: bool,
+    /// Whether calls read or delete ranges of keys. Then keys must keep their order if they are renamed.
+    pub ranges: bool,
+    /// Whether the store must be empty and have no other users. Then it can't be on the hosts of the user.
+    pub whole_store: bool,
+    /// The weakest isolation at which the checks of the workload hold; `None` for any.
+    pub min_isolation: Option<Consistency>,
+}
+
+impl Requirements {
+    /// Requires only a kind of service, and these calls.
+    #[must_use]
+    pub const fn new(interface: Interface, calls: &'static [&'static str]) -> Self {
+        Self {
+            interface,
+            calls,
+            accounts: false,
+            decisions: false,
+            ranges: false,
+            whole_store: false,
+            min_isolation: None,
+        }
+    }
+}
+
+/// The kind of service that a workload uses.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Interface {
+    /// A key-value store with registers, lists and sets.
+    KeyValue,
+    /// Other independent objects, such as counters, queues and logs.
+    Objects,
+    /// Locks with leases, and a separate store that they protect.
+    Locks {
+        /// The names of the locks are this letter and a number.
+        key_prefix: char,
+        /// The permits of each lock: 1 unless it is a semaphore.
+        permits: u32,
+    },
+    /// Transactions over several keys.
+    Transactions,
+}
+
+impl dyn Workload {
+    /// Whether clients hold locks with leases.
+    #[must_use]
+    pub fn has_leases(&self) -> bool {
+        matches!(self.requirements().interface, Interface::Locks { .. })
+    }
+
+    /// The permits of each lock: 1 unless the workload uses semaphores.
+    #[must_use]
+    pub fn permits(&self) -> u32 {
+        if let Interface::Locks { permits, .. } = self.requirements().interface { permits } else { 1 }
+    }
+
+    /// Whether clients run transactions over several keys.
+    #[must_use]
+    pub fn has_transactions(&self) -> bool {
+        self.requirements().interface == Interface::Transactions
+    }
+
+    /// This workload or else its [substitute](Workload::substitute), if it is one of `supported`.
+    #[must_use]
+    pub fn among(&'static self, supported: &[WorkloadRef]) -> Option<WorkloadRef> {
+        [Some(self), self.substitute()].into_iter().flatten().find(|workload| supported.contains(workload))
+    }
+}
+
+/// The name of a workload is unknown.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("there is no workload {name:?}; known are {}", built_in_names())]
+pub struct UnknownWorkload {
+    /// The requested name.
+    pub name: String,
+}
+
+fn built_in_names() -> String {
+    ALL.iter().map(|workload| workload.name()).collect::<Vec<_>>().join(", ")
+}
+
+/// Finds the workload with this name among those of a system, or else among the built-in ones.
+///
+/// # Errors
+/// Neither has this name.
+pub fn find(name: &str, of_system: &[WorkloadRef]) -> Result<WorkloadRef, UnknownWorkload> {
+    let found = of_system.iter().chain(ALL).find(|workload| workload.name() == name);
+    found.copied().ok_or_else(|| UnknownWorkload { name: name.into() })
+}
+
+/// Finds a built-in workload.
+impl FromStr for WorkloadRef {
+    type Err = UnknownWorkload;
+
+    fn from_str(name: &str) -> Result<Self, UnknownWorkload> {
+        find(name, &[])
+    }
+}
+
+/// Reads the name of a built-in workload.
+impl<'de> Deserialize<'de> for WorkloadRef {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        static NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| ALL.iter().map(|workload| workload.name()).collect());
+        let name = String::deserialize(deserializer)?;
+        name.parse().map_err(|_| de::Error::unknown_variant(&name, &NAMES))
+    }
+}
+
+impl Serialize for dyn Workload {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.name())
+    }
+}
+
+impl PartialEq for dyn Workload {
+    fn eq(&self, other: &Self) -> bool {
+        self.name() == other.name()
+    }
+}
+
+impl Eq for dyn Workload {}
+
+impl fmt::Display for dyn Workload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
 }
 
-impl FromStr for Workload {
-    type Err = UnknownWorkload;
-
-    fn from_str(name: &str) -> Result<Self, UnknownWorkload> {
-        let found = Self::ALL.iter().find(|workload| workload.name() == name);
-        found.copied().ok_or_else(|| UnknownWorkload { name: name.into() })
+impl fmt::Debug for dyn Workload {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
     }
 }
-
-#[cfg(test)]
-mod tests;

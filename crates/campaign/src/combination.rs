@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use rashomon_plan::quote;
+use rashomon_plan::{Rate, quote};
 use rashomon_run::FileNames;
 use serde::{Deserialize, Serialize};
 
@@ -47,6 +47,9 @@ pub struct Combination {
     /// The kinds of faults that the options name. Each must take effect in some run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub requested_faults: Vec<String>,
+    /// Of a regression test: how many of its variations failed when it was saved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reproduced: Option<Rate>,
     /// The number of further runs in other shards.
     pub in_other_shards: u64,
     /// Where the system stands in the file, in bytes from its start.
@@ -145,6 +148,7 @@ impl Combination {
             count: 1,
             is_timed: false,
             requested_faults: Vec::new(),
+            reproduced: None,
             in_other_shards: 0,
             at,
         }

@@ -277,7 +277,9 @@ fn explanation(
         (_, Some(run)) => {
             further_crash(run, combination, known).map_or(&run.summary, |crash| &crash.description).clone()
         }
-        (_, None) if series.findings.is_empty() => String::new(),
+        (_, None) if series.findings.is_empty() => {
+            combination.reproduced.map(|rate| rate.describe_pass(series.runs.valid)).unwrap_or_default()
+        }
         (_, None) => format!("{}, and no other", counted(series.findings.len(), "known finding")),
     }
 }

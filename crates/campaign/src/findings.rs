@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::ops::Deref;
+use std::path::PathBuf;
 
 use rashomon_report::describe::{count, counted};
 use rashomon_search::Finding;
@@ -27,6 +28,18 @@ pub struct CampaignFinding {
     pub seen_since: Option<Occurrence>,
     /// Whether this campaign is the first one. Always false in a shard, which can't know it.
     pub is_new: bool,
+    /// Its smallest run after shrinking. Only new findings of simulated runs have one, if the time was enough.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shrunk: Option<ShrunkRun>,
+}
+
+/// The result of shrinking a finding.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct ShrunkRun {
+    /// Relative to the folder of the campaign.
+    pub folder: PathBuf,
+    /// For people: `2 operations, 1 node, 1 client, 1 fault, 1.20 s`.
+    pub size: String,
 }
 
 impl CampaignFinding {
@@ -101,6 +114,7 @@ pub(crate) fn findings(
                 is_expected: combination.expect != Expectation::Valid,
                 is_new: first_seen.is_some_and(|first| first.started_at == started_at),
                 seen_since: first_seen.filter(|first| first.started_at != started_at).cloned(),
+                shrunk: None,
             };
             match all.iter_mut().find(|other| other.is_same(&found)) {
                 Some(same) => same.merge(found),

@@ -45,7 +45,7 @@ pub use combination::{Combination, Expectation, OptionValue, TestOption};
 pub use combination_summary::CombinationSummary;
 pub use failure_history::{FailedVersion, FailureHistory, Occurrence, PastFailure};
 pub use file::{CampaignFile, FileError, Problem, parse_known};
-pub use findings::CampaignFinding;
+pub use findings::{CampaignFinding, ShrunkRun};
 pub use formats::{JunitError, annotations, junit, markdown};
 pub use page::page;
 pub use past_campaigns::{PastCampaign, PastResult};

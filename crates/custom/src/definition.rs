@@ -109,7 +109,7 @@ impl OperationDefinition {
     }
 
     /// Whether it can only be chosen after another operation has succeeded.
-    fn depends_on_others(&self) -> bool {
+    pub(crate) fn depends_on_others(&self) -> bool {
         let is_reference = |random: &RandomValue| matches!(random, RandomValue::ValueOf(_) | RandomValue::ResultOf(_));
         self.whole_value().is_some_and(|value| value.parts().into_iter().any(is_reference))
     }

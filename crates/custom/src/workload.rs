@@ -6,6 +6,7 @@ use std::time::Duration;
 use rashomon_history::Call;
 use rashomon_workloads::{Check, Generator, Parameters, Role, Workload, WorkloadRef};
 
+use crate::definition::OperationDefinition;
 use crate::generator::ProgramGenerator;
 use crate::table::TableGenerator;
 use crate::{Launcher, WorkloadDefinition, check_with_program};
@@ -60,6 +61,19 @@ impl Workload for CustomWorkload {
 
     fn runs_programs(&self) -> bool {
         !self.definition.model.is_empty() || !self.definition.generator.is_empty()
+    }
+
+    fn has_independent_calls(&self) -> bool {
+        let mut operations = self.definition.operations.values();
+        self.definition.generator.is_empty() && !operations.any(OperationDefinition::depends_on_others)
+    }
+
+    fn has_call(&self, call: &Call) -> bool {
+        let Some(operation) = self.definition.operations.get(call.f()) else { return false };
+        let fields = call.json_fields();
+        let has_same_arguments =
+            fields["value"].as_object().is_some_and(|arguments| arguments.keys().eq(operation.arguments.keys()));
+        operation.reads == call.only_reads() && (operation.arguments.is_empty() || has_same_arguments)
     }
 
     /// Each timeout is an unknown outcome, and the search knows too little about the model to rule them out quickly.

@@ -84,7 +84,7 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub spin_loops: Vec<String>,
     /// How many keys the clients use at a time, if fewer than the default of the workload.
-    #[serde(rename = "most_keys", default, skip_serializing_if = "Option::is_none")]
+    #[serde(alias = "most_keys", default, skip_serializing_if = "Option::is_none")]
     pub max_keys: Option<u16>,
     /// After how many calls a key is replaced by a new one, if that is sooner than the default of the workload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -98,6 +98,9 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     /// Clients give up every third read after this time, so that servers must cancel them; only for real servers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_timeout_ms: Option<u64>,
+    /// Whether shrinking or a regression test has chosen its sizes. Few requests are then enough for a valid run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_shrunk: bool,
     /// The command that creates this plan again, if it does not follow from the other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub command: Option<String>,
@@ -144,6 +147,7 @@ impl SavedPlan {
             burst: self.burst,
             lockstep: self.lockstep,
             read_timeout_ms: self.read_timeout_ms,
+            is_shrunk: self.is_shrunk,
             command,
         })
     }
@@ -265,6 +269,24 @@ impl Plan {
             Some(consistency) => Parameters { consistency: Some(consistency), ..guarantees },
             None => guarantees,
         }
+    }
+
+    /// Whether a run with few requests can be valid.
+    #[must_use]
+    pub fn may_be_small(&self) -> bool {
+        self.is_shrunk || self.system.abilities().configuration.accepts_small_runs()
+    }
+
+    /// The names of the invariants that the system has for this workload.
+    #[must_use]
+    pub fn invariant_names(&self) -> Vec<String> {
+        self.system.abilities().rules.map(|rules| rules.invariant_names(self)).unwrap_or_default()
+    }
+
+    /// Whether the system has invariants for this workload.
+    #[must_use]
+    pub fn has_invariants(&self) -> bool {
+        !self.invariant_names().is_empty()
     }
 
     /// Whether a final read waits until all other final reads are done, because it returns what is in progress.

@@ -16,8 +16,8 @@ pub trait Rules {
     /// Why one of them can't be created.
     fn invariants(&self, plan: &Plan, config: &ClientConfig) -> Result<Vec<Invariant>, SystemError>;
 
-    /// Whether the plan has invariants of any kind.
-    fn has_invariants(&self, plan: &Plan) -> bool;
+    /// The names of the invariants of all kinds.
+    fn invariant_names(&self, plan: &Plan) -> Vec<String>;
 
     /// The results of the invariants that only need the history.
     fn check_operations(&self, plan: &Plan, operations: &[Operation]) -> Vec<CheckResult>;

@@ -13,16 +13,20 @@ pub struct Script {
     pub operations: Vec<ScriptedOperation>,
     /// The reads after all faults. Each one has its own client.
     pub final_reads: Vec<FinalRead>,
+    /// Whether clients of real servers repeat an operation until their node accepts the connection, and finish their operations after
+    /// the time limit. Otherwise a regression test would pass as soon as its server restarts more slowly.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sends_all: bool,
 }
 
 /// A client of a script.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ScriptedClient {
     /// The number of the node that it uses, from 1.
-    #[serde(rename = "home")]
+    #[serde(rename = "node", alias = "home")]
     pub assigned_node: u16,
     /// How long it waits for a response.
-    #[serde(rename = "patience_ms")]
+    #[serde(alias = "patience_ms")]
     pub timeout_ms: u64,
 }
 
@@ -70,6 +74,7 @@ mod tests {
                 FinalRead { node: 3, call: Call::Read { key: "r1".into() } },
                 FinalRead { node: 3, call: Call::Txn { ops: vec![read("r1")] } },
             ],
+            sends_all: false,
         };
         let text = serde_json::to_string(&script).unwrap();
         for part in [

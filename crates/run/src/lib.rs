@@ -27,6 +27,7 @@ mod moved_project;
 mod phases;
 pub mod plan_file;
 pub mod process;
+pub mod regression_file;
 pub mod results;
 mod systems;
 pub mod virtual_time;

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use rashomon_core::NodeId;
 use rashomon_history::history_file;
 use rashomon_nemesis::FaultKind;
-use rashomon_plan::{Environment, PLAN_VERSION, Plan, SavedPlan, Script, split_version};
+use rashomon_plan::{Environment, PLAN_VERSION, Plan, SavedPlan, Script, SystemRef, split_version};
 use rashomon_report::VerdictFile;
 use serde::Serialize;
 use serde_json::Value;
@@ -79,12 +79,18 @@ impl PlanFile {
         folder.map(read_verdict).transpose()
     }
 
+    /// The system that the file of the description now describes. `None` if there is no such file, or it has a mistake.
+    pub fn current_system(&self, systems: &dyn Systems) -> Option<SystemRef> {
+        let file = description_file(&self.plan.system.saved())?;
+        let version = split_version(self.plan.system.argument()).1.map(|version| format!("@{version}"));
+        systems.find(&format!("{}{}", file.display(), version.unwrap_or_default())).ok()
+    }
+
     /// A sentence about the keys in which the file of the description now differs from the copy in the plan.
     pub fn changed_description(&self, systems: &dyn Systems) -> Option<String> {
         let saved = self.plan.system.saved();
         let file = description_file(&saved)?;
-        let version = split_version(saved["named"].as_str()?).1.map(|version| format!("@{version}"));
-        let current = systems.find(&format!("{}{}", file.display(), version.unwrap_or_default())).ok()?.saved();
+        let current = self.current_system(systems)?.saved();
         let old = saved["description"].as_object()?;
         let new = current["description"].as_object()?;
         let keys = BTreeSet::from_iter(old.keys().chain(new.keys()).map(String::as_str));

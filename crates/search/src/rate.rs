@@ -1,57 +1,11 @@
-//! How often a failure comes back, and whether another plan fails as often.
+//! Whether another plan fails as often as the original.
 
-use std::fmt;
+use rashomon_plan::Rate;
 
-/// The quantile of the normal distribution for a confidence of 95%.
-const Z: f64 = 1.96;
 /// A plan is accepted at these odds that it fails as often as the original, not half as often.
 const ACCEPT: f64 = 8.0;
 /// A plan is rejected at these odds.
 const REJECT: f64 = 0.25;
-
-/// How many runs failed in the same way.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Rate {
-    /// The runs with the failure.
-    pub failed: u64,
-    /// All runs, also those without a verdict.
-    pub runs: u64,
-}
-
-impl Rate {
-    pub(crate) fn add(&mut self, has_failed: bool) {
-        self.failed += u64::from(has_failed);
-        self.runs += 1;
-    }
-
-    /// The share of runs that failed, from 0 to 1.
-    #[expect(clippy::cast_precision_loss, reason = "there are few runs")]
-    pub(crate) fn share(self) -> f64 {
-        self.failed as f64 / self.runs.max(1) as f64
-    }
-
-    /// The interval that contains the true rate with a confidence of 95% (Wilson, 1927).
-    #[expect(clippy::cast_precision_loss, reason = "there are few runs")]
-    pub(crate) fn interval(self) -> [f64; 2] {
-        if self.runs == 0 {
-            return [0.0, 1.0];
-        }
-        let share = self.share();
-        let runs = self.runs as f64;
-        let scale = 1.0 + Z * Z / runs;
-        let center = (share + Z * Z / (2.0 * runs)) / scale;
-        let margin = Z / scale * (share * (1.0 - share) / runs + Z * Z / (4.0 * runs * runs)).sqrt();
-        [(center - margin).max(0.0), (center + margin).min(1.0)]
-    }
-}
-
-impl fmt::Display for Rate {
-    /// `35% (95% confidence: 18% to 57%)`.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [min, max] = self.interval().map(|share| share * 100.0);
-        write!(f, "{:.0}% (95% confidence: {min:.0}% to {max:.0}%)", self.share() * 100.0)
-    }
-}
 
 /// Decides whether a plan fails as often as the original: a sequential probability ratio test (Wald, 1945) against half of the rate.
 ///
@@ -84,14 +38,6 @@ mod tests {
     use rashomon_core::Rng;
 
     use super::*;
-
-    #[test]
-    fn the_failure_rate_of_few_runs_is_uncertain() {
-        assert_eq!(Rate { failed: 7, runs: 20 }.to_string(), "35% (95% confidence: 18% to 57%)");
-        assert_eq!(Rate { failed: 3, runs: 3 }.to_string(), "100% (95% confidence: 44% to 100%)");
-        assert_eq!(Rate { failed: 0, runs: 10 }.to_string(), "0% (95% confidence: 0% to 28%)");
-        assert_eq!(Rate::default().interval(), [0.0, 1.0]);
-    }
 
     /// Whether a plan that fails in `percent` of its runs is accepted, and after how many runs.
     fn compared(original: Rate, percent: f64, rng: &mut Rng) -> (bool, u32) {

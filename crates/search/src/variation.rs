@@ -7,7 +7,7 @@ use rashomon_report::{Anomaly, Signature, Verdict, VerdictFile};
 use rashomon_run::results::RunFolder;
 use rashomon_run::{Backend, Capabilities, CheckedRun, Location, RunError, RunRequest};
 
-use crate::Limits;
+use crate::{Limits, Rate};
 
 /// The default time limits: if runs take milliseconds, and if they take seconds.
 const SHORT_BUDGET: Duration = Duration::from_secs(60);
@@ -45,6 +45,12 @@ pub enum VariationError {
         "the failure did not come back in {0} runs, so nothing can be compared with it: use a longer --time-budget"
     )]
     NotReproduced(u64),
+    /// Too few variations had the failure to know how many a test needs.
+    #[error(
+        "the failure came back in {} of {} variations, which is too few for a test. If the bug is fixed, check out the code that has it; \
+         otherwise use a longer --time-budget", .0.failed, .0.runs
+    )]
+    TooRare(Rate),
     /// The runs of the backend can't branch.
     #[error("the run was not in virtual time: test a described system with --simulate")]
     CannotBranch,
@@ -61,12 +67,17 @@ fn list(signatures: &[Signature]) -> String {
 }
 
 impl VariationOptions<'_> {
-    pub(crate) fn budget(&self, capabilities: Capabilities) -> Duration {
+    /// The time limit, or its default.
+    #[must_use]
+    pub fn budget(&self, capabilities: Capabilities) -> Duration {
         self.budget.unwrap_or(if capabilities.is_fast { SHORT_BUDGET } else { LONG_BUDGET })
     }
 
     /// The signature to look for, of those that this run has.
-    pub(crate) fn target(&self, verdict: &VerdictFile) -> Result<Signature, VariationError> {
+    ///
+    /// # Errors
+    /// The run has no failure, or not exactly one that fits the options.
+    pub fn target(&self, verdict: &VerdictFile) -> Result<Signature, VariationError> {
         let signatures = Vec::from_iter(verdict.failures.iter().map(|failure| failure.signature.clone()));
         let main = signatures.first().ok_or(VariationError::NotInvalid(verdict.verdict))?;
         let Some(text) = self.signature else { return Ok(main.clone()) };

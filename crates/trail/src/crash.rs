@@ -17,7 +17,7 @@ impl Tracer<'_> {
         let node: NodeId = words(&anomaly.summary).find_map(|word| word.parse().ok())?;
         let name = self.events.roles.name(node);
         let own = Vec::from_iter(self.events.list.iter().filter(|event| event.nodes().any(|other| other == node)));
-        let exit = failed_exit(&own)?;
+        let exit = failed_exit(&own, &anomaly.summary)?;
         let last = |kind, count, end: Time| {
             let mut events =
                 Vec::from_iter(own.iter().rev().filter(|it| it.kind() == kind && it.time <= end).take(count));
@@ -26,20 +26,17 @@ impl Tracer<'_> {
         };
 
         let mut events = Vec::new();
-        let mut steps = Vec::new();
         let mut summary = format!("On {name}, {} at {}.", exit.headline(&self.events.roles), exit.time);
         let restart = self.last_crash_or_disk_fault(node, exit.time);
         let active = self.faults_during(exit.time..=exit.time).filter(|fault| hits(fault, node));
-        steps.extend(
-            active.filter(|fault| restart.is_none_or(|it| it.number != fault.number)).map(|it| self.fault_step(it)),
-        );
+        let mut faults = Vec::from_iter(active.filter(|fault| restart.is_none_or(|it| it.number != fault.number)));
         if let Some(fault) = restart {
             let losses = Vec::from_iter(self.losses_in(fault, node).filter(|loss| loss.time <= exit.time));
             summary += &format!(" Before that, {} hit it at {}.", fault.name(), fault.started_at);
             if !losses.is_empty() {
                 summary += " That undid changes of its files which were not synced.";
             }
-            steps.push(self.fault_step(fault));
+            faults.push(fault);
             events.extend(last(Kind::File, MAX_FILE_CALLS, losses.first().map_or(fault.started_at, |loss| loss.time)));
             // A torn write has many lost sectors, which must not hide a lost name or length.
             let (bytes, others): (Vec<_>, Vec<_>) = losses.into_iter().partition(|loss| loss.content().is_some());
@@ -56,18 +53,30 @@ impl Tracer<'_> {
         // Their addresses have the order of the list.
         events.sort_by_key(|event| std::ptr::from_ref(*event));
         events.dedup();
+        let mut steps = Vec::from_iter(faults.iter().map(|fault| self.fault_step(fault)));
         steps.extend(events.into_iter().map(|event| self.step(event)));
         steps.sort_by_key(|step| step.time_ns);
-        Some(Trail { title: format!("before the crash of {name}"), summary, steps })
+        let faults = faults.iter().map(|fault| fault.number).collect();
+        Some(Trail { title: format!("before the crash of {name}"), summary, steps, faults })
     }
 }
 
 /// The first of the failed exits after which the node never sent a message again, or else the last one. The node has recovered from earlier ones.
-fn failed_exit<'a>(events: &[&'a Event]) -> Option<&'a Event> {
-    let is_failure = |event: &&Event| matches!(event.action, Action::Exit { is_failure: true, .. });
+fn failed_exit<'a>(events: &[&'a Event], violation: &str) -> Option<&'a Event> {
+    // The parent of a server may fail, too, with another status than the one in the violation.
+    let is_named =
+        |event: &Event| failed_status(event).is_some_and(|status| violation.contains(&format!("({status})")));
+    let has_named = events.iter().any(|event| is_named(event));
+    let is_failure = |event: &&Event| if has_named { is_named(event) } else { failed_status(event).is_some() };
     let last = events.iter().copied().rfind(is_failure)?;
     let alive = events.iter().rposition(|event| event.kind() == Kind::Message && event.node == last.node);
     events[alive.unwrap_or(0)..].iter().copied().find(is_failure).or(Some(last))
+}
+
+/// `exit status: 2`, if the event is an exit with an error.
+fn failed_status(event: &Event) -> Option<&str> {
+    let Action::Exit { text, is_failure: true } = &event.action else { return None };
+    text.rsplit(" ended with ").next()
 }
 
 fn last_start<'a>(events: &[&'a Event], end: Time) -> Option<&'a Event> {

@@ -50,7 +50,12 @@ impl<'a> Journey<'a> {
     }
 
     pub(crate) fn trail(&self) -> Trail {
-        Trail { title: format!("the trail of {}", self.subject.pattern), summary: self.summary(), steps: self.steps() }
+        Trail {
+            title: format!("the trail of {}", self.subject.pattern),
+            summary: self.summary(),
+            steps: self.steps(),
+            faults: self.faults().iter().map(|fault| fault.number).collect(),
+        }
     }
 
     /// The nodes that have had the value, should have got it, or have responded to the witness.
@@ -152,6 +157,19 @@ impl<'a> Journey<'a> {
     /// The first kill or power loss of a node that has not ended at this time, in the period.
     pub(crate) fn next_crash(&self, node: NodeId, time: Time) -> Option<&'a FaultInterval> {
         self.tracer.faults_during(time..=*self.period.end()).find(|fault| is_crash_of(fault, node))
+    }
+
+    /// The node that was the last one to get the value, when it read that message, and its next crash.
+    pub(crate) fn crash_of_last_receiver(&self) -> Option<(NodeId, Time, &'a FaultInterval)> {
+        let mut receivers = BTreeSet::new();
+        let read = self.messages().filter(|(_, message)| self.is_read_in_time(message));
+        let reads = read.filter_map(|(_, message)| message.receiver.zip(message.read_ns));
+        let (node, time) = reads.filter(|(node, _)| receivers.insert(*node)).last()?;
+        // If the node has stored the value, its files show more.
+        let has_written = self.first_writes().iter().any(|(write, _)| write.node == Some(node));
+        let is_responder = responder(self.subject.writer) == Some(node);
+        let crash = self.next_crash(node, time).filter(|_| self.has_violation() && !has_written && !is_responder)?;
+        Some((node, time, crash))
     }
 
     /// The faults between a message and its reader: the partition of its link, a pause of the receiver, and the next crash of the

@@ -23,13 +23,19 @@ mod tests;
 use std::borrow::Cow;
 
 use rashomon_events::{Action, Event, Events};
-use rashomon_history::History;
+use rashomon_history::{History, Operation};
 use rashomon_verdict::statistics::{FaultInterval, fault_intervals};
 use rashomon_verdict::{Anomaly, KnownKind, Trail};
 
 pub use history::events_of;
 use journey::Journey;
 use subject::Subject;
+
+/// The operation that has written the value of a violation. For an invariant, the message must name that value.
+#[must_use]
+pub fn writer_of<'a>(anomaly: &Anomaly, operations: &'a [Operation]) -> Option<&'a Operation> {
+    Subject::of_anomaly(anomaly, operations).map(|subject| subject.writer)
+}
 
 /// A run in which values can be followed.
 pub struct Tracer<'a> {

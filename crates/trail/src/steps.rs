@@ -83,7 +83,7 @@ impl Journey<'_> {
     }
 
     /// The most relevant ones first.
-    fn faults(&self) -> Vec<&FaultInterval> {
+    pub(crate) fn faults(&self) -> Vec<&FaultInterval> {
         let tracer = self.tracer;
         let writer = self.subject.writer;
         let unread = self.messages().filter(|(_, message)| !self.is_read_in_time(message));
@@ -94,6 +94,7 @@ impl Journey<'_> {
         for loss in dropped.chain(writes.filter_map(|write| self.loss_after(write))) {
             faults.extend(loss.node.and_then(|node| tracer.last_crash_or_disk_fault(node, loss.time)));
         }
+        faults.extend(self.crash_of_last_receiver().map(|(.., crash)| crash));
         let has_visible_end = !faults.is_empty();
         faults.extend(tracer.faults_during(writer.invoked..=writer.completed.unwrap_or(writer.invoked)));
         if !has_visible_end && self.has_violation() {

@@ -31,6 +31,7 @@ impl Journey<'_> {
         sentences.extend(self.missing_messages(&sample));
         sentences.extend(self.per_node(self.writes()));
         sentences.extend(self.per_node(self.missing_writes(&sample)));
+        sentences.extend(self.last_receiver());
         sentences.extend(self.limits(&sample));
         sentences.extend(events.omissions.lines().map(Into::into));
         sentences.join(" ")
@@ -101,6 +102,16 @@ impl Journey<'_> {
         (!missing.is_empty()).then(|| {
             format!("No single message to {} has it{until}, although other values went there.", self.names(missing))
         })
+    }
+
+    fn last_receiver(&self) -> Option<String> {
+        let (node, time, crash) = self.crash_of_last_receiver()?;
+        Some(format!(
+            "{} got it at {time}, and {} hit that node at {}.",
+            self.names([node]),
+            crash.name(),
+            crash.started_at
+        ))
     }
 
     /// For each node: its first write, and what became of that.

@@ -91,3 +91,15 @@ fn a_write_is_only_missed_if_it_would_have_been_recognized() {
     large.content_mut().unwrap().is_cut = true;
     assert!(!summary(vec![write(1, b"r1=1"), request(b"r1=3"), large]).contains("this one"));
 }
+
+#[test]
+fn the_trail_of_a_crash_names_the_process_of_the_violation() {
+    let exit = |ms, text: &str| on_n1(ms, Action::Exit { text: text.into(), is_failure: true });
+    let after_restart = Event { node: Some(NodeId(1)), time: Time(20 * MS), ..request(b"") };
+    let list = vec![exit(5, "db ended with exit status: 2"), exit(6, "sh ended with exit status: 255"), after_restart];
+    let events = Events { list, has_details: true, ..Events::default() };
+    let summary = "process db of n1 ended unexpectedly (exit status: 2)".into();
+    let anomaly = Anomaly { kind: KnownKind::CRASH.into(), summary, ..Anomaly::default() };
+    let trail = Tracer::new(&History::default(), &events).follow(&anomaly).unwrap();
+    assert!(trail.summary.starts_with("On n1, db ended"), "{}", trail.summary);
+}

@@ -65,6 +65,9 @@ pub struct Trail {
     pub summary: String,
     /// In order of time.
     pub steps: Vec<TrailStep>,
+    /// The numbers of the faults among the steps.
+    #[serde(default)]
+    pub faults: Vec<u64>,
 }
 
 /// An event of a [`Trail`].

@@ -1,221 +1,385 @@
-//! Follows a schedule in real time.
+//! Drives the [`Executor`] in real time, and confirms each fault by what the system did while it was active.
 
-mod hands;
-
-use std::collections::BTreeMap;
-use std::fmt;
+use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use rashomon_history::{FaultPhase, HistoryError, Recorder};
-use serde::{Deserialize, Serialize};
+use rashomon_core::NodeId;
+use rashomon_history::{FaultPhase, Recorder};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, sleep_until, timeout};
 
-pub use hands::{Hands, HandsError};
+use crate::{
+    ActiveFault, Confirmation, Effect, Event, Executor, Fault, FaultCommand, FaultEvent, NemesisError, Schedule, Step,
+    StepKind, Summary, Targets,
+};
 
-use crate::{ActiveFaults, Begun, Deed, FaultKind, Node, Schedule, StepKind};
+/// The time limit for finding the leader.
+const LEADER_DEADLINE: Duration = Duration::from_millis(500);
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// How often the event that a fault waits for is polled.
+const EVENT_POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// The leader is only known from other polls, which are slower. A held thread stays where it is.
+const SLOW_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// For events at which the node waits. Polls for one that never comes would cost more than the rest of a run.
+const FAST_POLLS_FOR: Duration = Duration::from_millis(200);
+/// If a step ends later than this, the rest of the schedule moves. Otherwise the next faults would be short or empty.
+const MAX_LATENESS: Duration = Duration::from_millis(500);
 
-/// Why the nemesis gave up. The cluster may still be broken then.
+/// The error of a command that found nothing to act on, such as a kill of a server that has exited. The fault is not confirmed, but
+/// has not failed.
 #[derive(Debug, thiserror::Error)]
-pub enum NemesisError {
-    /// The history can't be written.
-    #[error(transparent)]
-    History(#[from] HistoryError),
-    /// A fault can't be ended.
-    #[error("fault {fault} ({what}) can't be ended: {reason}")]
-    NotEnded {
-        /// Its number.
-        fault: u64,
-        /// What was done.
-        what: String,
-        /// What the hands said.
-        reason: HandsError,
-    },
+#[error("{0}")]
+pub struct NoEffect(pub String);
+
+/// Returns where an event has happened since this function was created.
+pub type EventPoll<'a> = Box<dyn FnMut() -> Option<EventSource> + 'a>;
+
+/// Where an event has happened.
+pub struct EventSource {
+    /// A fault may hit it instead of its own targets.
+    pub node: NodeId,
+    /// For the history, such as `before rename of dump.rdb`.
+    pub place: Option<String>,
 }
 
-/// How often a kind of fault was tried, and seen.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct KindSummary {
-    /// How many were begun.
-    pub injected: u64,
-    /// How many were seen to bite.
-    pub bitten: u64,
-    /// How many could not be injected, or were not seen to bite.
-    pub failed: u64,
-}
-
-/// What became of the faults of a run.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[serde(transparent)]
-pub struct Summary {
-    /// By kind; every kind of the schedule is in it.
-    pub kinds: BTreeMap<FaultKind, KindSummary>,
-}
-
-impl Summary {
-    /// Takes over what became of the faults of another run.
-    pub fn add(&mut self, other: &Self) {
-        for (kind, summary) in &other.kinds {
-            let sum = self.kinds.entry(*kind).or_default();
-            sum.injected += summary.injected;
-            sum.bitten += summary.bitten;
-            sum.failed += summary.failed;
-        }
+impl From<NodeId> for EventSource {
+    fn from(node: NodeId) -> Self {
+        Self { node, place: None }
     }
 }
 
-impl fmt::Display for Summary {
-    /// `partition 4 of 4, kill 2 of 3`: seen to bite, of those that were begun.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let parts: Vec<String> =
-            self.kinds.iter().map(|(kind, sum)| format!("{kind} {} of {}", sum.bitten, sum.injected)).collect();
-        f.write_str(if parts.is_empty() { "no faults" } else { "" })?;
-        f.write_str(&parts.join(", "))
+/// The reason why a command failed.
+pub type InjectError = Box<dyn std::error::Error + Send + Sync>;
+
+/// Injects faults into a real cluster. Calls may block for some seconds.
+pub trait FaultInjector: Send + Sync + 'static {
+    /// Carries out a command, and waits until it has taken effect. Returns a description for the history: `n3 drops n1, n2`.
+    ///
+    /// # Errors
+    /// The command failed, or this environment does not support it.
+    fn apply(&self, command: &FaultCommand) -> Result<String, InjectError>;
+
+    /// The counter that [confirms](Confirmation) this fault, such as the packets that were ever dropped on its links; `None` if
+    /// there is none.
+    fn counter(&self, _fault: &Fault, _targets: &Targets) -> Option<u64> {
+        None
     }
 }
 
-/// Carries out a schedule: begins each fault at its time, writes down what was seen, and ends it at its time.
-pub struct Nemesis {
+/// Returns the effect that a fault has had on clients since the given time.
+pub type EffectObserver = Box<dyn Fn(&ActiveFault, Instant) -> Effect + Send + Sync>;
+
+/// Returns why a fault that is about to start can't test anything, such as `n2 was still starting`.
+type TargetCheck<'c> = Box<dyn Fn(&ActiveFault) -> Option<String> + 'c>;
+
+/// Runs a schedule on a real cluster: starts and ends each fault at its time, and records its effect.
+pub struct Nemesis<'c> {
     schedule: Schedule,
-    hands: Arc<dyn Hands>,
+    nodes: u16,
+    executor: Executor,
+    injector: Arc<dyn FaultInjector>,
     recorder: Arc<Recorder>,
     current: watch::Sender<String>,
-    active: ActiveFaults,
-    summary: Summary,
+    delay: watch::Sender<Duration>,
+    /// For each active fault whose commands have succeeded.
+    baselines: BTreeMap<u64, Baseline>,
+    observer: EffectObserver,
+    target_check: TargetCheck<'c>,
 }
 
-/// How long to wait for an answer to who leads.
-const LEADER_DEADLINE: Duration = Duration::from_millis(500);
+/// What the evidence for a fault is compared with.
+#[derive(Clone)]
+struct Baseline {
+    /// Since when the state of the nodes is certain.
+    since: Instant,
+    /// If a counter confirms the fault: its value before the fault started.
+    counter: Option<u64>,
+    /// Why the fault does not count, whatever its effect.
+    objection: Option<String>,
+}
 
-impl Nemesis {
-    /// A nemesis for a cluster of `nodes` nodes. The number of a fault in the history is its position in the schedule.
+impl<'c> Nemesis<'c> {
+    /// A nemesis for a cluster of `nodes` nodes. In the history, the number of a fault is its index in the schedule.
     #[must_use]
-    pub fn new(schedule: Schedule, nodes: u16, hands: Arc<dyn Hands>, recorder: Arc<Recorder>) -> Self {
-        let kinds = schedule.kinds().into_iter().map(|kind| (kind, KindSummary::default())).collect();
-        let (current, _) = watch::channel(String::new());
-        Self { schedule, hands, recorder, current, active: ActiveFaults::new(nodes), summary: Summary { kinds } }
+    pub fn new(schedule: Schedule, nodes: u16, injector: Arc<dyn FaultInjector>, recorder: Arc<Recorder>) -> Self {
+        Self {
+            executor: Executor::new(&schedule, nodes).allowing_overlaps(),
+            schedule,
+            nodes,
+            injector,
+            recorder,
+            current: watch::channel(String::new()).0,
+            delay: watch::channel(Duration::ZERO).0,
+            baselines: BTreeMap::new(),
+            observer: Box::new(|_, _| Effect::Observed(String::new())),
+            target_check: Box::new(|_| None),
+        }
     }
 
-    /// What is being done to the cluster right now, for a line of progress; empty in quiet times.
+    /// Lets an observer of the clients confirm faults. Without one, a fault is confirmed when its commands succeed. A counter of
+    /// the injector takes precedence.
+    #[must_use]
+    pub fn with_observer(self, observer: EffectObserver) -> Self {
+        Self { observer, ..self }
+    }
+
+    /// `check` is called just before each fault. If it returns a reason, the fault is still injected, but never confirmed.
+    #[must_use]
+    pub fn with_target_check(self, check: impl Fn(&ActiveFault) -> Option<String> + 'c) -> Self {
+        Self { target_check: Box::new(check), ..self }
+    }
+
+    /// A description of the active faults for a progress display; empty if there are none.
     #[must_use]
     pub fn current(&self) -> watch::Receiver<String> {
         self.current.subscribe()
     }
 
-    /// Follows the schedule until it is over or `stop` is ready, whichever comes first. When it returns no fault is active,
-    /// unless it returns an error.
+    /// How far the schedule has moved, because commands took long.
+    #[must_use]
+    pub fn delay(&self) -> watch::Receiver<Duration> {
+        self.delay.subscribe()
+    }
+
+    /// Runs the schedule until its end, or until `stop` is ready. Afterwards no fault is active, unless an error is returned.
     ///
-    /// `leader` is asked when a fault that is aimed at the leader begins; after half a second without an answer the fault
-    /// takes the node that was drawn in its place.
+    /// `leader` returns the current leader. It is called when a fault that targets the leader begins. If it takes longer than half a
+    /// second, the fault uses its randomly chosen replacement.
+    ///
+    /// `watch` begins to watch for an event. It gets the nodes of the fault that waits, or `None` if the fault will hit the node of the
+    /// event. Such faults take turns: the next one waits when the one before has ended.
     ///
     /// # Errors
-    /// [`NemesisError`] where the history can't be written or a fault can't be ended. A fault that can't be *begun* is
-    /// written down as failed and is no error.
-    pub async fn run<L, F>(mut self, leader: L, stop: impl Future<Output = ()>) -> Result<Summary, NemesisError>
+    /// [`NemesisError`] if a fault can't be ended. A fault that can't be *started* is only recorded as failed.
+    pub async fn run<'a, L, F>(
+        mut self,
+        leader: L,
+        watch: impl Fn(&Event, Option<Targets>) -> EventPoll<'a>,
+        stop: impl Future<Output = ()>,
+    ) -> Result<Summary, NemesisError>
     where
         L: Fn() -> F,
-        F: Future<Output = Option<Node>>,
+        F: Future<Output = Option<NodeId>>,
     {
-        let began = Instant::now();
+        let started_at = tokio::time::Instant::now();
         let mut stop = std::pin::pin!(stop);
-        for step in self.schedule.timeline() {
+        let mut waiting = VecDeque::new();
+        let mut poll = None;
+        let mut triggered = None;
+        let mut first_error = Ok(());
+        while first_error.is_ok() && (self.executor.next_step_ms().is_some() || !waiting.is_empty()) {
+            let is_turn = poll.is_none() && triggered.is_none_or(|number| self.executor.active(number).is_none());
+            if let Some(entry) = waiting.front().filter(|_| is_turn).and_then(|number| self.schedule.entry(*number))
+                && let Some(trigger) = &entry.when
+            {
+                let targets = entry.fault.targets(leader_for(&entry.fault, &leader).await, self.nodes);
+                let fast_polls_for = match trigger.event {
+                    Event::LeaderChange | Event::LargeSync | Event::Hold { .. } => Duration::ZERO,
+                    Event::Sync | Event::AfterSync | Event::AfterBurst | Event::AfterResponse => FAST_POLLS_FOR,
+                    Event::Log(_) => Duration::MAX,
+                };
+                poll = Some(EventWait {
+                    poll: watch(&trigger.event, (!trigger.hits_source).then_some(targets)),
+                    fast_polls_for,
+                    since: tokio::time::Instant::now(),
+                    timeout: trigger.timeout_ms.map_or(Duration::MAX, Duration::from_millis),
+                });
+            }
+            let origin = started_at + *self.delay.borrow();
+            let next_check = self.next_check();
+            let next_step = self.executor.next_step_ms().map(|at_ms| origin + Duration::from_millis(at_ms));
             tokio::select! {
                 biased;
                 () = &mut stop => break,
-                () = sleep_until(began + Duration::from_millis(step.at_ms)) => {}
-            }
-            match step.kind {
-                StepKind::Begin => self.begin(step.fault, &leader).await?,
-                StepKind::End => self.end(step.fault, false).await?,
-            }
-        }
-        self.end_all().await?;
-        Ok(self.summary)
-    }
-
-    async fn begin<L, F>(&mut self, number: u64, leader: &L) -> Result<(), NemesisError>
-    where
-        L: Fn() -> F,
-        F: Future<Output = Option<Node>>,
-    {
-        let Some(fault) = self.schedule.fault(number).cloned() else { return Ok(()) };
-        let leads = if fault.wants_leader() { timeout(LEADER_DEADLINE, leader()).await.ok().flatten() } else { None };
-        let Begun { kind, text, deeds } = self.active.begin(number, &fault, leads);
-        self.recorder.nemesis(number, kind.name(), FaultPhase::Begin, &text)?;
-        let seen = match deeds {
-            Ok(deeds) => {
-                let seen = self.carry_out(deeds).await;
-                if seen.is_err() {
-                    self.active.not_begun(number);
+                () = sleep_until(next_step.unwrap_or(origin)), if next_step.is_some() => {
+                    let Some(Step { kind, fault: number, .. }) = self.executor.next_step() else { continue };
+                    match kind {
+                        StepKind::Begin if self.schedule.entry(number).is_some_and(|entry| entry.when.is_some()) => waiting.push_back(number),
+                        StepKind::Begin => self.start(number, None, &leader).await,
+                        StepKind::End => first_error = self.end(number).await,
+                    }
+                    let lateness = next_step.map(|due| due.elapsed()).filter(|lateness| *lateness > MAX_LATENESS);
+                    self.delay.send_modify(|delay| *delay += lateness.unwrap_or_default());
+                    // An event during a slow command is over by now.
+                    poll = poll.filter(|_| lateness.is_none());
                 }
-                seen
+                source = next_event(&mut poll) => {
+                    let Some(number) = waiting.pop_front() else { continue };
+                    if self.schedule.entry(number).and_then(|entry| entry.when.as_ref()).is_some_and(|when| when.is_cancelled) {
+                        poll = None;
+                        continue;
+                    }
+                    self.start(number, source, &leader).await;
+                    let at_ms = origin.elapsed().as_millis() as u64 + self.schedule.entry(number).map_or(0, |entry| entry.duration_ms);
+                    self.executor.insert(Step { at_ms, kind: StepKind::End, fault: number });
+                    (poll, triggered) = (None, Some(number));
+                }
+                () = sleep(next_check.unwrap_or_default()), if next_check.is_some() => self.check_effects().await,
             }
-            Err(reason) => Err(reason.into()),
-        };
-        let summary = self.summary.kinds.entry(kind).or_default();
-        summary.injected += 1;
-        let (phase, detail) = match seen {
-            Ok(seen) => {
-                summary.bitten += 1;
-                (FaultPhase::Bites, seen)
-            }
-            Err(reason) => {
-                summary.failed += 1;
-                (FaultPhase::Failed, reason.to_string())
-            }
-        };
-        self.recorder.nemesis(number, kind.name(), phase, &detail)?;
-        self.show_current();
-        Ok(())
-    }
-
-    /// A member that can't be added yet, since another fault keeps the cluster from agreeing, is added when all faults are over:
-    /// `is_last`.
-    async fn end(&mut self, number: u64, is_last: bool) -> Result<(), NemesisError> {
-        let Some(ended) = self.active.end(number) else { return Ok(()) };
-        let kind = ended.kind;
-        let undone = match ended.deeds.as_slice() {
-            [] => Ok(ended.why_nothing.clone()),
-            deeds => self.carry_out(deeds.to_vec()).await,
-        };
-        let phase = match &undone {
-            Ok(_) => FaultPhase::End,
-            Err(reason) if kind == FaultKind::Membership && !is_last => {
-                self.active.not_ended(number, ended);
-                let detail = format!("it lasts longer: {reason}");
-                self.recorder.nemesis(number, kind.name(), FaultPhase::Bites, &detail)?;
-                return Ok(());
-            }
-            Err(_) => FaultPhase::Failed,
-        };
-        let detail = undone.as_ref().map_or_else(ToString::to_string, Clone::clone);
-        self.recorder.nemesis(number, kind.name(), phase, &detail)?;
-        self.show_current();
-        undone.map(drop).map_err(|reason| NemesisError::NotEnded { fault: number, what: kind.to_string(), reason })
-    }
-
-    /// Ends every active fault. One that can't be ended does not keep the others from being ended.
-    async fn end_all(&mut self) -> Result<(), NemesisError> {
-        let mut first_error = Ok(());
-        for number in self.active.numbers() {
-            let ended = self.end(number, true).await;
-            first_error = first_error.and(ended);
         }
-        first_error
+        drop(poll);
+        // All faults are ended, even if some of them fail to end.
+        for number in self.executor.finish() {
+            first_error = first_error.and(self.end(number).await);
+        }
+        first_error.map(|()| self.executor.into_summary())
     }
 
-    /// Does these one after the other, until one fails. Hands may block.
-    async fn carry_out(&self, deeds: Vec<Deed>) -> Result<String, HandsError> {
-        let hands = Arc::clone(&self.hands);
-        let act =
-            move || deeds.iter().map(|deed| hands::carry_out(hands.as_ref(), deed)).collect::<Result<Vec<_>, _>>();
-        Ok(tokio::task::spawn_blocking(act).await??.join("; "))
+    /// `source` is the node of the event that the fault has waited for.
+    async fn start<F: Future<Output = Option<NodeId>>>(
+        &mut self,
+        number: u64,
+        source: Option<EventSource>,
+        leader: impl Fn() -> F,
+    ) {
+        let Some(entry) = self.schedule.entry(number) else { return };
+        let trigger = entry.when.as_ref().zip(source.as_ref());
+        let at_source = trigger
+            .filter(|(trigger, _)| trigger.hits_source)
+            .and_then(|(_, source)| entry.fault.for_nodes(source.node.into(), self.nodes));
+        let fault = at_source.as_ref().unwrap_or(&entry.fault);
+        let remark = trigger.map(|(trigger, EventSource { node, place })| {
+            let place = place.as_ref().map(|place| format!(" {place}")).unwrap_or_default();
+            format!(", when {node} {}{place}", trigger.event.describe())
+        });
+        // A cluster need not accept requests during other faults.
+        let may_fail = fault.kind().info().needs_working_cluster && self.executor.has_active_faults();
+        let commands = self.executor.start(number, fault, leader_for(fault, leader).await, &remark.unwrap_or_default());
+        self.record();
+        if let Some(commands) = commands {
+            let objection = self.executor.active(number).and_then(|active| (self.target_check)(active));
+            let counter = self.counter(number).await;
+            match self.apply(commands, Err).await {
+                Err(error) if may_fail || error.is::<NoEffect>() => {
+                    self.executor.observe(number, Effect::Missing(error.to_string()))
+                }
+                Err(error) => self.executor.started(number, Err(error.to_string())),
+                Ok(description) => {
+                    self.baselines.insert(number, Baseline { since: Instant::now(), counter, objection });
+                    self.executor.started(number, Ok(description));
+                }
+            }
+            self.check_effects().await;
+        }
+        self.current.send_replace(self.executor.describe());
     }
 
-    fn show_current(&self) {
-        self.current.send_replace(self.active.describe());
+    async fn end(&mut self, number: u64) -> Result<(), NemesisError> {
+        self.check_effects().await;
+        let Some(ending) = self.executor.end(number) else { return Ok(()) };
+        self.record();
+        // A command without effect must not skip those that restart a node.
+        let go_on = |error: InjectError| if error.is::<NoEffect>() { Ok(error.to_string()) } else { Err(error) };
+        let result = self.apply(ending.commands.clone(), go_on).await.map_err(|error| error.to_string());
+        self.baselines.remove(&number);
+        // The commands may have started a node, and paused it again for another fault.
+        self.baselines.values_mut().for_each(|baseline| baseline.since = Instant::now());
+        let ended = self.executor.ended(ending, result);
+        self.record();
+        self.current.send_replace(self.executor.describe());
+        ended
+    }
+
+    /// Carries out the commands in order, until one fails and `recover` returns its error.
+    async fn apply(
+        &self,
+        commands: Vec<FaultCommand>,
+        recover: fn(InjectError) -> Result<String, InjectError>,
+    ) -> Result<String, InjectError> {
+        let injector = Arc::clone(&self.injector);
+        let apply = move || {
+            commands.iter().map(|command| injector.apply(command).or_else(recover)).collect::<Result<Vec<_>, _>>()
+        };
+        let results = spawn_blocking(apply).await.unwrap_or_else(|panic| Err(panic.into()));
+        results.map(|descriptions| descriptions.join("; "))
+    }
+
+    /// How long to wait before the next check; `None` if no fault waits for its confirmation.
+    fn next_check(&self) -> Option<Duration> {
+        let is_waiting = |number| {
+            self.executor.active(number).is_some_and(|active| matches!(active.effect, Some(Effect::Missing(_))))
+        };
+        let waiting =
+            self.baselines.iter().filter(|(number, baseline)| baseline.objection.is_none() && is_waiting(**number));
+        waiting.map(|(_, baseline)| baseline.since.elapsed().clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL)).min()
+    }
+
+    /// Checks all active faults, and records those that are confirmed or contradicted now.
+    async fn check_effects(&mut self) {
+        for (number, baseline) in self.baselines.clone() {
+            let Some(active) = self.executor.active(number) else { continue };
+            let effect = match (&active.effect, baseline.counter.zip(counter_texts(&active.fault))) {
+                (Some(Effect::Contradicted(_)), _) | (Some(Effect::Observed(_)), Some(_)) => continue,
+                (_, Some((before, (counted, missing)))) => match self.counter(number).await {
+                    Some(now) if now > before => Effect::Observed(format!("{counted} so far: {}", now - before)),
+                    _ => Effect::Missing(missing.into()),
+                },
+                (_, None) => (self.observer)(active, baseline.since),
+            };
+            let effect = match (effect, baseline.objection) {
+                (Effect::Observed(_), Some(objection)) => Effect::Missing(objection),
+                (effect, _) => effect,
+            };
+            self.executor.observe(number, effect);
+        }
+        self.record();
+    }
+
+    /// The counter that confirms a fault, if there is one.
+    async fn counter(&self, number: u64) -> Option<u64> {
+        let ActiveFault { fault, targets, .. } = self.executor.active(number)?;
+        counter_texts(fault)?;
+        let injector = Arc::clone(&self.injector);
+        let fault = fault.clone();
+        let targets = targets.clone();
+        spawn_blocking(move || injector.counter(&fault, &targets)).await.ok().flatten()
+    }
+
+    fn record(&mut self) {
+        for FaultEvent { number, kind, phase, detail, targets } in self.executor.take_events() {
+            match phase {
+                FaultPhase::Begin => self.recorder.fault_begins(number, kind.name(), &detail, targets),
+                _ => self.recorder.nemesis(number, kind.name(), phase, &detail),
+            };
+        }
+    }
+}
+
+/// What the counter of a fault counts, and what it means if it does not rise; `None` for a fault without a counter.
+fn counter_texts(fault: &Fault) -> Option<(&'static str, &'static str)> {
+    match fault.kind().info().confirmation {
+        Confirmation::DroppedPackets => Some(("packets dropped", "no packet of the servers was dropped")),
+        Confirmation::Counter { counted, missing } => Some((counted, missing)),
+        Confirmation::Commands | Confirmation::NoResponses { .. } => None,
+    }
+}
+
+async fn leader_for<F: Future<Output = Option<NodeId>>>(fault: &Fault, leader: impl Fn() -> F) -> Option<NodeId> {
+    if fault.wants_leader() { timeout(LEADER_DEADLINE, leader()).await.ok().flatten() } else { None }
+}
+
+/// The wait of a fault for its event.
+struct EventWait<'a> {
+    poll: EventPoll<'a>,
+    fast_polls_for: Duration,
+    since: tokio::time::Instant,
+    timeout: Duration,
+}
+
+/// The node of the event; `None` after the timeout. Never ready without a wait.
+async fn next_event(wait: &mut Option<EventWait<'_>>) -> Option<EventSource> {
+    let Some(wait) = wait else { return std::future::pending().await };
+    loop {
+        let source = (wait.poll)();
+        if source.is_some() || wait.since.elapsed() >= wait.timeout {
+            return source;
+        }
+        let is_fast = wait.since.elapsed() < wait.fast_polls_for;
+        sleep(if is_fast { EVENT_POLL_INTERVAL } else { SLOW_POLL_INTERVAL }).await;
     }
 }
 

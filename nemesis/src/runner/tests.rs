@@ -1,4 +1,4 @@
-//! The nemesis with hands that write down what they were asked for. What real hands do is tested where they are.
+//! Tests with an injector that only records its calls.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -6,17 +6,22 @@ use std::sync::Mutex;
 use rashomon_history::{Call, History, ProcessId, read_history};
 
 use super::*;
-use crate::{Choice, Cut, Direction, Fault, Grudge, Partition, ScheduledFault, Shape, StepKind, Target, list_nodes};
+use crate::faults::kill::Kill;
+use crate::faults::membership::Membership;
+use crate::faults::partition::{Cut, Partition, Shape};
+use crate::faults::pause::Pause;
+use crate::{Direction, FaultKind, Grudge, KindSummary, NodeGroup, NodeSelector, ScheduledFault};
 
 #[derive(Default)]
-struct Diary {
+struct RecordingInjector {
     lines: Mutex<Vec<String>>,
-    fails_at: Option<&'static str>,
+    fails_on: Option<&'static str>,
+    dropped_packets: Option<u64>,
 }
 
-impl Diary {
-    fn note(&self, line: String) -> Result<String, HandsError> {
-        let fails = self.fails_at.is_some_and(|start| line.starts_with(start));
+impl RecordingInjector {
+    fn record(&self, line: String) -> Result<String, InjectError> {
+        let fails = self.fails_on.is_some_and(|start| line.starts_with(start));
         self.lines.lock().unwrap().push(line.clone());
         if fails { Err(format!("can't {line}").into()) } else { Ok(line) }
     }
@@ -26,65 +31,61 @@ impl Diary {
     }
 }
 
-impl Hands for Diary {
-    fn cut(&self, grudge: &Grudge) -> Result<String, HandsError> {
-        self.note(format!("cut {grudge}"))
+impl FaultInjector for RecordingInjector {
+    fn apply(&self, command: &FaultCommand) -> Result<String, InjectError> {
+        let last_cut = self.lines().into_iter().rfind(|line| line.starts_with("cut") || line.starts_with("heal"));
+        match command {
+            FaultCommand::AddMember(_) if last_cut.is_some_and(|line| line.starts_with("cut")) => {
+                Err("no leader responds".into())
+            }
+            _ => self.record(command.to_string()),
+        }
     }
-    fn kill(&self, nodes: &BTreeSet<Node>) -> Result<String, HandsError> {
-        self.note(format!("kill {}", list_nodes(nodes)))
-    }
-    fn start(&self, nodes: &BTreeSet<Node>) -> Result<String, HandsError> {
-        self.note(format!("start {}", list_nodes(nodes)))
-    }
-    fn pause(&self, nodes: &BTreeSet<Node>) -> Result<String, HandsError> {
-        self.note(format!("pause {}", list_nodes(nodes)))
-    }
-    fn resume(&self, nodes: &BTreeSet<Node>) -> Result<String, HandsError> {
-        self.note(format!("resume {}", list_nodes(nodes)))
-    }
-    fn remove_member(&self, node: Node) -> Result<String, HandsError> {
-        self.note(format!("remove {node}"))
-    }
-    fn add_member(&self, node: Node) -> Result<String, HandsError> {
-        let cut = self.lines().iter().rev().find(|line| line.starts_with("cut")).is_some_and(|line| line.contains('|'));
-        if cut { Err("no leader answers".into()) } else { self.note(format!("add {node}")) }
+
+    fn counter(&self, _fault: &Fault, _targets: &Targets) -> Option<u64> {
+        self.dropped_packets
     }
 }
 
-fn target(numbers: &[u16]) -> Target {
-    Target { choice: Choice::One, nodes: numbers.iter().map(|number| Node(*number)).collect() }
+fn target(numbers: &[u16]) -> NodeSelector {
+    NodeSelector { group: NodeGroup::One, nodes: numbers.iter().map(|number| NodeId(*number)).collect() }
 }
 
 fn isolate(number: u16) -> Fault {
-    let grudge = Grudge::around(&BTreeSet::from([Node(number)]), 3, Direction::Both);
+    let grudge = Grudge::around(&BTreeSet::from([NodeId(number)]), 3, Direction::Both);
     Fault::Partition(Partition { shape: Shape::OneNode, cut: Cut::Grudge(grudge) })
 }
 
 fn schedule(entries: Vec<(u64, u64, Fault)>) -> Schedule {
     let entries = entries.into_iter();
     Schedule {
-        entries: entries.map(|(at_ms, duration_ms, fault)| ScheduledFault { at_ms, duration_ms, fault }).collect(),
+        entries: entries.map(|(at_ms, duration_ms, fault)| ScheduledFault::new(at_ms, duration_ms, fault)).collect(),
     }
 }
 
-struct Told {
-    diary: Vec<String>,
+struct Outcome {
+    calls: Vec<String>,
     history: History,
     result: Result<Summary, NemesisError>,
 }
 
-async fn follow(schedule: Schedule, hands: Diary, stop_after_ms: u64) -> Told {
+async fn run(schedule: Schedule, injector: RecordingInjector, stop_after_ms: u64) -> Outcome {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("history.jsonl");
-    let hands = Arc::new(hands);
+    let injector = Arc::new(injector);
     let recorder = Arc::new(Recorder::create(&path).unwrap());
     recorder.invoke(ProcessId(0), None, false, &Call::Read { key: "k".into() }).unwrap();
-    let nemesis = Nemesis::new(schedule, 3, Arc::clone(&hands) as Arc<dyn Hands>, recorder);
+    let nemesis = Nemesis::new(schedule, 3, Arc::clone(&injector) as Arc<dyn FaultInjector>, recorder);
     let current = nemesis.current();
     let stop = tokio::time::sleep(Duration::from_millis(stop_after_ms));
-    let result = nemesis.run(|| async { Some(Node(3)) }, stop).await;
+    // Each event happens at n2, after a tenth of a second.
+    let watch = |_: &Event, _| -> EventPoll<'static> {
+        let since = tokio::time::Instant::now();
+        Box::new(move || (since.elapsed() >= Duration::from_millis(100)).then_some(NodeId(2).into()))
+    };
+    let result = nemesis.run(|| async { Some(NodeId(3)) }, watch, stop).await;
     assert!(current.borrow().is_empty() || result.is_err(), "{} is still active", *current.borrow());
-    Told { diary: hands.lines(), history: read_history(&path).unwrap(), result }
+    Outcome { calls: injector.lines(), history: read_history(&path).unwrap(), result }
 }
 
 fn phases(history: &History) -> Vec<(u64, &str, FaultPhase)> {
@@ -92,32 +93,32 @@ fn phases(history: &History) -> Vec<(u64, &str, FaultPhase)> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn faults_begin_bite_and_end_in_order() {
-    let leader = Fault::Kill(Target { choice: Choice::Leader, nodes: BTreeSet::from([Node(1)]) });
-    let plan = schedule(vec![(10, 20, isolate(1)), (50, 20, leader), (90, 20, Fault::Pause(target(&[2])))]);
-    let told = follow(plan, Diary::default(), 60_000).await;
-    let expected = ["cut n1 | n2 n3", "cut nobody is cut off", "kill n3", "start n3", "pause n2", "resume n2"];
-    assert_eq!(told.diary, expected);
+async fn faults_begin_and_end_in_order() {
+    let leader = Fault::Kill(Kill(NodeSelector { group: NodeGroup::Leader, nodes: BTreeSet::from([NodeId(1)]) }));
+    let plan = schedule(vec![(10, 20, isolate(1)), (50, 20, leader), (90, 20, Fault::Pause(Pause(target(&[2]))))]);
+    let outcome = run(plan, RecordingInjector::default(), 60_000).await;
+    let expected = ["cut n1 | n2 n3", "heal all partitions", "kill n3", "start n3", "pause n2", "resume n2"];
+    assert_eq!(outcome.calls, expected);
     let kinds = [(0, "partition"), (1, "kill"), (2, "pause")];
     let expected: Vec<_> = kinds
         .into_iter()
-        .flat_map(|(n, kind)| [FaultPhase::Begin, FaultPhase::Bites, FaultPhase::End].map(|phase| (n, kind, phase)))
+        .flat_map(|(n, kind)| [FaultPhase::Begin, FaultPhase::Confirmed, FaultPhase::End].map(|phase| (n, kind, phase)))
         .collect();
-    assert_eq!(phases(&told.history), expected);
-    let details: Vec<_> = told.history.nemesis().map(|event| event.detail.as_str()).collect();
-    assert_eq!(details[3], "the leader; n3 leads");
-    assert_eq!(told.result.unwrap().to_string(), "partition 1 of 1, kill 1 of 1, pause 1 of 1");
+    assert_eq!(phases(&outcome.history), expected);
+    let details: Vec<_> = outcome.history.nemesis().map(|event| event.detail.as_str()).collect();
+    assert_eq!(details[3], "the leader (n3)");
+    assert_eq!(outcome.result.unwrap().to_string(), "partition 1 of 1, kill 1 of 1, pause 1 of 1");
 }
 
 #[tokio::test(start_paused = true)]
-async fn overlapping_faults_end_only_what_no_other_wants() {
+async fn effects_that_another_fault_needs_stay_in_place() {
     let plan = schedule(vec![
-        (10, 100, Fault::Pause(target(&[1, 2]))),
-        (20, 20, Fault::Kill(target(&[2]))),
+        (10, 100, Fault::Pause(Pause(target(&[1, 2])))),
+        (20, 20, Fault::Kill(Kill(target(&[2])))),
         (30, 100, isolate(1)),
         (60, 20, isolate(2)),
     ]);
-    let told = follow(plan, Diary::default(), 60_000).await;
+    let outcome = run(plan, RecordingInjector::default(), 60_000).await;
     let expected = [
         "pause n1, n2",
         "kill n2",
@@ -127,69 +128,132 @@ async fn overlapping_faults_end_only_what_no_other_wants() {
         "cut n1 | n2 | n3",
         "cut n1 | n2 n3",
         "resume n1, n2",
-        "cut nobody is cut off",
+        "heal all partitions",
     ];
-    assert_eq!(told.diary, expected);
+    assert_eq!(outcome.calls, expected);
 }
 
 #[tokio::test(start_paused = true)]
-async fn when_it_is_stopped_it_heals_everything_at_once() {
+async fn stopping_ends_all_faults_at_once() {
     let plan = schedule(vec![
         (10, 90_000, isolate(1)),
-        (20, 90_000, Fault::Kill(target(&[2]))),
-        (30, 90_000, Fault::Pause(target(&[3]))),
+        (20, 90_000, Fault::Kill(Kill(target(&[2])))),
+        (30, 90_000, Fault::Pause(Pause(target(&[3])))),
         (500, 100, isolate(3)),
     ]);
-    let told = follow(plan, Diary::default(), 100).await;
-    assert_eq!(told.diary[3..], ["cut nobody is cut off", "start n2", "resume n3"]);
-    assert!(told.history.events().last().unwrap().time().as_secs_f64() < 5.0);
-    assert_eq!(told.result.unwrap().to_string(), "partition 1 of 1, kill 1 of 1, pause 1 of 1");
+    let outcome = run(plan, RecordingInjector::default(), 100).await;
+    assert_eq!(outcome.calls[3..], ["heal all partitions", "start n2", "resume n3"]);
+    assert!(outcome.history.events().last().unwrap().time().as_secs_f64() < 5.0);
+    assert_eq!(outcome.result.unwrap().to_string(), "partition 1 of 1, kill 1 of 1, pause 1 of 1");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_fault_that_does_not_bite_is_told_and_undone() {
-    let plan = schedule(vec![(10, 10, Fault::Kill(target(&[1]))), (30, 10, isolate(1))]);
-    let told = follow(plan, Diary { fails_at: Some("kill"), ..Diary::default() }, 60_000).await;
-    assert_eq!(told.diary, ["kill n1", "start n1", "cut n1 | n2 n3", "cut nobody is cut off"]);
-    let failed: Vec<_> = told.history.nemesis().filter(|event| event.phase == FaultPhase::Failed).collect();
+async fn a_failed_fault_is_recorded_and_undone() {
+    let plan = schedule(vec![(10, 10, Fault::Kill(Kill(target(&[1])))), (30, 10, isolate(1))]);
+    let outcome = run(plan, RecordingInjector { fails_on: Some("kill"), ..RecordingInjector::default() }, 60_000).await;
+    assert_eq!(outcome.calls, ["kill n1", "start n1", "cut n1 | n2 n3", "heal all partitions"]);
+    let failed: Vec<_> = outcome.history.nemesis().filter(|event| event.phase == FaultPhase::Failed).collect();
     assert_eq!(failed.len(), 1);
     assert_eq!(failed[0].detail, "can't kill n1");
-    assert_eq!(told.result.unwrap().kinds[&FaultKind::Kill], KindSummary { injected: 1, bitten: 0, failed: 1 });
+    assert_eq!(outcome.result.unwrap().kinds[&FaultKind::Kill], KindSummary { injected: 1, confirmed: 0, failed: 1 });
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_fault_that_can_not_be_ended_is_an_error() {
-    let plan = schedule(vec![(10, 10, Fault::Pause(target(&[1]))), (30, 10, isolate(1))]);
-    let told = follow(plan, Diary { fails_at: Some("resume"), ..Diary::default() }, 60_000).await;
-    assert_eq!(told.result.unwrap_err().to_string(), "fault 0 (pause) can't be ended: can't resume n1");
+async fn failing_to_end_a_fault_is_an_error() {
+    let plan = schedule(vec![(10, 10, Fault::Pause(Pause(target(&[1])))), (30, 10, isolate(1))]);
+    let outcome =
+        run(plan, RecordingInjector { fails_on: Some("resume"), ..RecordingInjector::default() }, 60_000).await;
+    assert_eq!(outcome.result.unwrap_err().to_string(), "fault 0 (pause) can't be ended: can't resume n1");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_can_not_be_added_yet_is_added_when_all_faults_are_over() {
-    let plan = schedule(vec![(10, 20, Fault::Membership(target(&[3]))), (20, 40, isolate(1))]);
-    let told = follow(plan, Diary::default(), 60_000).await;
-    assert_eq!(told.diary, ["remove n3", "cut n1 | n2 n3", "cut nobody is cut off", "add n3"]);
-    let of_member: Vec<_> = phases(&told.history).into_iter().filter(|(fault, ..)| *fault == 0).collect();
-    let expected = [FaultPhase::Begin, FaultPhase::Bites, FaultPhase::Bites, FaultPhase::End];
+async fn adding_a_member_is_tried_again_after_all_faults() {
+    let plan = schedule(vec![(10, 20, Fault::Membership(Membership(target(&[3])))), (20, 40, isolate(1))]);
+    let outcome = run(plan, RecordingInjector::default(), 60_000).await;
+    assert_eq!(outcome.calls, ["remove n3", "cut n1 | n2 n3", "heal all partitions", "add n3"]);
+    let of_member: Vec<_> = phases(&outcome.history).into_iter().filter(|(fault, ..)| *fault == 0).collect();
+    let expected = [FaultPhase::Begin, FaultPhase::Confirmed, FaultPhase::Confirmed, FaultPhase::End];
     assert_eq!(of_member, expected.map(|phase| (0, "membership", phase)));
-    let details: Vec<_> = told.history.nemesis().map(|event| event.detail.as_str()).collect();
-    assert_eq!(details[4], "it lasts longer: no leader answers");
-    assert_eq!(told.result.unwrap().to_string(), "partition 1 of 1, membership 1 of 1");
+    let details: Vec<_> = outcome.history.nemesis().map(|event| event.detail.as_str()).collect();
+    assert_eq!(details[4], "can't be ended yet: no leader responds");
+    assert_eq!(outcome.result.unwrap().to_string(), "partition 1 of 1, membership 1 of 1");
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_only_a_simulation_can_do_fails_and_is_told() {
-    let plan = schedule(vec![(10, 20, Fault::Power(target(&[3])))]);
-    let told = follow(plan, Diary::default(), 60_000).await;
-    assert_eq!(told.diary, ["start n3"]);
-    let details: Vec<_> = told.history.nemesis().map(|event| event.detail.as_str()).collect();
-    assert_eq!(details, ["one node (n3)", "only a simulation can do that: power off n3", "start n3"]);
+async fn a_partition_that_drops_no_packet_is_not_confirmed() {
+    let plan = schedule(vec![(10, 200, isolate(1)), (30, 20, Fault::Kill(Kill(target(&[2]))))]);
+    let outcome =
+        run(plan, RecordingInjector { dropped_packets: Some(7), ..RecordingInjector::default() }, 60_000).await;
+    let last = outcome.history.nemesis().last().unwrap();
+    assert_eq!(last.detail, "heal all partitions; no packet of the servers was dropped");
+    assert_eq!(outcome.result.unwrap().to_string(), "partition 0 of 1, kill 1 of 1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn faults_that_wait_for_an_event_take_turns_and_delay_no_others() {
+    let kill = || Fault::Kill(Kill(target(&[1])));
+    let mut plan = schedule(vec![(10, 50, kill()), (20, 50, kill()), (25, 50, kill()), (30, 100, isolate(3))]);
+    for (entry, (hits_source, is_cancelled)) in
+        plan.entries.iter_mut().zip([(true, false), (true, true), (false, false)])
+    {
+        entry.when = Some(crate::Trigger { event: Event::LeaderChange, hits_source, is_cancelled, timeout_ms: None });
+    }
+    let outcome = run(plan, RecordingInjector::default(), 60_000).await;
+    assert_eq!(outcome.calls, ["cut n1 n2 | n3", "kill n2", "heal all partitions", "start n2", "kill n1", "start n1"]);
+    assert!(outcome.history.nemesis().any(|event| event.detail == "one node (n2), when n2 became the leader"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fault_begins_without_its_event_after_the_timeout() {
+    for (timeout_ms, expected) in [(Some(50), "kill n1"), (Some(500), "kill n2")] {
+        let mut plan = schedule(vec![(10, 50, Fault::Kill(Kill(target(&[1]))))]);
+        let trigger = crate::Trigger { event: Event::Sync, hits_source: true, is_cancelled: false, timeout_ms };
+        plan.entries[0].when = Some(trigger);
+        let outcome = run(plan, RecordingInjector::default(), 60_000).await;
+        assert_eq!(outcome.calls[0], expected);
+        let names_event = outcome.history.nemesis().any(|event| event.detail.contains("sync"));
+        assert_eq!(names_event, expected == "kill n2");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fault_that_another_one_leaves_nothing_to_do_has_not_failed() {
+    let kill = || Fault::Kill(Kill(target(&[1])));
+    let outcome = run(schedule(vec![(10, 50, kill()), (20, 20, kill())]), RecordingInjector::default(), 60_000).await;
+    assert_eq!(outcome.result.unwrap().kinds[&FaultKind::Kill], KindSummary { injected: 2, confirmed: 1, failed: 0 });
 }
 
 #[test]
-fn what_ends_when_another_begins_ends_first() {
+fn faults_end_before_others_begin_at_the_same_time() {
     let plan = schedule(vec![(10, 20, isolate(1)), (30, 0, isolate(2))]);
     let steps: Vec<_> = plan.timeline().iter().map(|step| (step.at_ms, step.kind, step.fault)).collect();
     let expected = [(10, StepKind::Begin, 0), (30, StepKind::End, 0), (30, StepKind::Begin, 1), (31, StepKind::End, 1)];
     assert_eq!(steps, expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_can_never_be_added_again_fails_the_run() {
+    let injector = RecordingInjector { fails_on: Some("add"), ..RecordingInjector::default() };
+    let outcome = run(schedule(vec![(10, 20, Fault::Membership(Membership(target(&[2]))))]), injector, 60_000).await;
+    assert!(matches!(outcome.result, Err(NemesisError { number: 0, .. })));
+}
+
+#[test]
+fn summaries_of_runs_add_up() {
+    let kills = |injected, confirmed, failed| Summary {
+        kinds: [(FaultKind::Kill, KindSummary { injected, confirmed, failed })].into(),
+    };
+    let mut sum = kills(5, 3, 2);
+    sum.add(&kills(3, 2, 1));
+    assert_eq!(sum, kills(8, 5, 3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_removal_that_is_rejected_during_another_fault_has_not_failed() {
+    for (at_ms, failed) in [(20, 0), (60, 1)] {
+        let plan = schedule(vec![(10, 30, isolate(1)), (at_ms, 50, Fault::Membership(Membership(target(&[2]))))]);
+        let injector = RecordingInjector { fails_on: Some("remove"), ..RecordingInjector::default() };
+        let summary = run(plan, injector, 60_000).await.result.unwrap();
+        assert_eq!(summary.kinds[&FaultKind::Membership], KindSummary { injected: 1, confirmed: 0, failed });
+    }
 }

@@ -1,53 +1,73 @@
-//! What a schedule is drawn from.
+//! Options for random schedules.
 
+use std::collections::BTreeMap;
+
+use rashomon_core::Environment;
 use serde::{Deserialize, Serialize};
 
-use crate::FaultKind;
+use crate::{FaultKind, NodeSelector, Variant};
 
-/// A shortest and a longest time, in milliseconds.
+/// A range of durations in milliseconds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct RangeMs {
-    /// The shortest.
+    /// The minimum in milliseconds.
     pub min: u64,
-    /// The longest.
+    /// The maximum in milliseconds.
     pub max: u64,
 }
 
-/// What a schedule is drawn from, beside its seed.
+/// Periods with faults, and periods without any between them. A run begins with faults.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Storms {
+    /// The length of each period with faults, in milliseconds.
+    pub storm_ms: u64,
+    /// The length of each period without faults, in milliseconds.
+    pub quiet_ms: u64,
+}
+
+/// Options for [`crate::Schedule::random`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ScheduleOptions {
-    /// How many nodes the cluster has.
+    /// The number of nodes.
     pub nodes: u16,
-    /// How many clients ask it.
+    /// The number of clients.
     pub clients: u16,
-    /// The kinds of faults to draw.
+    /// The kinds of faults to inject.
     pub kinds: Vec<FaultKind>,
-    /// When the last fault must be over, in milliseconds.
+    /// The latest end of the last fault, in milliseconds.
     pub time_limit_ms: u64,
-    /// How long a fault lasts: longer than an election, so that somebody notices. Short ones are more frequent.
+    /// The duration of a fault. It should be longer than an election, so that the fault has an effect. Short ones are more frequent.
     pub duration_ms: RangeMs,
-    /// How long the cluster is left alone before the first fault and between two.
+    /// The time before the first fault and between two faults.
     pub quiet_ms: RangeMs,
-    /// How many faults may be active at the same time. Each lane keeps the times above for itself; 0 counts as 1.
+    /// The mean of both times, in place of their ranges. They vary widely around it, as in Jepsen.
+    pub mean_interval_ms: Option<u64>,
+    /// The maximum number of faults that are active at the same time. Each lane has its own durations and pauses; 0 counts as 1.
     pub lanes: u16,
-    /// How late packets come, and how much slower syncs are, in microseconds: at most so much.
+    /// The maximum delay of packets and syncs in microseconds.
     pub longest_delay_us: u32,
-    /// How many microseconds a clock shows more or less in a second: at most so many.
+    /// The maximum error of a clock's rate in microseconds per second.
     pub clock_rate_ppm: u32,
-    /// How far a clock jumps forward, in milliseconds: at most so far.
+    /// The maximum jump of a clock in milliseconds.
     pub clock_ahead_ms: u32,
-    /// How often, in percent, a fault is aimed at the leader beyond the one of its kind that always is.
+    /// The percentage of faults that target the leader, in addition to the one of each kind that always does.
     pub leader_percent: u32,
-    /// How often, in percent, a fault that is aimed at the leader gets a companion: a partition, bad links, a
-    /// pause or a bad disk, of another kind than itself, that begins while it lasts and is aimed at the leader, too. Companions
-    /// come beside the lanes.
+    /// The percentage of faults on the leader that get a companion: a partition, packet, pause or disk fault of another kind that
+    /// begins during the first one and also targets the leader. Companions don't count for the lanes.
     pub companion_percent: u32,
+    /// Whether the servers are real. Then faults come in [variants](crate::FaultInfo::variants).
+    pub is_real: bool,
+    /// A kind that has some here is limited to them.
+    pub variants: Vec<Variant>,
+    /// The custom faults of the system, each with the nodes that it can target. The group is `Leader` if it only targets that.
+    pub custom: BTreeMap<String, NodeSelector>,
+    /// `None` for faults during the whole run.
+    pub storms: Option<Storms>,
 }
 
 impl ScheduleOptions {
-    /// The usual times: faults of 1.5 to 3.5 s, one at a time, with 0.7 to 1.5 s between them; packets and syncs late by up
-    /// to half a second, clocks wrong by up to 10% and two seconds. Every fifth fault is aimed at the leader, none has a
-    /// companion.
+    /// The default options: faults of 1.5 to 3.5 s, one at a time, with pauses of 0.7 to 1.5 s; delays of up to half a second; clocks
+    /// with errors of up to 10% and two seconds. Every fifth fault targets the leader, and there are no companions.
     #[must_use]
     pub fn new(nodes: u16, kinds: Vec<FaultKind>, time_limit_ms: u64) -> Self {
         Self {
@@ -57,12 +77,17 @@ impl ScheduleOptions {
             time_limit_ms,
             duration_ms: RangeMs { min: 1500, max: 3500 },
             quiet_ms: RangeMs { min: 700, max: 1500 },
+            mean_interval_ms: None,
             lanes: 1,
             longest_delay_us: 500_000,
             clock_rate_ppm: 100_000,
             clock_ahead_ms: 2000,
             leader_percent: 20,
             companion_percent: 0,
+            is_real: false,
+            variants: Vec::new(),
+            custom: BTreeMap::new(),
+            storms: None,
         }
     }
 
@@ -70,10 +95,23 @@ impl ScheduleOptions {
         if self.nodes == 0 {
             return Err(ScheduleError::NoNodes);
         }
-        if let Some(kind) = self.kinds.iter().find(|kind| kind.fewest_nodes() > self.nodes) {
+        let named =
+            self.variants.iter().filter(|variant| variant.kind == FaultKind::Custom).map(|variant| &variant.name);
+        let is_missing = |name: &&String| self.custom.get(*name).is_none_or(|targets| targets.nodes.is_empty());
+        let is_custom = self.kinds.contains(&FaultKind::Custom);
+        let missing = if named.clone().next().is_some() {
+            named.clone().find(is_missing)
+        } else {
+            self.custom.keys().find(is_missing)
+        };
+        if is_custom && (missing.is_some() || self.custom.is_empty()) {
+            return Err(ScheduleError::NoCustomFault { name: missing.map_or("custom", String::as_str).into() });
+        }
+        let environment = if self.is_real { Environment::Sandbox } else { Environment::Simulation };
+        if let Some(kind) = self.kinds.iter().find(|kind| kind.min_nodes(environment) > self.nodes) {
             return Err(ScheduleError::TooFewNodes { kind: *kind });
         }
-        for (what, range) in [("duration of a fault", self.duration_ms), ("quiet time", self.quiet_ms)] {
+        for (what, range) in [("duration of a fault", self.duration_ms), ("pause between faults", self.quiet_ms)] {
             if range.min > range.max {
                 return Err(ScheduleError::EmptyRange { what, range });
             }
@@ -82,22 +120,36 @@ impl ScheduleOptions {
     }
 }
 
-/// Why no schedule can be drawn.
+/// Invalid options for a schedule.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ScheduleError {
-    /// A cluster without nodes.
+    /// The cluster has no nodes.
     #[error("a cluster needs at least one node")]
     NoNodes,
-    /// A fault that needs others.
-    #[error("the fault {kind} needs at least two nodes; take more nodes, or leave out the fault {kind}")]
+    /// A fault needs more nodes.
+    #[error("the fault {kind} needs at least two nodes; use more nodes, or leave out the fault")]
     TooFewNodes {
-        /// Which one.
+        /// The fault.
         kind: FaultKind,
     },
-    /// A range that is empty.
-    #[error("the shortest {what} ({} ms) is longer than the longest ({} ms)", range.min, range.max)]
+    /// The system has no such custom fault for this cluster.
+    #[error("no node can run the fault {name}: check the [[fault]] in the description, its `on` and its `role`")]
+    NoCustomFault {
+        /// The requested fault.
+        name: String,
+    },
+    /// A fault of the user's schedule does not fit the cluster.
+    #[error("fault {number} of the schedule: {problem}")]
+    Exact {
+        /// Its position, from 1.
+        number: usize,
+        /// What is wrong.
+        problem: String,
+    },
+    /// A minimum is larger than its maximum.
+    #[error("the minimum {what} ({} ms) is larger than the maximum ({} ms)", range.min, range.max)]
     EmptyRange {
-        /// Which one.
+        /// The name of the option.
         what: &'static str,
         /// The range.
         range: RangeMs,

@@ -107,6 +107,7 @@ fn result(summary: &Summary) -> String {
         Some(only) if failing > 0 => format!("{} in {}", counted(failing, "finding"), runs(only.finished_runs())),
         Some(only) if only.outcome != Outcome::Passed => printable(&clip(&only.explanation, EXPLANATION_CHARS)),
         Some(only) if known > 0 => format!("no new finding in {}", runs(only.finished_runs())),
+        Some(only) if only.combination.reproduced.is_some() => only.explanation.clone(),
         Some(only) => format!("no violation was found in {}", runs(only.finished_runs())),
     };
     if known > 0 {
@@ -142,7 +143,10 @@ fn print_findings(summary: &Summary, folder: &Path) {
         let label = if finding.fails() { format!("finding {}", index + 1) } else { "known".into() };
         if has_details {
             unwrapped_row(&label, finding.signature.as_str());
-            print_details(finding, folder);
+            let mut combinations = summary.combinations.iter().map(|summary| &summary.combination);
+            let is_regression_test =
+                combinations.any(|it| it.reproduced.is_some() && finding.combinations.contains(&it.id));
+            print_details(finding, folder, is_regression_test);
         } else {
             let link = finding.known.as_ref().map_or(String::new(), |link| format!(", {link}"));
             unwrapped_row(&label, &format!("{}  ({}{link})", finding.signature, finding.frequency()));
@@ -156,18 +160,26 @@ fn print_findings(summary: &Summary, folder: &Path) {
     }
 }
 
-fn print_details(finding: &CampaignFinding, folder: &Path) {
+fn print_details(finding: &CampaignFinding, folder: &Path, is_regression_test: bool) {
     let run = &finding.smallest;
     row("", &finding.description);
     row("  found in", &format!("{} of {} ({})", finding.frequency(), finding.system, finding.status()));
     row("  all had", &finding.in_common());
     unwrapped_row("  smallest", &run.command);
-    if let Some(relative) = &run.folder {
-        let mut shrink = format!("rashomon shrink {}", quote(&folder.join(relative).to_string_lossy()));
+    // A regression test need not be shrunk or kept again.
+    if let Some(relative) = run.folder.as_ref().filter(|_| !is_regression_test) {
+        let mut arguments = quote(&folder.join(relative).to_string_lossy()).to_string();
         if run.failures.first().is_some_and(|main| main.signature != finding.signature) {
-            shrink += &format!(" --signature {}", quote(finding.signature.as_str()));
+            arguments += &format!(" --signature {}", quote(finding.signature.as_str()));
         }
-        unwrapped_row("", &shrink);
+        match &finding.shrunk {
+            Some(shrunk) => {
+                row("  shrunk", &shrunk.size);
+                unwrapped_row("", &folder.join(&shrunk.folder).join("report.html").display().to_string());
+            }
+            None => unwrapped_row("", &format!("rashomon shrink {arguments}")),
+        }
+        unwrapped_row("  keep it", &format!("rashomon keep {arguments}"));
     }
     if run.repeats_exactly == Some(false) {
         row("", "NOT exactly reproducible: a second run had another hash");

@@ -4,7 +4,9 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
-use rashomon_campaign::{CampaignPlan, CampaignRun, CombinationSummary, FailureHistory, Observer, Records};
+use rashomon_campaign::{
+    CampaignFinding, CampaignPlan, CampaignRun, CombinationSummary, FailureHistory, Observer, Records, elapsed,
+};
 use rashomon_report::Signature;
 use rashomon_report::describe::counted;
 
@@ -99,6 +101,11 @@ impl Observer for ProgressLine {
             Some(_) => self.print_if_finished(plan, &run.combination, records),
             None => self.print_new_findings(plan, run),
         }
+    }
+
+    fn shrinking(&mut self, finding: &CampaignFinding, budget: Duration) {
+        self.bar.finish_and_clear();
+        errln!("shrinking {} for up to {}; Ctrl-C skips that", finding.signature, elapsed(budget.as_secs_f64()));
     }
 }
 

@@ -1,6 +1,7 @@
 //! The options that `campaign` and the series of `test` share.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use std::{env, fs};
 
 use anyhow::{Context, Result};
@@ -30,6 +31,9 @@ pub(crate) struct SeriesArgs {
     /// Version of your own systems, such as a commit [default: the description, the images, and the files that the runs load]
     #[arg(long, value_name = "TEXT")]
     tested_version: Option<String>,
+    /// Further time for shrinking new findings of simulated runs; 0s for none [default: a fifth of the time of the series, if that is at least 20s]
+    #[arg(long, value_name = "DURATION", value_parser = rashomon_plan::parse_duration)]
+    shrink_time: Option<Duration>,
 }
 
 #[derive(Args, Clone, Default, PartialEq)]
@@ -57,6 +61,7 @@ impl SeriesArgs {
             store: self.store.clone(),
             tested_version: self.tested_version.clone(),
             threads: threads.map(usize::from),
+            shrink_time: self.shrink_time,
         })
     }
 

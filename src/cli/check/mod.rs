@@ -1,302 +1,230 @@
-//! `rashomon check`: recorded histories on their own.
+//! `rashomon check`: checks recorded histories.
 
-mod answer;
+mod applicable;
+mod args;
+mod failed_timeouts;
+mod growing;
 mod page;
+mod result;
+mod saved_run;
+mod streaming;
 
-use std::path::{Path, PathBuf};
-use std::process::ExitCode;
-use std::time::Duration;
+use std::io::{self, Write};
+use std::path::Path;
+use std::process::{Command, ExitCode};
+use std::slice;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use anyhow::{Context, anyhow};
-use clap::builder::{PossibleValuesParser, TypedValueParser};
-use clap::{Args, ValueEnum};
-use rashomon_checker::{Algorithm as Method, Options};
-use rashomon_history::{self as history, History, IndependentKeys, Operation, ReadOptions, Value};
-use rashomon_report::Verdict;
-use rashomon_workloads::{AskedConsistency, Checked, Model, ModelError, Parameters};
+use rashomon_command::remove_own_secrets;
+use rashomon_custom::{Launcher, check_with_program};
+use rashomon_description::provide_python_package;
+use rashomon_history as history;
+use rashomon_history::History;
+use rashomon_plan::{CheckResult, Plan};
+use rashomon_report::{Statistics, Verdict, printable};
+use rashomon_workloads::{Checked, Model, ModelError, Parameters};
 
-use crate::cli::duration::parse_duration;
+use crate::cli::foreign_commands::confirm_plan;
 use crate::cli::{Failure, exit};
-use crate::plan::Plan;
-use crate::verdict::Judgement;
-use answer::Answer;
+pub(crate) use args::CheckArgs;
 use page::page;
+use rashomon_run::plan_file::PlanFile;
+use rashomon_run::process::interrupt::on_interrupt_do;
+use rashomon_run::results::write_page;
+use result::{FileResult, Objection, check_result};
+use streaming::{Input, Reader};
 
-const EXAMPLES: &str = "\
-Examples:
-  rashomon check results/latest/history.jsonl           the model follows from the plan.json beside it
-  rashomon check --model register --init 0 history.jsonl
-  rashomon check --json *.jsonl                          one JSON object a file
-  rashomon check store/latest/history.edn                Jepsen's histories, and porcupine's
-  zcat old.gz | rashomon check -                         from the standard input; old.gz itself can be given too
+const INTERRUPTED: &str = "the check was interrupted, so the end of the history may be missing";
 
-The formats of histories are described in docs/HISTORY.md.";
-
-#[derive(Args)]
-#[command(after_help = EXAMPLES)]
-pub(crate) struct CheckArgs {
-    /// Histories, packed by gzip or zstd or not; - for the standard input
-    #[arg(required = true)]
-    files: Vec<PathBuf>,
-    /// How the histories are written down; found out from their content when left out
-    #[arg(long, default_value = "auto")]
-    format: Format,
-    /// Whether the values of Jepsen's operations are [key value]
-    #[arg(long, default_value = "auto")]
-    independent_keys: Keys,
-    /// What the history is held against; when left out it follows from the plan beside the file, or from the calls
-    #[arg(long, value_parser = model_parser(), hide_possible_values = true)]
-    model: Option<Model>,
-    /// What a register holds at first, as JSON
-    #[arg(long, default_value = "null", value_parser = parse_value)]
-    init: Value,
-    /// What the system promises: linearizable, or of transactions strict-serializable, serializable, snapshot-isolation,
-    /// read-committed, ...; when left out the strongest that the model knows
-    #[arg(long)]
-    consistency: Option<AskedConsistency>,
-    /// Versions of a versioned-register may grow by more than one
-    #[arg(long)]
-    version_gaps: bool,
-    /// How often an owner may hold a reentrant lock at a time
-    #[arg(long, default_value_t = 2, value_name = "N")]
-    holds: u32,
-    /// The permits of a semaphore
-    #[arg(long, default_value_t = 1, value_name = "N")]
-    permits: u32,
-    /// How long the leases of lock sessions last at least, for lease-lock
-    #[arg(long, default_value = "0s", value_parser = parse_duration)]
-    ttl: Duration,
-    /// The total of all accounts of a bank; when left out that of the first read
-    #[arg(long, value_name = "N")]
-    total: Option<i64>,
-    /// Accounts of a bank may be overdrawn
-    #[arg(long)]
-    negative_balances: bool,
-    /// How old the value of a read may be for stale-read-bound
-    #[arg(long, default_value = "1s", value_parser = parse_duration)]
-    delta: Duration,
-    /// What comes out of a queue twice breaks total-queue
-    #[arg(long)]
-    exactly_once: bool,
-    /// How to check
-    #[arg(long, default_value = "auto")]
-    algorithm: Algorithm,
-    /// Wall time for a file; the answer is `unknown` when it is spent
-    #[arg(long, default_value = "60s", value_parser = parse_duration)]
-    time_budget: Duration,
-    /// Memory for a file, such as 512MiB; the answer is `unknown` when it is spent
-    #[arg(long, default_value = "4GiB", value_parser = parse_bytes)]
-    memory_budget: usize,
-    /// Threads that check keys at the same time
-    #[arg(long, default_value_t = available_threads(), value_parser = parse_threads)]
-    threads: usize,
-    /// Write the report of a single history to this file, as HTML
-    #[arg(long, value_name = "FILE")]
-    report: Option<PathBuf>,
-    /// Print one JSON object a file
-    #[arg(long)]
-    json: bool,
-    /// Whether a verdict of `unknown` exits with 2 instead of 0
-    #[arg(long, default_value_t = true, action = clap::ArgAction::Set)]
-    fail_on_unknown: bool,
-}
-
-/// How a history is written down: `docs/HISTORY.md`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum Format {
-    /// Find out
-    Auto,
-    /// JSON lines, an event a line, as rashomon writes them
-    Jsonl,
-    /// Jepsen's operations in EDN
-    Edn,
-    /// Jepsen's operations in JSON
-    JepsenJson,
-    /// JSON lines of {client, input, output, call, return}
-    Operations,
-    /// Porcupine's logs of etcd
-    PorcupineEtcd,
-    /// Porcupine's key-value histories
-    PorcupineKv,
-}
-
-/// Whether the values of Jepsen's operations are `[key value]`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum Keys {
-    /// Find out
-    Auto,
-    /// They are
-    Yes,
-    /// They are not
-    No,
-}
-
-/// How to check.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum Algorithm {
-    /// A fast path where its precondition holds, else the search
-    Auto,
-    /// The search alone
-    Search,
-    /// A fast path or nothing
-    Fast,
-}
-
-/// Checks every file; the worst verdict gives the exit code.
+/// Checks every file, and reports errors at the end. The worst verdict determines the exit code. An invalid history
+/// is worse than one that can't be read.
 pub(crate) fn run(args: &CheckArgs) -> Result<ExitCode, Failure> {
     if args.report.is_some() && args.files.len() > 1 {
         return Err(Failure::Input(anyhow!("--report writes one page: give it one history, not {}", args.files.len())));
     }
-    let mut worst = Verdict::Valid;
-    for file in &args.files {
-        let history = args.reading().read(file).map_err(|error| Failure::Input(error.into()))?;
-        let answer = args.check(file, &history)?;
-        if args.json {
-            let line = serde_json::to_string(&answer).context("writing JSON").map_err(Failure::Internal)?;
-            println!("{line}");
-        } else {
-            print!("{answer}");
-        }
-        worst = worst.worse(answer.verdict);
+    if args.follow && args.files.len() > 1 {
+        return Err(Failure::Input(anyhow!("--follow reads one history, not {}", args.files.len())));
     }
-    Ok(exit::of_verdict(worst, args.fail_on_unknown))
+    let mut worst = Verdict::Valid;
+    let mut failures = Vec::new();
+    for file in &args.files {
+        match args.check(file) {
+            Ok(result) => {
+                worst = worst.worse(result.verdict);
+                if !print(&result, args.json).map_err(Failure::Internal)? {
+                    break;
+                }
+            }
+            Err(failure) => failures.push(failure),
+        }
+    }
+    let unchecked = failures.iter().map(Failure::report).fold(None, |_, code| Some(code));
+    Ok(match unchecked {
+        Some(code) if worst != Verdict::Invalid => code,
+        _ => exit::of_verdict(worst, args.fail_on_unknown),
+    })
+}
+
+/// Prints a result. Returns `false` if the output is closed: `head` closes it when it has read enough.
+fn print(result: &FileResult, as_json: bool) -> anyhow::Result<bool> {
+    let lines = match as_json {
+        true => vec![serde_json::to_string(result).context("writing JSON")?],
+        false => result.lines(),
+    };
+    let text: String = lines.iter().map(|line| printable(line) + "\n").collect();
+    match io::stdout().write_all(text.as_bytes()) {
+        Ok(()) => Ok(true),
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),
+        Err(error) => Err(error).context("writing the answer to the standard output"),
+    }
 }
 
 impl CheckArgs {
-    fn check(&self, file: &Path, history: &History) -> Result<Answer, Failure> {
-        let operations = history.operations();
+    fn check(&self, path: &Path) -> Result<FileResult, Failure> {
+        if self.follow && path != Path::new("-") && history::history_file(path).is_ok_and(|file| !file.exists()) {
+            errln!("waiting for {}", path.display());
+            while !path.exists() {
+                std::thread::sleep(std::time::Duration::from_millis(100));
+            }
+        }
+        let file = history::history_file(path).map_err(|error| Failure::Input(error.into()))?;
         let name = file.display().to_string();
-        let check = match self.gravest(file, operations) {
-            Ok(check) => check,
-            // The file is no worse for it: nobody said which model it should fit.
-            Err(error) if self.model.is_none() => return Ok(Answer::without_model(&name, history, &error)),
-            Err(error) => return Err(Failure::Input(anyhow!("{name}: {error}"))),
+        let plan = if self.model.is_none() && self.model_command.is_none() { plan_next_to(&file) } else { None };
+        let rejected = |error: anyhow::Error| Failure::Input(anyhow!("{name}: {error}"));
+        self.check_options(&file, plan.as_ref()).map_err(rejected)?;
+        if let Some(plan) = plan.as_ref().filter(|plan| plan.workload.runs_programs()) {
+            confirm_plan(plan, self.allow_commands)?;
+        }
+        let is_growing = self.follow || growing::is_pipe(&file);
+        let interrupted = is_growing.then(|| on_interrupt_do(|| {})).transpose().map_err(Failure::Internal)?;
+        let reader = Reader { args: self, path: &file, plan: plan.as_ref(), interrupted: interrupted.clone() };
+        let input = reader.read().map_err(Failure::Input)?;
+        if let Input::Whole(history) = &input
+            && plan.is_none()
+        {
+            self.check_options_for_history(history).map_err(rejected)?;
+        }
+        let objection = self.objection_of_run(path, &file);
+        let (history, statistics, model, mut checked, alternatives, note) = match input {
+            Input::Streamed(stream) => {
+                let model = stream.result.checker.name.parse().unwrap_or(Model::Custom);
+                (stream.excerpt, Some(stream.statistics), model, stream.result, stream.alternatives, stream.note)
+            }
+            Input::Whole(mut history) => match self.check_whole(plan.as_ref(), &mut history) {
+                Ok(check) => {
+                    let result = check_result(&check, &history);
+                    (history, None, check.model, result, check.alternatives, None)
+                }
+                Err(error @ ModelError::Consistency { .. }) => return Err(rejected(error.into())),
+                // This is not an error of the file: the user did not choose a model.
+                Err(error) if self.model.is_none() => {
+                    return Ok(FileResult::without_model(&name, &history, &error, objection));
+                }
+                Err(error) => return Err(rejected(error.into())),
+            },
         };
+        let is_invalid = checked.checker.verdict == Verdict::Invalid;
+        // The outcomes of our own runs have their own remarks.
+        let advice =
+            (is_invalid && plan.is_none()).then(|| self.timeout_advice(&checked, &history, statistics.is_none()));
+        // With --follow, Ctrl-C is the normal end of a history.
+        let is_interrupted = !self.follow && interrupted.is_some_and(|flag| flag.load(Ordering::Relaxed));
+        if let Some(objection) = objection.or_else(|| is_interrupted.then(|| Objection::unknown(INTERRUPTED.into()))) {
+            objection.apply(&mut checked);
+        }
+        let operations =
+            if statistics.is_some() { checked.checker.operations } else { history.operations().len() as u64 };
         if let Some(path) = &self.report {
-            std::fs::write(path, page(&name, history, operations, &check, self.ttl))
-                .with_context(|| format!("writing the report {}", path.display()))
-                .map_err(Failure::Input)?;
+            let statistics = statistics.unwrap_or_else(|| Statistics::of(&history, &[]));
+            let page = page(&name, &history, statistics, model, checked.clone(), &alternatives, self.ttl);
+            write_page(path, &page, "check", self.force).map_err(Failure::Input)?;
         }
-        Ok(Answer::new(&name, history, &check))
+        let mut result = FileResult::new(&name, &history, operations, model, checked, alternatives);
+        result.notes.extend(note);
+        result.notes.extend(advice.flatten());
+        result.notes.extend((is_interrupted && is_invalid).then(|| INTERRUPTED.into()));
+        Ok(result)
     }
 
-    /// What the model says; of the several checks of a plan beside the history, the one with the worst answer.
-    fn gravest(&self, file: &Path, operations: &[Operation]) -> Result<Checked, ModelError> {
-        let plan = if self.model.is_none() { plan_beside(file) } else { None };
-        let ask = || Model::ask(self.model, &self.parameters(), operations, &self.options());
-        let Some(plan) = plan else { return ask() };
-        let promises = Parameters { consistency: self.consistency.or(plan.promises().consistency), ..plan.promises() };
-        let checks = plan.workload.check(&promises, operations, &self.options())?;
-        let verdict = |check: &Checked| Judgement::of(check, operations).checker.verdict;
+    /// Replaces the history if the file can be read in another way, which has no violation.
+    fn check_whole(&self, plan: Option<&Plan>, history: &mut History) -> Result<Checked, ModelError> {
+        let check = self.most_severe(plan, history)?;
+        if check.is_broken() == Some(true)
+            && let Some(other) = history.with_other_sums()
+            && let Ok(other_check) = self.most_severe(plan, &other)
+            && other_check.is_broken() != Some(true)
+        {
+            *history = other;
+            return Ok(other_check);
+        }
+        Ok(check)
+    }
+
+    /// Advice if the violation depends on a timeout that was recorded as `fail`.
+    fn timeout_advice(&self, result: &CheckResult, history: &History, is_whole: bool) -> Option<String> {
+        if is_whole
+            && history.etcd().is_none()
+            && let Some(corrected) = failed_timeouts::as_unknown(history)
+            && self.most_severe(None, &corrected).is_ok_and(|check| check.is_broken() == Some(false))
+        {
+            return Some(format!("{}. Then this history is valid", failed_timeouts::ADVICE));
+        }
+        failed_timeouts::are_in_proof(result.anomalies.first()?).then(|| failed_timeouts::ADVICE.into())
+    }
+
+    fn guarantees_of(&self, plan: &Plan) -> Parameters {
+        let guarantees = plan.guarantees();
+        Parameters { consistency: self.consistency.or(guarantees.consistency), ..guarantees }
+    }
+
+    /// The check result for the model. If the plan beside the history has several checks, returns the worst result.
+    fn most_severe(&self, plan: Option<&Plan>, history: &History) -> Result<Checked, ModelError> {
+        let operations = history.operations();
+        if let Some(command) = &self.model_command {
+            let launcher: Launcher = Arc::new(|command| Ok(shell(&command.concat())));
+            return check_with_program(
+                slice::from_ref(command),
+                &launcher,
+                &self.parameters(),
+                operations,
+                &self.options(),
+            );
+        }
+        if let Some(exchanges) = history.etcd() {
+            let model = self.model.unwrap_or(Model::Etcd);
+            return model.check_etcd(&self.parameters(), operations, exchanges, &self.options());
+        }
+        let check_with_alternatives =
+            || Model::check_with_alternatives(self.model, &self.parameters(), operations, &self.options());
+        let Some(plan) = plan else { return check_with_alternatives() };
+        let guarantees = self.guarantees_of(plan);
+        if plan.workload.checks(&guarantees).is_empty() {
+            return Err(ModelError::Program(format!(
+                "the workload {} has no model; add --model-command",
+                plan.workload
+            )));
+        }
+        let checks = plan.workload.check(&guarantees, operations, &self.options())?;
+        let verdict = |check: &Checked| CheckResult::of(check, operations).checker.verdict;
         let worst = checks.iter().fold(Verdict::Valid, |worst, check| worst.worse(verdict(check)));
-        checks.into_iter().find(|check| verdict(check) == worst).map_or_else(ask, Ok)
-    }
-
-    fn reading(&self) -> ReadOptions {
-        ReadOptions {
-            format: match self.format {
-                Format::Auto => None,
-                Format::Jsonl => Some(history::Format::Jsonl),
-                Format::Edn => Some(history::Format::Edn),
-                Format::JepsenJson => Some(history::Format::JepsenJson),
-                Format::Operations => Some(history::Format::Operations),
-                Format::PorcupineEtcd => Some(history::Format::PorcupineEtcd),
-                Format::PorcupineKv => Some(history::Format::PorcupineKv),
-            },
-            keys: match self.independent_keys {
-                Keys::Auto => IndependentKeys::Auto,
-                Keys::Yes => IndependentKeys::Always,
-                Keys::No => IndependentKeys::Never,
-            },
-        }
-    }
-
-    fn parameters(&self) -> Parameters {
-        Parameters {
-            initial: self.init.clone(),
-            consistency: self.consistency,
-            version_gaps: self.version_gaps,
-            holds_max: self.holds,
-            permits: self.permits,
-            ttl: self.ttl,
-            is_fenced: true,
-            tells_copies: false,
-            total: self.total,
-            negative_balances_allowed: self.negative_balances,
-            delta: self.delta,
-            exactly_once: self.exactly_once,
-        }
-    }
-
-    fn options(&self) -> Options {
-        Options {
-            time_budget: Some(self.time_budget),
-            memory_budget_bytes: Some(self.memory_budget),
-            algorithm: match self.algorithm {
-                Algorithm::Auto => Method::Auto,
-                Algorithm::Search => Method::Search,
-                Algorithm::Fast => Method::Fast,
-            },
-            threads: self.threads,
-        }
+        checks
+            .into_iter()
+            .filter(|check| verdict(check) == worst)
+            .min_by_key(|check| CheckResult::of(check, operations).violated_by().map_or(u64::MAX, |time| time.0))
+            .map_or_else(check_with_alternatives, Ok)
     }
 }
 
-/// The plan that was saved with the history.
-fn plan_beside(file: &Path) -> Option<Plan> {
+fn shell(line: &str) -> Command {
+    let mut command = Command::new("sh");
+    provide_python_package(remove_own_secrets(&mut command, &[]).args(["-c", line]));
+    command
+}
+
+/// The plan that was saved beside the history.
+fn plan_next_to(file: &Path) -> Option<Plan> {
     let folder = if file == Path::new("-") { None } else { file.parent() };
-    let plan = folder.and_then(|folder| std::fs::read_to_string(folder.join("plan.json")).ok());
-    plan.and_then(|text| serde_json::from_str(&text).ok())
-}
-
-fn model_parser() -> impl TypedValueParser<Value = Model> {
-    let names = Model::ALL.iter().map(|model| model.name()).chain(["cas-register"]);
-    PossibleValuesParser::new(names).try_map(|name| name.parse::<Model>())
-}
-
-fn available_threads() -> usize {
-    std::thread::available_parallelism().map_or(1, usize::from)
-}
-
-fn parse_threads(text: &str) -> Result<usize, String> {
-    text.parse()
-        .ok()
-        .filter(|threads| (1..=1024).contains(threads))
-        .ok_or_else(|| "write a number from 1 to 1024".into())
-}
-
-fn parse_value(text: &str) -> Result<Value, String> {
-    serde_json::from_str(text).map_err(|error| format!("{text:?} is no value ({error}): write null, 7 or \"text\""))
-}
-
-fn parse_bytes(text: &str) -> Result<usize, String> {
-    let digits = text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let factor: usize = match unit.trim() {
-        "" | "B" => 1,
-        "KiB" | "K" => 1 << 10,
-        "MiB" | "M" => 1 << 20,
-        "GiB" | "G" => 1 << 30,
-        "kB" => 1_000,
-        "MB" => 1_000_000,
-        "GB" => 1_000_000_000,
-        _ => return Err(format!("{text:?} is no size: write 512MiB or 4GiB")),
-    };
-    let number: usize = number.parse().map_err(|_| format!("{text:?} is no size: write 512MiB or 4GiB"))?;
-    number.checked_mul(factor).ok_or_else(|| format!("{text:?} is more than this machine can count"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn sizes_are_read_with_their_units() {
-        assert_eq!(parse_bytes("512MiB"), Ok(512 << 20));
-        assert_eq!(parse_bytes("4GiB"), Ok(4 << 30));
-        assert_eq!(parse_bytes("1000"), Ok(1000));
-        for nonsense in ["", "GiB", "4 apples", "-1", "99999999999999999999", "99999999999GiB"] {
-            assert!(parse_bytes(nonsense).is_err(), "{nonsense}");
-        }
-    }
+    PlanFile::read(&folder?.join("plan.json"), &crate::BuiltInSystems).ok().map(|file| file.plan)
 }

@@ -1,35 +1,55 @@
-//! The report of a history that was checked on its own.
+//! The report of `rashomon check`.
 
 use std::time::Duration;
 
-use rashomon_history::{History, Operation};
+use rashomon_history::History;
 use rashomon_report::{Remark, ReportInput, SCHEMA_VERSION, Statistics, VerdictFile, render};
-use rashomon_workloads::{Alternative, Checked};
+use rashomon_workloads::{Alternative, Model};
 
-use crate::verdict::Judgement;
+use rashomon_plan::CheckResult;
 
-/// The page, whole. Leases last so long, where that is known.
-pub(super) fn page(file: &str, history: &History, operations: &[Operation], check: &Checked, ttl: Duration) -> String {
-    let Judgement { checker, anomalies } = Judgement::of(check, operations);
+/// The complete HTML page. `ttl` is the duration of leases, if known.
+pub(super) fn page(
+    file: &str,
+    history: &History,
+    statistics: Statistics,
+    model: Model,
+    result: CheckResult,
+    alternatives: &[Alternative],
+    ttl: Duration,
+) -> String {
+    let CheckResult { summary, checker, anomalies, failures, .. } = result;
+    let note = |text: &String| Remark { title: "how the file was read".into(), text: text.clone(), source: None };
     let verdict = VerdictFile {
         schema_version: SCHEMA_VERSION,
         rashomon_version: env!("CARGO_PKG_VERSION").into(),
+        system_version: None,
+        client_library: None,
+        images: Default::default(),
         verdict: checker.verdict,
+        summary,
         reason: match checker.reason.as_str() {
-            "" => format!("All {} operations can be one story of the model {}.", checker.operations, check.model),
+            "" => format!("All {} operations fit the model {model}.", checker.operations),
             reason => reason.into(),
         },
-        remarks: check.alternatives.iter().map(remark).collect(),
-        began: None,
-        command: format!("rashomon check --model {} {file}", check.model),
+        failures,
+        remarks: alternatives.iter().map(remark).chain(history.notes().iter().map(note)).collect(),
+        started_at: None,
+        command: format!("rashomon check --model {model} {file}"),
         witness: anomalies.first().map(|anomaly| anomaly.operations.clone()).unwrap_or_default(),
         checkers: vec![checker],
         anomalies,
+        may_have_earlier_data: false,
+        not_tested: Vec::new(),
+        exits_and_restarts: Vec::new(),
+        log_lines: Vec::new(),
+        bisection: None,
+        replay: None,
         guards: Vec::new(),
-        statistics: Statistics::of_operations(history, operations, &[]),
+        statistics,
     };
-    let plan = [("history", file.to_owned()), ("model", check.model.description().to_owned())];
-    let title = format!("{file} {}", check.model);
+    let plan = [("history", file.to_owned()), ("model", model.description().to_owned())];
+    let title = format!("{file} {model}");
     let lease_ttl = Some(ttl).filter(|ttl| !ttl.is_zero());
     render(&ReportInput {
         title: &title,
@@ -37,6 +57,7 @@ pub(super) fn page(file: &str, history: &History, operations: &[Operation], chec
         history,
         plan: &plan,
         links: &[],
+        events: None,
         lamport: None,
         lease_ttl,
     })

@@ -23,8 +23,8 @@ impl Rules for Maelstrom {
         Ok(Vec::new())
     }
 
-    fn has_invariants(&self, _plan: &Plan) -> bool {
-        false
+    fn invariant_names(&self, _plan: &Plan) -> Vec<String> {
+        Vec::new()
     }
 
     fn check_operations(&self, plan: &Plan, operations: &[Operation]) -> Vec<CheckResult> {

@@ -16,7 +16,7 @@ const ROWS: &str = "[...document.querySelectorAll('#events li')].map((row) => ro
 
 /// A run of `shop.py` that has lost orders.
 pub(crate) struct Shop {
-    project: TempDir,
+    pub(crate) project: TempDir,
     pub(crate) run: Run,
 }
 
@@ -42,7 +42,7 @@ impl Shop {
         Some(Self { project, run })
     }
 
-    fn lost_order(&self) -> String {
+    pub(crate) fn lost_order(&self) -> String {
         let summary = self.run.verdict()["summary"].as_str().unwrap().to_owned();
         split(summary.split_once("order ").unwrap().1)[0].into()
     }

@@ -3,21 +3,39 @@
 import os
 import socket
 import sys
+import threading
+import time
 
 BANNER = "shop 1.0"
 MAX_DATAGRAM = 60_000
+# Tests turn this on to fix the bug.
+RESENDS = False
 
 
 def api():
+    tasks = []
+    if RESENDS:
+        threading.Thread(target=resend, args=(tasks,)).start()
     for client in connections():
         method, path, _ = read_head(client).split(" ", 2)
         if method == "PUT":
             order = path[1:]
             print(f"taking {order} \x1b[2J</script><img src=x>", flush=True)
-            task = f"{order} {os.environ.get('SHOP_TOKEN')} \x1b[2J"
-            with socket.socket(type=socket.SOCK_DGRAM) as queue:
-                queue.sendto(task.encode(), ("n2", 9000))
+            tasks.append(f"{order} {os.environ.get('SHOP_TOKEN')} \x1b[2J")
+            send(tasks[-1])
         client.sendall(b"HTTP/1.0 200 OK\r\nContent-Length: 4\r\n\r\ntrue")
+
+
+def send(task):
+    with socket.socket(type=socket.SOCK_DGRAM) as queue:
+        queue.sendto(task.encode(), ("n2", 9000))
+
+
+def resend(tasks):
+    while True:
+        time.sleep(1)
+        for task in tasks:
+            send(task)
 
 
 def connections():

@@ -1,10 +1,13 @@
 use std::collections::BTreeSet;
 
+use super::commit::AtomicGenerator;
+use super::long_fork::LongForkGenerator;
+use super::mixed::MixedGenerator;
+use super::write_skew::WriteSkewGenerator;
 use super::*;
-use crate::{Asker, Generator, Role};
 
 fn transactions(mut generator: impl Generator, count: usize) -> Vec<Vec<MicroOp>> {
-    let next = |_| match generator.next_call(Asker { client: 0, role: Role::Mixed }) {
+    let next = |_| match generator.next_call(0, Role::Mixed) {
         Call::Txn { ops } => ops,
         other => panic!("{other}"),
     };
@@ -12,13 +15,13 @@ fn transactions(mut generator: impl Generator, count: usize) -> Vec<Vec<MicroOp>
 }
 
 #[test]
-fn a_register_is_read_before_it_is_written() {
+fn registers_are_read_before_they_are_written() {
     let all = [transactions(MixedGenerator::registers(3), 2000), transactions(WriteSkewGenerator::new(3), 2000)];
     let mut writes = 0;
     for ops in all.concat() {
-        for (place, op) in ops.iter().enumerate() {
+        for (index, op) in ops.iter().enumerate() {
             if matches!(op, MicroOp::Write { .. }) {
-                assert!(ops[..place].contains(&read(op.key().clone())), "{ops:?}");
+                assert!(ops[..index].contains(&read(op.key().clone())), "{ops:?}");
                 writes += 1;
             }
         }
@@ -27,18 +30,18 @@ fn a_register_is_read_before_it_is_written() {
 }
 
 #[test]
-fn an_element_goes_into_several_lists() {
-    let mut puts = 0;
+fn elements_are_appended_to_several_lists() {
+    let mut appends = 0;
     for ops in transactions(AtomicGenerator::new(5), 2000) {
         let keys: BTreeSet<&Key> = ops.iter().map(MicroOp::key).collect();
         assert_eq!(keys.len(), ops.len(), "{ops:?}");
-        puts += usize::from(ops.len() > 1 && matches!(ops[0], MicroOp::Append { .. }));
+        appends += usize::from(ops.len() > 1 && matches!(ops[0], MicroOp::Append { .. }));
     }
-    assert!(puts > 500, "{puts}");
+    assert!(appends > 500, "{appends}");
 }
 
 #[test]
-fn writers_of_a_long_fork_write_one_register_once() {
+fn registers_of_a_long_fork_are_written_once() {
     let mut written = BTreeSet::new();
     for ops in transactions(LongForkGenerator::new(5), 3000) {
         match &ops[..] {
@@ -47,17 +50,4 @@ fn writers_of_a_long_fork_write_one_register_once() {
         }
     }
     assert!(written.len() > 200, "{}", written.len());
-}
-
-#[test]
-fn money_goes_to_another_account() {
-    let mut generator = BankGenerator::new(1);
-    for _ in 0..500 {
-        match generator.next_call(Asker { client: 0, role: Role::Writer }) {
-            Call::Transfer { from, to, amount } => assert!(from != to && amount > 0),
-            Call::Read { key } => assert!(key.as_str().is_empty()),
-            other => panic!("{other}"),
-        }
-    }
-    assert_eq!(BANK_TOTAL, 500);
 }

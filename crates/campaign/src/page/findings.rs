@@ -80,6 +80,12 @@ impl Page<'_> {
                         @if combinations.len() > MAX_COMBINATIONS { li { "and " (combinations.len() - MAX_COMBINATIONS) " more" } }
                     }
                 }
+                @if let Some(shrunk) = &finding.shrunk {
+                    p.facts {
+                        a.open href={ "./" (shrunk.folder.display()) "/report.html" } { "Open the shrunk run" } " "
+                        span { (shrunk.size) }
+                    }
+                }
                 p.facts {
                     @if let Some(report) = report(run) { a.open href=(report) { "Open the smallest run" } " " }
                     span { "seed " (run.seed) ", " (counted(run.operations.total as usize, "operation")) }

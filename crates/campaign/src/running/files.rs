@@ -6,11 +6,12 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
+use rashomon_report::Signature;
 use rashomon_run::results::{point_latest, write_file, write_json};
 
 use super::folder::{SUMMARY, campaigns_folder};
 use super::{CampaignError, CampaignFolder, FinishedCampaign, ResultOptions};
-use crate::{CampaignPlan, FailureHistory, Records, Stopped, Summary, junit, markdown, page};
+use crate::{CampaignPlan, FailureHistory, Records, ShrunkRun, Stopped, Summary, junit, markdown, page};
 
 /// While a campaign runs, it waits this many times as long as the last update of its files took before it updates them again.
 const UPDATE_PAUSE: u32 = 50;
@@ -19,6 +20,8 @@ const HISTORY: &str = "history.json";
 /// The files of a campaign that is running.
 pub(super) struct Files {
     pub(super) folder: CampaignFolder,
+    /// With the system and the signature of their findings.
+    pub(super) shrunk: Vec<(String, Signature, ShrunkRun)>,
     options: ResultOptions,
     /// Where the histories are by default.
     history_folder: PathBuf,
@@ -44,7 +47,11 @@ impl Files {
         let (folder, records) = opened.map_err(CampaignError::Internal)?;
         // The verdict of a swarm only depends on its own runs, as that of a single run does.
         let history_folder = if plan.file.is_some() { campaigns } else { folder.path().to_owned() };
-        Ok((Self { folder, options: options.clone(), history_folder, history, next_update: Instant::now() }, records))
+        let options = options.clone();
+        Ok((
+            Self { folder, shrunk: Vec::new(), options, history_folder, history, next_update: Instant::now() },
+            records,
+        ))
     }
 
     fn history_path(&self) -> PathBuf {
@@ -63,12 +70,13 @@ impl Files {
     }
 
     /// Writes the summary of a campaign that is still running, so that it is there after `kill -9`.
-    pub(super) fn update(&mut self, plan: &CampaignPlan, records: &Records) {
+    pub(super) fn update(&mut self, plan: &CampaignPlan, records: &Records) -> Summary {
         let start = Instant::now();
         let summary = self.summary(plan, records, Some(Stopped::Unfinished));
         // `finish` writes the same files, and reports errors.
         let _ = self.write_summary(&summary, records);
         self.next_update = Instant::now() + start.elapsed() * UPDATE_PAUSE;
+        summary
     }
 
     /// Writes all files. The history of the whole campaign is left to the merge of its shards.
@@ -91,7 +99,14 @@ impl Files {
     fn summary(&mut self, plan: &CampaignPlan, records: &Records, stopped: Option<Stopped>) -> Summary {
         let Some(shard) = plan.shard else {
             self.add_violations(plan, records);
-            return Summary::new(plan, records, &self.history, stopped);
+            let mut summary = Summary::new(plan, records, &self.history, stopped);
+            for finding in &mut summary.findings {
+                let mut shrunk = self.shrunk.iter();
+                let own =
+                    shrunk.find(|(system, signature, _)| *system == finding.system && *signature == finding.signature);
+                finding.shrunk = own.map(|(.., run)| run.clone());
+            }
+            return summary;
         };
         // A shard can't know whether a failure is new, so it leaves the history to the merge. It has its own for its retries.
         let path = self.history_folder.join(format!("history-{}.json", shard.file_name()));

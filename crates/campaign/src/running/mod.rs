@@ -3,6 +3,7 @@
 mod files;
 pub(crate) mod folder;
 mod merge;
+mod shrinking;
 mod source;
 mod start;
 mod strategy;
@@ -19,7 +20,7 @@ use rashomon_run::{Backend, Capabilities, ChildProcess, backend};
 use rashomon_search::{KnownFindings, Limits, run_series};
 
 use crate::store::Store;
-use crate::{CampaignPlan, CampaignRun, Records, Shard, Stopped, Summary};
+use crate::{CampaignFinding, CampaignPlan, CampaignRun, Records, Shard, Stopped, Summary};
 use files::Files;
 use folder::CampaignFolder;
 pub use merge::merge;
@@ -47,6 +48,8 @@ pub struct CampaignOptions {
     pub tested_version: Option<String>,
     /// The number of runs at the same time. By default all cores for simulated runs, and one real run at a time.
     pub threads: Option<usize>,
+    /// The time for shrinking new findings, after the last run. By default a fifth of the time of the campaign, if that is 20 s or more.
+    pub shrink_time: Option<Duration>,
 }
 
 /// Where the results of a campaign go, and what counts as a failure.
@@ -80,6 +83,9 @@ pub trait Observer: Send {
 
     /// A run has ended, and is part of the records.
     fn run_ended(&mut self, _plan: &CampaignPlan, _run: &CampaignRun, _records: &Records) {}
+
+    /// All runs have ended, and a finding is shrunk for at most this time.
+    fn shrinking(&mut self, _finding: &CampaignFinding, _budget: Duration) {}
 }
 
 /// Shows nothing.
@@ -118,6 +124,7 @@ impl Campaign {
         let own = self.plan.own();
         let result = self.run_pending(&own, &mut files, &mut records, observer);
         let stopped = *result.as_ref().unwrap_or(&Some(Stopped::Interrupted));
+        self.shrink_findings(&own, &mut files, &records, observer);
         let mut finished = files.finish(&own, &records, stopped);
         if let (Some(store), Ok(())) = (&self.store, &finished.saved) {
             finished.saved = store.finish(&finished.summary);

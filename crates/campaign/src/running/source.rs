@@ -71,7 +71,15 @@ impl Source<'_> {
             Self::Swarm(swarm) => swarm.read(seed)?,
         };
         for combination in &mut content.combinations {
-            combination.requested_faults = content.options[&combination.id].required_faults();
+            let options = &content.options[&combination.id];
+            combination.requested_faults = options.required_faults();
+            let Some(test) = &options.regression_test else { continue };
+            combination.reproduced = Some(test.reproduced);
+            // Its file says more than the name of its system.
+            combination.system_name = None;
+            if let Self::File { .. } = self {
+                combination.count = combination.count.max(test.runs());
+            }
         }
         Ok(content)
     }
@@ -118,7 +126,7 @@ impl SwarmSource {
                 at: 0,
             });
         }
-        let combination = Combination::new(system.argument().into(), options, 0);
+        let combination = Combination::new(self.options.argument().into(), options, 0);
         Combination {
             // The id names folders, and options on the command line may contain secrets.
             id: format!("{}-{:08x}", system.name(), crc32fast::hash(combination.name.as_bytes())),

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use rashomon_command::tested_variables;
-use rashomon_plan::Plan;
+use rashomon_plan::{Plan, split_version};
 use rashomon_run::process::{CapturedOutput, ChildRuns, command, receive_plan};
 use rashomon_run::{FileContent, FileNames, Systems};
 use rashomon_search::random_plan;
@@ -49,6 +49,9 @@ pub(super) fn set_versions(content: &mut Content, tested_version: Option<&str>, 
         // The options only have the name of this file, but runs with other faults are other runs.
         if let Some(schedule) = &content.options[&combination.id].faults.schedule_file {
             combination.version += &format!(", schedule {}", FileContent::of(schedule));
+        }
+        if let Some(test) = &content.options[&combination.id].regression_test {
+            combination.version += &format!(", test {}", FileContent::of(Path::new(split_version(&test.argument).0)));
         }
         if let Some(checksum) = variables_checksum(&plan).filter(|_| tested_version.is_none()) {
             combination.version += &format!("{}{checksum:08x}", Combination::VARIABLES_LABEL);

@@ -18,6 +18,7 @@ import pytest
 def rashomon_test(tmp_path: Path) -> Callable[..., dict[str, Any]]:
     """Runs `rashomon test SYSTEM`, and returns its verdict.json. The test fails unless the verdict is `expect`.
 
+    SYSTEM may also be a file that `rashomon keep` has written.
     Options are keyword arguments: `rashomon_test("kv.toml", time_limit="10s", set={"bug": "stale-reads"}, expect="invalid")`.
     """
     numbers = count(1)

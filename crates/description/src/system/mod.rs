@@ -372,21 +372,32 @@ impl Rules for DescribedSystem {
         KeyUse::Always
     }
 
-    fn has_invariants(&self, plan: &Plan) -> bool {
-        self.description.invariants_of(plan.workload.name()).next().is_some()
+    fn invariant_names(&self, plan: &Plan) -> Vec<String> {
+        self.description.invariants_of(plan.workload.name()).map(|rule| rule.name.clone()).collect()
     }
 
     fn check_operations(&self, plan: &Plan, operations: &[Operation]) -> Vec<CheckResult> {
-        self.description.check_conditions(plan.workload.name(), operations)
+        let mut results = self.description.check_conditions(plan.workload.name(), operations);
+        if let Some(script) = &plan.script {
+            // Shrinking may have removed all operations that an invariant is about.
+            let is_sent = |f: &String| script.operations.iter().any(|operation| operation.call.f() == f);
+            let rules = self.description.invariants_of(plan.workload.name());
+            let idle = Vec::from_iter(
+                rules.filter(|rule| rule.operation.as_ref().is_some_and(|f| !is_sent(f))).map(|rule| &rule.name),
+            );
+            results.retain(|result| !result.anomalies.is_empty() || !idle.contains(&&result.checker.name));
+        }
+        results
     }
 
     fn guards(&self, plan: &Plan, operations: &[Operation]) -> Vec<Guard> {
+        // Shrinking removes operations and final reads on purpose.
+        if plan.script.is_some() {
+            return Vec::new();
+        }
         let workload = plan.workload.name();
         let mut guards = self.description.evaluate_guards(workload, operations);
-        // Shrinking removes final reads on purpose.
-        if plan.script.is_none() {
-            guards.extend(self.description.all_writes_were_read(workload, operations));
-        }
+        guards.extend(self.description.all_writes_were_read(workload, operations));
         guards
     }
 

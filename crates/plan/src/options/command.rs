@@ -6,7 +6,7 @@ use rashomon_nemesis::Selection;
 
 use super::TestOptions;
 use crate::text::duration_argument;
-use crate::{Environment, quote};
+use crate::{Environment, RegressionTest, quote};
 
 /// Long options without their dashes, each with its value unless it is a flag.
 #[derive(Default)]
@@ -79,6 +79,9 @@ impl TestOptions {
         arguments.append(self.faults.arguments());
         arguments.add_optional("kernel-behavior", self.kernel.as_ref());
         arguments.append(self.long_run.arguments());
+        if self.regression_test.is_some() {
+            arguments.0.retain(|(name, _)| RegressionTest::OPTIONS.contains(name));
+        }
         arguments.0
     }
 
@@ -86,7 +89,8 @@ impl TestOptions {
     #[must_use]
     pub fn command(&self, seed: u64) -> String {
         let mut arguments = Arguments(self.arguments());
+        arguments.add_optional("count", self.regression_test.as_ref().map(|_| 1));
         arguments.add("seed", seed);
-        format!("rashomon test {} {arguments}", quote(self.system.argument()))
+        format!("rashomon test {} {arguments}", quote(self.argument()))
     }
 }

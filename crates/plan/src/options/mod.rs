@@ -7,12 +7,13 @@ mod schedule;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use rashomon_core::KernelBehaviors;
 use rashomon_nemesis::{ExactFault, FaultKind, Schedule, ScheduleOptions};
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
-use crate::{Environment, FaultSettings, Hosts, LongRun, PLAN_VERSION, Plan, Settings, SystemRef};
+use crate::{Environment, FaultSettings, Hosts, LongRun, PLAN_VERSION, Plan, RegressionTest, Settings, SystemRef};
 pub use check::PlanError;
 use check::impossible;
 pub(crate) use command::Arguments;
@@ -59,6 +60,8 @@ pub struct TestOptions {
     pub operation_deadline_ms: Option<u64>,
     /// Settings for runs that are checked while they go on.
     pub long_run: LongRun,
+    /// If set, the runs are its variations. Its plan already has the `settings` and the `programs`.
+    pub regression_test: Option<Arc<RegressionTest>>,
 }
 
 impl TestOptions {
@@ -84,7 +87,14 @@ impl TestOptions {
             time_limit_ms: None,
             operation_deadline_ms: None,
             long_run: LongRun::default(),
+            regression_test: None,
         }
+    }
+
+    /// What is tested, as it is named on the command line: a system or a regression test.
+    #[must_use]
+    pub fn argument(&self) -> &str {
+        self.regression_test.as_ref().map_or(self.system.argument(), |test| &test.argument)
     }
 
     /// The same options for the simulation: in this process if the servers do no I/O, and otherwise in virtual time.
@@ -202,6 +212,7 @@ impl TestOptions {
             lockstep: false,
             read_timeout_ms: None,
             long_run: self.long_run,
+            is_shrunk: false,
             command: None,
         };
         check::check_plan(self.with_schedule(plan, &sizes, vary)?)

@@ -82,6 +82,9 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
     if plan.script.is_none() {
         guards.extend(a_write_succeeded(operations).map(coverage));
     }
+    if plan.script.as_ref().is_some_and(|script| script.sends_all) {
+        guards.push(coverage(first_writes_succeeded(operations, faults)));
+    }
     guards.push(no_unexpected_exits(run));
     guards.extend(responded_after_disk_faults(run));
     // A long run only keeps a sample of its operations. A shrunk run only has the requests that lead to its failure.
@@ -95,6 +98,18 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
     }
     guards.push(final_reads_succeeded(run));
     guards
+}
+
+/// A regression test may only have one write. If the server has become so slow that the fault comes first, nothing can be lost.
+/// Later writes may fail, because a fix may reject them.
+fn first_writes_succeeded(operations: &[Operation], faults: &[FaultInterval]) -> Guard {
+    let first_fault_at = faults.iter().map(|fault| fault.started_at).min().unwrap_or(Time::MAX);
+    let mut writes =
+        operations.iter().filter(|operation| operation.call.is_write() && operation.invoked < first_fault_at);
+    let failed = writes.find(|write| !matches!(write.outcome, Outcome::Ok(_)));
+    let detail =
+        failed.map(|write| format!("`{}` did not; it may need more time", shortened(&write.call, MAX_CALL_CHARS)));
+    guard("the writes before the first fault succeeded", failed.is_none(), detail.unwrap_or_default())
 }
 
 /// Whether a fault of another kind does not make up for this one: the user has chosen it, or it has only halted idle nodes.
@@ -123,9 +138,13 @@ fn not_interrupted(run: &FinishedRun) -> Guard {
     guard("the run was not interrupted", !run.is_interrupted && run.harness_error.is_none(), detail)
 }
 
-/// The minimum number of operations that must succeed.
+/// The number of successful operations that a run waits for.
 #[must_use]
 pub fn min_successes(plan: &Plan) -> u64 {
+    needed_successes(plan, plan.system.abilities().configuration.accepts_small_runs())
+}
+
+fn needed_successes(plan: &Plan, may_be_small: bool) -> u64 {
     if !plan.sends_requests() {
         return 0;
     }
@@ -133,14 +152,14 @@ pub fn min_successes(plan: &Plan) -> u64 {
         return u64::from(!script.operations.is_empty());
     }
     let requests = plan.planned_requests();
-    let may_be_small = plan.rate > 0 && plan.system.abilities().configuration.accepts_small_runs();
+    let may_be_small = plan.rate > 0 && may_be_small;
     let min =
         if may_be_small { requests.div_ceil(SMALL_RUN_PART).clamp(1, MIN_ACKNOWLEDGED) } else { MIN_ACKNOWLEDGED };
     (requests * MIN_ACKNOWLEDGED_PERCENT / 100).max(min)
 }
 
 fn enough_acknowledged(run: &FinishedRun) -> Guard {
-    let min = min_successes(&run.plan);
+    let min = needed_successes(&run.plan, run.plan.may_be_small());
     let is_acknowledged = |operation: &&Operation| !operation.is_final && matches!(operation.outcome, Outcome::Ok(_));
     let acknowledged = match &run.streamed {
         Some(streamed) => streamed.statistics.operations.ok.saturating_sub(run.final_reads.0),
@@ -208,7 +227,7 @@ fn requests_during_faults(run: &FinishedRun, faults: &[FaultInterval]) -> Guard 
         Some(streamed) => streamed.during_faults,
         None => run.operations().iter().filter(|operation| during_fault(operation)).fold((0, 0), count),
     };
-    if plan.system.abilities().configuration.accepts_small_runs() && succeeded < MIN_DURING_FAULTS {
+    if plan.may_be_small() && succeeded < MIN_DURING_FAULTS {
         // The only fault of such a run may keep its few clients waiting.
         let detail = format!("{during} operations were in progress, {succeeded} succeeded");
         return guard("clients sent requests during faults", during > 0, detail);

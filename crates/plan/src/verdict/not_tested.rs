@@ -131,7 +131,7 @@ fn no_work_after_faults(run: &FinishedRun, faults: &[FaultInterval]) -> Option<G
 
 /// For other systems, a guard fails instead.
 fn few_operations(run: &FinishedRun) -> Option<Gap> {
-    if run.streamed.is_some() || !run.plan.system.abilities().configuration.accepts_small_runs() {
+    if run.streamed.is_some() || !run.plan.may_be_small() {
         return None;
     }
     let has_succeeded = |operation: &&Operation| !operation.is_final && matches!(operation.outcome, Outcome::Ok(_));
@@ -152,8 +152,7 @@ fn of_calls(run: &FinishedRun) -> Vec<Gap> {
     for f in plan.workload.optional_calls().iter().filter(|f| unsupported.contains(f)) {
         gaps.push(Gap::new(AllRuns, format!("calls of {f}: the client does not support them")));
     }
-    let has_invariants = plan.system.abilities().rules.is_some_and(|rules| rules.has_invariants(plan));
-    if has_invariants && plan.workload.checks(&plan.guarantees()).is_empty() {
+    if plan.has_invariants() && plan.workload.checks(&plan.guarantees()).is_empty() {
         let acknowledged = operations.iter().filter(|it| it.call.is_write() && it.outcome.returned().is_some());
         let writes = counted(acknowledged.count(), "acknowledged write");
         let text = format!("the loss of any of {writes}, unless an invariant notices it: the workload has no model");

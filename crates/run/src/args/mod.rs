@@ -7,12 +7,17 @@ mod faults;
 mod hosts;
 mod values;
 
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
 use anyhow::{Context, Result, anyhow, ensure};
-use rashomon_plan::{Environment, LongRun, SystemRef, TestOptions, similar};
+use rashomon_plan::{Environment, LongRun, RegressionTest, Settings, SystemRef, TestOptions, similar};
 use rashomon_workloads::WorkloadRef;
 use serde::Deserialize;
 
 use crate::Systems;
+use crate::regression_file::{self, Overrides};
 use deserialize::{field_names, parsed, read_fields, repeated};
 pub use faults::FaultArgs;
 pub use hosts::HostArgs;
@@ -101,17 +106,55 @@ impl RunArgs {
         Ok(Self { faults: read_fields(options)?, hosts: read_fields(options)?, ..read_fields(options)? })
     }
 
-    /// Finds the system, and its workload, bug and faults. `seed` only becomes part of the keys on hosts of the user.
+    /// Finds the system or the regression test, and its workload, bug and faults. `seed` only becomes part of the keys on hosts of the user.
     ///
     /// # Errors
     /// A name is unknown, or options conflict with each other. [`TestOptions::check`] checks whether they fit the system.
     pub fn test_options(&self, system: &str, seed: u64, systems: &dyn Systems) -> Result<TestOptions> {
+        if regression_file::is_regression_test(system) {
+            return self.options_of_regression_test(system, seed, systems);
+        }
+        self.options_of_system(systems.find(system)?, seed, systems)
+    }
+
+    fn options_of_regression_test(&self, argument: &str, seed: u64, systems: &dyn Systems) -> Result<TestOptions> {
+        let overrides = Overrides { settings: self.settings(), programs: self.programs() };
+        let test = regression_file::read(argument, &overrides, systems)?;
+        let plan = &test.plan;
+        let given = self.options_of_system(plan.system.clone(), seed, systems)?;
+        for (name, _) in given.arguments() {
+            let is_implied = name == "keep-going" || (name == "simulate" && given.environment == plan.environment);
+            ensure!(
+                is_implied || RegressionTest::OPTIONS.contains(&name),
+                "--{name} can't be used with the regression test {argument}: leave it out, or edit the plan in that file"
+            );
+        }
+        Ok(TestOptions {
+            environment: plan.environment,
+            settings: overrides.settings,
+            programs: plan.programs.clone(),
+            workload: Some(plan.workload),
+            // Each of these kinds must take effect in some variation.
+            nemesis: Some(plan.nemesis.clone()),
+            regression_test: Some(Arc::new(test)),
+            ..TestOptions::new(given.system)
+        })
+    }
+
+    fn settings(&self) -> Settings {
+        self.set.iter().map(|setting| (setting.name.clone(), setting.value.clone())).collect()
+    }
+
+    fn programs(&self) -> BTreeMap<String, PathBuf> {
+        self.binary.iter().map(|program| (program.name.clone(), program.path.clone())).collect()
+    }
+
+    fn options_of_system(&self, system: SystemRef, seed: u64, systems: &dyn Systems) -> Result<TestOptions> {
         let hosts = self.hosts.hosts(seed)?;
-        let system = systems.find(system)?;
         let options = TestOptions {
             environment: if hosts.is_some() { Environment::Hosts } else { Environment::Sandbox },
-            settings: self.set.iter().map(|setting| (setting.name.clone(), setting.value.clone())).collect(),
-            programs: self.binary.iter().map(|program| (program.name.clone(), program.path.clone())).collect(),
+            settings: self.settings(),
+            programs: self.programs(),
             hosts,
             bug: self.bug.as_ref().map(|id| self.find_bug(id, &system, systems)).transpose()?,
             workload: self.workload.as_ref().map(|name| find_workload(name, &system)).transpose()?,

@@ -142,8 +142,11 @@ impl WorkloadRun {
             let old_reads =
                 (plan.is_long() && plan.script.is_none() && !plan.workload.has_leases()).then(OldReads::new);
             let read_timeout = plan.read_timeout_ms.map_or(timeout, Duration::from_millis);
+            let sends_all = plan.script.as_ref().is_some_and(|script| script.sends_all);
+            let resend_time = sends_all.then(|| plan.system.info().ready_deadline);
+            let ended = ended.clone();
             let client_loop =
-                ClientLoop { old_reads, process, client, number, calls, timeout, read_timeout, ended: ended.clone() };
+                ClientLoop { old_reads, process, client, number, calls, timeout, read_timeout, resend_time, ended };
             tasks.spawn(client_loop.run(Arc::clone(self), stop.clone()));
         }
         join_all(tasks).await
@@ -354,6 +357,8 @@ struct ClientLoop {
     old_reads: Option<OldReads>,
     timeout: Duration,
     read_timeout: Duration,
+    /// For how long a call is repeated that was not sent. `None` without [`sends_all`](rashomon_plan::Script::sends_all).
+    resend_time: Option<Duration>,
     ended: watch::Receiver<bool>,
 }
 
@@ -381,6 +386,21 @@ impl ClientLoop {
         Ok(())
     }
 
+    /// Each attempt is an operation of the history.
+    async fn send(&mut self, workload: &WorkloadRun, call: &Call, timeout: Duration, stop: &Stop) -> Result<Outcome> {
+        let resend_until = self.resend_time.map(|time| Instant::now() + time);
+        let mut pause = RETRY_PAUSE;
+        loop {
+            let outcome = workload.operation(&mut self.process, &mut self.client, call, timeout, false).await?;
+            let may_resend = resend_until.is_some_and(|until| Instant::now() < until) && !stop.is_requested();
+            if !may_resend || outcome.error_code() != Some(ErrorCode::NotSent) {
+                return Ok(outcome);
+            }
+            tokio::time::sleep(pause).await;
+            pause = MAX_RETRY_PAUSE.min(pause * 2);
+        }
+    }
+
     async fn run(mut self, workload: Arc<WorkloadRun>, stop: Stop) -> Result<()> {
         let mut reads = 0;
         loop {
@@ -388,16 +408,17 @@ impl ClientLoop {
                 Calls::Generated { pacer, .. } => Some(pacer.due),
                 Calls::Scripted(calls) => calls.front().map(|(due, _)| *due),
             };
+            let may_end = self.resend_time.is_none() || next_call.is_none();
             if next_call.is_none_or(|due| due > Instant::now()) {
                 tokio::select! {
                     () = stop.requested() => return Ok(()),
                     // If the sender is gone, the run is over as well.
-                    _ = self.ended.wait_for(|ended| *ended) => return Ok(()),
+                    _ = self.ended.wait_for(|ended| *ended), if may_end => return Ok(()),
                     // After its script, a client keeps its connection, as it did in the recorded run.
                     () = sleep_until(next_call.unwrap_or_else(Instant::now)), if next_call.is_some() => {}
                 }
             }
-            if stop.is_requested() || *self.ended.borrow() {
+            if stop.is_requested() || (may_end && *self.ended.borrow()) {
                 return Ok(());
             }
             self.client.pass().await;
@@ -411,7 +432,7 @@ impl ClientLoop {
             reads += u64::from(call.only_reads());
             let gives_up_early = call.only_reads() && reads.is_multiple_of(READS_PER_SHORT_READ);
             let timeout = if gives_up_early { self.read_timeout } else { self.timeout };
-            let outcome = workload.operation(&mut self.process, &mut self.client, &call, timeout, false).await?;
+            let outcome = self.send(&workload, &call, timeout, &stop).await?;
             if let Calls::Generated { pacer, .. } = &mut self.calls {
                 workload.generate(|generator| generator.observe(self.number, &call, &outcome))?;
                 pacer.advance(&outcome);

@@ -7,6 +7,7 @@ mod faults;
 mod hardware;
 mod load;
 mod tuning;
+mod variation;
 mod virtual_time;
 
 use rashomon_core::Rng;
@@ -23,6 +24,7 @@ use hardware::{
 };
 use load::{Size, random_clients, random_deadline, random_traffic};
 use tuning::random_tuning;
+pub(crate) use variation::variation;
 
 /// Chooses the plan of a seed. The same seed and options give the same plan. An option that the user sets changes only the
 /// random values that conflict with it.
@@ -35,6 +37,9 @@ use tuning::random_tuning;
 /// The options conflict.
 pub fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
     options.check()?;
+    if let Some(test) = &options.regression_test {
+        return Ok(Plan { command: Some(options.command(seed)), ..variation(&test.plan, seed) });
+    }
     match options.environment {
         Environment::Simulation => simulation_plan(options, seed),
         Environment::VirtualTime => virtual_time::random_plan(options, seed),
@@ -129,6 +134,7 @@ fn simulation_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
         lockstep: false,
         read_timeout_ms: None,
         long_run: options.long_run,
+        is_shrunk: false,
         command: Some(options.command(seed)),
     })
 }

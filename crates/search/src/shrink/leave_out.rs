@@ -96,6 +96,10 @@ pub(super) fn steps(plan: &mut Plan, search: &mut Search<'_>) {
 
 /// Removes final reads.
 pub(super) fn final_reads(plan: &mut Plan, search: &mut Search<'_>) {
+    // An invariant may use them, and fail without them for no reason.
+    if plan.has_invariants() {
+        return;
+    }
     let reads = script(plan).final_reads;
     part(plan, search, reads, |plan, reads| scripted(plan, |script| script.final_reads = reads));
 }
@@ -153,13 +157,17 @@ pub(super) fn clients(plan: &mut Plan, search: &mut Search<'_>) {
 
 /// Removes the clients without operations, all in one attempt.
 pub(super) fn idle_clients(plan: &mut Plan, search: &mut Search<'_>) {
-    let Script { clients, operations, .. } = script(plan);
-    let busy = Vec::from_iter(operations.iter().map(|operation| operation.client).collect::<BTreeSet<u16>>());
-    if busy.len() < clients.len() {
-        let kept = busy.iter().map(|number| clients[usize::from(*number)]).collect();
-        let smaller = with_clients(plan, kept, |client| u16::try_from(busy.binary_search(&client).ok()?).ok());
+    let smaller = without_idle_clients(plan);
+    if smaller != *plan {
         search.replace(plan, smaller);
     }
+}
+
+pub(super) fn without_idle_clients(plan: &Plan) -> Plan {
+    let Some(Script { clients, operations, .. }) = &plan.script else { return plan.clone() };
+    let busy = Vec::from_iter(operations.iter().map(|operation| operation.client).collect::<BTreeSet<u16>>());
+    let kept = busy.iter().map(|number| clients[usize::from(*number)]).collect();
+    with_clients(plan, kept, |client| u16::try_from(busy.binary_search(&client).ok()?).ok())
 }
 
 /// Replaces two clients by one. With a shorter timeout it gets sooner to the operations of the other.

@@ -17,6 +17,9 @@ const MAX_SPARE_SEEDS: usize = 4;
 const READABLE_CLIENTS: usize = 3;
 const READABLE_FAULTS: usize = 3;
 const READABLE_OPERATIONS: usize = 8;
+/// With slow runs, a round that reaches this size is the last one.
+const FEW_OPERATIONS: usize = 5;
+const FEW_FAULTS: usize = 2;
 /// Fewer operations are not worth many slow runs.
 const TOLERABLE_OPERATIONS: usize = 20;
 
@@ -55,6 +58,12 @@ impl Method {
             Self::Guided => effort.max((threads / count).min(MAX_SPARE_SEEDS) as u64),
             Self::Statistical => 1,
         }
+    }
+
+    /// Whether another round is not worth its runs, although the last one has removed something.
+    pub(super) fn is_small_enough(self, size: &Size) -> bool {
+        let has_few_operations = size.operations.is_some_and(|operations| operations <= FEW_OPERATIONS);
+        self == Self::Guided && has_few_operations && size.faults <= FEW_FAULTS
     }
 
     /// The factor on the effort after a round has removed nothing from a run of this size. `None` if more effort is not worth it.

@@ -40,9 +40,12 @@ pub use record::script_of;
 use search::{Search, Test};
 pub use simulated::find_simulated;
 pub use size::Size;
+pub(crate) use smaller_plan::moved;
 
 /// How often the smallest plan is repeated at the end, if runs don't repeat exactly.
 pub const FINAL_TRIES: u64 = 10;
+/// The folder of the result has the name of the original one, a dash, and this.
+pub const SHRUNK_SUFFIX: &str = "shrunk";
 /// How often the number of seeds is increased while the run is not small.
 const MAX_EFFORT_INCREASES: u32 = 3;
 
@@ -140,6 +143,9 @@ fn repeat_steps(plan: &mut Plan, search: &mut Search<'_>) {
             if size != before_step {
                 (search.runner.on_event)(ShrinkEvent::Smaller(&size));
             }
+        }
+        if search.method.is_small_enough(&search.size(plan)) {
+            return;
         }
         if search.size(plan) != before_round {
             continue;
@@ -247,6 +253,7 @@ mod tests {
                 .collect(),
             operations: calls.iter().map(|&(client, at_ms)| call(client, at_ms)).collect(),
             final_reads: readers.iter().map(|&node| FinalRead { node, call: Call::Read { key: "a".into() } }).collect(),
+            sends_all: false,
         };
         Plan { clients: client_nodes.len() as u16, script: Some(script), ..options.plan(1).unwrap() }
     }

@@ -26,7 +26,8 @@ pub(super) fn script_with(run: &FinishedRun, is_kept: impl Fn(&Operation) -> boo
     let plan = &run.plan;
     let generated = || (0..plan.clients).map(|number| client(plan, number)).collect();
     let clients = plan.script.as_ref().map_or_else(generated, |script| script.clients.clone());
-    let mut script = Script { clients, ..Script::default() };
+    let sends_all = plan.script.as_ref().is_some_and(|script| script.sends_all);
+    let mut script = Script { clients, sends_all, ..Script::default() };
     for operation in run.operations().iter().filter(|operation| is_kept(operation)) {
         let node =
             NodeId::all(plan.nodes).find(|node| operation.is_final && operation.node == Some(node.to_string().into()));

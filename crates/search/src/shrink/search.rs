@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use rashomon_plan::{FinishedRun, Plan};
-use rashomon_report::{Signature, VerdictFile};
+use rashomon_report::{Anomaly, Signature, VerdictFile};
 use rashomon_run::{Backend, CheckedRun};
 
 use super::as_often::AsOften;
 use super::method::Method;
 use super::some_seed::SomeSeed;
 use super::{OnEvent, Size};
-use crate::variation::is_over;
+use crate::variation::{anomaly, is_over};
 use crate::{Limits, VariationError, VariationOptions};
 
 /// Creates the candidate with an index. There may be thousands, of which only the first few are needed.
@@ -25,6 +25,8 @@ pub(super) struct Search<'a> {
     pub(super) test: Test,
     /// The factor on the default number of seeds.
     pub(super) effort: u64,
+    /// The violations of the original run that have the signature, until a step has used them.
+    pub(super) original_anomalies: Vec<Anomaly>,
 }
 
 /// What a smaller plan must do to be accepted.
@@ -81,7 +83,15 @@ impl<'a> Search<'a> {
             Method::Exhaustive | Method::Guided => SomeSeed::start(&mut runner, plan, method)?,
             Method::Statistical => AsOften::start(&mut runner, plan, saved)?,
         };
-        Ok(Self { runner, method, signature, test, effort: 1 })
+        let mut search = Self { runner, method, signature, test, effort: 1, original_anomalies: Vec::new() };
+        if let Some(verdict) = search.checked_run().map(|run| &run.verdict) {
+            // Only a saved run has trails. After an edit, they may be those of another run.
+            let is_same = |saved: &&VerdictFile| saved.failures == verdict.failures;
+            let verdict = saved.filter(is_same).unwrap_or(verdict);
+            let kind = anomaly(verdict, &search.signature).map(|anomaly| &anomaly.kind);
+            search.original_anomalies = verdict.anomalies.iter().filter(|it| Some(&it.kind) == kind).cloned().collect();
+        }
+        Ok(search)
     }
 
     /// The first of `count` candidates that passes the test, with its index. It may have another seed. The caller must continue with it.
@@ -96,6 +106,7 @@ impl<'a> Search<'a> {
             if method != Method::Exhaustive {
                 plan.nemesis = plan.schedule.kinds().into_iter().collect();
             }
+            plan.is_shrunk |= method == Method::Guided;
             plan
         };
         let runner = &mut self.runner;

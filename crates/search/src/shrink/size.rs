@@ -29,7 +29,7 @@ pub struct Size {
 
 impl Size {
     /// The size of a plan. Without a script, the operations are those of its `run`.
-    pub(super) fn of(plan: &Plan, run: Option<&FinishedRun>) -> Self {
+    pub(crate) fn of(plan: &Plan, run: Option<&FinishedRun>) -> Self {
         let final_reads = plan.script.iter().flat_map(|script| &script.final_reads);
         let triggers = plan.simulation.as_ref().map_or(0, |simulation| simulation.triggers.len());
         let is_generated = plan.script.is_none();

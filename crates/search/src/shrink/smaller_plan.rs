@@ -25,7 +25,7 @@ pub(super) fn until(plan: &Plan, until_ms: u64) -> Plan {
 }
 
 /// The plan with every time changed. Operations keep the part below a millisecond.
-pub(super) fn moved(plan: &Plan, new_ms: impl Fn(u64) -> u64) -> Plan {
+pub(crate) fn moved(plan: &Plan, new_ms: impl Fn(u64) -> u64) -> Plan {
     let mut plan = plan.clone();
     for operation in plan.script.iter_mut().flat_map(|script| &mut script.operations) {
         operation.at_us = new_ms(operation.at_us / 1000) * 1000 + operation.at_us % 1000;

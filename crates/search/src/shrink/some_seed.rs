@@ -8,10 +8,11 @@ use std::time::Instant;
 use rashomon_plan::Plan;
 use rashomon_report::Signature;
 use rashomon_run::{CheckedRun, RunRequest, plan_file};
+use rashomon_trail::writer_of;
 
 use super::method::Method;
 use super::search::{Candidates, Runner, Test};
-use crate::variation::{has_failure, main_signature};
+use crate::variation::{anomaly, has_failure, main_signature};
 use crate::{EndedRun, Strategy, VariationError, run_series};
 
 /// Accepts a plan that fails with some seed.
@@ -25,6 +26,9 @@ pub(super) struct SomeSeed {
     /// Whether the planted bug causes the failure. Then it must stay the cause: a plan that demands too much, such as surviving a
     /// single disk that loses data, fails without the bug as well.
     needs_bug: bool,
+    /// Whether an invariant names a value that a client has written. Then it must go on doing so: any run may violate an invariant
+    /// that expects some operations, once they are removed.
+    names_value: bool,
     /// The plans that did not fail. `None` if runs are too fast and too many to remember them.
     rejected: Option<Vec<Plan>>,
 }
@@ -47,6 +51,7 @@ impl SomeSeed {
         let mut test = Self {
             crash: signatures.find(|signature| keeps_crash && signature.is_crash()).cloned(),
             stays_main: is_fast && main_signature(&original.verdict) == Some(&signature),
+            names_value: plan.has_invariants() && names_value(&original, &signature),
             latest: Box::new(original),
             needs_bug: false,
             rejected: (!is_fast).then(Vec::new),
@@ -89,7 +94,8 @@ impl SomeSeed {
     }
 
     fn fails(&self, run: &CheckedRun, signature: &Signature) -> bool {
-        if run.details.as_ref().is_some_and(|details| details.run.is_interrupted) {
+        let is_interrupted = run.details.as_ref().is_some_and(|details| details.run.is_interrupted);
+        if is_interrupted || (self.names_value && !names_value(run, signature)) {
             false
         } else if self.stays_main {
             main_signature(&run.verdict) == Some(signature)
@@ -103,6 +109,11 @@ impl SomeSeed {
         let is_rejected = self.rejected.as_ref().is_some_and(|rejected| rejected.contains(plan));
         !is_rejected && plan_file::check(plan).is_ok()
     }
+}
+
+pub(super) fn names_value(run: &CheckedRun, signature: &Signature) -> bool {
+    let (Some(details), Some(anomaly)) = (&run.details, anomaly(&run.verdict, signature)) else { return false };
+    writer_of(anomaly, details.run.operations()).is_some()
 }
 
 fn without_bug(plan: &Plan) -> Plan {

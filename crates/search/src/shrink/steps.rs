@@ -18,6 +18,7 @@ const ALL: &[Method] = &[Method::Exhaustive, Method::Guided, Method::Statistical
 
 /// The steps of a round, each with the methods that use it. A step does nothing if the plan lacks the part that it shrinks.
 const STEPS: &[(&[Method], Step)] = &[
+    (GUIDED, witness::only_a_trail),
     (GUIDED, leave_out::all_faults),
     (GUIDED, holds::one_place),
     // A shorter run makes all later steps cheaper.

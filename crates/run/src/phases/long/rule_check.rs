@@ -24,7 +24,7 @@ impl RuleCheck {
         }
         let plan = &self.plan;
         // Other rules, such as a minimum availability, are about the whole history.
-        let rules = plan.system.abilities().rules.filter(|rules| rules.has_invariants(plan));
+        let rules = plan.system.abilities().rules.filter(|_| plan.has_invariants());
         let mut results = rules.map(|rules| rules.check_operations(plan, operations)).unwrap_or_default();
         results.extend(CheckResult::of_failed_assertions(operations));
         let violated = results.into_iter().find(|result| result.checker.verdict == Verdict::Invalid);

@@ -1,0 +1,156 @@
+//! Reads a regression test, and checks that it still fits its system.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{self, Path, PathBuf};
+
+use anyhow::{Context, Result, bail, ensure};
+use rashomon_plan::{PLAN_VERSION, Plan, RegressionTest, SavedPlan, Settings, SystemRef, split_version};
+use serde_json::{Map, Value};
+
+use super::{CALL_LISTS, Check, RegressionFile, checks, is_path, roles};
+use crate::{Systems, plan_file};
+
+/// Larger files are not read.
+const MAX_FILE_BYTES: u64 = 16 << 20;
+/// A run waits for all operations of its script.
+const MAX_LATENESS_MS: u64 = 60_000;
+
+/// What the user changes for one run of a test, for example to try a fix.
+#[derive(Clone, Default)]
+pub struct Overrides {
+    /// Those of `--set`.
+    pub settings: Settings,
+    /// Those of `--binary`.
+    pub programs: BTreeMap<String, PathBuf>,
+}
+
+/// Whether the argument names the file of a regression test. It may have mistakes.
+#[must_use]
+pub fn is_regression_test(argument: &str) -> bool {
+    let (path, _) = split_version(argument);
+    let is_mark = |line: &str| line.split_once('=').is_some_and(|(key, _)| key.trim() == "regression");
+    // Tables of a description may have any key.
+    let has_mark = |text: String| text.lines().take_while(|line| !line.starts_with('[')).any(is_mark);
+    is_path(path) && read_text(path).is_ok_and(has_mark)
+}
+
+/// Reads the file that the argument names. `@VERSION` after the path selects another version of the system.
+///
+/// # Errors
+/// The file can't be read, or does not fit its system.
+pub fn read(argument: &str, overrides: &Overrides, systems: &dyn Systems) -> Result<RegressionTest> {
+    let (path, _) = split_version(argument);
+    let text = read_text(path).with_context(|| format!("reading the regression test {path}"))?;
+    parse(argument, &text, overrides, systems)
+}
+
+fn read_text(path: &str) -> Result<String> {
+    let metadata = fs::metadata(path)?;
+    ensure!(metadata.is_file() && metadata.len() <= MAX_FILE_BYTES, "it is too large, or not a regular file");
+    Ok(fs::read_to_string(path)?)
+}
+
+/// Like [`read`], for a file that has this text. Only its folder must exist.
+///
+/// # Errors
+/// The text has a mistake, or does not fit its system.
+pub fn parse(argument: &str, text: &str, overrides: &Overrides, systems: &dyn Systems) -> Result<RegressionTest> {
+    let (path, version) = split_version(argument);
+    let folder = Path::new(path).parent().unwrap_or(Path::new(""));
+    let reading = || format!("reading the regression test {path}");
+    let file: RegressionFile = toml::from_str(text).with_context(reading)?;
+    let reproduced = file.reproduced;
+    ensure!((1..=reproduced.runs).contains(&reproduced.failed), "{path}: reproduced.failed must be from 1 to its runs");
+    let saved = saved_plan(file.plan.clone(), folder).with_context(reading)?;
+    let system = find_system(&file.system, version, folder, systems).with_context(reading)?;
+
+    let name = system.argument().to_owned();
+    let plan = with_system(saved, system, overrides).and_then(|plan| check_fit(&file, &plan).map(|()| plan));
+    let plan = plan.with_context(|| format!("the regression test {path} does not fit {name}; update the test"))?;
+    Ok(RegressionTest { argument: argument.into(), plan, reproduced })
+}
+
+fn find_system(named: &str, version: Option<&str>, folder: &Path, systems: &dyn Systems) -> Result<SystemRef> {
+    let (name, saved_version) = split_version(named);
+    let name = if is_path(name) { folder.join(name).to_string_lossy().into_owned() } else { name.into() };
+    match version.or(saved_version) {
+        Some(version) => systems.find(&format!("{name}@{version}")),
+        None => systems.find(&name),
+    }
+}
+
+/// Adds the fields that the file leaves out, and resolves its paths.
+fn saved_plan(mut fields: Map<String, Value>, folder: &Path) -> Result<SavedPlan> {
+    for list in CALL_LISTS {
+        let calls = fields.get_mut("script").and_then(|script| script.get_mut(list)?.as_array_mut());
+        for call in calls.into_iter().flatten() {
+            let text = call.as_str().with_context(|| format!("each item of {list} must be a text with JSON"))?;
+            *call = serde_json::from_str(text).with_context(|| format!("{text} in {list}"))?;
+        }
+    }
+    let implied: [(&str, Value); 5] = [
+        ("plan_version", PLAN_VERSION.into()),
+        ("rashomon_version", env!("CARGO_PKG_VERSION").into()),
+        ("system", Value::Null),
+        ("seed", RegressionTest::FIRST_SEED.into()),
+        ("nemesis", Value::Array(Vec::new())),
+    ];
+    for (key, value) in implied {
+        ensure!(fields.insert(key.into(), value).is_none(), "the plan of a test can't have the key {key}");
+    }
+    let mut unknown = Vec::new();
+    let mut plan: SavedPlan = serde_ignored::deserialize(Value::Object(fields), |key| unknown.push(key.to_string()))?;
+    ensure!(unknown.is_empty(), "the plan has unknown keys: {}", unknown.join(", "));
+    ensure!(plan.hosts.is_none(), "a regression test can't use hosts");
+
+    for program in plan.programs.values_mut() {
+        *program = path::absolute(folder.join(&program))?;
+    }
+    if let Some((name, program)) = plan.faults.upgrade_to.as_ref().and_then(|target| target.split_once('=')) {
+        plan.faults.upgrade_to = Some(format!("{name}={}", path::absolute(folder.join(program))?.display()));
+    }
+    Ok(plan)
+}
+
+fn with_system(saved: SavedPlan, system: SystemRef, overrides: &Overrides) -> Result<Plan> {
+    let mut plan = saved.with_system(system)?;
+    for (name, value) in overrides.settings.iter() {
+        plan.settings.set(name, value);
+    }
+    plan.settings = plan.settings.complete(plan.system.name(), &plan.system.settings())?;
+    plan.programs.extend(overrides.programs.clone());
+    plan.nemesis = plan.schedule.kinds().into_iter().collect();
+    let triggers = plan.simulation.iter().flat_map(|simulation| &simulation.triggers);
+    for kind in Vec::from_iter(triggers.map(|trigger| trigger.kind)) {
+        if !plan.nemesis.contains(&kind) {
+            plan.nemesis.push(kind);
+        }
+    }
+    plan_file::check(&plan)?;
+    Ok(plan)
+}
+
+/// Fails if the plan could run, but would test something else than when it was saved.
+fn check_fit(file: &RegressionFile, plan: &Plan) -> Result<()> {
+    let roles = roles(plan);
+    if roles != file.roles {
+        bail!("its nodes had the roles {:?}, and now have {roles:?}", file.roles);
+    }
+    let checks = Vec::from_iter(checks(plan).iter().map(Check::name));
+    if let Some(missing) = file.checks.iter().find(|check| !checks.contains(check)) {
+        bail!("it needs the check {missing:?}, and the system has {checks:?}");
+    }
+    for kind in plan.schedule.kinds() {
+        let possible = plan.system.abilities().configuration.faults(plan.workload, plan.environment);
+        ensure!(possible.contains(&kind), "the system does not allow the fault {kind}");
+    }
+    let Some(script) = &plan.script else { return Ok(()) };
+    let is_late = |at_us: u64| at_us / 1000 > plan.time_limit_ms.saturating_add(MAX_LATENESS_MS);
+    ensure!(!script.operations.iter().any(|it| is_late(it.at_us)), "an operation is due long after time_limit_ms");
+    let operations = script.operations.iter().map(|operation| &operation.call);
+    for call in operations.chain(script.final_reads.iter().map(|read| &read.call)) {
+        ensure!(plan.workload.has_call(call), "the workload {} has no operation like `{call}`", plan.workload);
+    }
+    Ok(())
+}

@@ -1,0 +1,156 @@
+//! Failures that are kept as regression tests, and findings that a series shrinks.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::events::Shop;
+use crate::rashomon::{CommandOutput, Finish, has, has_fuse, rashomon, read_json, split};
+
+const TEST: &str = "regressions/lost-order.toml";
+
+fn run_in(folder: &Path, arguments: &str) -> CommandOutput {
+    rashomon(&split(arguments)).current_dir(folder).finish()
+}
+
+#[track_caller]
+fn replace_in(file: &Path, old: &str, new: &str) {
+    let text = fs::read_to_string(file).unwrap();
+    assert!(text.contains(old), "{old:?} is not in {text}");
+    fs::write(file, text.replace(old, new)).unwrap();
+}
+
+#[test]
+fn a_kept_failure_tests_the_checkout_that_it_is_in() {
+    let Some(shop) = Shop::with_faults(&["partition"], "") else { return };
+    let first = shop.project.path();
+    let keep = format!("keep {} {TEST} --allow-commands --threads 1 --time-budget 1h", shop.run.folder().display());
+    run_in(first, &keep).expect_printed(0, &["so the test makes"]);
+    run_in(first, &keep).expect_error(254, &["exists"]);
+    let saved = fs::read_to_string(first.join(TEST)).unwrap();
+    assert!(saved.lines().count() < 40 && !saved.contains(first.to_str().unwrap()), "{saved}");
+    assert_eq!(saved.matches(r#""f":"place""#).count(), 1, "{saved}");
+
+    let second = tempfile::tempdir().unwrap();
+    let second = second.path();
+    fs::create_dir(second.join("regressions")).unwrap();
+    for name in ["shop.py", "shop.toml", TEST] {
+        fs::copy(first.join(name), second.join(name)).unwrap();
+    }
+    // The first checkout gets the fix, and the second one only a slower start.
+    replace_in(&first.join("shop.py"), "RESENDS = False", "RESENDS = True");
+    replace_in(&second.join("shop.py"), "print(BANNER,", "time.sleep(0.3); print(BANNER,");
+    let test = format!("test {TEST} --threads 1");
+    run_in(first, &test).expect_printed(0, &["did not come back", "the chance to miss it is at most 0."]);
+    run_in(second, &test).expect_printed(1, &["was not charged", &format!("rashomon test {TEST} --count 1 --seed")]);
+
+    fs::write(second.join("nightly.toml"), format!("[[runs]]\nsystem = '{TEST}'\nseed = 1\nexpect = 'invalid'"))
+        .unwrap();
+    run_in(second, "campaign nightly.toml --jobs 1").expect_printed(0, &["as expected", TEST]);
+    expect_errors_after_changes(second);
+}
+
+/// After each of these changes, the test could run, but would mean something else.
+fn expect_errors_after_changes(project: &Path) {
+    for (file, old, new, error) in [
+        ("shop.toml", "name = \"charged\"", "name = \"paid\"", "needs the check \"invariant charged\""),
+        ("shop.toml", "\"worker\", nodes = 1", "\"worker\", nodes = 2", "needs at least 3"),
+        ("shop.toml", "{ id = {", "{ total = 3, id = {", "has no operation like"),
+        ("shop.toml", "workload.orders", "workload.shop", "does not fit"),
+        ("shop.toml", "port = 8000", "port = 8000\nfaults = [\"kill\"]", "does not allow the fault partition"),
+        (TEST, "n2 = \"worker\"", "n2 = \"queue\"", "had the roles"),
+        (TEST, "[plan]", "[plan]\nlock_step = true", "unknown keys: lock_step"),
+        (TEST, "failed = ", "failed = 1000", "reproduced.failed"),
+    ] {
+        let path = project.join(file);
+        let before = fs::read(&path).unwrap();
+        replace_in(&path, old, new);
+        run_in(project, &format!("test {TEST}")).expect_error(254, &[TEST, error]);
+        fs::write(path, before).unwrap();
+    }
+    run_in(project, &format!("test {TEST} --nemesis none")).expect_error(254, &["--nemesis can't be used"]);
+}
+
+#[test]
+fn a_slower_server_does_not_hide_a_kept_failure() {
+    if !cfg!(target_arch = "x86_64") || !has(&["python3"]) || !has_fuse() {
+        return;
+    }
+    let project = tempfile::tempdir().unwrap();
+    let project = project.path();
+    for name in ["server.py", "journal.toml"] {
+        fs::copy(Path::new("examples/journal").join(name), project.join(name)).unwrap();
+    }
+    let search =
+        "test ./journal.toml --simulate --nemesis power:unsynced --time-limit 2s --seed 1 --count 9 --threads 1";
+    run_in(project, search).expect_code(1);
+    run_in(project, "keep results/latest --allow-commands --threads 1 --time-budget 1h").expect_code(0);
+    replace_in(&project.join("server.py"), "\nrecover()", "\nimport time; time.sleep(2); recover()");
+    let test = "regressions/journal-set-lost-elements.toml";
+    let test = format!("test {test} --threads 1");
+    run_in(project, &test).expect_printed(1, &["set: lost elements"]);
+    replace_in(&project.join("server.py"), "self.respond(True)", "time.sleep(0.25); self.respond(True)");
+    run_in(project, &test).expect_printed(1, &["set: lost elements"]);
+    replace_in(&project.join("server.py"), "sleep(0.25)", "sleep(5)");
+    run_in(project, &test).expect_printed(2, &["the writes before the first fault succeeded"]);
+}
+
+#[test]
+fn a_test_with_random_operations_and_a_short_fault_passes_after_the_fix() {
+    let Some(shop) = Shop::with_faults(&["partition"], "") else { return };
+    let project = shop.project.path();
+    let test = "regression = 'invariant charged'\nsystem = './shop.toml'\nreproduced = { failed = 8, runs = 8 }\nchecks = []\n\
+        roles = { n1 = 'api', n2 = 'worker' }\n[plan]\nenvironment = 'virtual-time'\nworkload = 'orders'\nnodes = 2\nclients = 2\n\
+        rate = 15\ntime_limit_ms = 2000\noperation_deadline_ms = 1000\n\
+        schedule = [{ at_ms = 500, duration_ms = 400, fault = { kill = { choice = 'one', nodes = [2] } } }]";
+    fs::write(project.join("short.toml"), test).unwrap();
+    run_in(project, "test short.toml --threads 1").expect_code(1);
+    replace_in(&project.join("shop.py"), "RESENDS = False", "RESENDS = True");
+    run_in(project, "test short.toml --threads 1").expect_code(0);
+}
+
+#[test]
+fn a_failure_that_is_fixed_already_is_not_kept() {
+    let Some(shop) = Shop::with_faults(&["partition"], "") else { return };
+    let project = shop.project.path();
+    replace_in(&project.join("shop.py"), "RESENDS = False", "RESENDS = True");
+    let keep = format!("keep {} {TEST} --allow-commands --threads 1 --time-budget 5s", shop.run.folder().display());
+    run_in(project, &keep).expect_error(254, &["came back in 0 of"]);
+    assert!(!project.join(TEST).exists());
+}
+
+#[test]
+fn a_kept_failure_of_the_simulation_runs_from_rust() {
+    let project = tempfile::tempdir().unwrap();
+    let project = project.path();
+    let search =
+        "test raft --simulate --bug RR-02 --workload register --time-limit 2s --clients 3 --seed 1 --count 2000";
+    run_in(project, search).expect_code(1);
+    run_in(project, "keep results/latest stale.toml --time-budget 1h").expect_code(0);
+    let file = project.join("stale.toml");
+    let run = || rashomon::run_regression_test(file.to_str().unwrap(), project);
+    let error = run().unwrap_err().to_string();
+    assert!(error.contains("stale.toml failed") && error.contains("--count 1 --seed"), "{error}");
+    replace_in(&file, "bug = \"RR-02\"\n", "");
+    assert!(run().unwrap().contains("did not come back"));
+}
+
+#[test]
+fn a_series_shrinks_its_finding_to_the_order_that_was_lost() {
+    let Some(shop) = Shop::with_faults(&["partition", "pause"], "--count 1 --threads 1 --shrink-time 1h") else {
+        return;
+    };
+    shop.run.output.expect_printed(1, &["shrunk    2 operations", "1 fault", "rashomon keep "]);
+    let campaign = shop.run.folder().ancestors().nth(3).unwrap().to_owned();
+    let summary = read_json(&campaign.join("summary.json"));
+    let folder = summary["findings"][0]["shrunk"]["folder"].as_str().unwrap();
+    let page = fs::read_to_string(campaign.join("report.html")).unwrap();
+    assert!(page.contains(&format!("./{folder}/report.html")) && campaign.join(folder).join("report.html").exists());
+
+    let script: &Value = &read_json(&campaign.join(folder).join("plan.json"))["script"];
+    assert_eq!(script["operations"][0]["value"]["id"], shop.lost_order());
+    replace_in(&shop.project.path().join("shop.py"), "RESENDS = False", "RESENDS = True");
+    let replay = format!("replay {} --allow-commands", campaign.join(folder).display());
+    run_in(shop.project.path(), &replay).expect_code(0);
+}
