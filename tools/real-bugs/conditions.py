@@ -172,5 +172,12 @@ def crashed_while_opening(run):
     return run.logged(r"opening the database\n(?:(?!the database is open|database error).*\n)*?opening the database")
 
 
-def wal_without_disk_errors(run):
-    return run.setting("journal_mode") in (None, "wal") and no_disk_errors(run)
+def may_be_unacknowledged(anomaly):
+    return "had been read" in anomaly["summary"] or any(operation["outcome"] == "info" for operation in anomaly["operations"])
+
+
+def wal_lost_acknowledged_commit(run):
+    """After a kill, all versions return a commit that was never synced or acknowledged. A power loss then removes it."""
+    if run.setting("journal_mode") not in (None, "wal") or run.had_disk_errors():
+        return False
+    return not run.had("power") or not any(map(may_be_unacknowledged, run.anomalies))

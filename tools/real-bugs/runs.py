@@ -129,7 +129,7 @@ def swarm(arguments, out, budget_s, is_last):
     """Runs `rashomon test ARGUMENTS` until the budget is used up, or `is_last(run)`. Returns the records and the CPU time."""
     shutil.rmtree(out, ignore_errors=True)
     out.mkdir(parents=True)
-    command = [RASHOMON, "test", *arguments, "--keep-going", "--for", "24h", "--no-shard", "--out", out]
+    command = [RASHOMON, "test", *arguments, "--keep-going", "--for", "24h", "--no-shard", "--shrink-time", "0s", "--out", out]
     if "--simulate" in arguments:
         command += ["--threads", "1"]
     records = []

@@ -1,4 +1,4 @@
-# Builds a server with one version of its library: `make target/redb-4.2.0`. The descriptions do that for the versions that they list.
+# Builds a server with one version of its library: `make target/redb-5.0.1`. The descriptions do that for the versions that they list.
 
 # The version is added to a copy of the sources.
 COPY_SOURCES = mkdir -p $@.sources && cp $^ $@.sources && cd $@.sources
@@ -23,7 +23,7 @@ target/fjall-%: fjall/Cargo.toml fjall/main.rs fjall/steps.rs $(RUST_MODULES)
 	cp $@.sources/release/fjall-server $@
 
 target/redb-%: redb/Cargo.toml redb/main.rs $(RUST_MODULES)
-	$(COPY_SOURCES) && echo 'redb = "=$*"' >> Cargo.toml && $(CARGO_BUILD)
+	$(COPY_SOURCES) && echo 'redb = "=$*"' >> Cargo.toml && $(CARGO_BUILD) $(if $(filter 4.%,$*),,--features compaction-modes)
 	cp $@.sources/release/redb-server $@
 
 # PySyncObj has no wheels, so `[install]` can't get it.

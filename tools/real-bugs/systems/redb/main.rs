@@ -64,10 +64,22 @@ impl Store {
 
     fn maintain(&self, path: &str) -> Result<(), Error> {
         let mut database = or_exit(self.database.write());
-        let result = if path == "/compact" { database.compact()? } else { database.check_integrity()? };
+        let result = if path == "/compact" { compact(&mut database)? } else { database.check_integrity()? };
         eprintln!("{path}: {result}");
         Ok(())
     }
+}
+
+#[cfg(feature = "compaction-modes")]
+fn compact(database: &mut Database) -> Result<bool, redb::CompactionError> {
+    use redb::CompactionMode::{Balanced, Maximum};
+    let mode: String = or_exit(setting("COMPACTION"));
+    database.compact(if mode == "maximum" { Maximum } else { Balanced })
+}
+
+#[cfg(not(feature = "compaction-modes"))]
+fn compact(database: &mut Database) -> Result<bool, redb::CompactionError> {
+    database.compact()
 }
 
 fn main() -> io::Result<()> {
