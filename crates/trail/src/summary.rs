@@ -94,8 +94,8 @@ impl Journey<'_> {
     fn missing_messages(&self, sample: &[&Event]) -> Option<String> {
         let receiver =
             |event: &Event| if let Action::Message(message) = &event.action { message.receiver } else { None };
-        let usual = sample.iter().filter(|event| event.node.is_some()).filter_map(|event| receiver(event));
-        let mut missing = BTreeSet::from_iter(usual);
+        let other_receivers = sample.iter().filter(|event| event.node.is_some()).filter_map(|event| receiver(event));
+        let mut missing = BTreeSet::from_iter(other_receivers);
         missing.retain(|node| !self.matches.iter().any(|found| found.event.nodes().any(|other| other == *node)));
         missing.retain(|node| self.is_recorded_completely(|event| receiver(event) == Some(*node)));
         let until = self.until();
@@ -167,10 +167,10 @@ impl Journey<'_> {
         for node in BTreeSet::from_iter(readers) {
             let is_own_call = |event: &Event| event.node == Some(node) && event.kind() == Kind::File;
             let own = Vec::from_iter(writes.iter().filter(|(event, _)| is_own_call(event)).map(|(_, call)| &call.path));
-            let mut usual =
+            let mut other_paths =
                 sample.iter().filter(|event| is_own_call(event)).filter_map(|event| Some(&file_call(event)?.path));
             let is_expected = |path: &&String| own.is_empty() || writes.iter().any(|(_, call)| call.path == **path);
-            let Some(path) = usual.find(|path| is_expected(path) && !own.contains(path)) else { continue };
+            let Some(path) = other_paths.find(|path| is_expected(path) && !own.contains(path)) else { continue };
             if self.is_recorded_completely(is_own_call) {
                 let crash = self.next_crash(node, *self.period.start());
                 let crash = crash.map(|fault| format!("; {} followed at {}", fault.name(), fault.started_at));
