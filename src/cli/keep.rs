@@ -71,7 +71,12 @@ pub(crate) fn run(args: &KeepArgs) -> Result<ExitCode, Failure> {
         let shrunk = match shrunk_before(&file, &signature) {
             Some(plan) => plan,
             None => match shrink(&*backend, &file.plan, Some(&saved), shrink_options, print_event) {
-                Ok(shrunk) => shrunk.plan,
+                Ok(shrunk) => {
+                    if shrunk.is_cut_short {
+                        errln!("shrinking ended early; a longer --time-budget may give a smaller test");
+                    }
+                    shrunk.plan
+                }
                 // After an edit the seed makes another run, but its variations may still fail.
                 Err(error) => {
                     errln!("{}", printable(&format!("the run was not shrunk: {error}")));

@@ -45,8 +45,11 @@ fn a_kept_failure_tests_the_checkout_that_it_is_in() {
     run_in(first, &test).expect_printed(0, &["did not come back", "the chance to miss it is at most 0."]);
     run_in(second, &test).expect_printed(1, &["was not charged", &format!("rashomon test {TEST} --count 1 --seed")]);
 
-    fs::write(second.join("nightly.toml"), format!("[[runs]]\nsystem = '{TEST}'\nseed = 1\nexpect = 'invalid'"))
-        .unwrap();
+    fs::write(
+        second.join("nightly.toml"),
+        format!("defaults.rate = 9\n[[runs]]\nsystem = '{TEST}'\nseed = 1\nexpect = 'invalid'"),
+    )
+    .unwrap();
     run_in(second, "campaign nightly.toml --jobs 1").expect_printed(0, &["as expected", TEST]);
     expect_errors_after_changes(second);
 }
@@ -72,16 +75,64 @@ fn expect_errors_after_changes(project: &Path) {
     run_in(project, &format!("test {TEST} --nemesis none")).expect_error(254, &["--nemesis can't be used"]);
 }
 
-#[test]
-fn a_slower_server_does_not_hide_a_kept_failure() {
+fn journal_project() -> Option<tempfile::TempDir> {
     if !cfg!(target_arch = "x86_64") || !has(&["python3"]) || !has_fuse() {
-        return;
+        return None;
     }
     let project = tempfile::tempdir().unwrap();
-    let project = project.path();
     for name in ["server.py", "journal.toml"] {
-        fs::copy(Path::new("examples/journal").join(name), project.join(name)).unwrap();
+        fs::copy(Path::new("examples/journal").join(name), project.path().join(name)).unwrap();
     }
+    Some(project)
+}
+
+#[test]
+fn a_write_between_two_faults_must_be_handled_in_time() {
+    let Some(project) = journal_project() else { return };
+    let project = project.path();
+    let test = r#"regression = 'set: lost elements'
+        system = './journal.toml'
+        reproduced = { failed = 8, runs = 8 }
+        checks = []
+        [plan]
+        environment = 'virtual-time'
+        workload = 'set'
+        nodes = 1
+        clients = 1
+        rate = 10
+        time_limit_ms = 3000
+        operation_deadline_ms = 1000
+        schedule = [
+            { at_ms = 100, duration_ms = 100, fault = { kill = { choice = 'one', nodes = [1] } } },
+            { at_ms = 2000, duration_ms = 100, fault = { kill = { choice = 'one', nodes = [1] } } },
+        ]
+        [plan.script]
+        clients = [{ node = 1, timeout_ms = 1000 }]
+        operations = [
+            '{"at_us":900000,"client":0,"f":"add","key":"s0","value":901}',
+            '{"at_us":950000,"client":0,"f":"add","key":"s0","value":902}',
+        ]
+        final_reads = ['{"f":"read","key":"s0","node":1}']"#;
+    fs::write(project.join("kept.toml"), test).unwrap();
+    let server = project.join("server.py");
+    let original = fs::read(&server).unwrap();
+    let reject = |condition| format!("if {condition}: return self.send_error(409)\n        os.write(");
+    for (old, new, exit_code) in [
+        ("\nrecover()", "\nimport time; time.sleep(3); recover()".into(), 2),
+        ("os.write(", reject("element > 900"), 2),
+        // A fix may reject one of the writes.
+        ("os.write(", reject("element == 902"), 0),
+    ] {
+        fs::write(&server, &original).unwrap();
+        replace_in(&server, old, &new);
+        run_in(project, "test kept.toml --threads 1 --count 2").expect_code(exit_code);
+    }
+}
+
+#[test]
+fn a_slower_server_does_not_hide_a_kept_failure() {
+    let Some(project) = journal_project() else { return };
+    let project = project.path();
     let search =
         "test ./journal.toml --simulate --nemesis power:unsynced --time-limit 2s --seed 1 --count 9 --threads 1";
     run_in(project, search).expect_code(1);
@@ -93,21 +144,23 @@ fn a_slower_server_does_not_hide_a_kept_failure() {
     replace_in(&project.join("server.py"), "self.respond(True)", "time.sleep(0.25); self.respond(True)");
     run_in(project, &test).expect_printed(1, &["set: lost elements"]);
     replace_in(&project.join("server.py"), "sleep(0.25)", "sleep(5)");
-    run_in(project, &test).expect_printed(2, &["the writes before the first fault succeeded"]);
+    run_in(project, &test).expect_printed(2, &["each write was handled before its fault"]);
 }
 
 #[test]
 fn a_test_with_random_operations_and_a_short_fault_passes_after_the_fix() {
     let Some(shop) = Shop::with_faults(&["partition"], "") else { return };
     let project = shop.project.path();
-    let test = "regression = 'invariant charged'\nsystem = './shop.toml'\nreproduced = { failed = 8, runs = 8 }\nchecks = []\n\
+    let test = "regression = 'invariant charged'\nsystem = './shop.toml'\nreproduced = { failed = 8, runs = 8 }\nchecks = ['operation place(id)']\n\
         roles = { n1 = 'api', n2 = 'worker' }\n[plan]\nenvironment = 'virtual-time'\nworkload = 'orders'\nnodes = 2\nclients = 2\n\
         rate = 15\ntime_limit_ms = 2000\noperation_deadline_ms = 1000\n\
-        schedule = [{ at_ms = 500, duration_ms = 400, fault = { kill = { choice = 'one', nodes = [2] } } }]";
+        schedule = [{ at_ms = 1600, duration_ms = 400, fault = { kill = { choice = 'one', nodes = [2] } } }]";
     fs::write(project.join("short.toml"), test).unwrap();
     run_in(project, "test short.toml --threads 1").expect_code(1);
     replace_in(&project.join("shop.py"), "RESENDS = False", "RESENDS = True");
     run_in(project, "test short.toml --threads 1").expect_code(0);
+    replace_in(&project.join("shop.toml"), "\nplace =", "\norder =");
+    run_in(project, "test short.toml").expect_error(254, &["operation place(id)"]);
 }
 
 #[test]

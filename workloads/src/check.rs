@@ -310,6 +310,8 @@ mod tests {
             }
             let checks = APPEND_TXN.check(&guaranteeing("serializable"), &history, &Options::default()).unwrap();
             assert!(checks.iter().all(|check| check.verification == Some(Verification::Verified)), "{checks:?}");
+            // The check of losses only gets the final reads, so it can't know that.
+            assert!(!format!("{checks:?}").contains("No read ever saw it"));
             checks.iter().filter(|check| check.is_broken() != Some(false)).map(|check| check.model).collect()
         };
         assert_eq!(broken([Some(&[1]), Some(&[1])]), [Model::SetFull]);

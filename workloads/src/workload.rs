@@ -50,6 +50,11 @@ pub trait Workload: Sync {
         true
     }
 
+    /// Its [custom](Call::Custom) operations, each with the names of its arguments: `place(id)`.
+    fn operation_signatures(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// What a system must offer to run the workload.
     fn requirements(&self) -> Requirements {
         Requirements::new(Interface::Objects, &[])

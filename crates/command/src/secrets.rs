@@ -13,7 +13,7 @@ use std::sync::LazyLock;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use memchr::memmem;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 /// The variables from which Rashomon itself reads credentials.
 pub const OWN_SECRETS: [&str; 5] = [
@@ -28,8 +28,9 @@ pub const OWN_SECRETS: [&str; 5] = [
 const SECRET_SUFFIXES: [&str; 9] =
     ["PASSWORD", "PASSWD", "_PASS", "SECRET", "TOKEN", "API_KEY", "ACCESS_KEY", "SECRET_KEY", "PRIVATE_KEY"];
 
-/// What is escaped in a query or a form (RFC 3986, section 2.3), and in a path.
-const URL_SETS: [&AsciiSet; 2] = [RESERVED, &RESERVED.remove(b'/')];
+/// What is escaped in a query or a form (RFC 3986, section 2.3), in a path, and by `encodeURIComponent` of JavaScript.
+const URL_SETS: [&AsciiSet; 3] =
+    [RESERVED, &RESERVED.remove(b'/'), &RESERVED.remove(b'!').remove(b'*').remove(b'\'').remove(b'(').remove(b')')];
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// Shorter parts of a secret often occur by chance.
@@ -68,12 +69,16 @@ impl Secrets {
             let is_path = value.starts_with('/') && Path::new(&value).exists();
             let secrets =
                 (is_secret_name(&name) && !is_path).then_some(value.as_str()).into_iter().chain(url_password(&value));
+            let decoded = url_password(&value).map(|password| percent_decode_str(password).decode_utf8_lossy());
             // Logs are quoted line by line.
-            let lines = secrets.flat_map(str::lines).map(str::trim);
+            let lines = secrets.chain(decoded.as_deref()).flat_map(str::lines).map(str::trim);
             for line in lines.filter(|line| is_distinctive(line)) {
                 forms.extend(escaped_forms(line));
                 forms.extend(base64_forms(line));
-                forms.extend(URL_SETS.iter().map(|set| utf8_percent_encode(line, set).to_string()));
+                for set in URL_SETS {
+                    let encoded = utf8_percent_encode(line, set).to_string();
+                    forms.extend([encoded.replace("%20", "+"), encoded]);
+                }
             }
         }
         let mut forms = Vec::from_iter(forms);
@@ -158,8 +163,24 @@ fn escaped_forms(secret: &str) -> impl Iterator<Item = String> + use<> {
     [secret.to_owned(), secret.replace('\'', r"'\''")].into_iter().flat_map(|text| {
         let json = text.replace('\\', r"\\").replace('"', "\\\"");
         let html = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;");
-        [text, json, html]
+        let go = with_unicode_escapes(&json, |char| "<>&".contains(char));
+        let python = with_unicode_escapes(&json, |char| !char.is_ascii());
+        let php = python.replace('/', r"\/");
+        [text, json, html, go, python, php]
     })
+}
+
+/// JSON allows `\u0026` for any character, and each library uses that for other ones.
+fn with_unicode_escapes(json: &str, is_escaped: fn(char) -> bool) -> String {
+    let mut escaped = String::new();
+    for char in json.chars() {
+        if is_escaped(char) {
+            escaped.extend(char.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")));
+        } else {
+            escaped.push(char);
+        }
+    }
+    escaped
 }
 
 /// The characters that only depend on the secret, for each of its three possible positions in a group of Base64. HTTP sends passwords like that.
@@ -216,6 +237,14 @@ mod tests {
         assert_eq!(serde_json::from_str::<String>(&secrets.mask(&json)).unwrap(), "*".repeat(10));
         for escaped in ["a%22b%3Cc%27d%5C", "a&quot;b&lt;c'd\\", "a\"b<c'\\''d\\"] {
             assert_eq!(secrets.mask(escaped), "*".repeat(escaped.len()));
+        }
+    }
+
+    #[test]
+    fn a_password_is_masked_as_common_libraries_send_it() {
+        let secrets = secrets(&[("DATABASE_URL", "postgres://me:a%26b%2F%C3%BC%20c%21@db")]);
+        for sent in ["a&b/ü c!", r"a\u0026b/ü c!", r"a&b/\u00fc c!", r"a&b\/\u00fc c!", "a%26b%2F%C3%BC+c!"] {
+            assert_eq!(secrets.mask(sent), "*".repeat(sent.len()));
         }
     }
 

@@ -76,6 +76,12 @@ impl Workload for CustomWorkload {
         operation.reads == call.only_reads() && (operation.arguments.is_empty() || has_same_arguments)
     }
 
+    fn operation_signatures(&self) -> Vec<String> {
+        let arguments =
+            |operation: &OperationDefinition| Vec::from_iter(operation.arguments.keys().cloned()).join(", ");
+        self.definition.operations.iter().map(|(name, operation)| format!("{name}({})", arguments(operation))).collect()
+    }
+
     /// Each timeout is an unknown outcome, and the search knows too little about the model to rule them out quickly.
     fn timeout(&self, _: Role, max: Duration) -> Duration {
         max

@@ -25,6 +25,12 @@ impl Roles {
     /// One of our own sentences, with the [name](Self::name) of each node. Paths and quoted words stay as they are.
     #[must_use]
     pub fn add_to(&self, text: &str) -> String {
+        // Lines that begin with a bar quote a log.
+        let name_nodes = |line: &str| if line.starts_with('|') { line.into() } else { self.add_to_line(line) };
+        text.split_inclusive('\n').map(name_nodes).collect()
+    }
+
+    fn add_to_line(&self, text: &str) -> String {
         let ends_word = |char: char| " (),;:{}".contains(char);
         let mut named = String::new();
         for part in text.split_inclusive(ends_word) {
@@ -51,5 +57,6 @@ mod tests {
         let named = roles.add_to("n1, n10 (n1) \"n1\" nodes/n1/node.log n1.");
         assert_eq!(named, "db n1, n10 (db n1) \"n1\" nodes/n1/node.log db n1.");
         assert_eq!(roles.add_to(&named), named);
+        assert_eq!(roles.add_to("n1 logged:\n| n1 is down"), "db n1 logged:\n| n1 is down");
     }
 }

@@ -146,6 +146,15 @@ impl Outcome {
         };
         code.or_else(|| reason.contains(ErrorCode::Timeout.as_str()).then_some(ErrorCode::Timeout))
     }
+
+    /// Whether the request never reached its node. Client programs pass on the error of their library instead of a code.
+    #[must_use]
+    pub fn was_not_sent(&self) -> bool {
+        let Self::Fail(reason) = self else { return false };
+        self.error_code() == Some(ErrorCode::NotSent)
+            || reason.contains("ECONNREFUSED")
+            || reason.to_ascii_lowercase().contains("connection refused")
+    }
 }
 
 /// Why an operation did not succeed. In a history, the code of a `fail` is the part of its reason before the first colon:

@@ -60,6 +60,7 @@ fn long_runs_have_small_reports() {
         may_have_earlier_data: false,
         not_tested: Vec::new(),
         exits_and_restarts: Vec::new(),
+        roles: [].into(),
         log_lines: Vec::new(),
         bisection: None,
         replay: None,

@@ -1,5 +1,6 @@
 //! Turns a failure into a regression test: chooses a plan whose variations bring it back, and measures how often they do.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -27,6 +28,8 @@ const WANTED_FAILURES: u64 = 8;
 const MIN_FAILURES: u64 = 3;
 /// The shortest time in which a generator sends enough requests.
 const MIN_GENERATED_MS: u64 = 2_000;
+/// How much longer a restart may take after an edit.
+const SPARE_RESTART_MS: u64 = 3_000;
 
 /// A failure that should become a test.
 pub struct Keeper<'a> {
@@ -159,11 +162,21 @@ impl Keeper<'_> {
     }
 }
 
-/// Gives the operations of a script more time before the first fault, so that the test still works if the server gets slower.
+/// Gives the writes of a script more time before the next fault, so that the test still works if the server gets slower.
 fn with_spare_time(plan: &Plan) -> Plan {
-    let first_fault_ms = plan.schedule.entries.iter().map(|entry| entry.at_ms).min();
-    let Some(first_fault_ms) = first_fault_ms.filter(|_| plan.script.is_some()) else { return plan.clone() };
-    let mut plan = moved(plan, |ms| if ms < first_fault_ms { ms } else { ms + plan.operation_deadline_ms });
+    let Some(script) = &plan.script else { return plan.clone() };
+    let faults = &plan.schedule.entries;
+    let mut delays_ms = BTreeMap::new();
+    for write in script.operations.iter().filter(|operation| operation.call.is_write()) {
+        let due_ms = write.at_us / 1000;
+        let (earlier, later): (Vec<_>, Vec<_>) = faults.iter().partition(|fault| fault.at_ms <= due_ms);
+        let Some(next_ms) = later.iter().map(|fault| fault.at_ms).min() else { continue };
+        if earlier.iter().all(|fault| fault.end_ms() <= due_ms) {
+            let restart_ms = if earlier.is_empty() { 0 } else { SPARE_RESTART_MS };
+            delays_ms.insert(next_ms, plan.operation_deadline_ms + restart_ms);
+        }
+    }
+    let mut plan = moved(plan, |ms| ms + delays_ms.range(..=ms).map(|(_, delay_ms)| delay_ms).sum::<u64>());
     for client in plan.script.iter_mut().flat_map(|script| &mut script.clients) {
         client.timeout_ms = client.timeout_ms.max(plan.operation_deadline_ms);
     }

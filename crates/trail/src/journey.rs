@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
 
+use memchr::memmem;
 use rashomon_core::{NodeId, Time};
-use rashomon_events::{Action, Event, FileCall, FileChange, Kind, Message};
-use rashomon_history::Operation;
+use rashomon_events::{Action, Content, Event, FileCall, FileChange, Kind, Message};
+use rashomon_history::{Operation, Outcome};
 use rashomon_nemesis::FaultKind;
 use rashomon_verdict::statistics::FaultInterval;
 use rashomon_verdict::{Anomaly, Trail};
@@ -16,7 +17,7 @@ use crate::subject::{Subject, operations_of};
 
 /// How long a message may still wait after a fault, until TCP sends it again.
 const RETRANSMISSION_US: u64 = 1_000_000;
-/// How long after a violation the removal of a file is still shown.
+/// How long after a violation or a restart the removal or repair of a file is still shown.
 const CLEANUP_US: u64 = 1_000_000;
 
 /// An event that has the value.
@@ -144,6 +145,26 @@ impl<'a> Journey<'a> {
             }
         }
         None
+    }
+
+    /// How the node changed the length of the file of this write when it started after a crash. That is how servers repair a torn log.
+    pub(crate) fn repair_after(&self, crash: &FaultInterval, write: &Event) -> Option<&'a Event> {
+        let path = &file_call(write)?.path;
+        let restarted_at = crash.ended.filter(|_| write.node.is_some_and(|node| is_crash_of(crash, node)))?;
+        let later = self.tracer.between(crash.started_at..=restarted_at.plus_micros(CLEANUP_US)).iter();
+        let is_repair = |call: &FileCall| call.path == *path && matches!(call.change, FileChange::Resize { .. });
+        later.filter(|event| event.node == write.node).find(|event| file_call(event).is_some_and(is_repair))
+    }
+
+    /// If the write has failed: the first message with its error while it ran. Another node than the responder may have sent it.
+    pub(crate) fn first_rejection(&self) -> Option<&'a Event> {
+        let writer = self.subject.writer;
+        let Outcome::Fail(reason) = &writer.outcome else { return None };
+        let has_reason =
+            |content: &Content| !reason.is_empty() && memmem::find(&content.start, reason.as_bytes()).is_some();
+        let sent_at = self.messages().next()?.0.time;
+        let mut during = self.tracer.between(sent_at..=writer.completed?).iter();
+        during.find(|event| event.kind() == Kind::Message && event.content().is_some_and(has_reason))
     }
 
     /// The calls of the same node after this event, up to `end`.

@@ -11,6 +11,8 @@ const MAX_GAP: usize = 96;
 /// What text formats put around a number. `$3` and `*3` are lengths in the protocol of Redis, and `_` begins our padding.
 const BEFORE_NUMBER: &[u8] = b" \t\n\"'=:,[(/|";
 const AFTER_NUMBER: &[u8] = b" \t\r\n\"',])}_&;|\\\0";
+/// Headers begin with the name and the version of their protocol, such as `HTTP/1.1` or `NATS/1.0`.
+const HEADERS_VERSION: &str = "/1.";
 /// So many bytes on each side show whether a match is in random data.
 const SAMPLE_BYTES: usize = 24;
 
@@ -50,17 +52,30 @@ impl Pattern {
         })
     }
 
+    /// Whether the bytes have the value and its key anywhere. Then a trail must not say that they lack it.
+    pub(crate) fn may_be_in(&self, bytes: &[u8]) -> bool {
+        let has = |text: &str| {
+            let mut found = occurrences(bytes, 0..bytes.len(), text);
+            found.any(|found| !neighbors(bytes, &found).iter().flatten().any(u8::is_ascii_digit))
+        };
+        !self.is_distinctive() && has(&self.key) && has(&self.value)
+    }
+
     /// Where the value of a key may be.
     fn ranges_for_value(&self, bytes: &[u8], key: &Range<usize>) -> Vec<Range<usize>> {
         if let Some(assignments) = assignments_before(bytes, key.start) {
             return vec![assignments];
         }
         let near = self.until_next_key(bytes, key.end);
-        let Some(version) = occurrences(bytes, near.clone(), " HTTP/1.").next() else { return vec![near] };
-        // The headers between the path and the body have numbers of their own.
+        let follows_name = |version: &Range<usize>| bytes[version.start - 1].is_ascii_uppercase();
+        let version = occurrences(bytes, near.clone(), HEADERS_VERSION).find(follows_name);
+        let Some(version) = version else { return vec![near] };
+        // The headers between the key and the body have numbers of their own.
         let blank_line = occurrences(bytes, version.end..bytes.len(), "\r\n\r\n").next();
         let body = blank_line.map(|blank_line| self.until_next_key(bytes, blank_line.end));
-        body.into_iter().chain(std::iter::once(key.end..version.start)).collect()
+        // The path of a URL may have the value, too. Words behind it are sizes.
+        let path_end = occurrences(bytes, key.end..version.start, " ").next().map_or(key.end, |space| space.start);
+        body.into_iter().chain(std::iter::once(key.end..path_end)).collect()
     }
 
     /// A batch has several keys, which only differ in their number. A list of numbers may be of any length.
@@ -122,8 +137,10 @@ fn is_number(bytes: &[u8], found: &Range<usize>) -> bool {
     let [before, after] = neighbors(bytes, found);
     let is_delimited = before.is_some_and(|byte| BEFORE_NUMBER.contains(&byte))
         && after.is_none_or(|byte| AFTER_NUMBER.contains(&byte));
+    // A file may have a checksum right behind the body of a message.
+    let is_body = bytes[..found.start].ends_with(b"\r\n\r\n") && after.is_some_and(|byte| !byte.is_ascii_graphic());
     let is_padded = after == Some(b'_') && !before.is_some_and(|byte| byte.is_ascii_digit());
-    is_delimited || is_padded || follows_its_length(bytes, found)
+    is_delimited || is_body || is_padded || follows_its_length(bytes, found)
 }
 
 /// Compressed and encrypted data has each short word by chance. Half of its bytes have the highest bit set, and hardly any is zero.
@@ -154,6 +171,9 @@ mod tests {
             ("\x0a\x02r1\x103\x18", false),
             ("PUT /r1 HTTP/1.1\r\ncontent-length: 1\r\n\r\n3", true),
             ("PUT /r1 HTTP/1.1\r\ncontent-length: 3\r\n\r\n100", false),
+            ("PUT /r1/3 HTTP/1.1\r\n\r\n", true),
+            (&format!("HPUB r1 {:x<60} 54 55\r\nNATS/1.0\r\n{:x<40}: 9\r\n\r\n3\r\n", "inbox", "header"), true),
+            ("HPUB r1 inbox 3 5\r\nNATS/1.0\r\nheader: 3\r\n\r\n10\r\n", false),
             ("set r1 5; set r2 3", false),
             ("set r12 3", false),
             ("UPDATE t SET v = 3 WHERE k = 'r1'", true),

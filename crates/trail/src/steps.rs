@@ -133,7 +133,11 @@ impl Journey<'_> {
         events.extend(&during[during.len().saturating_sub(MAX_OF_OTHER_KINDS)..]);
         let writes = self.first_writes();
         events.extend(writes.iter().filter_map(|(write, _)| self.removal_of(write)).take(MAX_OF_OTHER_KINDS));
+        events.extend(self.first_rejection());
         if self.matches.iter().all(|found| found.event.kind() != Kind::Loss) {
+            for fault in faults {
+                events.extend(writes.iter().find_map(|(write, _)| self.repair_after(fault, write)));
+            }
             let losses = faults
                 .iter()
                 .filter(|it| it.has_halted_nodes())

@@ -26,7 +26,14 @@ impl<'a> Subject<'a> {
         let failed = in_witness.iter().find(|subject| matches!(subject.writer.outcome, Outcome::Fail(_)));
         let subject = failed.or_else(|| Self::missed_in_cycle(anomaly, &in_witness)).cloned();
         let subject = subject.or_else(|| Self::in_reads(anomaly, &witness, operations));
-        subject.or_else(|| Self::most_specific(in_witness.into_iter().rev(), operations))
+        let subject = subject.or_else(|| Self::most_specific(in_witness.into_iter().rev(), operations));
+        subject.or_else(|| Self::quoted_in(&anomaly.explanation, operations))
+    }
+
+    /// For a witness that only reads, such as a watch. Its explanation has other numbers, too, but writes a value as `k1 = "54"`.
+    fn quoted_in(explanation: &str, operations: &'a [Operation]) -> Option<Self> {
+        let mut subjects = operations.iter().flat_map(Self::written_by);
+        subjects.find(|it| explanation.contains(&format!(" {} = {:?}", it.pattern.key, it.pattern.value)))
     }
 
     /// The write that a transaction of the cycle has not seen.

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_core::{NodeId, Time};
-use rashomon_events::{Action, Event, Kind, Message};
+use rashomon_events::{Action, Content, Event, Kind, Message};
 use rashomon_history::Outcome;
 use rashomon_nemesis::FaultKind;
+use rashomon_verdict::clipped;
 use rashomon_verdict::statistics::FaultInterval;
 
 use crate::history::responder;
@@ -16,6 +17,7 @@ use crate::subject::Subject;
 /// So many other values show where values can be recognized at all. Each is followed for this long.
 const SAMPLE_VALUES: usize = 8;
 const SAMPLE_US: u64 = 2_000_000;
+const MAX_ERROR_CHARS: usize = 80;
 
 const NEEDS_VIRTUAL_TIME: &str = "Only the logs were searched. With --simulate, messages and files are searched, too.";
 
@@ -43,9 +45,11 @@ impl Journey<'_> {
         let outcome = match writer.outcome {
             Outcome::Ok(_) => "and got a response".into(),
             Outcome::Fail(ref reason) => {
-                format!("and the operation failed ({})", rashomon_verdict::clipped(reason, 80))
+                format!("and the operation failed ({})", clipped(reason, MAX_ERROR_CHARS))
             }
-            Outcome::Info(_) => "and never learned the outcome".to_owned(),
+            Outcome::Info(ref reason) => {
+                format!("and never learned the outcome ({})", clipped(reason, MAX_ERROR_CHARS))
+            }
         };
         format!("A client sent {}{target} at {}, {outcome}.", pattern.value, writer.invoked)
     }
@@ -97,7 +101,7 @@ impl Journey<'_> {
         let other_receivers = sample.iter().filter(|event| event.node.is_some()).filter_map(|event| receiver(event));
         let mut missing = BTreeSet::from_iter(other_receivers);
         missing.retain(|node| !self.matches.iter().any(|found| found.event.nodes().any(|other| other == *node)));
-        missing.retain(|node| self.is_recorded_completely(|event| receiver(event) == Some(*node)));
+        missing.retain(|node| self.certainly_lacks_value(|event| receiver(event) == Some(*node)));
         let until = self.until();
         (!missing.is_empty()).then(|| {
             format!("No single message to {} has it{until}, although other values went there.", self.names(missing))
@@ -171,7 +175,8 @@ impl Journey<'_> {
                 sample.iter().filter(|event| is_own_call(event)).filter_map(|event| Some(&file_call(event)?.path));
             let is_expected = |path: &&String| own.is_empty() || writes.iter().any(|(_, call)| call.path == **path);
             let Some(path) = other_paths.find(|path| is_expected(path) && !own.contains(path)) else { continue };
-            if self.is_recorded_completely(is_own_call) {
+            let has_path = |event: &Event| file_call(event).is_some_and(|call| call.path == *path);
+            if self.certainly_lacks_value(|event| is_own_call(event) && has_path(event)) {
                 let crash = self.next_crash(node, *self.period.start());
                 let crash = crash.map(|fault| format!("; {} followed at {}", fault.name(), fault.started_at));
                 let fact = format!(
@@ -195,13 +200,12 @@ impl Journey<'_> {
         if has_tls {
             limits.push("It can't be followed through the connections that use TLS.".to_owned());
         }
-        let form = if self.subject.pattern.is_distinctive() { "as text" } else { "as text next to its key" };
         for (is_of_kind, place, carrier) in
             [(is_between_nodes, "between the nodes", "message"), (is_write, "into files", "write")]
         {
             let mut recognized = self.matches.iter().map(|found| found.event).chain(sample.iter().copied());
             if during.iter().any(is_of_kind) && !recognized.any(is_of_kind) {
-                limits.push(format!("It can't be followed {place}: no {carrier} has a value {form}."));
+                limits.push(format!("It can't be followed {place}: Rashomon recognizes no value in any {carrier}."));
             }
         }
         limits
@@ -222,10 +226,11 @@ impl Journey<'_> {
         events
     }
 
-    /// Only then does it mean something that none of these events has the value.
-    fn is_recorded_completely(&self, is_selected: impl Fn(&Event) -> bool) -> bool {
+    /// Whether these events were recorded completely, and have nothing that may be the value in a form that we don't know.
+    fn certainly_lacks_value(&self, is_selected: impl Fn(&Event) -> bool) -> bool {
         let selected = self.tracer.between(self.period.clone()).iter().filter(|event| is_selected(event));
-        self.tracer.events.omissions.is_empty() && selected.filter_map(Event::content).all(|content| !content.is_cut)
+        let lacks_value = |content: &Content| !content.is_cut && !self.subject.pattern.may_be_in(&content.decoded());
+        self.tracer.events.omissions.is_empty() && selected.filter_map(Event::content).all(lacks_value)
     }
 
     fn until(&self) -> &'static str {

@@ -87,6 +87,9 @@ fn a_write_is_only_missed_if_it_would_have_been_recognized() {
     );
     assert_says(vec![write(1, b"\x01"), request(b"r1=3"), write(12, b"\x03")], "can't be followed into files");
     assert_says(vec![request(b"\x17\x03\x03 r1=3")], "TLS");
+    let far_from_key = format!("r1 {:x<200} 3", "");
+    let list = vec![write(1, b"r1=1"), request(b"r1=3"), write(12, far_from_key.as_bytes())];
+    assert!(!summary(list).contains("this one"));
     let mut large = write(12, b"...");
     large.content_mut().unwrap().is_cut = true;
     assert!(!summary(vec![write(1, b"r1=1"), request(b"r1=3"), large]).contains("this one"));

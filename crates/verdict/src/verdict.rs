@@ -81,6 +81,9 @@ pub struct VerdictFile {
     /// The digest of each container image that nodes ran from, by its name in the description.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub images: BTreeMap<String, String>,
+    /// The role or service of each node, by names such as `n4`. Empty if all nodes are alike.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub roles: BTreeMap<String, String>,
     /// The verdict of the run.
     pub verdict: Verdict,
     /// The result in one sentence that needs no background: `6,507 of 10,096 acknowledged elements were lost`.

@@ -164,6 +164,7 @@ impl Executor {
         let is_substitute = |node: &NodeId| !fault.has_fixed_targets() && fault.targets(Some(*node), size) == targets;
         let target = match leader {
             _ if !fault.wants_leader() => description,
+            Some(node) if size == 1 => description.replace(NodeGroup::Leader.name(), &node.to_string()),
             Some(node) => format!("{description} ({node})"),
             None => match NodeId::all(size).find(is_substitute) {
                 Some(node) => description.replace(NodeGroup::Leader.name(), &node.to_string()),

@@ -42,6 +42,7 @@ pub(super) fn page(
         may_have_earlier_data: false,
         not_tested: Vec::new(),
         exits_and_restarts: Vec::new(),
+        roles: [].into(),
         log_lines: Vec::new(),
         bisection: None,
         replay: None,

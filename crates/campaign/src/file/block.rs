@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use rashomon_plan::is_version;
+use rashomon_run::regression_file::is_regression_test;
 
 use super::value::{Key, Options, Value, alternatives, number, product, text, unknown_key};
 use super::{Problem, Reader};
@@ -58,6 +59,15 @@ impl Reader {
             })
         };
         kept.into_iter().map(combination).collect()
+    }
+
+    /// Whether each system of a block is the file of a regression test.
+    pub(super) fn has_only_regression_tests(&self, block: &Entries<'_, '_>) -> bool {
+        let Some(Ok(systems)) = block.get(SYSTEM).map(|(_, value)| alternatives(SYSTEM, value)) else { return false };
+        systems.iter().flatten().all(|system| match &system.value {
+            OptionValue::Text(path) => is_regression_test(&self.folder.join(path).to_string_lossy()),
+            OptionValue::Flag(_) => false,
+        })
     }
 
     /// Every combination of the options in these entries. The system is the first option, if there is one.

@@ -6,6 +6,7 @@ mod problem;
 mod value;
 
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rashomon_plan::parse_duration;
@@ -43,6 +44,8 @@ struct Reader {
     /// The options of `rashomon test`.
     options: Vec<&'static str>,
     default_seed: u64,
+    /// It contains the campaign file.
+    folder: PathBuf,
 }
 
 impl CampaignFile {
@@ -52,7 +55,8 @@ impl CampaignFile {
     /// The mistakes, with line and column.
     pub fn parse(text: &str, path: &str, default_seed: u64) -> Result<Self, FileError> {
         let mut problems = Vec::new();
-        let file = read(text, &Reader { options: RunArgs::names(), default_seed }, &mut problems);
+        let folder = Path::new(path).with_file_name("");
+        let file = read(text, &Reader { options: RunArgs::names(), default_seed, folder }, &mut problems);
         if problems.is_empty() { Ok(file) } else { Err(FileError::new(path, text, problems)) }
     }
 }
@@ -89,6 +93,10 @@ fn read(source: &str, reader: &Reader, problems: &mut Vec<Problem>) -> CampaignF
     }
     for (at, block) in runs {
         let mut entries = defaults.clone();
+        if reader.has_only_regression_tests(&block) {
+            // A default for a setting could hide the bug, and their files have all other options.
+            entries.retain(|name, _| *name == "binary" || !reader.options.contains(name));
+        }
         entries.extend(block);
         match reader.combinations(&entries, at) {
             Ok(combinations) => file.combinations.extend(combinations),

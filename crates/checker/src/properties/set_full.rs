@@ -226,11 +226,14 @@ fn report_lost(run: &mut Run<'_>, element: &Element<'_>) {
     let Element { known, missed, last_observed, .. } = *element;
     let key = run.operation(known).call.key();
     let never_read = |key: &Key| Claim::NeverRead { key: key.clone(), element: element.value.clone() };
-    let claims = key.filter(|_| last_observed == NONE).map(never_read).into_iter().collect();
+    // Workloads with transactions only pass their final reads to this check, so earlier reads may have seen the element.
+    let has_all_reads = !run.operation(missed).is_final;
+    let claims = key.filter(|_| last_observed == NONE && has_all_reads).map(never_read).into_iter().collect();
     run.violation_with_claims(AnomalyKind::Lost, key, &[known, missed], claims, |describer| {
         let was = describe_miss(describer, element, missed);
         let observed = match last_observed {
-            NONE => "No read ever saw it.".to_owned(),
+            NONE if has_all_reads => "No read ever saw it.".to_owned(),
+            NONE => "That was a final read.".to_owned(),
             observed if observed == known => "No read saw it afterwards.".to_owned(),
             observed => format!("The last that saw it: {}.", describer.whole(observed)),
         };

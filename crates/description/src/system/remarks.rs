@@ -139,7 +139,7 @@ fn wrong_failures(description: &Description, run: &FinishedRun, anomalies: &[Ano
         (Outcome::Fail(_), Protocol::Http) => {
             !operation.call.only_reads() && operation.outcome.error_code() != Some(ErrorCode::NotSent)
         }
-        (Outcome::Fail(_), Protocol::Process) => !operation.call.only_reads(),
+        (Outcome::Fail(_), Protocol::Process) => !operation.call.only_reads() && !operation.outcome.was_not_sent(),
         _ => false,
     };
     let mut suspects: Vec<&Operation> = witness(run, anomalies).filter(|operation| is_suspect(operation)).collect();

@@ -54,6 +54,7 @@ impl RunVerdict {
             witness: anomalies.first().map(|anomaly| anomaly.operations.clone()).unwrap_or_default(),
             checkers: [checkers, idle_checks].concat(),
             anomalies,
+            roles: [].into(),
             log_lines: Vec::new(),
             bisection: None,
             replay: None,

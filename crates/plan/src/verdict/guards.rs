@@ -11,6 +11,7 @@ use super::client_guards::{
 };
 use super::missed_files::power_reached_data;
 use super::outages::responded_between_faults;
+use super::scripted_writes::writes_came_in_time;
 use crate::{Divergence, Environment, FinishedRun, Hosts, Plan};
 
 /// The share of all requests that must succeed, in percent: a cluster that is down for most of the run shows nothing.
@@ -21,7 +22,7 @@ pub(super) const MIN_ACKNOWLEDGED: u64 = 50;
 const SMALL_RUN_PART: u64 = 10;
 /// The minimum number of operations that must succeed during faults: fewer say nothing about the effect of a fault.
 const MIN_DURING_FAULTS: usize = 10;
-const MAX_CALL_CHARS: usize = 80;
+pub(super) const MAX_CALL_CHARS: usize = 80;
 const MAX_ERROR_CHARS: usize = 200;
 
 /// All guards of a run, in the order of the report.
@@ -82,9 +83,7 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
     if plan.script.is_none() {
         guards.extend(a_write_succeeded(operations).map(coverage));
     }
-    if plan.script.as_ref().is_some_and(|script| script.sends_all) {
-        guards.push(coverage(first_writes_succeeded(operations, faults)));
-    }
+    guards.extend(writes_came_in_time(run, faults).map(coverage));
     guards.push(no_unexpected_exits(run));
     guards.extend(responded_after_disk_faults(run));
     // A long run only keeps a sample of its operations. A shrunk run only has the requests that lead to its failure.
@@ -98,18 +97,6 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
     }
     guards.push(final_reads_succeeded(run));
     guards
-}
-
-/// A regression test may only have one write. If the server has become so slow that the fault comes first, nothing can be lost.
-/// Later writes may fail, because a fix may reject them.
-fn first_writes_succeeded(operations: &[Operation], faults: &[FaultInterval]) -> Guard {
-    let first_fault_at = faults.iter().map(|fault| fault.started_at).min().unwrap_or(Time::MAX);
-    let mut writes =
-        operations.iter().filter(|operation| operation.call.is_write() && operation.invoked < first_fault_at);
-    let failed = writes.find(|write| !matches!(write.outcome, Outcome::Ok(_)));
-    let detail =
-        failed.map(|write| format!("`{}` did not; it may need more time", shortened(&write.call, MAX_CALL_CHARS)));
-    guard("the writes before the first fault succeeded", failed.is_none(), detail.unwrap_or_default())
 }
 
 /// Whether a fault of another kind does not make up for this one: the user has chosen it, or it has only halted idle nodes.

@@ -7,6 +7,7 @@ mod missed_files;
 mod not_tested;
 mod outages;
 mod replicas;
+mod scripted_writes;
 
 use std::time::Duration;
 

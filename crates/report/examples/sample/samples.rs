@@ -179,6 +179,7 @@ fn verdict(statistics: &Statistics, witness: Vec<OperationRecord>) -> VerdictFil
         may_have_earlier_data: false,
         not_tested: Vec::new(),
         exits_and_restarts: Vec::new(),
+        roles: [].into(),
         log_lines: Vec::new(),
         bisection: None,
         replay: None,

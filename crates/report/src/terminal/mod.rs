@@ -4,6 +4,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use rashomon_core::{NodeEventKind, Time};
+use rashomon_events::Roles;
 use rashomon_verdict::describe::{between, bytes, clip, count, counted, duration, ellipsis, process_of};
 use rashomon_verdict::statistics::{FaultAvailability, Quantiles, Statistics, fault_name};
 use rashomon_verdict::{
@@ -12,6 +13,9 @@ use rashomon_verdict::{
 };
 
 use wrap::wrap;
+
+/// Of the name of a node with its role.
+const MAX_ORIGIN_CHARS: usize = 18;
 
 /// Options of [`terminal_summary`].
 #[derive(Clone, Copy, Debug)]
@@ -28,8 +32,9 @@ pub struct TerminalOptions<'a> {
 #[must_use]
 pub fn terminal_summary(file: &VerdictFile, options: &TerminalOptions<'_>) -> String {
     let mut summary = Summary::new(options);
+    summary.roles.0.extend(file.roles.iter().filter_map(|(node, role)| Some((node.parse().ok()?, role.clone()))));
     summary.headline(file);
-    summary.paragraph(&clip(&printable_lines(&file.reason), 1500), "  ");
+    summary.paragraph(&clip(&printable_lines(&summary.roles.add_to(&file.reason)), 1500), "  ");
     summary.remarks(&file.remarks);
     summary.witness(file);
     if let Some(trail) = file.anomalies.first().and_then(|first| first.trail.as_ref()) {
@@ -98,11 +103,17 @@ struct Summary {
     text: String,
     color: bool,
     columns: usize,
+    roles: Roles,
 }
 
 impl Summary {
     fn new(options: &TerminalOptions<'_>) -> Self {
-        Self { text: String::new(), color: options.color, columns: options.columns.clamp(60, 100) }
+        Self {
+            text: String::new(),
+            color: options.color,
+            columns: options.columns.clamp(60, 100),
+            roles: Roles::default(),
+        }
     }
 
     fn line(&mut self, line: &str) {
@@ -122,7 +133,7 @@ impl Summary {
         };
         let word = self.styled(style, &file.verdict.as_str().to_uppercase());
         let indent = file.verdict.as_str().len() + 2;
-        let summary = wrap(&clip(&printable(&file.summary), 300), self.columns - indent);
+        let summary = wrap(&clip(&printable(&self.roles.add_to(&file.summary)), 300), self.columns - indent);
         self.line(&format!("{word}  {}", summary.join(&format!("\n{}", " ".repeat(indent)))));
         self.line("");
     }
@@ -202,7 +213,6 @@ impl Summary {
     }
 
     fn trail(&mut self, trail: &Trail) {
-        const MAX_ORIGIN_CHARS: usize = 18;
         let title = self.styled(Style::Bold, &ellipsis(&printable(&trail.title), self.columns - 2));
         self.line(&format!("  {title}"));
         self.paragraph(&clip(&printable(&trail.summary), 1500), "  ");
@@ -236,8 +246,10 @@ impl Summary {
         self.line("");
         let title = self.styled(Style::Bold, "server logs at that time");
         self.line(&format!("  {title}"));
-        for LogLine { node, time_ns, text } in lines {
-            let start = format!("  {:<8}  {:<4}  ", time_ns.to_string(), ellipsis(&printable(node), 4));
+        let names = Vec::from_iter(lines.iter().map(|line| printable(&self.roles.add_to(&line.node))));
+        let width = names.iter().map(|name| name.chars().count()).max().unwrap_or(0).clamp(4, MAX_ORIGIN_CHARS);
+        for (LogLine { time_ns, text, .. }, name) in lines.iter().zip(names) {
+            let start = format!("  {:<8}  {:<width$}  ", time_ns.to_string(), ellipsis(&name, width));
             let columns = self.columns - start.chars().count();
             for (position, line) in wrap(&clip(&printable(text), 200), columns).iter().enumerate() {
                 let start = if position == 0 { start.clone() } else { " ".repeat(start.chars().count()) };
@@ -302,7 +314,10 @@ impl Summary {
             |event: &&NodeEvent| matches!(event.kind, NodeEventKind::ExcusedExit | NodeEventKind::UnclearExit);
         let (exits, mut restarts): (Vec<_>, Vec<_>) = events.iter().partition(is_exit);
         for (position, exit) in exits.iter().take(MAX_EXITS).enumerate() {
-            self.labelled(if position == 0 { "exits" } else { "" }, &clip(&printable(&exit.to_string()), 300));
+            self.labelled(
+                if position == 0 { "exits" } else { "" },
+                &clip(&printable(&self.roles.add_to(&exit.to_string())), 300),
+            );
         }
         if exits.len() > MAX_EXITS {
             self.labelled("", &format!("{} more in the report", exits.len() - MAX_EXITS));
@@ -311,7 +326,7 @@ impl Summary {
         restarts.sort_by_key(|&event| (&event.description, &event.node));
         for (position, alike) in restarts.chunk_by(|one, other| one.description == other.description).enumerate() {
             let nodes = Vec::from_iter(alike.iter().map(|event| format!("{} on {}", count(event.count), event.node)));
-            let text = format!("{}: {}", nodes.join(", "), alike[0].description);
+            let text = format!("{}: {}", self.roles.add_to(&nodes.join(", ")), alike[0].description);
             self.labelled(if position == 0 { "restarts" } else { "" }, &clip(&printable(&text), 300));
         }
     }
@@ -319,7 +334,10 @@ impl Summary {
     /// After a violation, the gaps of the run no longer matter.
     fn not_tested(&mut self, file: &VerdictFile) {
         for (position, gap) in file.not_tested.iter().filter(|_| file.verdict != Verdict::Invalid).enumerate() {
-            self.labelled(if position == 0 { "not tested" } else { "" }, &clip(&printable(gap), 300));
+            self.labelled(
+                if position == 0 { "not tested" } else { "" },
+                &clip(&printable(&self.roles.add_to(gap)), 300),
+            );
         }
     }
 

@@ -393,7 +393,7 @@ impl ClientLoop {
         loop {
             let outcome = workload.operation(&mut self.process, &mut self.client, call, timeout, false).await?;
             let may_resend = resend_until.is_some_and(|until| Instant::now() < until) && !stop.is_requested();
-            if !may_resend || outcome.error_code() != Some(ErrorCode::NotSent) {
+            if !may_resend || !outcome.was_not_sent() {
                 return Ok(outcome);
             }
             tokio::time::sleep(pause).await;

@@ -18,6 +18,7 @@ impl ObservedRun {
     pub(crate) fn collect_events(&mut self) {
         let events = &mut self.events;
         events.roles = roles(&self.run.plan);
+        self.verdict.roles = events.roles.0.iter().map(|(node, role)| (node.to_string(), role.clone())).collect();
         if self.run.plan.is_long() && self.verdict.verdict == Verdict::Valid {
             return events.omissions.push_str("A long run that is valid has no log lines here: see nodes/.\n");
         }

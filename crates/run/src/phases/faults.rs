@@ -66,7 +66,7 @@ impl Run<'_> {
             {
                 self.work_after_faults(ended_at.into_std()).await;
             }
-            if plan.script.is_some() && plan.has_invariants() {
+            if (plan.is_shrunk || plan.script.is_some()) && plan.has_invariants() {
                 // An invariant may wait for work in the background, which had this time in the run that was shrunk.
                 tokio::time::sleep(Duration::from_millis(rashomon_plan::AFTER_LAST_FAULT_MS)).await;
             }

@@ -35,6 +35,8 @@ const LINES_MAX: usize = 12;
 const LINES_OF_NODE_MAX: usize = 5;
 /// Lines that were written longer before or after an operation say little about it.
 const FARTHEST_NS: u64 = 1_000_000_000;
+/// With fewer restarts, all of them may have had the problem that a line is about.
+const MIN_RESTARTS: usize = 4;
 
 /// The events have the last lines of each log, up to this size.
 const EVENT_BYTES_MAX: usize = 8 << 20;
@@ -289,8 +291,9 @@ impl Log {
         (lines, dropped_until)
     }
 
-    /// The lines closest to any of these periods. Those of a new kind come first.
+    /// The lines closest to any of these periods. Those of a new kind come first, unless each restart writes them.
     fn around(&self, intervals: &[(Time, Time)], ordinary: &BTreeSet<u32>) -> Vec<CloseLine> {
+        let banners = self.kinds_of_all_restarts();
         let distance = |time: Time| {
             let to_interval =
                 |(from, to): &(Time, Time)| from.0.saturating_sub(time.0).max(time.0.saturating_sub(to.0));
@@ -303,7 +306,8 @@ impl Log {
                 if text.starts_with(START_MARK) {
                     return;
                 }
-                let is_ordinary = ordinary.contains(&log_line_kind(text.as_bytes()));
+                let kind = log_line_kind(text.as_bytes());
+                let is_ordinary = ordinary.contains(&kind) || banners.contains(&kind);
                 let line = LogLine { node: self.node.clone(), time_ns: time, text: shortened(text, CHARS_MAX) };
                 closest.push(CloseLine { is_ordinary, distance_ns: distance(time), line });
                 closest.sort_by_key(|close| (close.is_ordinary, close.distance_ns));
@@ -311,6 +315,23 @@ impl Log {
             },
         );
         closest
+    }
+
+    /// The kinds of lines that the node has written after each of several restarts, such as "loading the data".
+    fn kinds_of_all_restarts(&self) -> BTreeSet<u32> {
+        let mut starts: Vec<BTreeSet<u32>> = Vec::new();
+        let add = |line: Line| {
+            if line.text.starts_with(START_MARK) {
+                starts.push(BTreeSet::new());
+            } else if let Some(kinds) = starts.last_mut() {
+                kinds.insert(log_line_kind(line.text.as_bytes()));
+            }
+        };
+        self.for_each_line(|_| true, add);
+        if starts.len() <= MIN_RESTARTS {
+            return BTreeSet::new();
+        }
+        starts.into_iter().skip(1).reduce(|common, kinds| &common & &kinds).unwrap_or_default()
     }
 
     /// Visits the lines of the wanted times, without colors and secrets. What can't be read explains nothing, so errors only end it.
@@ -387,6 +408,16 @@ mod tests {
         fs::write(&log, "server 1\nserver 2\nlog is torn\n").unwrap();
         let sizes = vec![(Time(0), 9), (Time(20), 18), (Time(30), 30)];
         let all = vec![Log { node: "n1".into(), path: log.path().into(), sizes }];
+        let lines = Logs { all, ended_at: None, first_fault_at: Time(10) }.closest(&[(Time(20), Time(20))], |_| true);
+        assert_eq!(Vec::from_iter(lines.iter().map(|line| line.text.as_str())), ["log is torn"]);
+    }
+
+    #[test]
+    fn a_line_that_each_restart_writes_does_not_hide_a_rare_one() {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let text = "--- start 2 of n1 ---\nloading the data\n".repeat(9) + "log is torn\n";
+        fs::write(&log, &text).unwrap();
+        let all = vec![Log { node: "n1".into(), path: log.path().into(), sizes: vec![(Time(20), text.len() as u64)] }];
         let lines = Logs { all, ended_at: None, first_fault_at: Time(10) }.closest(&[(Time(20), Time(20))], |_| true);
         assert_eq!(Vec::from_iter(lines.iter().map(|line| line.text.as_str())), ["log is torn"]);
     }

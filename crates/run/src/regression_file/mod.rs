@@ -47,6 +47,8 @@ enum Check {
     Model(&'static str),
     Invariant(String),
     Log(String),
+    /// Models and invariants select operations by their names.
+    Operation(String),
 }
 
 fn checks(plan: &Plan) -> Vec<Check> {
@@ -54,6 +56,7 @@ fn checks(plan: &Plan) -> Vec<Check> {
     let mut checks = Vec::from_iter(models.iter().map(|check| Check::Model(check.model().name())));
     checks.extend(plan.invariant_names().into_iter().map(Check::Invariant));
     checks.extend(plan.system.info().fail_on_log.iter().cloned().map(Check::Log));
+    checks.extend(plan.workload.operation_signatures().into_iter().map(Check::Operation));
     checks
 }
 
@@ -63,6 +66,7 @@ impl Check {
             Self::Model(name) => format!("model {name}"),
             Self::Invariant(name) => format!("invariant {name}"),
             Self::Log(text) => format!("fail_on_log {text}"),
+            Self::Operation(signature) => format!("operation {signature}"),
         }
     }
 }

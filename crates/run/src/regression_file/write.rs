@@ -95,6 +95,8 @@ impl KeptFailure<'_> {
         let signature = &self.failure.signature;
         let may_have_failed = |check: &&Check| match check {
             Check::Model(_) => true,
+            // A script has its operations itself.
+            Check::Operation(_) => self.plan.script.is_none(),
             Check::Invariant(_) => check.name() == signature.as_str(),
             Check::Log(_) => signature.is_crash() || signature.as_str().starts_with("log:"),
         };

@@ -63,6 +63,9 @@ pub(super) fn diagram(checked: &ObservedRun) -> Option<Lamport> {
     let window = times().min()?..=times().max()?;
 
     let mut marks: Vec<Mark> = fault_marks(&run.history).into_iter().filter(|mark| window.contains(&mark.at)).collect();
+    for mark in &mut marks {
+        mark.label = checked.events.roles.add_to(&mark.label);
+    }
     for pair in shown.windows(2).filter(|pair| pair[1] > pair[0] + 1) {
         let label = format!("{} not shown", counted(pair[1] - pair[0] - 1, "message"));
         marks.push(Mark {

@@ -56,7 +56,7 @@ impl Faults {
                 loss if loss == Loss::default() && !has_written(node.id()) => {
                     format!("{} is off, and has not written to its data folder", node.id())
                 }
-                loss if loss == Loss::default() => format!("{} is off, and had synced everything", node.id()),
+                loss if loss == Loss::default() => format!("{} is off, and lost nothing", node.id()),
                 Loss { bytes, files, directory_changes } => format!(
                     "{} is off, and lost {} bytes in {} and {}",
                     node.id(),
@@ -69,7 +69,7 @@ impl Faults {
         if !nodes.iter().copied().any(has_written) {
             let nodes = list_nodes(nodes);
             return Err(NoEffect(format!(
-                "nothing was written to the data folder of {nodes}, and other files can't lose data"
+                "nothing was written to the data folder of {nodes} since the workload began, and other files can't lose data"
             ))
             .into());
         }

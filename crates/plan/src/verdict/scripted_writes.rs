@@ -1,0 +1,41 @@
+//! The guard of a regression test that has a script. It may only have one write. If the server has become so slow that the fault
+//! comes first, nothing can be lost.
+
+use rashomon_core::Time;
+use rashomon_history::{Operation, Outcome, shortened};
+use rashomon_verdict::Guard;
+use rashomon_verdict::statistics::FaultInterval;
+
+use super::guards::{MAX_CALL_CHARS, guard};
+use crate::{FinishedRun, ScriptedOperation};
+
+/// `None` for other runs.
+pub(super) fn writes_came_in_time(run: &FinishedRun, faults: &[FaultInterval]) -> Option<Guard> {
+    let script = run.plan.script.as_ref().filter(|script| script.sends_all)?;
+    let writes = Vec::from_iter(script.operations.iter().filter(|operation| operation.call.is_write()));
+    let succeeded = |write: &&ScriptedOperation| attempts(run, write).any(|it| matches!(it.outcome, Outcome::Ok(_)));
+    // A fix may reject a write. If the server rejects all of them, it may still be starting.
+    let may_reject = writes.iter().any(succeeded);
+    let missed = writes.iter().find(|write| !came_in_time(run, faults, write, may_reject));
+    let detail =
+        missed.map(|write| format!("`{}` was not; it may need more time", shortened(&write.call, MAX_CALL_CHARS)));
+    Some(guard("each write was handled before its fault", missed.is_none(), detail.unwrap_or_default()))
+}
+
+fn came_in_time(run: &FinishedRun, faults: &[FaultInterval], write: &ScriptedOperation, may_reject: bool) -> bool {
+    let due_ms = write.at_us / 1000;
+    let planned = &run.plan.schedule.entries;
+    let is_during_fault = planned.iter().any(|fault| (fault.at_ms..fault.end_ms()).contains(&due_ms));
+    let is_later = |fault: &&FaultInterval| planned.get(fault.number as usize).is_some_and(|it| it.at_ms > due_ms);
+    let next_fault_at = faults.iter().filter(is_later).map(|fault| fault.started_at).min().unwrap_or(Time::MAX);
+    let mut sent = attempts(run, write).filter(|it| it.invoked < next_fault_at && !it.outcome.was_not_sent());
+    sent.any(|attempt| match attempt.outcome {
+        Outcome::Ok(_) => true,
+        Outcome::Fail(_) => is_during_fault || may_reject,
+        Outcome::Info(_) => is_during_fault,
+    })
+}
+
+fn attempts<'a>(run: &'a FinishedRun, write: &'a ScriptedOperation) -> impl Iterator<Item = &'a Operation> {
+    run.operations().iter().filter(|operation| operation.call == write.call)
+}
