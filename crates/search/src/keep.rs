@@ -20,6 +20,9 @@ use crate::{Limits, VariationError, VariationOptions};
 const TRIAL_RUNS: u64 = 4;
 /// A plan is chosen as soon as this many of them have failed.
 const TRIAL_FAILURES: u64 = 2;
+/// The original plan only gets its turns when each smaller one has had this many variations, or after this part of the time.
+const HEAD_START_RUNS: u64 = 16;
+const HEAD_START_PART: u32 = 4;
 /// The rate is measured with other seeds, because the plan was chosen for its luck with these.
 const FIRST_TRIAL_SEED: u64 = 1_000_000;
 /// The measurement ends after so many failures. With more, a test would need only slightly fewer runs.
@@ -104,7 +107,14 @@ impl Keeper<'_> {
 
     /// The candidates take turns, the smallest one first.
     fn choose(&self, mut candidates: Vec<Candidate>, limits: &Limits) -> Result<Candidate, VariationError> {
+        let start = Instant::now();
+        let head_start = self.options.budget(self.backend.capabilities()) / HEAD_START_PART;
         for index in (0..candidates.len()).cycle() {
+            // The original is hard to read, and makes a slow test. A few unlucky seeds must not decide for it.
+            let is_original = index > 0 && index == candidates.len() - 1;
+            if is_original && candidates[0].rate.runs < HEAD_START_RUNS && start.elapsed() < head_start {
+                continue;
+            }
             let candidate = &mut candidates[index];
             let first = FIRST_TRIAL_SEED + candidate.rate.runs;
             let is_enough = |rate: Rate| rate.failed >= TRIAL_FAILURES;
