@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rashomon_report::describe::counted;
 use rashomon_report::statistics::{FaultCounts, OutcomeCounts};
 use rashomon_report::{Failure, KnownKind, LostWrites, Verdict};
-use rashomon_search::{Finding, KnownFindings, Occurrences, RunCounts, RunRecord, SeriesSummary};
+use rashomon_search::{Finding, KnownFindings, Occurrences, PropertyCounts, RunCounts, RunRecord, SeriesSummary};
 use serde::{Deserialize, Serialize};
 
 use crate::records::UNOBSERVED_FILES;
@@ -31,6 +31,9 @@ pub struct CombinationSummary {
     pub explanation: String,
     /// The consistency levels and properties that its runs have checked.
     pub checked: Vec<String>,
+    /// In how many runs each property was checked, and failed.
+    #[serde(default)]
+    pub properties: Vec<PropertyCounts>,
     /// The number of runs by result.
     pub runs: RunCounts,
     /// The first run with an unexpected violation. If there is none: the first without a verdict, the first invalid or the first unknown one.
@@ -94,6 +97,7 @@ impl CombinationSummary {
             first_seen: occurrences.max_by_key(|occurrence| &occurrence.started_at).cloned(),
             first_failure: failure.cloned(),
             checked: series.checked(),
+            properties: series.properties(),
             lost_writes: series.lost_writes(),
             not_tested: series.not_tested(),
             never_observed: series.never_observed(),

@@ -29,6 +29,7 @@ impl Description {
         if !self.name.starts_with(|c: char| c.is_ascii_lowercase()) || !self.name.chars().all(is_name) {
             return Err(format!("name is {:?}: use lower-case letters, digits, dashes and dots", self.name));
         }
+        self.check_test_commands()?;
         self.check_workloads()?;
         self.check_roles()?;
         self.check_faults()?;
@@ -58,8 +59,8 @@ impl Description {
         if let Some(nodes) = self.safe_nodes.iter().find(|nodes| !(self.min_nodes..=max_nodes).contains(nodes)) {
             return Err(format!("safe_nodes has {nodes}: each entry must be {} to {max_nodes}", self.min_nodes));
         }
-        if self.port == 0 {
-            return Err("port is 0: set it to the port on which a node serves clients".into());
+        if self.port == 0 && self.protocol != Protocol::None {
+            return Err("port is 0 or missing: set it to the port on which a node serves clients".into());
         }
         let fault_steps = self.fault_steps();
         let mut limits = self

@@ -43,6 +43,7 @@ mod process;
 mod protocol;
 mod rules;
 mod schema;
+mod sdk_output;
 pub mod stream;
 mod system;
 pub mod template;
@@ -55,8 +56,9 @@ pub use container_helper::exec_in_container;
 pub use description::{Description, DescriptionError, Protocol};
 pub use node_init::NodeInit;
 pub use outcome::{Certainty, short_reason};
-pub use process::provide_python_package;
+pub use process::{EXIT_CODES_OF_IO, provide_python_package};
 pub use protocol::NativeProtocol;
+pub use sdk_output::SDK_FOLDER;
 pub use system::DescribedSystem;
 
 #[cfg(test)]

@@ -44,6 +44,7 @@ impl Description {
         config: &ClientConfig,
     ) -> Result<Box<dyn Client>, SystemError> {
         let client: Box<dyn Client> = match &self.protocol {
+            Protocol::None => return Err("the description has no protocol".into()),
             Protocol::Process => Box::new(ProcessClient::new(self, tools, config)?),
             Protocol::Http => Box::new(HttpClient::new(self.http.as_deref().ok_or("there is no [http]")?, config)?),
             Protocol::Native(name) => return (NativeProtocol::find(protocols, name)?.client)(config),

@@ -17,7 +17,7 @@ use serde_json::Value;
 use crate::{
     CheckResult, ClientConfig, Cluster, Environment, FinishedRun, Future, HealthProbe, Host, Layout, Membership,
     NodeRole, NodeStatus, Plan, Rules, Setting, Settings, SetupCommand, Simulator, Sizes, StartTask, SystemError,
-    SystemRef, Violation,
+    SystemRef, TestCommands, Violation,
 };
 
 /// The abilities of a system. A system names those that it implements:
@@ -46,6 +46,8 @@ pub struct Abilities<'a> {
     pub inspector: Option<&'a dyn Inspector>,
     /// Adds invariants and guards to real runs.
     pub rules: Option<&'a dyn Rules>,
+    /// Needed for the workload [`TEST_COMMANDS`](crate::TEST_COMMANDS).
+    pub test_commands: Option<&'a dyn TestCommands>,
     /// Adds a check after a run in the sandbox.
     pub stored_data: Option<&'a dyn StoredData>,
     /// Needed for `--simulate`.
@@ -69,6 +71,7 @@ impl Default for Abilities<'_> {
             administration: None,
             inspector: None,
             rules: None,
+            test_commands: None,
             stored_data: None,
             simulator: None,
             planted_bugs: None,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rashomon_core::{NodeId, Time};
 use rashomon_history::{Call, History, Operation};
 use rashomon_verdict::lamport::Lamport;
-use rashomon_verdict::{Leadership, NodeEvent};
+use rashomon_verdict::{Gap, Guard, Leadership, NodeEvent, PropertyResult};
 
 use crate::{CheckResult, FinalState, MissedFiles, Plan, Streamed, Violation};
 
@@ -64,6 +64,8 @@ pub struct FinishedRun {
     pub damaged_nodes: Vec<DamagedNode>,
     /// Whether only the first process of each node was watched for crashes.
     pub is_untraced: bool,
+    /// What assertions and test commands have shown.
+    pub programs: ProgramResults,
 
     // Only in simulated runs.
     /// The first wrong request or response. It only counts if the run shows no other violation, since the harm to a client is
@@ -77,6 +79,21 @@ pub struct FinishedRun {
     pub error_codes: BTreeSet<String>,
     /// The messages between the nodes, if the run was traced.
     pub lamport: Option<Lamport>,
+}
+
+/// What the assertions and the test commands of the user have shown.
+#[derive(Default, serde::Serialize, serde::Deserialize)]
+pub struct ProgramResults {
+    /// The violations, and the checks that have passed after the faults or during them.
+    pub checks: Vec<CheckResult>,
+    /// One for each assertion and each command.
+    pub properties: Vec<PropertyResult>,
+    /// The conditions that they add to those of every run.
+    pub guards: Vec<Guard>,
+    /// What they did not test.
+    pub gaps: Vec<Gap>,
+    /// Whether any program was built with assertions. Most only name an assertion when they reach it.
+    pub has_sdk: bool,
 }
 
 /// A node in which faults have damaged files.
@@ -119,6 +136,7 @@ impl FinishedRun {
             bypassed_nodes: Vec::new(),
             damaged_nodes: Vec::new(),
             is_untraced: false,
+            programs: ProgramResults::default(),
             wrong_exchange: None,
             clients_started_at: Time::ZERO,
             ended_at: Time::ZERO,

@@ -37,6 +37,7 @@ mod settings;
 mod simulation;
 mod simulation_settings;
 mod system;
+mod test_commands;
 mod text;
 mod verdict;
 
@@ -52,7 +53,7 @@ pub use cluster::{Cluster, Host, Layout, SetupCommand, Sizes, StartAction, Start
 pub use earlier_data::EarlierData;
 pub use fault_settings::{FaultSettings, FaultTarget, FaultTrigger};
 pub use final_state::{Divergence, FinalState};
-pub use finished_run::{DamagedNode, FinishedRun};
+pub use finished_run::{DamagedNode, FinishedRun, ProgramResults};
 pub use host_driver::{Driver, DriverKind, InvalidName, SshServer, TargetName};
 pub use hosts::{HostCommands, Hosts};
 pub use load::{AFTER_LAST_FAULT_MS, Burst, VALUE_BYTES, max_value_bytes, values_per_read};
@@ -71,5 +72,6 @@ pub use settings::{Setting, SettingError, SettingKind, Settings};
 pub use simulation::{RandomContext, SimulationLimits, Simulator};
 pub use simulation_settings::{ConsensusSettings, DiskOptions, NetworkOptions, Simulation, Traffic, Trigger, Tunable};
 pub use system::{ClientSource, System, SystemError, SystemInfo, SystemRef};
+pub use test_commands::{TEST_COMMANDS, TestCommand, TestCommands, TestPhase};
 pub use text::{is_version, parse_duration, similar, split_version, version_in};
 pub use verdict::{MissedFiles, RunVerdict, check_history, min_successes};

@@ -81,13 +81,13 @@ impl Plan {
     }
 
     /// Whether clients go on past the time limit, until they have worked after the last fault. A script does not. Neither does a
-    /// run for which the user has chosen both the schedule and an early end.
+    /// run for which the user has chosen both the schedule and an early end. Test commands run again in the recovery instead.
     #[must_use]
     pub fn works_after_faults(&self) -> bool {
         let latest_end_ms = self.time_limit_ms.saturating_sub(AFTER_LAST_FAULT_MS);
         let ends_early = self.schedule.entries.iter().any(|fault| fault.end_ms() > latest_end_ms);
         let has_chosen_end = self.faults.schedule_file.is_some() && ends_early;
-        self.script.is_none() && self.sends_requests() && !has_chosen_end
+        self.script.is_none() && self.sends_requests() && !self.runs_test_commands() && !has_chosen_end
     }
 
     fn requests_per_period(&self) -> u64 {

@@ -40,6 +40,8 @@ impl Plan {
     #[must_use]
     pub fn is_long(&self) -> bool {
         matches!(self.environment, Environment::Sandbox | Environment::Hosts)
+            // Their histories are short, and have no model.
+            && !self.runs_test_commands()
             && (self.time_limit_ms > LONGEST_SHORT_RUN_MS || self.long_run.disk_budget_bytes.is_some())
     }
 

@@ -101,6 +101,9 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     /// Whether shrinking or a regression test has chosen its sizes. Few requests are then enough for a valid run.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_shrunk: bool,
+    /// In a regression test: the signature of the failure that was kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept_failure: Option<String>,
     /// The command that creates this plan again, if it does not follow from the other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub command: Option<String>,
@@ -148,6 +151,7 @@ impl SavedPlan {
             lockstep: self.lockstep,
             read_timeout_ms: self.read_timeout_ms,
             is_shrunk: self.is_shrunk,
+            kept_failure: self.kept_failure,
             command,
         })
     }
@@ -274,7 +278,7 @@ impl Plan {
     /// Whether a run with few requests can be valid.
     #[must_use]
     pub fn may_be_small(&self) -> bool {
-        self.is_shrunk || self.system.abilities().configuration.accepts_small_runs()
+        self.is_shrunk || self.runs_test_commands() || self.system.abilities().configuration.accepts_small_runs()
     }
 
     /// The names of the invariants that the system has for this workload.

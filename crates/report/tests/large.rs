@@ -61,6 +61,7 @@ fn long_runs_have_small_reports() {
         not_tested: Vec::new(),
         exits_and_restarts: Vec::new(),
         roles: [].into(),
+        properties: Vec::new(),
         log_lines: Vec::new(),
         bisection: None,
         replay: None,

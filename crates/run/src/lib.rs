@@ -19,6 +19,7 @@
 pub mod print;
 
 pub mod args;
+mod assertions;
 mod backend;
 mod clients;
 mod environment;

@@ -23,6 +23,8 @@ const TRIAL_FAILURES: u64 = 2;
 /// The original plan only gets its turns when each smaller one has had this many variations, or after this part of the time.
 const HEAD_START_RUNS: u64 = 16;
 const HEAD_START_PART: u32 = 4;
+/// A small plan must also fail if it begins this much later. Otherwise it relies on the first tick of a timer, which any edit may move.
+const TRIAL_DELAY_MS: u64 = 300;
 /// The rate is measured with other seeds, because the plan was chosen for its luck with these.
 const FIRST_TRIAL_SEED: u64 = 1_000_000;
 /// The measurement ends after so many failures. With more, a test would need only slightly fewer runs.
@@ -90,7 +92,7 @@ impl Keeper<'_> {
 
         chosen.rate = Rate::default();
         let is_enough = |rate: Rate| rate.failed >= WANTED_FAILURES;
-        self.run_variations(&mut chosen, RegressionTest::FIRST_SEED.., &limits, is_enough)?;
+        self.run_variations(&mut chosen, RegressionTest::FIRST_SEED.., 0, &limits, is_enough)?;
         if chosen.rate.failed < MIN_FAILURES {
             return Err(VariationError::TooRare(chosen.rate));
         }
@@ -111,14 +113,15 @@ impl Keeper<'_> {
         let head_start = self.options.budget(self.backend.capabilities()) / HEAD_START_PART;
         for index in (0..candidates.len()).cycle() {
             // The original is hard to read, and makes a slow test. A few unlucky seeds must not decide for it.
-            let is_original = index > 0 && index == candidates.len() - 1;
-            if is_original && candidates[0].rate.runs < HEAD_START_RUNS && start.elapsed() < head_start {
+            let is_last = index == candidates.len() - 1;
+            if is_last && index > 0 && candidates[0].rate.runs < HEAD_START_RUNS && start.elapsed() < head_start {
                 continue;
             }
             let candidate = &mut candidates[index];
             let first = FIRST_TRIAL_SEED + candidate.rate.runs;
             let is_enough = |rate: Rate| rate.failed >= TRIAL_FAILURES;
-            self.run_variations(candidate, first..first + TRIAL_RUNS, limits, is_enough)?;
+            let delay_ms = if is_last { 0 } else { TRIAL_DELAY_MS };
+            self.run_variations(candidate, first..first + TRIAL_RUNS, delay_ms, limits, is_enough)?;
             if is_enough(candidate.rate) {
                 return Ok(candidates.swap_remove(index));
             }
@@ -136,12 +139,14 @@ impl Keeper<'_> {
         &self,
         candidate: &mut Candidate,
         seeds: impl Iterator<Item = u64> + Send,
+        delay_ms: u64,
         limits: &Limits,
         is_enough: impl Fn(Rate) -> bool + Sync,
     ) -> Result<()> {
         let Candidate { loaded: plan, rate, .. } = candidate;
         let size = Size::of(plan, None);
-        let runs = seeds.map(|seed| (variation(plan, seed), self.options.request(seed)));
+        let delayed = moved(plan, |ms| ms + delay_ms);
+        let runs = seeds.map(|seed| (variation(&delayed, seed), self.options.request(seed)));
         let mut errors = Vec::new();
         run_sequence(self.backend, runs, limits, |ended| {
             match ended.outcome.into_result() {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use rashomon_plan::Plan;
 use rashomon_report::describe::clip;
 use rashomon_report::statistics::{FaultCounts, OutcomeCounts};
-use rashomon_report::{Failure, Gap, Guard, KnownKind, LostWrites, Verdict, checked_guarantees};
+use rashomon_report::{Failure, Gap, Guard, KnownKind, LostWrites, PropertyResult, Verdict, checked_guarantees};
 use rashomon_run::{Capabilities, CheckedRun, RunError, RunOutcome};
 use serde::{Deserialize, Serialize};
 
@@ -34,6 +34,9 @@ pub struct RunRecord {
     /// Those whose check had no result.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub undecided: Vec<String>,
+    /// As in `verdict.json`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub properties: Vec<PropertyResult>,
     /// The consistency levels whose check has ended at its first anomaly.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub partly_checked: Vec<String>,
@@ -144,6 +147,7 @@ impl RunRecord {
             reason: verdict.reason.clone(),
             checked: checked_guarantees(&verdict.checkers),
             undecided: undecided.map(|checker| checker.consistency.as_ref().unwrap_or(&checker.name).clone()).collect(),
+            properties: verdict.properties.clone(),
             kind: verdict.anomalies.first().map(|anomaly| anomaly.kind.clone()),
             partly_checked: violated_levels.filter(|level| ONE_WITNESS.contains(&level.as_str())).collect(),
             has_outage: kinds.any(|kind| matches!(kind, KnownKind::Crash | KnownKind::NoRecovery)),

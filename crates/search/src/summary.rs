@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::coverage::Coverage;
 use crate::obscured::Obscured;
+use crate::properties::{PropertyCounts, PropertyTable};
 use crate::{Finding, KnownFindings, Occurrences, RunRecord, RunStatus};
 
 /// A kind of fault that was chosen at random can't act on the system if it had no effect in this many runs. Fewer may be bad luck.
@@ -46,6 +47,7 @@ pub struct SeriesSummary {
     unknown: Occurrences,
     idle: Occurrences,
     obscured: Obscured,
+    properties: PropertyTable,
     pub(crate) coverage: Coverage,
 }
 
@@ -117,6 +119,7 @@ impl SeriesSummary {
         }
         self.add_activity(run);
         self.coverage.add(run);
+        self.properties.add(&run.properties);
         if matches!(run.outcome, RunStatus::Valid | RunStatus::Invalid) {
             self.add_checks(run);
         } else {
@@ -169,6 +172,7 @@ impl SeriesSummary {
 
     /// Sets the links of the findings that are known. They then don't make the series invalid.
     pub fn mark_known(&mut self, known: &KnownFindings) {
+        self.properties.known.clone_from(known);
         for finding in &mut self.findings {
             finding.known = known.link(&finding.signature).map(Into::into);
         }
@@ -219,6 +223,9 @@ impl SeriesSummary {
         if let Some(name) = self.undecided.keys().find(|name| !self.checked.contains_key(*name)) {
             return Some(format!("the check {name} had no result in any run, because each run failed in another way"));
         }
+        if let Some(reason) = self.properties.unknown_reason() {
+            return Some(reason);
+        }
         let kind = self.faults_without_effect().find(|kind| self.must_take_effect(kind))?;
         Some(format!(
             "{}: find the reason in the report of one run, or choose other faults with --nemesis",
@@ -260,6 +267,7 @@ impl SeriesSummary {
         if self.findings.iter().any(|finding| finding.known.is_some()) {
             gaps.extend(self.obscured.gaps());
         }
+        gaps.extend(self.properties.gaps());
         gaps.extend(self.coverage.gaps());
         gaps
     }
@@ -280,6 +288,12 @@ impl SeriesSummary {
         let mut names = Vec::from_iter(self.checked.keys().cloned());
         names.sort_by_key(|name| self.checked[name]);
         names
+    }
+
+    /// The models, invariants, guards, test commands and assertions of all runs, by kind and name.
+    #[must_use]
+    pub fn properties(&self) -> Vec<PropertyCounts> {
+        self.properties.rows().cloned().collect()
     }
 
     /// The acknowledged writes that were lost in all runs together. `None` if an invalid run did not count them.

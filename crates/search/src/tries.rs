@@ -152,7 +152,7 @@ impl TriesReport {
     fn add(&mut self, run: &EndedRun) -> Option<&Try> {
         let record = RunRecord::of(run)?;
         // Tries repeat one schedule. That a fault has no effect in all of them shows no more than one try does.
-        self.summary.add(&RunRecord { faults: BTreeMap::new(), ..record.clone() });
+        self.summary.add(&RunRecord { faults: BTreeMap::new(), properties: Vec::new(), ..record.clone() });
         let verdict = run.outcome.checked().map(|checked| &checked.verdict);
         let violation = verdict.and_then(main_signature).cloned();
         if self.signature.is_none() {

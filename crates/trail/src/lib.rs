@@ -19,6 +19,7 @@ mod subject;
 mod summary;
 #[cfg(test)]
 mod tests;
+mod unrecorded;
 
 use std::borrow::Cow;
 
@@ -54,17 +55,19 @@ impl<'a> Tracer<'a> {
             Action::Log { line, .. } => Some((event, line.as_bytes().into())),
             _ => Some((event, event.content()?.decoded())),
         };
-        let carriers = events.list.iter().filter_map(with_bytes).collect();
+        let carriers = events.list.iter().filter(|event| !is_assertion(event)).filter_map(with_bytes).collect();
         Self { history, events, faults: fault_intervals(history), carriers }
     }
 
-    /// `None` if the violation names no value that a client has written, and is no crash.
+    /// `None` if the violation names no value that a client has written or a message has, and is no crash.
     #[must_use]
     pub fn follow(&self, anomaly: &Anomaly) -> Option<Trail> {
         if anomaly.kind == KnownKind::CRASH {
             return self.before_crash(anomaly).filter(|_| self.events.has_details);
         }
-        let subject = Subject::of_anomaly(anomaly, self.history.operations())?;
+        let Some(subject) = Subject::of_anomaly(anomaly, self.history.operations()) else {
+            return anomaly.operations.is_empty().then(|| self.follow_unrecorded(anomaly))?;
+        };
         let journey = Journey::new(self, subject, anomaly);
         // Otherwise the trail would only repeat the witness.
         let adds_something = self.events.has_details || anomaly.operations.is_empty() || !journey.matches.is_empty();
@@ -78,4 +81,9 @@ impl<'a> Tracer<'a> {
         let subject = Subject::most_specific(Subject::written_by(operation).into_iter(), self.history.operations())?;
         Some(Journey::new(self, subject, &Anomaly::default()).trail())
     }
+}
+
+/// The report of a failed assertion may have the value, but does not store it.
+fn is_assertion(event: &Event) -> bool {
+    journey::file_call(event).is_some_and(|call| call.path.contains("sdk-output/"))
 }

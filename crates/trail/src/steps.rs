@@ -10,6 +10,7 @@ use rashomon_verdict::{TrailStep, clipped};
 use crate::Tracer;
 use crate::history::{completion, invocation};
 use crate::journey::{Journey, Match, hits, is_successful_write};
+use crate::unrecorded::UNRECORDED;
 
 const MAX_MATCHES: usize = 16;
 const MAX_FAULTS: usize = 4;
@@ -29,7 +30,7 @@ impl Journey<'_> {
         let completions = operations.filter_map(|operation| completion(operation, &tracer.events.roles));
         let faults = self.faults();
 
-        let mut steps = vec![tracer.step(&invocation(writer))];
+        let mut steps = Vec::from_iter((writer.invoke_index != UNRECORDED).then(|| tracer.step(&invocation(writer))));
         steps.extend(faults.iter().map(|fault| tracer.fault_step(fault)));
         steps.extend(self.shown_matches().into_iter().map(|found| self.match_step(found)));
         steps.extend(self.other_events(&faults).into_iter().map(|event| self.step_with_sync(event)));

@@ -13,6 +13,7 @@ use crate::history::responder;
 use crate::journey::{Journey, file_call, hits};
 use crate::pattern::is_tls;
 use crate::subject::Subject;
+use crate::unrecorded::UNRECORDED;
 
 /// So many other values show where values can be recognized at all. Each is followed for this long.
 const SAMPLE_VALUES: usize = 8;
@@ -41,6 +42,9 @@ impl Journey<'_> {
 
     fn outcome(&self) -> String {
         let Subject { writer, pattern } = &self.subject;
+        if writer.invoke_index == UNRECORDED {
+            return format!("{} was first sent at {}.", pattern.value, writer.invoked);
+        }
         let target = responder(writer).map(|node| format!(" to {}", self.names([node]))).unwrap_or_default();
         let outcome = match writer.outcome {
             Outcome::Ok(_) => "and got a response".into(),

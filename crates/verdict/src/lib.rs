@@ -22,6 +22,7 @@ mod known_kind;
 pub mod lamport;
 mod node_event;
 mod operation_record;
+mod property;
 pub mod statistics;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
@@ -35,6 +36,7 @@ pub use gap::{Gap, GapScope};
 pub use known_kind::KnownKind;
 pub use node_event::NodeEvent;
 pub use operation_record::{OperationRecord, OutcomeKind};
+pub use property::{Property, PropertyKind, PropertyResult};
 pub use statistics::{Leadership, Statistics};
 pub use text::{clipped, printable, printable_lines, with_short_values};
 pub use verdict::{

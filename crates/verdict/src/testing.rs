@@ -168,6 +168,7 @@ pub fn stale_read() -> (VerdictFile, History) {
         not_tested: Vec::new(),
         exits_and_restarts: Vec::new(),
         roles: [].into(),
+        properties: Vec::new(),
         log_lines: vec![LogLine { node: "n2".into(), time_ns: Time(36 * MS), text: "lost the leader".into() }],
         bisection: None,
         guards: vec![Guard {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
 use crate::statistics::Statistics;
-use crate::{Anomaly, NodeEvent, OperationRecord};
+use crate::{Anomaly, NodeEvent, OperationRecord, PropertyResult};
 
 /// The schema version of `verdict.json`. It increases when a field is removed or changes its meaning. New fields don't change
 /// it, so readers must ignore unknown fields.
@@ -106,6 +106,9 @@ pub struct VerdictFile {
     pub replay: Option<Replay>,
     /// The result of each check.
     pub checkers: Vec<CheckerReport>,
+    /// The models, and the invariants, guards, test commands and assertions of the user.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub properties: Vec<PropertyResult>,
     /// The smallest set of operations found that proves the first violation: those of the first anomaly. Empty if there is none.
     pub witness: Vec<OperationRecord>,
     /// The violations found, in order of time.

@@ -43,6 +43,7 @@ pub(super) fn page(
         not_tested: Vec::new(),
         exits_and_restarts: Vec::new(),
         roles: [].into(),
+        properties: Vec::new(),
         log_lines: Vec::new(),
         bisection: None,
         replay: None,

@@ -5,6 +5,7 @@ mod coverage;
 mod failures;
 mod findings;
 mod name;
+mod properties;
 mod settings;
 mod trends;
 

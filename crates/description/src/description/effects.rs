@@ -91,6 +91,8 @@ impl Description {
             lines.push(format!("run as a client: {}", self.line(&self.client)));
         }
         lines.extend(self.own_programs().map(|(purpose, argv)| format!("run as {purpose}: {}", self.line(argv))));
+        let folders = self.tests.iter().flat_map(|test| &test.folder);
+        lines.extend(folders.map(|folder| format!("run as tests: the programs in {}", quote(folder))));
         for rule in &self.invariants {
             let database = rule.database.as_deref().unwrap_or("the first node");
             lines.extend(rule.query.iter().map(|query| format!("send to {database}: {query}")));
@@ -101,12 +103,13 @@ impl Description {
         lines
     }
 
-    /// The models, generators and invariants that are programs, each with its purpose.
+    /// The models, generators, invariants and tests that are programs, each with its purpose.
     pub(crate) fn own_programs(&self) -> impl Iterator<Item = (&'static str, &Vec<String>)> {
         let workloads =
             self.custom_workloads.values().flat_map(|it| [("a model", &it.model), ("a generator", &it.generator)]);
         let invariants = self.invariants.iter().map(|rule| ("an invariant", &rule.program));
-        workloads.chain(invariants).filter(|(_, argv)| !argv.is_empty())
+        let tests = self.tests.iter().map(|test| ("a test", &test.command));
+        workloads.chain(invariants).chain(tests).filter(|(_, argv)| !argv.is_empty())
     }
 
     /// The variables of this process that servers, setup commands, probes and client programs get.

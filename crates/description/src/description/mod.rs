@@ -15,6 +15,7 @@ mod protocol;
 mod roles;
 mod rules;
 mod setting;
+mod test_commands;
 mod workloads;
 
 use std::collections::BTreeMap;
@@ -43,6 +44,7 @@ pub use roles::Role;
 pub(crate) use rules::applies;
 pub use rules::{GuardRule, InvariantRule};
 pub use setting::{Setting, SettingType};
+pub use test_commands::TestDefinition;
 
 /// The largest number of nodes in a sandbox.
 pub(crate) const MAX_NODES: u16 = 9;
@@ -60,7 +62,8 @@ pub struct Description {
     /// The version of the system, for reports; by default the output of the command in `install.version`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<SystemVersion>,
-    /// How clients talk to it.
+    /// How clients talk to it. Test commands need no protocol.
+    #[serde(default)]
     pub protocol: Protocol,
     /// The names of the workloads that it supports; the first is the default. Those that it defines need not be listed.
     #[serde(default)]
@@ -72,6 +75,9 @@ pub struct Description {
     /// Workloads with operations of the user, by name.
     #[serde(default, rename = "workload", skip_serializing_if = "BTreeMap::is_empty")]
     pub custom_workloads: BTreeMap<String, WorkloadDefinition>,
+    /// Programs that test the system, such as `pytest`. Together they are the workload `test-commands`.
+    #[serde(default, rename = "test", skip_serializing_if = "Vec::is_empty")]
+    pub tests: Vec<TestDefinition>,
     /// What must always hold.
     #[serde(default, rename = "invariant", skip_serializing_if = "Vec::is_empty")]
     pub invariants: Vec<InvariantRule>,
@@ -94,7 +100,8 @@ pub struct Description {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<String>>")]
     pub faults: Option<Vec<FaultKind>>,
-    /// The port on which a node serves clients.
+    /// The port on which a node serves clients. Test commands need none.
+    #[serde(default)]
     pub port: u16,
     /// Whether locks come with a fencing token: a number that grows with every grant.
     #[serde(default)]

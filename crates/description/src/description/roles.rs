@@ -126,7 +126,7 @@ impl Description {
         if self.roles.iter().filter(|role| role.nodes.is_none()).count() > 1 {
             return Err("several roles have no `nodes`: only one role can get the remaining nodes".into());
         }
-        if !self.roles.iter().any(|role| role.clients) {
+        if self.protocol != super::Protocol::None && !self.roles.iter().any(|role| role.clients) {
             return Err("all roles have `clients = false`: clients need the nodes of at least one role".into());
         }
         match self.node_limits() {

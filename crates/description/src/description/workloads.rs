@@ -1,5 +1,6 @@
 //! The workloads of a description: built-in ones, and those that it defines.
 
+use rashomon_plan::TEST_COMMANDS;
 use rashomon_workloads::WorkloadRef;
 
 use super::{Description, Protocol};
@@ -15,10 +16,15 @@ impl Description {
         self.custom_workloads.values().any(|workload| workload.operations.contains_key(name))
     }
 
+    /// The names of the workloads that it defines.
+    fn own_workloads(&self) -> impl Iterator<Item = String> {
+        let of_tests = self.has_test_commands().then(|| TEST_COMMANDS.name().into());
+        self.custom_workloads.keys().cloned().chain(of_tests)
+    }
+
     /// Adds the workloads that are defined, but not listed.
     pub(super) fn list_custom_workloads(&mut self) {
-        let unlisted =
-            Vec::from_iter(self.custom_workloads.keys().filter(|name| !self.workloads.contains(name)).cloned());
+        let unlisted = Vec::from_iter(self.own_workloads().filter(|name| !self.workloads.contains(name)));
         self.workloads.extend(unlisted);
     }
 
@@ -29,7 +35,7 @@ impl Description {
                     .into(),
             );
         }
-        for name in self.workloads.iter().filter(|name| !self.custom_workloads.contains_key(*name)) {
+        for name in self.workloads.iter().filter(|name| self.own_workloads().all(|own| own != **name)) {
             name.parse::<WorkloadRef>().map_err(|error| format!("{error}; or define it in [workload.{name}]"))?;
         }
         for (name, definition) in &self.custom_workloads {
@@ -39,7 +45,7 @@ impl Description {
                 |operation: &&String| self.http.as_ref().is_some_and(|http| http.named(operation).is_none());
             let checked = if !name.starts_with(|c: char| c.is_ascii_lowercase()) || !name.chars().all(is_name) {
                 Err("its name must have lower-case letters, digits and dashes".into())
-            } else if name.parse::<WorkloadRef>().is_ok() {
+            } else if name.parse::<WorkloadRef>().is_ok() || name == TEST_COMMANDS.name() {
                 Err("a built-in workload has this name: choose another one".into())
             } else if matches!(self.protocol, Protocol::Native(_)) {
                 Err("only the protocols \"http\" and \"process\" can send operations of your own".into())

@@ -10,7 +10,7 @@ use rashomon_history::Outcome;
 use crate::outcome::short_reason;
 
 /// Shell scripts may end silently: with curl's codes for failed connections and responses, with that of `timeout`, or by SIGPIPE.
-const EXIT_CODES_OF_IO: [i32; 9] = [7, 18, 22, 28, 52, 55, 56, 124, 141];
+pub const EXIT_CODES_OF_IO: [i32; 9] = [7, 18, 22, 28, 52, 55, 56, 124, 141];
 /// Clients share their log. If it has one of these but no complete trace, the traces of several clients are mixed.
 const TRACE_MARKS: [&str; 4] = ["Traceback (", "goroutine ", "\n    at ", "\n\tat "];
 /// Most languages report these like errors of the network, but no fault touches the files of a client.

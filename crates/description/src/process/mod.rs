@@ -25,6 +25,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::Description;
 use crate::outcome::{parse_numbers, short_reason};
+pub use exit::EXIT_CODES_OF_IO;
 use pipe::{Pipe, Reply};
 pub(crate) use program::{Program, Running};
 pub use python::provide_python_package;
@@ -70,7 +71,8 @@ struct Invocation<'a> {
 impl ProcessClient {
     pub(crate) fn new(description: &Description, tools: &ClientTools, config: &ClientConfig) -> Result<Self, String> {
         Ok(Self {
-            program: Program::new(description, tools, &tools.fill("client", &description.client)?, config),
+            program: Program::new(description, tools, &tools.fill("client", &description.client)?, config)
+                .with_assertions(config),
             start_deadline: MIN_START_DEADLINE.max(Duration::from_secs(description.ready_s)),
             process: config.number,
             node: format!("n{}", config.assigned_node + 1),

@@ -66,7 +66,7 @@ impl Pipe {
             self.start_deadline = None;
             until = Instant::now() + allowed;
         }
-        match timeout_at(until, self.read_line()).await {
+        match timeout_at(until, self.read_reply()).await {
             Ok(Reply::Exited) if self.has_unread() => self.not_read(),
             Ok(reply) => reply,
             Err(_) => Reply::Late,
@@ -84,6 +84,16 @@ impl Pipe {
 
     fn has_unread(&self) -> bool {
         ioctl_fionread(&self.stdin).is_ok_and(|unread| unread > 0)
+    }
+
+    async fn read_reply(&mut self) -> Reply {
+        match self.read_line().await {
+            Reply::Line(line) if line.starts_with(crate::sdk_output::SDK_BANNER) => {
+                let _empty_line = self.read_line().await;
+                self.read_line().await
+            }
+            reply => reply,
+        }
     }
 
     async fn read_line(&mut self) -> Reply {

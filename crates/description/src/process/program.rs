@@ -17,6 +17,7 @@ use tokio::process::ChildStdout;
 
 use super::{ClientTools, provide_python_package};
 use crate::Description;
+use crate::sdk_output::{SDK_FOLDER, sdk_variables};
 
 /// How to start it.
 #[derive(Clone, Debug)]
@@ -119,6 +120,12 @@ impl Program {
     /// Lets it see the `/tmp` and the home folder of the assigned node.
     pub(crate) fn with_node_files(mut self, config: &ClientConfig) -> Self {
         self.namespaces.extend(config.node_files.clone());
+        self
+    }
+
+    /// Lets the SDKs of Antithesis report to the folder of the assigned node.
+    pub(crate) fn with_assertions(mut self, config: &ClientConfig) -> Self {
+        self.environment.extend(sdk_variables(&config.log.with_file_name(SDK_FOLDER), Some(config.number)));
         self
     }
 

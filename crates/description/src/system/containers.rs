@@ -1,6 +1,7 @@
 //! Creates the containers of a node: the options of the description on top of those of the image.
 
 use std::collections::BTreeMap;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::{fs, io};
@@ -15,6 +16,7 @@ use rashomon_sandbox::{
 use super::DescribedSystem;
 use crate::container_helper::{HELPER, STARTS_CONTAINER, container_file, on_machine};
 use crate::description::{Volume, VolumeSource};
+use crate::sdk_output::{SDK_FOLDER, SDK_FOLDER_IN_CONTAINER, sdk_variables};
 use crate::template::{Command, DATA_IN_CONTAINER, FilledContainer, Target};
 
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -74,7 +76,7 @@ impl DescribedSystem {
             target: DATA_IN_CONTAINER.into(),
             is_read_only: false,
         };
-        let mut mounts = vec![data];
+        let mut mounts = vec![data, sdk_output(host)?];
         for volume in volumes(filled, &image)? {
             let mount = self.create_volume(&volume, containers, index, host, &layer, user.owner);
             mounts.push(mount.map_err(|error| format!("creating the volume {}: {error}", volume.target.display()))?);
@@ -125,7 +127,8 @@ impl DescribedSystem {
         let passed =
             self.description.pass_environment.iter().filter_map(|name| Some((name.clone(), std::env::var(name).ok()?)));
         let fixed = defaults.into_iter().chain(of_image).map(|(name, value)| (name.into(), value.into()));
-        fixed.chain(passed).chain(filled.environment.clone()).collect()
+        let of_sdk = sdk_variables(SDK_FOLDER_IN_CONTAINER.as_ref(), None);
+        fixed.chain(passed).chain(filled.environment.clone()).chain(of_sdk).collect()
     }
 
     fn create_volume(
@@ -194,4 +197,11 @@ fn volumes(filled: &FilledContainer, image: &Image) -> Result<Vec<Volume>, Strin
     let by_target: Result<BTreeMap<PathBuf, Volume>, String> =
         all.map(|volume| volume.map(|it: Volume| (it.target.clone(), it))).collect();
     Ok(by_target?.into_values().collect())
+}
+
+/// An entry point may switch to any user, so all of them can write there. The run removes the folder at its end.
+fn sdk_output(host: &Host) -> io::Result<Mount> {
+    let base = host.data.with_file_name(SDK_FOLDER);
+    fs::set_permissions(&base, fs::Permissions::from_mode(0o777))?;
+    Ok(Mount { base, source: PathBuf::new(), target: SDK_FOLDER_IN_CONTAINER.into(), is_read_only: false })
 }

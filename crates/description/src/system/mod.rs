@@ -6,6 +6,7 @@ mod containers;
 mod images;
 mod remarks;
 mod start;
+mod test_commands;
 mod used_settings;
 mod workloads;
 
@@ -22,7 +23,7 @@ use rashomon_plan::{
     Abilities, CheckResult, Client, ClientConfig, ClientSource, Cluster, Configuration, Definition, Environment,
     FinalReads, FinishedRun, Guarantees, Health, HealthProbe, Host, HostVolume, Installation, Invariant, KeyUse,
     Layout, LockSettings, Plan, Rules, Setting, SettingKind, Settings, Setup, SetupCommand, Sizes, StartTask, System,
-    SystemError, SystemInfo, parse_duration, quote, version_in,
+    SystemError, SystemInfo, TEST_COMMANDS, TestCommands, parse_duration, quote, version_in,
 };
 use rashomon_verdict::{Gap, Guard, Remark, VerdictFile};
 use rashomon_workloads::{DISCOVERY, Parameters, WorkloadRef};
@@ -118,7 +119,7 @@ impl DescribedSystem {
     }
 
     fn has_custom_clients(&self) -> bool {
-        matches!(self.description.protocol, Protocol::Process | Protocol::Http)
+        !matches!(self.description.protocol, Protocol::Native(_))
     }
 
     fn servers(&self, plan: &Plan) -> u16 {
@@ -215,7 +216,12 @@ impl System for DescribedSystem {
                 Some((true, false)) => &["keep-alive"],
                 Some((false, false)) => &["cas", "keep-alive"],
             },
-            client_source: if *protocol == Protocol::Process { ClientSource::Namespace } else { ClientSource::Address },
+            client_source: match protocol {
+                Protocol::None | Protocol::Process => ClientSource::Namespace,
+                // Only some of its workloads would be cut off.
+                _ if self.description.has_test_commands() => ClientSource::Any,
+                _ => ClientSource::Address,
+            },
             nodes_need_peers: true,
             may_include_tools: self.description.may_include_tools(),
             may_hide_responder: *protocol != Protocol::Http,
@@ -234,6 +240,7 @@ impl System for DescribedSystem {
             administration: Some(self),
             definition: Some(self),
             rules: Some(self),
+            test_commands: Some(self),
             ..Abilities::default()
         }
     }
@@ -282,10 +289,11 @@ impl Configuration for DescribedSystem {
         let Description { nodes, min_nodes, max_nodes, .. } = self.description;
         let sizes = Sizes { nodes, min_nodes, max_nodes: max_nodes.unwrap_or(9), ..Sizes::default() };
         let sizes = match self.description.protocol {
+            _ if workload == TEST_COMMANDS => test_commands::sizes(sizes),
             _ if workload.has_leases() => Sizes { extra_nodes: 1, clients: 4, rate: 80, ..sizes },
             // Enough to find bugs, but not too much for slow servers and client programs.
             Protocol::Process | Protocol::Http => Sizes { rate: 200, ..sizes },
-            Protocol::Native(_) => sizes,
+            Protocol::None | Protocol::Native(_) => sizes,
         };
         // Wrong defaults were rejected when the description was read.
         self.description.defaults.apply(sizes).unwrap_or(sizes)
@@ -293,8 +301,12 @@ impl Configuration for DescribedSystem {
 
     fn layout(&self, plan: &Plan) -> Layout {
         let servers = self.servers(plan);
-        let client_nodes =
+        let mut client_nodes: Vec<NodeId> =
             NodeId::all(servers).filter(|node| self.role_of(plan, *node).is_none_or(|role| role.clients)).collect();
+        if client_nodes.is_empty() {
+            // Test commands may use any node.
+            client_nodes.extend(NodeId::all(servers));
+        }
         let min_nodes = self.description.min_nodes + plan.nodes - servers;
         Layout { servers, members: 0, client_nodes, min_nodes, expendable: Vec::new() }
     }
@@ -324,6 +336,7 @@ impl Configuration for DescribedSystem {
         faults.retain(|kind| match kind {
             FaultKind::Membership => membership.is_some(),
             FaultKind::Custom => !custom_faults.is_empty(),
+            _ if listed.is_none() && self.are_in_containers() => test_commands::HARMLESS_FAULTS.contains(kind),
             _ => listed.as_ref().is_none_or(|listed| listed.contains(kind)),
         });
         // A client that is paused between two requests to a store holds nothing that others wait for.
@@ -499,6 +512,7 @@ impl Installation for DescribedSystem {
                 let name = self.description.install.client_library.as_ref()?;
                 return Some(format!("{name} {}", self.installed(plan).ok()?.package_version(name)?));
             }
+            Protocol::None => return None,
             Protocol::Http => None,
             Protocol::Native(name) => NativeProtocol::find(self.protocols, name).ok()?.client_library,
         };

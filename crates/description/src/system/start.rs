@@ -14,6 +14,7 @@ use super::DescribedSystem;
 use crate::container_helper::on_machine;
 use crate::description::Restart;
 use crate::node_init::NodeProcess;
+use crate::sdk_output::{SDK_FOLDER, sdk_variables};
 use crate::template::{Command, FilledStep, NodeValues, Target, Template};
 
 impl DescribedSystem {
@@ -82,6 +83,8 @@ impl DescribedSystem {
         let (program, args) = command.argv.split_first().map_or(("", &[][..]), |(program, args)| (program, args));
         let mut env = [self.description.passed_variables(), programs.environment()].concat();
         env.extend(command.environment.iter().map(|(name, value)| (name.into(), value.into())));
+        let of_sdk = sdk_variables(&data.with_file_name(SDK_FOLDER), None);
+        env.extend(of_sdk.into_iter().map(|(name, value)| (name.into(), value.into())));
         NodeCommand {
             program: programs.path(program),
             args: args.iter().map(Into::into).collect(),

@@ -1,6 +1,6 @@
 //! Finds out what uses a setting: templates, programs, native clients, or the workload.
 
-use rashomon_plan::{VALUE_BYTES, values_per_read};
+use rashomon_plan::{TEST_COMMANDS, VALUE_BYTES, values_per_read};
 use rashomon_workloads::{DISCOVERY, WorkloadRef};
 use serde::Serialize;
 
@@ -37,8 +37,8 @@ impl DescribedSystem {
         let has_programs = description.probes().any(|probe| !matches!(probe, Probe::Url(_)))
             || description.invariants.iter().any(|rule| !rule.program.is_empty());
         match &description.protocol {
-            _ if has_programs => true,
-            Protocol::Process => true,
+            _ if has_programs || workload == TEST_COMMANDS => true,
+            Protocol::None | Protocol::Process => true,
             Protocol::Http => false,
             Protocol::Native(protocol) => NativeProtocol::find(self.protocols, protocol)
                 .is_ok_and(|native| (native.reads_setting)(name, workload)),

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use rashomon_custom::{CustomWorkload, Launcher};
 use rashomon_install::Installer;
+use rashomon_plan::TEST_COMMANDS;
 use rashomon_workloads::WorkloadRef;
 
 use crate::Description;
@@ -16,6 +17,7 @@ impl Description {
     pub(super) fn create_workloads(&self) -> Vec<WorkloadRef> {
         let create = |name: &String| match self.custom_workloads.get(name) {
             Some(definition) => Some(CustomWorkload::leak(name, definition, self.launcher())),
+            None if name == TEST_COMMANDS.name() => Some(TEST_COMMANDS),
             None => name.parse().ok(),
         };
         self.workloads.iter().filter_map(create).collect()

@@ -4,10 +4,10 @@ use std::path::Path;
 
 const SHARED_MEMORY: &str = "/dev/shm";
 
-/// Files of the kernel, PID and lock files, the counters of a JVM, and compiled Python.
+/// Files of the kernel, PID and lock files, the counters of a JVM, compiled Python, and the output of assertions.
 pub(super) fn is_never_data(path: &Path) -> bool {
     let is_of_kernel = ["/proc", "/sys", "/dev"].iter().any(|folder| path.starts_with(folder));
-    let is_of_runtime = |name: &str| name.starts_with("hsperfdata_") || name == "__pycache__";
+    let is_of_runtime = |name: &str| name.starts_with("hsperfdata_") || ["__pycache__", "sdk-output"].contains(&name);
     (is_of_kernel && !path.starts_with(SHARED_MEMORY))
         || path.extension().is_some_and(|end| end == "pid" || end == "lock")
         || path.ancestors().map(name_of).any(is_of_runtime)

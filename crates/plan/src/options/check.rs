@@ -103,6 +103,13 @@ impl TestOptions {
             }
             _ => {}
         }
+        if self.system.abilities().test_commands.is_some_and(|tests| tests.are_in_containers())
+            && kind.works_in(self.environment)
+        {
+            return format!(
+                "the fault {kind} also hits the containers with the test commands: if they tolerate that, list it in `faults` of {system}"
+            );
+        }
         // Some possible faults need more nodes or further options.
         let usable = self.all_faults().unwrap_or_else(|_| possible.to_vec());
         let known: Vec<_> = usable.iter().map(|kind| kind.name()).collect();
@@ -160,6 +167,9 @@ impl TestOptions {
             return impossible(format!(
                 "the workload {workload} needs an empty store, and removes old revisions of all keys: run it without --hosts"
             ));
+        }
+        if workload == crate::TEST_COMMANDS && (self.hosts.is_some() || self.long_run.disk_budget_bytes.is_some()) {
+            return impossible("test commands don't work with --hosts or --disk-budget: leave the option out");
         }
         let is_random = self.environment == Environment::Simulation && self.workload.is_none();
         let workloads = if is_random { self.system.workloads() } else { &[workload] };

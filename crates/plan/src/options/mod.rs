@@ -213,6 +213,7 @@ impl TestOptions {
             read_timeout_ms: None,
             long_run: self.long_run,
             is_shrunk: false,
+            kept_failure: None,
             command: None,
         };
         check::check_plan(self.with_schedule(plan, &sizes, vary)?)

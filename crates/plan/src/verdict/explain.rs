@@ -33,7 +33,7 @@ impl RunVerdict {
         }
         let summary = self.summary();
         let failures = self.failures();
-        let Self { verdict, checks, idle_checks, guards, may_have_earlier_data } = self;
+        let Self { verdict, checks, idle_checks, guards, properties, may_have_earlier_data } = self;
         let (checkers, anomalies): (Vec<_>, Vec<_>) =
             checks.into_iter().map(|check| (check.checker, check.anomalies)).unzip();
         let anomalies = anomalies.concat();
@@ -53,6 +53,7 @@ impl RunVerdict {
             command: plan.command(),
             witness: anomalies.first().map(|anomaly| anomaly.operations.clone()).unwrap_or_default(),
             checkers: [checkers, idle_checks].concat(),
+            properties,
             anomalies,
             roles: [].into(),
             log_lines: Vec::new(),
@@ -102,7 +103,8 @@ fn reason(
     statistics: &Statistics,
 ) -> String {
     let Some(checker) = checkers.iter().find(|checker| checker.verdict == verdict).or(checkers.first()) else {
-        return "Nothing was checked.".into();
+        let unmet = unmet_conditions(guards).map(|sentence| format!(" {sentence}"));
+        return format!("Nothing was checked.{}", unmet.unwrap_or_default());
     };
     match verdict {
         Verdict::Invalid => checker.reason.clone(),
@@ -127,14 +129,15 @@ fn reason(
             if checker.verdict == Verdict::Unknown {
                 reasons.push(format!("The check has no result: {}.", checker.reason));
             }
-            let failed: Vec<&Guard> = guards.iter().filter(|guard| !guard.held).collect();
-            if !failed.is_empty() {
-                let conditions = if failed.len() == 1 { "This condition was" } else { "These conditions were" };
-                let failed: Vec<String> =
-                    failed.iter().map(|guard| format!("{} ({})", guard.name, guard.detail)).collect();
-                reasons.push(format!("{conditions} not met: {}.", failed.join("; ")));
-            }
+            reasons.extend(unmet_conditions(guards));
             reasons.join(" ")
         }
     }
+}
+
+fn unmet_conditions(guards: &[Guard]) -> Option<String> {
+    let failed = guards.iter().filter(|guard| !guard.held);
+    let failed = Vec::from_iter(failed.map(|guard| format!("{} ({})", guard.name, guard.detail)));
+    let conditions = if failed.len() == 1 { "This condition was" } else { "These conditions were" };
+    (!failed.is_empty()).then(|| format!("{conditions} not met: {}.", failed.join("; ")))
 }

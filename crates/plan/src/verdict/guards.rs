@@ -45,7 +45,10 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
     let mut guards = vec![not_interrupted(run)];
     // It comes early, because it may be the reason why others fail.
     guards.extend(no_client_errors(operations));
-    guards.push(coverage(enough_acknowledged(run)));
+    guards.extend_from_slice(&run.programs.guards);
+    if !plan.runs_test_commands() {
+        guards.push(coverage(enough_acknowledged(run)));
+    }
     // A random plan has many kinds of faults and little time for each. A swarm checks that each kind took effect in some run.
     let is_random =
         plan.environment == Environment::VirtualTime && plan.system.abilities().configuration.varies_defaults();
@@ -73,9 +76,17 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
         };
         guards.push(coverage(guard("a fault took effect", confirmed > 0, detail)));
     }
-    // Without any such fault, a guard above has failed.
-    if plan.script.is_none() && faults.iter().any(FaultInterval::took_effect) {
+    // Without any such fault, a guard above has failed. The only fault of a regression test may be too short to meet a request.
+    if plan.script.is_none() && plan.kept_failure.is_none() && faults.iter().any(FaultInterval::took_effect) {
         guards.push(coverage(requests_during_faults(run, faults)));
+    }
+    if plan.runs_test_commands() {
+        // The others are about single requests.
+        guards.extend(a_driver_met_faults(run, faults).map(coverage));
+        guards.push(no_unexpected_exits(run));
+        guards.extend(responded_after_disk_faults(run));
+        guards.push(recovered(run));
+        return guards;
     }
     guards.push(coverage(every_type_succeeded(operations, plan.system.info().optional_calls)));
     guards.push(coverage(writes_succeeded_everywhere(operations)));
@@ -99,6 +110,15 @@ pub(super) fn guards(run: &FinishedRun) -> Vec<Guard> {
     guards
 }
 
+/// If test commands only succeed on the healed cluster, the faults may have had no data to act on.
+fn a_driver_met_faults(run: &FinishedRun, faults: &[FaultInterval]) -> Option<Guard> {
+    let period = run.clients_started_at..faults.iter().map(|fault| fault.ended_by(Time::MAX)).max()?;
+    let started = Vec::from_iter(run.operations().iter().filter(|operation| period.contains(&operation.invoked)));
+    let succeeded = started.iter().filter(|operation| matches!(operation.outcome, Outcome::Ok(_))).count();
+    let detail = format!("{succeeded} of {}", started.len());
+    Some(guard("a command that began before the end of the faults succeeded", succeeded > 0, detail))
+}
+
 /// Whether a fault of another kind does not make up for this one: the user has chosen it, or it has only halted idle nodes.
 fn needs_own_guard(run: &FinishedRun, fault: &FaultInterval) -> bool {
     let is_chosen = run.plan.faults.schedule_file.is_some() && fault.has_halted_nodes();
@@ -112,7 +132,7 @@ pub(super) fn guard(name: &str, held: bool, detail: impl Into<String>) -> Guard 
     Guard { name: name.into(), held, detail: detail.into(), is_coverage: false }
 }
 
-fn coverage(guard: Guard) -> Guard {
+pub(super) fn coverage(guard: Guard) -> Guard {
     Guard { is_coverage: true, ..guard }
 }
 
@@ -132,7 +152,7 @@ pub fn min_successes(plan: &Plan) -> u64 {
 }
 
 fn needed_successes(plan: &Plan, may_be_small: bool) -> u64 {
-    if !plan.sends_requests() {
+    if !plan.sends_requests() || plan.runs_test_commands() {
         return 0;
     }
     if let Some(script) = &plan.script {
@@ -284,6 +304,7 @@ fn damaged_nodes_recovered(run: &FinishedRun) -> Option<Guard> {
 
 fn recovered(run: &FinishedRun) -> Guard {
     let detail = match run.recovered_after_ms {
+        Some(ms) if run.plan.runs_test_commands() => format!("it worked {ms} ms after the workload ended"),
         Some(ms) if run.plan.script.is_some() => format!("it served reads {ms} ms after the workload ended"),
         Some(ms) => format!("it accepted a write and returned it {ms} ms after the workload ended"),
         None => run.recovery_error.clone().unwrap_or_else(|| "the run ended before".into()),

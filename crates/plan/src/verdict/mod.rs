@@ -6,6 +6,7 @@ mod guards;
 mod missed_files;
 mod not_tested;
 mod outages;
+mod properties;
 mod replicas;
 mod scripted_writes;
 
@@ -13,7 +14,7 @@ use std::time::Duration;
 
 use rashomon_checker::Options;
 use rashomon_history::Operation;
-use rashomon_verdict::{CheckerReport, Failure, Guard, Signature, Verdict};
+use rashomon_verdict::{CheckerReport, Failure, Guard, PropertyResult, Signature, Verdict};
 use rashomon_workloads::ModelError;
 
 use crate::{CheckResult, Environment, FinishedRun, Plan};
@@ -34,6 +35,7 @@ pub struct RunVerdict {
     /// Checks that had nothing to check. They are listed, but have no influence.
     idle_checks: Vec<CheckerReport>,
     guards: Vec<Guard>,
+    properties: Vec<PropertyResult>,
     /// See [`rashomon_verdict::VerdictFile::may_have_earlier_data`].
     may_have_earlier_data: bool,
 }
@@ -53,6 +55,7 @@ impl FinishedRun {
             }
             None => check_history(&self.plan, self.operations(), CHECK_TIME)?,
         };
+        let models = checks.len();
         let rules = self.plan.system.abilities().rules;
         checks.extend(rules.iter().flat_map(|rules| rules.check_operations(&self.plan, self.operations())));
         let mut assertions = CheckResult::of_failed_assertions(self.sample());
@@ -61,8 +64,11 @@ impl FinishedRun {
             may_have_earlier_data = earlier_data.downgrade(&mut checks, self.operations());
             earlier_data.downgrade(assertions.as_mut_slice(), self.sample());
         }
+        let own_guards = rules.map(|rules| rules.guards(&self.plan, self.operations())).unwrap_or_default();
+        let properties = properties::properties(self, &checks, models, &own_guards);
         replicas::add_divergence(self, &mut checks);
         checks.extend(assertions);
+        checks.extend_from_slice(&self.programs.checks);
         checks.extend_from_slice(&self.server_checks);
         if let Some(violation) = &self.wrong_exchange
             && checks.iter().all(|check| check.checker.verdict != Verdict::Invalid)
@@ -70,7 +76,9 @@ impl FinishedRun {
             (checks, idle_checks) = (vec![CheckResult::of_violation(violation)], Vec::new());
         }
         let mut guards = guards(self);
-        guards.extend(rules.iter().flat_map(|rules| rules.guards(&self.plan, self.operations())));
+        guards.extend(own_guards);
+        guards.extend(properties::something_was_checked(self, &checks));
+        guards.extend(properties::kept_failure_was_checked(self));
         guards.extend(checks.iter().find_map(|check| check.hidden_losses.failed_guard()));
         if let Some(time) = self.stopped_at {
             // The run had no time to meet them.
@@ -84,7 +92,7 @@ impl FinishedRun {
         }
         let guarded = if guards.iter().all(|guard| guard.held) { Verdict::Valid } else { Verdict::Unknown };
         let verdict = checks.iter().fold(guarded, |verdict, check| verdict.worse(check.checker.verdict));
-        Ok(RunVerdict { verdict, checks, idle_checks, guards, may_have_earlier_data })
+        Ok(RunVerdict { verdict, checks, idle_checks, guards, properties, may_have_earlier_data })
     }
 }
 

@@ -26,6 +26,7 @@ impl FinishedRun {
         }
         let faults = fault_intervals(&self.history);
         [
+            self.programs.gaps.clone(),
             files_out_of_reach(self),
             of_faults(self, &faults),
             Vec::from_iter(no_work_after_faults(self, &faults)),
@@ -131,7 +132,7 @@ fn no_work_after_faults(run: &FinishedRun, faults: &[FaultInterval]) -> Option<G
 
 /// For other systems, a guard fails instead.
 fn few_operations(run: &FinishedRun) -> Option<Gap> {
-    if run.streamed.is_some() || !run.plan.may_be_small() {
+    if run.streamed.is_some() || !run.plan.may_be_small() || run.plan.runs_test_commands() {
         return None;
     }
     let has_succeeded = |operation: &&Operation| !operation.is_final && matches!(operation.outcome, Outcome::Ok(_));

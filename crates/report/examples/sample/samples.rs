@@ -180,6 +180,7 @@ fn verdict(statistics: &Statistics, witness: Vec<OperationRecord>) -> VerdictFil
         not_tested: Vec::new(),
         exits_and_restarts: Vec::new(),
         roles: [].into(),
+        properties: Vec::new(),
         log_lines: Vec::new(),
         bisection: None,
         replay: None,

@@ -20,7 +20,9 @@ mod written_keys;
 
 pub(crate) use acknowledged::Acknowledged;
 pub use client::system_error;
-pub(crate) use client::{CLIENT_LOG, ClientPauses, Nodes, RunClient, health_probes, invariants, is_invalid, node_name};
+pub(crate) use client::{
+    CLIENT_LOG, ClientPauses, Nodes, RunClient, config_of_test, health_probes, invariants, is_invalid, node_name,
+};
 pub(crate) use final_results::hash_of_data;
 pub(crate) use rejections::rejection;
 pub use renamed_keys::{new_key_suffix, with_new_keys};

@@ -70,7 +70,7 @@ pub(crate) struct Counts {
 }
 
 impl Counts {
-    fn count(&self, outcome: &Outcome) {
+    pub(crate) fn count(&self, outcome: &Outcome) {
         let counter = match outcome {
             Outcome::Ok(_) => &self.ok,
             Outcome::Fail(_) => &self.fail,
@@ -117,7 +117,7 @@ impl WorkloadRun {
         stop: &Stop,
     ) -> Result<()> {
         let mut tasks = JoinSet::new();
-        self.started_at.get_or_init(|| self.recorder.now());
+        self.mark_start();
         let start = Instant::now();
         let burst = plan.burst.map(|burst| BurstShare::new(burst, start));
         for (number, client) in clients.into_iter().enumerate() {
@@ -150,6 +150,11 @@ impl WorkloadRun {
             tasks.spawn(client_loop.run(Arc::clone(self), stop.clone()));
         }
         join_all(tasks).await
+    }
+
+    /// Records that the clients start now.
+    pub(crate) fn mark_start(&self) {
+        self.started_at.get_or_init(|| self.recorder.now());
     }
 
     /// When the clients started, in the time of the history; zero before that.
@@ -281,7 +286,7 @@ impl WorkloadRun {
     }
 
     /// The process with which a client continues after an operation of unknown outcome.
-    fn process_after(&self, process: ProcessId) -> ProcessId {
+    pub(crate) fn process_after(&self, process: ProcessId) -> ProcessId {
         let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
         let client = usize::try_from(process.0).ok().and_then(|index| clients.get(index)).copied();
         clients.push(client.unwrap_or(process.0));

@@ -38,6 +38,9 @@ impl ObservedRun {
             }
         }
         self.verdict.log_lines = self.logs.around(&self.verdict.anomalies[0]);
+        if let Some(time) = self.run.violated_at.filter(|_| self.verdict.log_lines.is_empty()) {
+            self.verdict.log_lines = self.logs.closest(&[(time, time)], |_| true);
+        }
     }
 
     /// Call it last: on a full disk, the events must not take the space of other files.

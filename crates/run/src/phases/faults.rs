@@ -13,6 +13,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::test_commands::Tests;
 use super::working_nodes::WorkingNodes;
 use super::{POLL_INTERVAL, Run};
 
@@ -26,7 +27,7 @@ pub const NEVER_MS: u64 = 30 * 24 * 3_600_000;
 impl Run<'_> {
     /// Runs the clients while the nemesis follows its schedule, and for some time after it. When this returns, all faults are healed, whatever the
     /// clients do. Returns the time at which a violation ended the phase, if one did.
-    pub(super) async fn drive_under_faults(&self) -> Result<Option<Time>> {
+    pub(super) async fn drive_under_faults(&self, tests: Option<&Tests<'_>>) -> Result<Option<Time>> {
         let Self { plan, cluster, nodes, workload, stop, progress, .. } = self;
         let _following = progress.follow(workload);
         let pauses = ClientPauses::default();
@@ -86,10 +87,15 @@ impl Run<'_> {
             stopped_at
         };
         let client = |number| RunClient::new(plan, number, nodes, &pauses);
-        let clients = warm_up(plan, (0..plan.clients.into()).map(client).collect::<Result<_>>()?).await?;
+        let count = if tests.is_some() { 0 } else { plan.clients.into() };
+        let clients = warm_up(plan, (0..count).map(client).collect::<Result<_>>()?).await?;
         let driving = async {
+            let driven = match tests {
+                Some(tests) => tests.drive(&ended).await,
+                None => workload.run(plan, clients, &ended, stop).await,
+            };
             // Without its clients, the run shows nothing more.
-            workload.run(plan, clients, &ended, stop).await.inspect_err(|_| stop.request())
+            driven.inspect_err(|_| stop.request())
         };
         let (broken, driven, (), stopped_at) = tokio::join!(
             nemesis.run(leader, |event, targets| self.watch_for(event, targets), end_faults.requested()),

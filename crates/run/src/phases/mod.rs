@@ -25,6 +25,7 @@ mod responses;
 mod server_checks;
 mod set_up;
 mod signatures;
+mod test_commands;
 mod watch_nodes;
 mod working_nodes;
 
@@ -41,6 +42,7 @@ use rashomon_core::NodeId;
 use rashomon_plan::{CheckResult, DamagedNode, FinalState, Plan};
 use rashomon_sandbox::Inside;
 
+use crate::assertions::AssertionWatch;
 use crate::environment::RunningCluster;
 use crate::results::{RunFolder, write_json};
 pub use faults::NEVER_MS;
@@ -54,6 +56,7 @@ pub(crate) use observations::Observations;
 pub(crate) use observations::ObservedRun;
 pub use progress::Progress;
 use server_checks::Inspection;
+use test_commands::Tests;
 use watch_nodes::Watch;
 
 /// How often a condition is checked.
@@ -66,6 +69,7 @@ struct Run<'a> {
     nodes: Nodes,
     watch: Watch,
     log_watch: LogWatch,
+    assertions: AssertionWatch,
     /// The nodes that clients are known to use, also through other nodes.
     used_nodes: RefCell<BTreeSet<NodeId>>,
     workload: Arc<WorkloadRun>,
@@ -117,6 +121,7 @@ pub(crate) async fn observe(
     progress.phase("set up");
     let (run, ready_after) = Run::set_up(plan, folder, inside, stop, progress).await?;
     let system_version = run.read_version(folder).await?;
+    let tests = Tests::prepare(&run).await?;
 
     let recorder = run.workload.recorder();
     let history_path = folder.history();
@@ -131,7 +136,10 @@ pub(crate) async fn observe(
     let monitor = plan.is_long().then(|| Monitor::start(&run, folder, invariants.held_at())).transpose()?;
     let phases = async {
         progress.phase("run");
-        stopped_at = invariants.check_during(run.drive_under_faults(), &run.violated).await?;
+        if let Some(tests) = &tests {
+            tests.run_first().await?;
+        }
+        stopped_at = invariants.check_during(run.drive_under_faults(tests.as_ref()), &run.violated).await?;
 
         inspection.stop();
         if !plan.sends_requests() {
@@ -139,9 +147,22 @@ pub(crate) async fn observe(
         }
 
         progress.phase("heal");
-        match run.recover(ready_after).await? {
+        let recovery = match &tests {
+            Some(tests) => tests.recover().await?,
+            None => run.recover(ready_after).await?,
+        };
+        match recovery {
             Ok(duration) => recovered_after_ms = u64::try_from(duration.as_millis()).ok(),
             Err(problem) => not_recovered = Some(problem),
+        }
+
+        if let Some(tests) = &tests {
+            if recovered_after_ms.is_some() {
+                progress.phase("last tests");
+                tests.check().await?;
+                invariants.check_at_end().await;
+            }
+            return Ok(());
         }
 
         progress.phase("final reads");
@@ -172,6 +193,9 @@ pub(crate) async fn observe(
     if let Some(earlier_data) = final_state.earlier_data.as_ref().filter(|data| data.reads_with_key.is_empty()) {
         earlier_data.downgrade(&mut invariants, &[]);
     }
+
+    let (mut programs, assertion_failed_at) = run.assertions.results(server_checks::clock_of_history(&recorder));
+    tests.into_iter().for_each(|tests| tests.add_results_to(&mut programs));
 
     progress.phase("tear down");
     let Run { cluster, used_nodes, watch, log_watch, workload, .. } = run;
@@ -214,7 +238,8 @@ pub(crate) async fn observe(
         clients_started_at: workload.started_at(),
         leaders,
         server_checks: server_checks.into_iter().flatten().chain(invariants).collect(),
-        violated_at: violation.map(|violation| violation.at),
+        violated_at: violation.map(|violation| violation.at).or(assertion_failed_at),
+        programs,
         recovered_after_ms: recovered_after_ms.filter(|_| not_recovered.is_none()),
         final_reads,
         final_state,

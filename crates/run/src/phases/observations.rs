@@ -8,7 +8,7 @@ use rashomon_command::OpenedFiles;
 use rashomon_core::{NodeId, Time};
 use rashomon_events::Events;
 use rashomon_history::{History, HistoryError, read_history};
-use rashomon_plan::{CheckResult, DamagedNode, FinalState, FinishedRun, MissedFiles, Plan};
+use rashomon_plan::{CheckResult, DamagedNode, FinalState, FinishedRun, MissedFiles, Plan, ProgramResults};
 use rashomon_report::{Leadership, NodeEvent, Remark, VerdictFile};
 use serde::{Deserialize, Serialize};
 
@@ -46,6 +46,7 @@ pub(crate) struct Observations {
     pub(super) bypassed_nodes: Vec<String>,
     pub(super) damaged_nodes: Vec<DamagedNode>,
     pub(super) is_untraced: bool,
+    pub(super) programs: ProgramResults,
     pub(super) logs: Logs,
     /// What the command in `version` has printed.
     pub(super) system_version: Option<String>,
@@ -108,6 +109,7 @@ impl Observations {
             bypassed_nodes: self.bypassed_nodes,
             damaged_nodes: self.damaged_nodes,
             is_untraced: self.is_untraced,
+            programs: self.programs,
             ..FinishedRun::new(plan.clone(), history)
         };
         let mut verdict = run.verdict().context("checking the history")?.explain(&run, started_at);

@@ -46,20 +46,25 @@ pub(super) fn blame_full_disk(
     was_full
 }
 
-/// The exits that are not reported as crashes, and the restarts, in the time of the history.
-pub(super) fn exits_and_restarts(cluster: &RunningCluster, recorder: &Recorder) -> Vec<NodeEvent> {
+/// Converts earlier instants to times of the history. Those before its start become zero.
+pub(super) fn clock_of_history(recorder: &Recorder) -> impl Fn(Instant) -> Time + use<> {
     let now = Instant::now();
     let duration = recorder.now();
-    let in_history = |time: &Instant| {
-        let ago_ns = u64::try_from((now - *time).as_nanos()).unwrap_or(u64::MAX);
+    move |time| {
+        let ago_ns = u64::try_from((now - time).as_nanos()).unwrap_or(u64::MAX);
         Time(duration.0.saturating_sub(ago_ns))
-    };
+    }
+}
+
+/// The exits that are not reported as crashes, and the restarts, in the time of the history.
+pub(super) fn exits_and_restarts(cluster: &RunningCluster, recorder: &Recorder) -> Vec<NodeEvent> {
+    let in_history = clock_of_history(recorder);
     let convert = |event: RecordedEvent| NodeEvent {
         kind: event.kind,
         node: event.node.to_string(),
         description: event.description,
         count: event.count as u64,
-        times_ns: event.times.iter().map(in_history).collect(),
+        times_ns: event.times.iter().copied().map(&in_history).collect(),
     };
     cluster.excuses().events().into_iter().map(convert).collect()
 }

@@ -16,6 +16,7 @@ use super::log_times::LogWatch;
 use super::server_checks::job_hint;
 use super::watch_nodes::Watch;
 use super::{POLL_INTERVAL, Progress, Run};
+use crate::assertions::AssertionWatch;
 use crate::environment::RunningCluster;
 use crate::results::RunFolder;
 
@@ -37,6 +38,9 @@ impl<'a> Run<'a> {
         if let Some(definition) = plan.system.abilities().definition.filter(|_| plan.hosts.is_none()) {
             definition.notices().iter().for_each(|notice| progress.notice(notice));
         }
+        let violated = Stop::default();
+        let assertions = AssertionWatch::start(&folder.nodes(), plan.nodes, violated.clone());
+        let assertions = assertions.context("creating the folders for assertions")?;
         let cluster =
             RunningCluster::start(plan, &folder.nodes(), inside, stop).await.context("setting up the cluster")?;
         let started_at = Instant::now();
@@ -54,18 +58,8 @@ impl<'a> Run<'a> {
         let log_watch = LogWatch::start(&folder.nodes(), plan.nodes, &recorder);
         let watch = Watch::start(probes, &recorder, &cluster.excuses());
         let workload = Arc::new(WorkloadRun::new(plan, recorder));
-        let run = Self {
-            plan,
-            cluster,
-            nodes,
-            watch,
-            log_watch,
-            used_nodes,
-            workload,
-            stop,
-            violated: Stop::default(),
-            progress,
-        };
+        let run =
+            Self { plan, cluster, nodes, watch, log_watch, assertions, used_nodes, workload, stop, violated, progress };
         run.get_ready(folder).await?;
         let ready_after = started_at.elapsed();
         run.reject_earlier_data().await?;
@@ -92,7 +86,7 @@ impl<'a> Run<'a> {
         self.cluster.read_version(self.plan, &folder.nodes()).await.context("running the command in `version`")
     }
 
-    async fn wait_until(&self, holds: impl Fn(&Watch) -> bool) -> Result<()> {
+    pub(super) async fn wait_until(&self, holds: impl Fn(&Watch) -> bool) -> Result<()> {
         let started_at = Instant::now();
         let deadline = self.plan.system.info().ready_deadline;
         let mut give_up = started_at + deadline;

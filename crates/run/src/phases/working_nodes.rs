@@ -81,7 +81,9 @@ impl<'a> WorkingNodes<'a> {
             // A follower or a backend never responds to clients itself.
             let status = watch.latest().get(id.index()).copied().flatten();
             let is_ready = started_at.elapsed() > MAX_STATUS_AGE && status.is_some_and(|status| status.is_ready);
-            let is_in_working_cluster = is_ready && workload.traffic.last_success() > Some(started_at);
+            // The requests of test commands are not observed.
+            let cluster_works = plan.runs_test_commands() || workload.traffic.last_success() > Some(started_at);
+            let is_in_working_cluster = is_ready && cluster_works;
             if started_at <= self.created_at || has_responded || is_in_working_cluster {
                 self.finished_starts.borrow_mut().insert(id, started_at);
                 node.set_serving(true);

@@ -21,7 +21,7 @@ const CALL_LISTS: [&str; 2] = ["operations", "final_reads"];
 struct RegressionFile {
     /// The signature of the failure. It tells such a file from a description. Any other violation fails the test, too.
     #[serde(rename = "regression")]
-    _signature: String,
+    signature: String,
     /// As on the command line. A path is relative to the file.
     system: String,
     reproduced: Rate,

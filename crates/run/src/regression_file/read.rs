@@ -62,7 +62,8 @@ pub fn parse(argument: &str, text: &str, overrides: &Overrides, systems: &dyn Sy
     let file: RegressionFile = toml::from_str(text).with_context(reading)?;
     let reproduced = file.reproduced;
     ensure!((1..=reproduced.runs).contains(&reproduced.failed), "{path}: reproduced.failed must be from 1 to its runs");
-    let saved = saved_plan(file.plan.clone(), folder).with_context(reading)?;
+    let mut saved = saved_plan(file.plan.clone(), folder).with_context(reading)?;
+    saved.kept_failure = Some(file.signature.clone());
     let system = find_system(&file.system, version, folder, systems).with_context(reading)?;
 
     let name = system.argument().to_owned();

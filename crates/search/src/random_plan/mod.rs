@@ -135,6 +135,7 @@ fn simulation_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
         read_timeout_ms: None,
         long_run: options.long_run,
         is_shrunk: false,
+        kept_failure: None,
         command: Some(options.command(seed)),
     })
 }

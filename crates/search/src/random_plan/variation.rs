@@ -7,7 +7,7 @@ use rashomon_plan::Plan;
 use crate::shrink::moved;
 
 /// The possible limits for the delay of the whole plan. It changes the phase of the server's timers, as a slower start would.
-const MAX_START_DELAYS_MS: [u64; 3] = [0, 1_000, 1_000];
+const MAX_START_DELAYS_MS: [u64; 3] = [100, 1_000, 1_000];
 /// The same for the delay between the faults and the operations, as after an edit that adds or removes a message.
 const MAX_SHIFTS_MS: [u64; 4] = [0, 0, 10, 100];
 

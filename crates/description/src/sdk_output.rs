@@ -1,0 +1,21 @@
+//! Where programs that use the SDKs of Antithesis write their assertions.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+/// The name of the folder, beside the log of each node. So no fault of a disk reaches it.
+pub const SDK_FOLDER: &str = "sdk-output";
+/// Where a container sees that folder.
+pub(crate) const SDK_FOLDER_IN_CONTAINER: &str = "/sdk-output";
+/// The SDK for Python prints a line that begins like this, and an empty one.
+pub(crate) const SDK_BANNER: &str = "Assertion output will be sent to: ";
+
+/// The variables for a server, or for the client with this number. Clients start together, and old SDKs overwrite a file that they share.
+pub(crate) fn sdk_variables(folder: &Path, client: Option<usize>) -> BTreeMap<String, String> {
+    let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.into());
+    let name = client.map_or_else(|| "sdk.jsonl".into(), |number| format!("sdk-{number}.jsonl"));
+    BTreeMap::from([
+        ("ANTITHESIS_SDK_LOCAL_OUTPUT".into(), folder.join(name).display().to_string()),
+        ("ANTITHESIS_OUTPUT_DIR".into(), folder.display().to_string()),
+    ])
+}

@@ -1,0 +1,89 @@
+//! When test commands run, and what their failures mean.
+
+use std::fs;
+use std::process::Command;
+
+use super::Project;
+use crate::rashomon::{Finish, Run, has, rashomon, split};
+
+const FOLDER: &str = "ready_s = 5\ntest = [{ folder = 'tests' }]";
+
+#[test]
+fn a_refused_connection_is_no_violation_but_lost_data_is() {
+    let server = "exec busybox httpd -f -p 8000";
+    let fields = format!("port = 8000\nsetup = [{{ command = ['touch', 'data'] }}]\n{FOLDER}");
+    let Some(project) = Project::new(&format!("touch index.html; {server}"), &fields) else { return };
+    if !has(&["busybox"]) {
+        return;
+    }
+    project.script("tests/main/parallel_driver_get", "busybox wget -qO- http://n1:8000/");
+    project.test_with_kill().output.expect_printed(2, &["something was checked"]);
+    project.script("tests/main/eventually_data", "busybox wget -qO- http://n1:8000/data");
+    project.test_with_kill().output.expect_printed(0, &["whether faults explain why", "refused"]);
+    project.script("server", &format!("rm -f data; touch index.html; {server}"));
+    project.test_with_kill().output.expect_printed(1, &["test: main/eventually_data", "404", "two runs had this hash"]);
+    project.script("server", &format!("[ -e data ] && sleep 9999; touch index.html; {server}"));
+    project.test_with_kill().output.expect_printed(1, &["did not recover"]);
+}
+
+#[test]
+fn commands_run_in_the_order_of_their_prefixes() {
+    let Some(project) = Project::new("", FOLDER) else { return };
+    for (name, commands) in [
+        ("first_a", "mkdir running"),
+        ("first_b", "mkdir running"),
+        ("parallel_driver_a", "touch running/$$; sleep 0.2; [ $(ls running | wc -l) = 1 ] || touch met; rm running/$$"),
+        ("serial_driver_a", "rmdir running; sleep 0.2; mkdir running"),
+        ("anytime_a", "[ -e running ] || touch beside_serial"),
+        ("helper_a", "false"),
+        ("eventually_a", "echo >> tries; [ $(wc -l < tries) = 3 ]"),
+        ("finally_a", "ls met beside_serial tries"),
+    ] {
+        project.script(&format!("tests/main/{name}"), &format!("set -e; cd $RASHOMON_SCRATCH; {commands}"));
+    }
+    let run = project.test("--simulate --nemesis none --time-limit 10s --clients 3 --rate 20");
+    run.expect_verdict("valid", 0);
+    assert_eq!(run.checker("main/finally_a")["verdict"], "valid");
+}
+
+#[test]
+fn only_a_command_that_could_test_the_system_finds_a_violation() {
+    for (name, commands, exit_code) in [
+        ("first_a", "false", 2),
+        ("serial_driver_a", "echo 'expected 2, got 3'; false", 1),
+        ("serial_driver_a", "echo 'connection refused'; false", 2),
+        ("serial_driver_a", "no-such-program", 2),
+        ("finally_a", "false", 1),
+        ("finally_a", "echo 'No module named requests'; false", 2),
+        ("finally_a", "sleep 9999", 2),
+    ] {
+        let Some(project) = Project::new("", FOLDER) else { return };
+        project.script("tests/main/serial_driver_a", "true");
+        project.script("tests/main/finally_a", "true");
+        project.script(&format!("tests/main/{name}"), commands);
+        let run = project.test("--simulate --nemesis none --time-limit 1s --operation-deadline 1s");
+        run.output.expect_printed(exit_code, &[name]);
+    }
+}
+
+#[test]
+fn commands_are_found_in_a_container_and_wait_for_its_setup() {
+    let setup = r#"sleep 1; touch /ready; echo '{"antithesis_setup": {"status": "complete"}}' >> $ANTITHESIS_OUTPUT_DIR/sdk.jsonl"#;
+    let Some(project) = Project::new(setup, "").filter(|_| has(&["busybox"])) else { return };
+    project.script("root/opt/antithesis/test/v1/main/singleton_driver_a", "cat /ready && mkdir /once");
+    project.script("check", "[ -e /once ] && assert always $(hostname) false >> $OUT");
+    let mut build = Command::new(fs::canonicalize("tests/compose/build").unwrap());
+    build.arg("server").current_dir(&project.0).finish().expect_code(0);
+    let volume = "./check:/opt/antithesis/test/v1/main/finally_a:ro";
+    project.write(
+        "app.toml",
+        &format!("name = 'app'\nnodes = 1\nimage = './image.tar'\ncommand = ['/bin/server']\nvolumes = ['{volume}']"),
+    );
+    for options in ["", "--simulate"] {
+        let mut command = rashomon(&split("test ./app.toml --nemesis none --time-limit 1s"));
+        command.current_dir(&project.0).env("XDG_CACHE_HOME", project.0.path().join("cache"));
+        let run = Run::by(command, &split(options));
+        run.output.expect_printed(1, &["always: n1"]);
+        assert_eq!(run.verdict()["statistics"]["operations"]["ok"], 2);
+    }
+}
