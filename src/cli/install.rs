@@ -96,7 +96,8 @@ pub(super) fn offer(system: &SystemRef, programs: &BTreeMap<String, PathBuf>) ->
     // Our own systems are not in the catalog.
     let (Ok(described), Ok(installer)) = (CATALOG.restore(&system.saved()), Installer::new()) else { return Ok(()) };
     let found = installer.find(&described.description().install, programs);
-    if !found.is_err_and(|error| error.is_fixed_by_install()) {
+    let parts = described.description().installs_of_parts().map(|(_, part)| installer.find(part, &BTreeMap::new()));
+    if !parts.chain([found]).any(|found| found.is_err_and(|error| error.is_fixed_by_install())) {
         return Ok(());
     }
     errln!("{} is not installed. `rashomon install` will:", system.name_with_version());
@@ -152,6 +153,12 @@ fn install(args: &InstallArgs) -> Result<ExitCode, Failure> {
         let name = system.argument();
         let bar = progress_bar(system.argument());
         let installed = installer.install(&system.description().install, &mut |progress| show(&bar, name, progress));
+        for (part, install) in system.description().installs_of_parts() {
+            match installer.install(install, &mut |progress| show(&bar, part, progress)) {
+                Ok(programs) => bar.suspend(|| outln!("{part}: {}", printable_lines(&programs.to_string()))),
+                Err(error) => failed.push(format!("{part}: {}", printable_lines(&error.to_string()))),
+            }
+        }
         let images = system.install_images(&installer, &mut |progress| show(&bar, name, progress));
         bar.finish_and_clear();
         for (image, digest) in images.map_err(|error| Failure::Input(anyhow!("{error}")))? {

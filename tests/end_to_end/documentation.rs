@@ -109,7 +109,7 @@ fn every_command_of_the_second_tutorial_works() {
     let description = fs::read_to_string(folder.join("booking.toml")).unwrap();
     fs::write(folder.join("booking.toml"), description.replace("count(*) > 1", "count(*) > 0")).unwrap();
     let (code, output) = run(&folder, "rashomon test booking.toml --nemesis none --time-limit 2s --quiet --json");
-    assert!(code == Some(1) && output.contains(r#"two seats\" is violated: \"c"#), "{output}");
+    assert!(code == Some(1) && output.contains(r#"two seats\" is violated: customer = \"c"#), "{output}");
 }
 
 #[test]

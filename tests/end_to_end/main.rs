@@ -47,6 +47,7 @@ mod oracle;
 mod own_locks;
 mod own_server;
 mod own_systems;
+mod parts;
 mod pictures;
 mod postgres;
 mod process;

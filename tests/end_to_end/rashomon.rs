@@ -128,7 +128,7 @@ pub(crate) fn can_install(system: &str) -> bool {
     if !can_build_sandboxes() {
         return false;
     }
-    let output = run_rashomon(&["install", system]);
+    let output = run_rashomon(&["install", "--allow-commands", system]);
     if output.code != Some(0) {
         not_run(format!("{system} can't be installed:\n{}", output.stderr));
     }

@@ -153,6 +153,7 @@ impl Catalog {
             description.add_compose_file(folder, name)?;
             description.folder = Some(folder.into());
             let malformed = |problem| DescriptionError::Malformed { path: name.into(), problem };
+            description.add_parts(&self.built_in).map_err(malformed)?;
             description.check(self.protocols).and_then(|()| description.check_commands(folder)).map_err(malformed)?;
             return Ok(description);
         }
@@ -165,9 +166,10 @@ impl Catalog {
     /// # Errors
     /// What is wrong, and on which line.
     pub fn parse(&self, text: &str, path: &str) -> Result<Description, DescriptionError> {
-        let description = Description::parse_unchecked(text, path)?;
+        let mut description = Description::parse_unchecked(text, path)?;
         description
-            .check(self.protocols)
+            .add_parts(&self.built_in)
+            .and_then(|()| description.check(self.protocols))
             .map_err(|problem| DescriptionError::Malformed { path: path.into(), problem })?;
         Ok(description)
     }

@@ -31,6 +31,7 @@ impl Description {
         }
         self.check_workloads()?;
         self.check_roles()?;
+        self.check_parts(protocols)?;
         self.check_faults()?;
         self.check_containers()?;
         self.defaults.apply(Sizes::default())?;

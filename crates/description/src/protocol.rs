@@ -45,7 +45,10 @@ impl Description {
     ) -> Result<Box<dyn Client>, SystemError> {
         let client: Box<dyn Client> = match &self.protocol {
             Protocol::Process => Box::new(ProcessClient::new(self, tools, config)?),
-            Protocol::Http => Box::new(HttpClient::new(self.http.as_deref().ok_or("there is no [http]")?, config)?),
+            Protocol::Http => {
+                let api = self.http.as_deref().ok_or("there is no [http]")?;
+                Box::new(HttpClient::new(api, self.writes_without_model(), config)?)
+            }
             Protocol::Native(name) => return (NativeProtocol::find(protocols, name)?.client)(config),
         };
         let Some(store) = config.resource else { return Ok(client) };

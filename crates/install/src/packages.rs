@@ -31,7 +31,7 @@ pub struct Install {
     /// Jars as `GROUP:ARTIFACT:VERSION`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub maven: Vec<String>,
-    /// Python libraries of the client, such as `pymongo==4.20.3`.
+    /// Python libraries of clients and servers, such as `pymongo==4.20.3`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub python: Vec<String>,
     /// The programs that must exist, and that `--binary` can replace.

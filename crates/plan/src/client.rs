@@ -163,6 +163,8 @@ pub struct ClientConfig {
     pub shared: SharedState,
     /// Whether the client must stay with its node, such as one for final reads.
     pub is_pinned: bool,
+    /// Whether the nodes are a part of an application. Their data belongs to it, so a health probe must not write.
+    pub is_part: bool,
     /// The file for the standard error of programs that the client starts.
     pub log: PathBuf,
 }
@@ -186,6 +188,7 @@ impl ClientConfig {
             pause_gate: Arc::new(NeverPaused),
             shared: SharedState::default(),
             is_pinned: true,
+            is_part: false,
             log: PathBuf::new(),
         }
     }

@@ -55,6 +55,8 @@ pub struct Invariant {
     pub method: &'static str,
     /// The pause between two checks, if it is also checked while clients run.
     pub every: Option<Duration>,
+    /// How long after the final reads it may take to become true. Zero if it must hold at once, as with `every`.
+    pub within: Duration,
     /// Checks it.
     pub probe: Box<dyn InvariantProbe>,
 }

@@ -111,8 +111,11 @@ fn find_or_add(file: &str, name: &str, line: impl Fn(u32) -> String, folder: &Pa
     prepend(file, &line(id), folder).map(|()| id)
 }
 
+/// Lines that the file already has move to the front.
 fn prepend(file: &str, lines: &str, folder: &Path) -> io::Result<()> {
-    let content = [lines.as_bytes(), &fs::read(file)?].concat();
+    let is_moved = |old: &[u8]| lines.split_inclusive('\n').any(|line| line.as_bytes() == old);
+    let mut content = lines.as_bytes().to_vec();
+    content.extend(fs::read(file)?.split_inclusive(|byte| *byte == b'\n').filter(|old| !is_moved(old)).flatten());
     // The copy is in memory, so that the users and hosts of the machine never end up in results.
     let memory = folder.join(".etc");
     let nothing = None::<&str>;

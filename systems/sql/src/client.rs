@@ -72,9 +72,13 @@ impl SqlClient {
     /// The query of an invariant. It returns one text for each row, and does not create our table.
     async fn query(&mut self, sql: &str) -> Result<Returned> {
         let mut connection = Connection::open(self.nodes[self.assigned_node], &self.settings).await?;
-        let text =
-            |row: Vec<Option<String>>| Vec::from_iter(row.iter().map(|it| it.as_deref().unwrap_or("NULL"))).join(", ");
-        Ok(Returned::List(connection.query(sql).await?.rows.into_iter().map(|row| text(row).into()).collect()))
+        let response = connection.query(sql).await?;
+        let field = |(index, value): (usize, &Option<String>)| {
+            let column = response.columns.get(index).map_or("?", String::as_str);
+            format!("{column} = {}", value.as_deref().unwrap_or("NULL"))
+        };
+        let rows = response.rows.iter().map(|row| Vec::from_iter(row.iter().enumerate().map(field)).join(", "));
+        Ok(Returned::List(rows.map(Into::into).collect()))
     }
 
     async fn run(&mut self, call: &Call) -> Result<Returned> {

@@ -18,12 +18,18 @@ const ACCESS_DEADLINE: Duration = Duration::from_secs(30);
 pub(crate) struct SqlProbe {
     settings: Settings,
     server: SocketAddr,
+    needs_table: bool,
     idle: Option<Connection>,
 }
 
 impl SqlProbe {
     pub(crate) fn new(dialect: Dialect, config: &ClientConfig) -> Result<Self, SystemError> {
-        Ok(Self { settings: Settings::new(dialect, config)?, server: config.nodes[config.assigned_node], idle: None })
+        Ok(Self {
+            settings: Settings::new(dialect, config)?,
+            server: config.nodes[config.assigned_node],
+            needs_table: !config.is_part,
+            idle: None,
+        })
     }
 
     async fn poll(&mut self) -> Option<NodeStatus> {
@@ -33,7 +39,8 @@ impl SqlProbe {
             None => Connection::open(self.server, &self.settings).await.ok()?,
         };
         connection.update_role().await.ok()?;
-        let is_ready = match ensure_table(&mut connection).await {
+        let table = if self.needs_table { ensure_table(&mut connection).await } else { Ok(()) };
+        let is_ready = match table {
             Ok(()) => true,
             Err(SqlError::Server { .. }) => false,
             Err(_) => return None,

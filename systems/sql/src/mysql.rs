@@ -95,14 +95,29 @@ pub(crate) async fn query(wire: &mut Wire, sql: &str) -> Result<Response> {
         response.matched = split_number(fields)?.0 as u64;
         return Ok(response);
     }
-    // The definitions of the columns.
-    while !matches!(receive(wire).await?.1[..], [EOF, ..]) {}
+    loop {
+        match receive(wire).await?.1.as_slice() {
+            [EOF, ..] => break,
+            definition => response.columns.push(column_name(definition).unwrap_or_default()),
+        }
+    }
     loop {
         match receive(wire).await?.1.as_slice() {
             [EOF, ..] => return Ok(response),
             row => response.rows.push(values(row)?),
         }
     }
+}
+
+/// The name follows the catalog, the schema, and two names of the table.
+fn column_name(mut definition: &[u8]) -> Option<String> {
+    const NAME_INDEX: usize = 4;
+    let mut field: &[u8] = &[];
+    for _ in 0..=NAME_INDEX {
+        let (length, rest) = split_number(definition).ok()?;
+        (field, definition) = rest.split_at_checked(length)?;
+    }
+    Some(text(field))
 }
 
 fn values(mut row: &[u8]) -> Result<Vec<Option<String>>> {

@@ -71,6 +71,9 @@ async fn response(wire: &mut Wire) -> Result<Response> {
     let mut error = None;
     loop {
         match receive(wire).await {
+            Ok(Message::RowDescription(body)) => {
+                response.columns = body.fields().map(|field| Ok(field.name().to_owned())).collect()?;
+            }
             Ok(Message::DataRow(row)) => {
                 let values = row.ranges().map(|range| Ok(range.and_then(|range| row.buffer().get(range)).map(text)));
                 response.rows.push(values.collect()?);

@@ -16,6 +16,8 @@ const MAX_RESPONSE_BYTES: usize = 8 << 20;
 /// The result of a statement.
 #[derive(Default)]
 pub(crate) struct Response {
+    /// The name of each value of a row.
+    pub(crate) columns: Vec<String>,
     /// Values are text; `None` is NULL.
     pub(crate) rows: Vec<Vec<Option<String>>>,
     /// The number of rows that an UPDATE or a DELETE matched.

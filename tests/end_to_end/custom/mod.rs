@@ -87,6 +87,22 @@ fn violated_invariants_are_listed() {
 }
 
 #[test]
+fn only_an_invariant_without_every_may_become_true_later() {
+    if !has(&["python3"]) {
+        return;
+    }
+    let twice = "if checkpoint.is_final and next(globals().setdefault('late', iter([1, 1])), 0): yield 'late'";
+    for (fields, rule, verdict, code) in [
+        ("within_s = 20", twice, "valid", 0),
+        ("within_s = 20\nevery = '1s'", twice, "invalid", 1),
+        ("within_s = 5", "yield 'never'", "invalid", 1),
+    ] {
+        let project = Project::new(&[("every = \"500ms\"", fields), ("pass  # in the invariant", rule)]);
+        project.run("").expect_verdict(verdict, code);
+    }
+}
+
+#[test]
 fn a_run_is_unknown_if_a_rule_was_not_checked() {
     if !has(&["python3"]) {
         return;

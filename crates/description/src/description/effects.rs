@@ -21,7 +21,8 @@ impl Description {
         });
         let images: BTreeSet<_> = self.processes.iter().flat_map(|process| &process.image).collect();
         let lines = lines.chain(images.into_iter().map(|image| format!("pull or unpack the image {}", quote(image))));
-        lines.chain(self.version_effect()).collect()
+        let of_parts = self.parts().flat_map(|(_, part)| part.install_effects());
+        lines.chain(self.version_effect()).chain(of_parts).collect()
     }
 
     /// What a run does, as one line each. Templates are shown as they are written.
@@ -98,6 +99,11 @@ impl Description {
         let requests = self.http.iter().flat_map(|http| http.requests());
         lines.extend(requests.map(|(_, request)| format!("send as a client: {}", request.request)));
         lines.extend(self.passed_names().iter().map(|name| format!("pass your environment variable {name}")));
+        // A plan may have changed them.
+        for (role, part) in self.parts() {
+            lines.push(format!("for the role {}:", role.name));
+            lines.extend(part.run_effects().iter().map(|line| format!("  {line}")));
+        }
         lines
     }
 

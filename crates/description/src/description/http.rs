@@ -105,7 +105,7 @@ pub struct Request {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Statuses {
-    /// The operation happened. By default 200 to 299, without 202.
+    /// The operation happened. By default 200 to 299; 202 only for writes of your own that no model checks.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub ok: Vec<u16>,
     /// The operation certainly did not happen, and never will. By default 400 to 498, without 408; for reads also 300 to 399.

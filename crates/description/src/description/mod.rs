@@ -3,6 +3,7 @@
 //! Users write it as a TOML file; `docs/reference/description.md` lists all fields. A plan contains the whole description, so that a run
 //! can be repeated without the file.
 
+mod built_in_roles;
 pub mod compose;
 mod container;
 mod defaults;
@@ -191,6 +192,7 @@ pub struct Description {
     workdir: Option<String>,
     #[serde(default, skip_serializing)]
     volumes: Vec<String>,
+    /// Environment variables of all processes; the values are templates. A `[[process]]` can replace them.
     #[serde(default, skip_serializing)]
     environment: BTreeMap<String, String>,
     /// The processes of a node.
@@ -223,6 +225,16 @@ impl Description {
         }
         if description.composed.is_some() {
             return Err(malformed("composed can't be set: use compose".into()));
+        }
+        if description.roles.iter().any(|role| role.part.is_some()) {
+            return Err(malformed("part can't be set: use system".into()));
+        }
+        if !description.processes.is_empty() {
+            for (name, value) in take(&mut description.environment) {
+                for process in &mut description.processes {
+                    process.environment.entry(name.clone()).or_insert_with(|| value.clone());
+                }
+            }
         }
         let single = Process {
             command: take(&mut description.command),
@@ -296,6 +308,12 @@ impl Description {
             SystemVersion::Command(command) => Some(command),
             SystemVersion::Text(_) => None,
         }
+    }
+
+    /// Like [`Self::resolve`], for the value of an environment variable. One such as `PYTHONPATH` is a list of paths.
+    pub(crate) fn resolve_variable(&self, name: &str, value: &str) -> String {
+        let paths = value.split(|c| c == ':' && name.ends_with("PATH"));
+        Vec::from_iter(paths.map(|path| self.resolve(path.into()))).join(":")
     }
 
     /// A word of a command: a path relative to the TOML file becomes an absolute one.

@@ -41,7 +41,7 @@ pub struct File {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Process {
-    /// Program and arguments, each a template. Empty arguments are left out. With an image, it replaces the image's `Cmd`.
+    /// Program and arguments, each a template. Those that become empty are left out. With an image, it replaces the image's `Cmd`.
     #[serde(default, deserialize_with = "command_line")]
     pub command: Vec<String>,
     /// A template of the container image: a name such as `postgres:16`, or the path of an archive or an OCI folder.
@@ -104,7 +104,7 @@ impl Restart {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Step {
-    /// Program and arguments, each a template. Empty arguments are left out. Optional with `wait_for`.
+    /// Program and arguments, each a template. Those that become empty are left out. Optional with `wait_for`.
     #[serde(default, deserialize_with = "command_line")]
     pub command: Vec<String>,
     /// Environment variables; the values are templates.

@@ -1,17 +1,19 @@
 //! Roles: groups of nodes with their own processes, port and probes, such as name nodes and data nodes.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Description, Probe};
 
 /// A group of nodes. Nodes are numbered in the order of the roles.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Role {
-    /// The name in templates and for `--fault-target`: lower-case letters, digits and underscores.
+    /// The name in templates, as a host name and as a target of faults: lower-case letters, digits and underscores.
     pub name: String,
-    /// The number of its nodes; if left out, all that the other roles don't need.
+    /// The number of its nodes; if left out, all that the other roles don't need, or 1 with `system`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub nodes: Option<u16>,
     /// Replaces the `port` of the description; 0 if its nodes have no clients and open no port.
@@ -23,9 +25,19 @@ pub struct Role {
     /// Replaces the `leader` of the description.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<Probe>,
-    /// Whether clients are assigned to its nodes.
+    /// Whether clients are assigned to its nodes; never with `system`.
     #[serde(default = "super::yes")]
     pub clients: bool,
+    /// The built-in system that its nodes run: `postgres`, or `postgres@17`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub system: Option<String>,
+    /// Other defaults for the settings of `system`. `--set ROLE.NAME=VALUE` changes them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub settings: BTreeMap<String, String>,
+    /// The description of `system`. Never part of a file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub(crate) part: Option<Box<Description>>,
 }
 
 impl Description {
@@ -60,6 +72,9 @@ impl Description {
     /// Whether the nodes of one role may stand in for those of the other: both serve clients, both run the same processes, or
     /// their names only differ in digits, such as etcd1 and etcd2.
     pub(crate) fn are_alike(&self, one: &Role, other: &Role) -> bool {
+        if one.part.is_some() || other.part.is_some() {
+            return one.name == other.name;
+        }
         let stem = |role: &Role| role.name.replace(|c: char| c.is_ascii_digit(), "");
         let mut own_processes = self.processes.iter().flat_map(|process| &process.role);
         one.clients && other.clients
@@ -91,6 +106,9 @@ impl Description {
     pub(super) fn fit_nodes_to_roles(&mut self) {
         if self.roles.is_empty() {
             return;
+        }
+        for role in self.roles.iter_mut().filter(|role| role.system.is_some()) {
+            role.nodes.get_or_insert(1);
         }
         let (min, max) = self.node_limits();
         (self.min_nodes, self.max_nodes) = (self.min_nodes.max(min), max.or(self.max_nodes));
@@ -127,7 +145,9 @@ impl Description {
             return Err("several roles have no `nodes`: only one role can get the remaining nodes".into());
         }
         if !self.roles.iter().any(|role| role.clients) {
-            return Err("all roles have `clients = false`: clients need the nodes of at least one role".into());
+            return Err(
+                "all roles have `clients = false` or `system`: clients need the nodes of at least one role".into()
+            );
         }
         match self.node_limits() {
             (min, None) if self.min_nodes >= min && self.nodes >= min => Ok(()),

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Description;
 
-/// Something that must always hold. It has one of `program`, `query` and `always`.
+/// Something that must hold: always, or at the end. It has one of `program`, `query` and `always`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct InvariantRule {
@@ -24,7 +24,8 @@ pub struct InvariantRule {
     /// The pause between two checks of `program` or `query` during the run, such as `2s` [default: only at the end].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub every: Option<String>,
-    /// The time limit of one check in seconds [default: 10].
+    /// Within how many seconds after the final reads a rule without `every` must become true [default: at once]. It is also
+    /// the time limit of one check [default: 10].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub within_s: Option<u16>,
     /// The name of the operations that `always` is about.

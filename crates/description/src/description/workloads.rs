@@ -1,5 +1,7 @@
 //! The workloads of a description: built-in ones, and those that it defines.
 
+use std::collections::BTreeSet;
+
 use rashomon_workloads::WorkloadRef;
 
 use super::{Description, Protocol};
@@ -20,6 +22,14 @@ impl Description {
         let unlisted =
             Vec::from_iter(self.custom_workloads.keys().filter(|name| !self.workloads.contains(name)).cloned());
         self.workloads.extend(unlisted);
+    }
+
+    /// Only a model assumes that a write takes effect before its response.
+    pub(crate) fn writes_without_model(&self) -> BTreeSet<String> {
+        let workloads = || self.custom_workloads.values();
+        let has_model = |name: &String| workloads().any(|it| !it.model.is_empty() && it.operations.contains_key(name));
+        let operations = workloads().flat_map(|workload| &workload.operations);
+        operations.filter(|(name, it)| !it.reads && !has_model(name)).map(|(name, _)| name.clone()).collect()
     }
 
     pub(crate) fn check_workloads(&self) -> Result<(), String> {

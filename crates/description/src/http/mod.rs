@@ -11,6 +11,7 @@ mod values;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -22,7 +23,7 @@ use reqwest::header::{LOCATION, TRANSFER_ENCODING};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
-use crate::description::http::{HttpApi, Request};
+use crate::description::http::{HttpApi, Request, Statuses};
 use crate::outcome::short_reason;
 use cut_off::PossibleResults;
 use request::PreparedRequest;
@@ -33,11 +34,14 @@ pub(crate) use values::{example_nodes, of_node};
 
 /// Redirects that are followed for one request.
 const REDIRECTS_MAX: u32 = 3;
+const ACCEPTED: u16 = 202;
 
 /// One client of one node.
 pub(crate) struct HttpClient {
     http: reqwest::Client,
     api: HttpApi,
+    /// The operations of the user that may take effect after their response.
+    deferrable: BTreeSet<String>,
     nodes: Arc<[SocketAddr]>,
     assigned_address: SocketAddr,
     values: Value,
@@ -58,10 +62,15 @@ struct Redirects {
 }
 
 impl HttpClient {
-    pub(crate) fn new(api: &HttpApi, config: &ClientConfig) -> Result<Self, reqwest::Error> {
+    pub(crate) fn new(
+        api: &HttpApi,
+        deferrable: BTreeSet<String>,
+        config: &ClientConfig,
+    ) -> Result<Self, reqwest::Error> {
         Ok(Self {
             http: http_client(&config.access).build()?,
             api: api.clone(),
+            deferrable,
             nodes: Arc::clone(&config.nodes),
             assigned_address: config.nodes[config.assigned_node],
             values: of_node(&config.nodes, config.assigned_node, &config.settings),
@@ -93,7 +102,16 @@ impl HttpClient {
         let outcome = match response {
             Ok(Ok(response)) => {
                 self.responding_node = redirects.node;
-                response.outcome(call, request, &self.api.status, &self.possible).unwrap_or_else(Outcome::Info)
+                let is_deferred = response.status == ACCEPTED
+                    && matches!(call, Call::Custom(_))
+                    && self.deferrable.contains(call.f())
+                    && listed_meaning(ACCEPTED, request, &self.api.status).is_none();
+                let statuses = if is_deferred {
+                    &Statuses { ok: vec![ACCEPTED], ..Statuses::default() }
+                } else {
+                    &self.api.status
+                };
+                response.outcome(call, request, statuses, &self.possible).unwrap_or_else(Outcome::Info)
             }
             Ok(Err(TransportFailure::NotSent(reason))) => {
                 Outcome::Fail(short_reason(format_args!("not sent: {reason}")))

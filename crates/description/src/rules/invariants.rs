@@ -84,7 +84,9 @@ impl Description {
             return Ok(None);
         };
         let every = rule.every.as_deref().map(parse_duration).transpose()?;
-        Ok(Some(Invariant { name: rule.name.clone(), method, every, probe }))
+        // A rule with `every` must hold at every moment.
+        let within = if rule.within_s.is_some() && every.is_none() { timeout } else { Duration::ZERO };
+        Ok(Some(Invariant { name: rule.name.clone(), method, every, within, probe }))
     }
 
     pub(super) fn check_database(&self, rule: &InvariantRule, protocols: &[NativeProtocol]) -> Result<(), String> {

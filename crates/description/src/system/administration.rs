@@ -51,7 +51,7 @@ impl Administration for DescribedSystem {
                 (fault.steps(), fault.may_exit, false)
             }
         };
-        let programs = self.installed(cluster.plan)?;
+        let programs = self.programs_on(cluster.plan, host.node)?;
         let template = self.template(cluster, host)?;
         let commands = |steps: Vec<Step>| -> Result<Vec<_>, SystemError> {
             let filled =

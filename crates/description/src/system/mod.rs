@@ -4,6 +4,7 @@ mod administration;
 mod compose;
 mod containers;
 mod images;
+mod parts;
 mod remarks;
 mod start;
 mod used_settings;
@@ -54,6 +55,8 @@ pub struct DescribedSystem {
     is_built_in: bool,
     /// The files that `./` refers to, if the system is built in.
     built_in_folder: Option<&'static BuiltInFolder>,
+    /// The systems that roles run, by the name of the role.
+    parts: BTreeMap<String, DescribedSystem>,
     programs: OnceLock<Programs>,
     client_tools: OnceLock<ClientTools>,
     /// The digests of the images by their names, once they are found.
@@ -83,7 +86,10 @@ impl DescribedSystem {
         let programs = OnceLock::new();
         let client_tools = OnceLock::new();
         let (digests, planned_digests) = Default::default();
+        // With the same argument, an error names the command that installs all parts.
+        let system_of = |part: &Description| Self::new(part.clone(), protocols, None, argument.clone(), is_built_in);
         Self {
+            parts: description.parts().map(|(role, part)| (role.name.clone(), system_of(part))).collect(),
             workloads: description.create_workloads(),
             description,
             protocols,
@@ -136,6 +142,9 @@ impl DescribedSystem {
         }
         let found = Installer::new().and_then(|installer| installer.find(&self.description.install, &plan.programs));
         let programs = found.map_err(|error| self.not_installed(&error))?;
+        for node in NodeId::all(self.servers(plan)) {
+            self.part_on(plan, node)?.map(|part| part.programs()).transpose()?;
+        }
         Ok(self.programs.get_or_init(|| programs))
     }
 
@@ -183,7 +192,10 @@ impl System for DescribedSystem {
         if host.node.0 > self.servers(cluster.plan) {
             return (self.guarded_store()?.command)(cluster, host, LockSettings::of(&cluster.plan.settings).fencing);
         }
-        self.start_server(cluster, host)
+        match self.part_on(cluster.plan, host.node)? {
+            Some(part) => part.start(cluster, host),
+            None => self.start_server(cluster, host),
+        }
     }
 
     fn port(&self, plan: &Plan, node: NodeId) -> u16 {
@@ -408,6 +420,9 @@ impl Rules for DescribedSystem {
 
 impl Health for DescribedSystem {
     fn health_probe(&self, plan: &Plan, config: &ClientConfig) -> Result<Box<dyn HealthProbe>, SystemError> {
+        if let Some(part) = self.part_on(plan, config.assigned_node_id())? {
+            return part.health_probe(config);
+        }
         match config.resource {
             // The store that locks guard is one of our own servers.
             Some(resource) if config.assigned_node >= usize::from(self.servers(plan)) => {
@@ -506,7 +521,7 @@ impl Installation for DescribedSystem {
     }
 
     fn version_command(&self, cluster: &Cluster<'_>) -> Result<Option<SetupCommand>, SystemError> {
-        let host = &cluster.hosts[0];
+        let host = self.first_own_host(cluster);
         let Some(command) = self.template(cluster, host)?.version()? else { return Ok(None) };
         let step =
             FilledStep { command: Some(command), wait_for: Vec::new(), retries: false, within: VERSION_DEADLINE };
@@ -519,9 +534,12 @@ impl Setup for DescribedSystem {
         if host.node.0 > self.servers(cluster.plan) {
             return Ok(Vec::new());
         }
-        let programs = self.installed(cluster.plan)?;
-        let steps = self.template(cluster, host)?.init()?;
-        steps.into_iter().map(|step| self.setup_command(programs, step, host)).collect()
+        let mut steps = match self.part_on(cluster.plan, host.node)? {
+            Some(part) => part.init_steps(cluster, host)?,
+            None => Vec::from_iter(self.wait_for_parts(cluster, host)),
+        };
+        steps.extend(self.init_steps(cluster, host)?);
+        Ok(steps)
     }
 
     fn commands(&self, cluster: &Cluster<'_>) -> Result<Vec<SetupCommand>, SystemError> {
@@ -529,7 +547,7 @@ impl Setup for DescribedSystem {
         for number in 0..self.description.setup.len() {
             for host in cluster.hosts.iter().take(self.servers(cluster.plan).into()) {
                 if let Some(step) = self.template(cluster, host)?.setup()?.swap_remove(number) {
-                    commands.push(self.setup_command(self.installed(cluster.plan)?, step, host)?);
+                    commands.push(self.setup_command(self.programs_on(cluster.plan, host.node)?, step, host)?);
                 }
             }
         }
@@ -537,7 +555,17 @@ impl Setup for DescribedSystem {
     }
 
     fn host_names(&self, plan: &Plan) -> Vec<(NodeId, String)> {
-        self.service_names(plan)
+        if self.description.composed.is_some() {
+            return self.service_names(plan);
+        }
+        let mut names = Vec::new();
+        for (role, nodes) in self.roles(plan) {
+            if role != "localhost" && role.parse::<NodeId>().is_err() {
+                // The first name of an address is the result of a reverse lookup, which must stay that of the node.
+                names.extend(nodes.into_iter().flat_map(|node| [(node, node.to_string()), (node, role.clone())]));
+            }
+        }
+        names
     }
 
     fn start_tasks(&self, cluster: &Cluster<'_>) -> Result<Vec<StartTask>, SystemError> {

@@ -38,7 +38,7 @@ impl DescribedSystem {
             layers.push(layer.into_folder());
         }
         let with_path = |command: Command| {
-            let mut command = self.start_process(command, &containers, host.node)?;
+            let mut command = self.start_process(with_libraries(command, programs), &containers, host.node)?;
             command.argv[0] = programs.path(&command.argv[0]).to_string_lossy().into_owned();
             Ok::<_, SystemError>(command)
         };
@@ -63,8 +63,10 @@ impl DescribedSystem {
 
     /// The values for the templates of this node.
     pub(super) fn template<'a>(&'a self, cluster: &Cluster<'_>, host: &Host) -> Result<Template<'a>, SystemError> {
+        // The nodes of a part count from 1, too.
+        let skipped = cluster.hosts.first().map_or(0, |first| first.node.0 - 1);
         let values = |host: &Host| NodeValues {
-            number: host.node.0,
+            number: host.node.0 - skipped,
             name: host.node.to_string(),
             ip: host.ip,
             data: host.data.clone(),
@@ -92,6 +94,13 @@ impl DescribedSystem {
         }
     }
 
+    /// The `[[init]]` steps of this node.
+    pub(super) fn init_steps(&self, cluster: &Cluster<'_>, host: &Host) -> Result<Vec<SetupCommand>, SystemError> {
+        let programs = self.programs_on(cluster.plan, host.node)?;
+        let steps = self.template(cluster, host)?.init()?;
+        steps.into_iter().map(|step| self.setup_command(programs, step, host)).collect()
+    }
+
     pub(super) fn setup_command(
         &self,
         programs: &Programs,
@@ -99,7 +108,7 @@ impl DescribedSystem {
         host: &Host,
     ) -> Result<SetupCommand, SystemError> {
         let FilledStep { command, wait_for, retries, within } = step;
-        let command = command.map(|command| on_machine(command, host.node)).transpose()?;
+        let command = command.map(|command| on_machine(with_libraries(command, programs), host.node)).transpose()?;
         let command = command.map(|command| self.node_command(programs, &command, &host.data));
         Ok(SetupCommand { node: host.node, command, wait_for, retries, within })
     }
@@ -120,4 +129,17 @@ impl DescribedSystem {
         let restart_rules = processes.iter().flat_map(|process| &process.restart).map(Restart::rule).collect();
         Ok(NodeCommand { has_init: true, restart_rules, ..command })
     }
+}
+
+/// A search path of the command, such as `PYTHONPATH`, must not hide the installed libraries.
+fn with_libraries(mut command: Command, programs: &Programs) -> Command {
+    if command.target != Target::Machine {
+        return command;
+    }
+    for (name, installed) in programs.environment().into_iter().filter(|(name, _)| name != "PATH") {
+        if let Some(own) = command.environment.get_mut(&*name.to_string_lossy()) {
+            *own = format!("{own}:{}", installed.display());
+        }
+    }
+    command
 }

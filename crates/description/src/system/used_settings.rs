@@ -15,6 +15,9 @@ const LOCK_SETTINGS: [&str; 4] = ["ttl", "careful", "fencing", "work_ms"];
 impl DescribedSystem {
     pub(super) fn is_server_setting(&self, name: &str) -> bool {
         let Description { protocol, processes, files, init, setup, http, consistency, .. } = &self.description;
+        if self.is_setting_of_part(name) {
+            return true;
+        }
         // Client programs get all settings.
         *protocol != Protocol::Process
             && names_setting(&(processes, files, init, setup), name)
@@ -23,6 +26,9 @@ impl DescribedSystem {
 
     /// False only if the setting certainly has no effect.
     pub(super) fn may_use_setting(&self, name: &str, workload: WorkloadRef) -> bool {
+        if self.is_setting_of_part(name) {
+            return true;
+        }
         if name == VALUE_BYTES {
             return values_per_read(workload).is_some() || self.templates_may_read(name);
         }

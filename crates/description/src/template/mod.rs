@@ -63,6 +63,10 @@ pub struct Template<'a> {
     role: Option<&'a str>,
     /// Whether no earlier node has the same role.
     is_first_of_role: bool,
+    /// Whether the node runs a built-in system. Then only what names its role applies to it.
+    is_part: bool,
+    /// Whether it is the first node that runs no built-in system.
+    is_first: bool,
     values: Value,
 }
 
@@ -117,6 +121,9 @@ impl<'a> Template<'a> {
         let roles: BTreeMap<&String, Vec<Value>> = roles.collect();
         let role = role_of(own);
         let is_first_of_role = role.is_some_and(|role| with_role(role).next() == Some(own));
+        let is_part =
+            |node: &NodeValues| description.parts().any(|(role, _)| role_of(node) == Some(role.name.as_str()));
+        let is_first = nodes.iter().find(|node| !is_part(node)) == Some(own);
         let binaries: BTreeMap<&String, &String> =
             description.install.binaries.iter().map(|name| (name, name)).collect();
         let values = context! {
@@ -138,7 +145,7 @@ impl<'a> Template<'a> {
             // Templates append paths such as `/usr` to the root.
             root => root.trim_end_matches('/'),
         };
-        Self { description, node: own.number, role, is_first_of_role, values }
+        Self { description, node: own.number, role, is_first_of_role, is_part: is_part(own), is_first, values }
     }
 
     /// Lets `binaries` contain the paths of the programs instead of their names.
@@ -217,7 +224,7 @@ impl<'a> Template<'a> {
                 processes.push((field, process));
             }
         }
-        if processes.is_empty() {
+        if processes.is_empty() && !self.is_part {
             return Err(TemplateError { field: format!("n{}", self.node), problem: "this node has no process".into() });
         }
         Ok(processes)
@@ -237,7 +244,7 @@ impl<'a> Template<'a> {
     /// # Errors
     /// What is wrong, and in which template.
     pub fn setup(&self) -> Result<Vec<Option<FilledStep>>, TemplateError> {
-        let is_first = |step: &Step| if step.role.is_some() { self.is_first_of_role } else { self.node == 1 };
+        let is_first = |step: &Step| if step.role.is_some() { self.is_first_of_role } else { self.is_first };
         let steps = (1..).zip(&self.description.setup);
         steps.map(|(number, step)| self.step(&format!("setup {number}"), step, is_first(step))).collect()
     }
@@ -250,7 +257,9 @@ impl<'a> Template<'a> {
 
     /// A command of the fault with this name.
     pub(crate) fn fault_step(&self, name: &str, step: &Step) -> Result<Option<FilledStep>, TemplateError> {
-        self.step(&format!("the fault {name}"), step, true)
+        // The schedule has chosen this node.
+        let step = Step { role: self.role.map(Into::into), ..step.clone() };
+        self.step(&format!("the fault {name}"), &step, true)
     }
 
     pub(crate) fn is_target_of(&self, fault: &CustomFault) -> Result<bool, TemplateError> {
@@ -306,22 +315,40 @@ impl<'a> Template<'a> {
         environment: &BTreeMap<String, String>,
     ) -> Result<Command, TemplateError> {
         let template = self.for_target(target);
-        let mut argv = template.words(field, words)?;
         // This command is from the TOML file, also if there is a compose file.
-        argv.retain(|word| !word.is_empty());
+        let mut argv = template.optional_words(field, words)?;
+        let mut environment = template.variables(field, environment)?;
         if argv.is_empty() {
             return Err(TemplateError { field: field.into(), problem: "the command is empty".into() });
         }
         if target == Target::Machine {
             argv = argv.into_iter().map(|word| self.description.resolve(word)).collect();
+            for (name, value) in &mut environment {
+                *value = self.description.resolve_variable(name, value);
+            }
         }
-        Ok(Command { argv, environment: template.variables(field, environment)?, target })
+        Ok(Command { argv, environment, target })
     }
 
-    /// Leaves out empty words. A compose file means them, as in `redis-server --save ""`.
+    /// In a compose file, an empty variable is still a word.
     fn words(&self, field: &str, templates: &[String]) -> Result<Vec<String>, TemplateError> {
-        let words = templates.iter().map(|template| self.fill(field, template));
-        words.filter(|word| self.description.composed.is_some() || !word.as_ref().is_ok_and(String::is_empty)).collect()
+        match self.description.composed {
+            Some(_) => templates.iter().map(|template| self.fill(field, template)).collect(),
+            None => self.optional_words(field, templates),
+        }
+    }
+
+    /// Leaves out the words that become empty. An argument that is written as `""` stays, as in `redis-server --save ""`.
+    fn optional_words(&self, field: &str, templates: &[String]) -> Result<Vec<String>, TemplateError> {
+        let mut words = Vec::new();
+        for template in templates {
+            let word = self.fill(field, template)?;
+            let is_empty_argument = template.is_empty() && !words.is_empty();
+            if is_empty_argument || !word.is_empty() {
+                words.push(word);
+            }
+        }
+        Ok(words)
     }
 
     fn variables(
@@ -333,7 +360,7 @@ impl<'a> Template<'a> {
     }
 
     fn has_role(&self, role: Option<&str>) -> bool {
-        role.is_none() || role == self.role
+        role.is_none() && !self.is_part || role == self.role
     }
 
     fn is_on(&self, field: &str, condition: Option<&str>, default: bool) -> Result<bool, TemplateError> {

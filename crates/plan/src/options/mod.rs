@@ -3,6 +3,7 @@
 mod check;
 mod command;
 mod environment;
+mod fault_in_file;
 mod schedule;
 
 use std::collections::BTreeMap;
@@ -10,13 +11,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use rashomon_core::KernelBehaviors;
-use rashomon_nemesis::{ExactFault, FaultKind, Schedule, ScheduleOptions};
+use rashomon_nemesis::{FaultKind, Schedule, ScheduleOptions};
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
 use crate::{Environment, FaultSettings, Hosts, LongRun, PLAN_VERSION, Plan, RegressionTest, Settings, SystemRef};
 pub use check::PlanError;
 use check::impossible;
 pub(crate) use command::Arguments;
+pub use fault_in_file::FaultInFile;
 
 /// The faults that are injected by default.
 const DEFAULT_FAULTS: [FaultKind; 3] = [FaultKind::Partition, FaultKind::Kill, FaultKind::Pause];
@@ -45,7 +47,7 @@ pub struct TestOptions {
     /// Further settings of the faults.
     pub faults: FaultSettings,
     /// The faults of [`FaultSettings::schedule_file`]; `nemesis` has their kinds.
-    pub exact_faults: Vec<ExactFault>,
+    pub exact_faults: Vec<FaultInFile>,
     /// The rare behavior of Linux that servers get in virtual time.
     pub kernel: Option<KernelBehaviors>,
     /// The number of servers.

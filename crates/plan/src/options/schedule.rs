@@ -35,7 +35,13 @@ impl TestOptions {
                     duration_argument(end_ms)
                 ));
             }
-            let schedule = Schedule::exact(&self.exact_faults, &options, plan.seed)?;
+            let roles = plan.system.abilities().configuration.roles(&plan);
+            let mut faults = Vec::new();
+            for (number, fault) in (1..).zip(&self.exact_faults) {
+                let resolved = fault.resolve(&roles);
+                faults.push(resolved.or_else(|problem| impossible(format!("--schedule: fault {number}: {problem}")))?);
+            }
+            let schedule = Schedule::exact(&faults, &options, plan.seed)?;
             return check_custom_targets(Plan { schedule, time_limit_ms, ..plan }, &options);
         }
         let defaults = FaultSettings {

@@ -96,6 +96,13 @@ pub(super) fn nodes_that_stopped_writing(operations: &[Operation]) -> Vec<String
     stopped.map(describe).collect()
 }
 
+/// The sentences to append to these errors if one of them is the status 202. It is no rejection, so `fail` would be wrong.
+#[must_use]
+pub fn advice_for_accepted(errors: &str) -> Option<&'static str> {
+    let advice = " The status 202 leaves open whether a write has taken effect. If it has, add `status = { ok = [202] }` to [http].";
+    errors.contains("HTTP 202").then_some(advice)
+}
+
 /// The nodes whose clients never wrote anything. Followers and replicas may reject writes by design.
 pub(super) fn nodes_without_writes(operations: &[Operation]) -> Vec<Unsuccessful> {
     let describe = |(node, calls): (&str, Vec<&Operation>)| {
@@ -103,6 +110,7 @@ pub(super) fn nodes_without_writes(operations: &[Operation]) -> Vec<Unsuccessful
         let count = calls.len();
         let error = most_frequent_error(&calls);
         let hint = if is_suspicious { "; if that is by design, the outcome must be `fail`: see `status`" } else { "" };
+        let hint = advice_for_accepted(&error).map_or_else(|| hint.to_owned(), |advice| format!(".{advice}"));
         let description = format!("nothing was written through {node}: 0 of {count} writes succeeded{error}{hint}");
         Unsuccessful { name: format!("writes through {node}"), description, is_suspicious }
     };

@@ -17,6 +17,7 @@ use rashomon_verdict::{CheckerReport, Failure, Guard, Signature, Verdict};
 use rashomon_workloads::ModelError;
 
 use crate::{CheckResult, Environment, FinishedRun, Plan};
+pub use client_guards::advice_for_accepted;
 use client_guards::downgrade_if_reads_are_empty;
 use guards::guards;
 pub use guards::min_successes;

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use rashomon_core::KernelBehaviors;
-use rashomon_nemesis::{Event, ExactFault, FaultKind, Selection};
-use rashomon_plan::{FaultSettings, FaultTarget, FaultTrigger, TestOptions};
+use rashomon_nemesis::{Event, FaultKind, Selection};
+use rashomon_plan::{FaultInFile, FaultSettings, FaultTarget, FaultTrigger, TestOptions};
 use serde::Deserialize;
 
 use super::deserialize::parsed;
@@ -174,17 +174,17 @@ struct WrittenFault {
     when: Option<Event>,
 }
 
-fn read_schedule(path: &Path, options: &TestOptions) -> Result<Vec<ExactFault>> {
+fn read_schedule(path: &Path, options: &TestOptions) -> Result<Vec<FaultInFile>> {
     let ScheduleFile { fault: faults } = toml::from_str(&std::fs::read_to_string(path)?)?;
     ensure!(!faults.is_empty(), "it has no [[fault]]");
-    let exact = |WrittenFault { at, duration, name, target, when }| -> Result<ExactFault> {
+    let exact = |WrittenFault { at, duration, name, target, when }| -> Result<FaultInFile> {
         let selection = parse_faults(&name, options)?;
         ensure!(!name.contains(','), "name exactly one fault");
-        Ok(ExactFault {
+        Ok(FaultInFile {
             at_ms: at.parse::<Millis>().map_err(anyhow::Error::msg)?.0,
             duration_ms: duration.parse::<Length>().map_err(anyhow::Error::msg)?.0,
             selection,
-            targets: target.map(|target| target.parse()).transpose().map_err(|problem: String| anyhow!(problem))?,
+            target,
             when,
         })
     };

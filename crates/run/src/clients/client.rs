@@ -234,6 +234,7 @@ fn client_config(
         shared: nodes.shared.clone(),
         // Readers have higher numbers.
         is_pinned: number >= usize::from(plan.clients),
+        is_part: false,
         log: nodes.folder.join(assigned_node.to_string()).join(CLIENT_LOG),
     }
 }

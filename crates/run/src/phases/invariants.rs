@@ -9,11 +9,13 @@ use rashomon_core::Time;
 use rashomon_history::{Recorder, shortened};
 use rashomon_plan::{CheckResult, Invariant};
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, sleep_until};
 
 /// How often the last check is tried, and the pause in between. A pool may still have broken connections.
 const FINAL_TRIES: usize = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// The longest pause between two checks of an invariant that may still become true.
+const MAX_WAIT_PAUSE: Duration = Duration::from_secs(4);
 const MAX_LISTED_VIOLATIONS: usize = 10;
 const MAX_VIOLATION_CHARS: usize = 300;
 
@@ -90,14 +92,13 @@ impl<'a> Invariants<'a> {
     }
 
     pub(super) async fn check_at_end(&mut self) {
-        for progress in &mut self.all {
-            for pause in (0..FINAL_TRIES).map(|tried| RETRY_PAUSE * u32::from(tried > 0)) {
-                if !progress.held_at_end && progress.violated.is_none() {
-                    sleep(pause).await;
-                    progress.held_at_end = progress.check(true, self.recorder, self.history).await;
-                }
-            }
+        let (at_once, eventual): (Vec<_>, Vec<_>) =
+            self.all.iter_mut().partition(|progress| progress.invariant.within.is_zero());
+        // No invariant may gain time because another one waits.
+        for progress in at_once {
+            progress.check_finally(self.recorder, self.history).await;
         }
+        join_all(eventual.into_iter().map(|progress| progress.wait_until_true(self.recorder, self.history))).await;
     }
 
     /// Checks those with `every` once more. The others only have to hold in a cluster that has recovered.
@@ -131,11 +132,37 @@ impl<'a> Invariants<'a> {
 }
 
 impl Progress {
+    /// Only a check that starts after the deadline shows a violation.
+    async fn wait_until_true(&mut self, recorder: &Recorder, history: &Path) {
+        let deadline = Instant::now() + self.invariant.within;
+        let mut pause = RETRY_PAUSE;
+        while Instant::now() < deadline {
+            self.held_at_end = self.check(true, recorder, history).await;
+            if self.held_at_end {
+                return;
+            }
+            self.violated = None;
+            sleep_until(deadline.min(Instant::now() + pause)).await;
+            pause = MAX_WAIT_PAUSE.min(pause * 2);
+        }
+        self.check_finally(recorder, history).await;
+    }
+
+    /// Repeats the check only if it has no result.
+    async fn check_finally(&mut self, recorder: &Recorder, history: &Path) {
+        for pause in (0..FINAL_TRIES).map(|tried| RETRY_PAUSE * u32::from(tried > 0)) {
+            if !self.held_at_end && self.violated.is_none() {
+                sleep(pause).await;
+                self.held_at_end = self.check(true, recorder, history).await;
+            }
+        }
+    }
+
     /// Returns whether the invariant is known to hold.
     async fn check(&mut self, is_final: bool, recorder: &Recorder, history: &Path) -> bool {
         // The run reports it if the history can't be written.
         let _ = recorder.flush();
-        let Invariant { name, method, probe, .. } = &mut self.invariant;
+        let Invariant { name, method, within, probe, .. } = &mut self.invariant;
         let violations = match probe.violations(is_final, history).await {
             Ok(violations) => violations,
             Err(error) => {
@@ -143,7 +170,11 @@ impl Progress {
                 return false;
             }
         };
-        let when = if is_final { "after the final reads".into() } else { format!("at {}", recorder.now()) };
+        let when = match within.as_secs() {
+            _ if !is_final => format!("at {}", recorder.now()),
+            0 => "after the final reads".into(),
+            seconds => format!("{seconds} s (`within_s`) after the final reads"),
+        };
         let finding = |(index, violation): (usize, &String)| {
             let violation = shortened(violation, MAX_VIOLATION_CHARS);
             let explanation =

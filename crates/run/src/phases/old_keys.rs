@@ -188,7 +188,9 @@ fn is_not_understood(outcome: &Outcome) -> bool {
 fn blocked(written: &WrittenKey, errors: &[String], is_overloaded: bool) -> NotRecovered {
     let mut details =
         format!("These writes followed the final reads, and are not in the history: {}.", errors.join("; "));
-    if matches!(written.write, Call::Custom(_)) {
+    if let Some(advice) = rashomon_plan::advice_for_accepted(&details) {
+        details += advice;
+    } else if matches!(written.write, Call::Custom(_)) {
         details += " If the server rejects them by design, their outcome must be `fail`.";
     }
     if is_overloaded {

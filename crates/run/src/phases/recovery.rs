@@ -379,7 +379,11 @@ impl<'a> Recovery<'a> {
             return Some(problem);
         }
         if self.needs_write && !self.probes.iter().any(|probe| probe.write == Response::Success) {
-            return Some(failing("no write succeeds", |probe| &probe.write));
+            let failure = failing("no write succeeds", |probe| &probe.write);
+            return Some(match rashomon_plan::advice_for_accepted(&failure.details) {
+                Some(advice) => doubt(failure.problem, failure.details + advice),
+                None => failure,
+            });
         }
         let has_responded =
             |probe: &Probe| traffic(probe).has_served || workload.rejections.has_rejected_reads(probe.client.node_id());
@@ -403,7 +407,9 @@ impl<'a> Recovery<'a> {
         let has_stopped_writing = |probe: &&Probe| probe.write.is_none() && traffic(probe).has_written;
         if let Some(probe) = self.probes.iter().find(has_stopped_writing).filter(|_| self.needs_write) {
             let problem = format!("{} no longer accepts writes", probe.client.assigned_node());
-            return Some(doubt(problem, errors(|probe| &probe.write) + hint));
+            let errors = errors(|probe| &probe.write);
+            let hint = rashomon_plan::advice_for_accepted(&errors).unwrap_or(hint);
+            return Some(doubt(problem, errors + hint));
         }
         if self.needs_write && !self.is_returned {
             return Some(doubt("writes are acknowledged, but no node returns them".into(), String::new()));

@@ -327,7 +327,7 @@ impl Description {
         let ServiceOptions { ready, leader, .. } = options;
         let name = role_name(&own.service.name);
         let nodes = Some(own.replicas);
-        Role { name, nodes, port: options.port.or(port).or(Some(0)), ready, leader, clients }
+        Role { name, nodes, port: options.port.or(port).or(Some(0)), ready, leader, clients, ..Role::default() }
     }
 
     /// Whether this process is that of a service that runs once.
