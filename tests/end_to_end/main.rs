@@ -48,6 +48,7 @@ mod own_locks;
 mod own_server;
 mod own_systems;
 mod own_tests;
+mod parts;
 mod pictures;
 mod postgres;
 mod process;

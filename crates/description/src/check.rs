@@ -32,6 +32,7 @@ impl Description {
         self.check_test_commands()?;
         self.check_workloads()?;
         self.check_roles()?;
+        self.check_parts(protocols)?;
         self.check_faults()?;
         self.check_containers()?;
         self.defaults.apply(Sizes::default())?;

@@ -59,7 +59,7 @@ pub use hosts::{HostCommands, Hosts};
 pub use load::{AFTER_LAST_FAULT_MS, Burst, VALUE_BYTES, max_value_bytes, values_per_read};
 pub use locks::LockSettings;
 pub use long_run::LongRun;
-pub use options::{PlanError, TestOptions};
+pub use options::{FaultInFile, PlanError, TestOptions};
 pub use plan::{PLAN_VERSION, Plan, SavedPlan};
 pub use rashomon_check_result::{Check, CheckResult, Streamed, Violation};
 pub use rashomon_command::quote;
@@ -74,4 +74,4 @@ pub use simulation_settings::{ConsensusSettings, DiskOptions, NetworkOptions, Si
 pub use system::{ClientSource, System, SystemError, SystemInfo, SystemRef};
 pub use test_commands::{TEST_COMMANDS, TestCommand, TestCommands, TestPhase};
 pub use text::{is_version, parse_duration, similar, split_version, version_in};
-pub use verdict::{MissedFiles, RunVerdict, check_history, min_successes};
+pub use verdict::{MissedFiles, RunVerdict, advice_for_accepted, check_history, min_successes};
