@@ -33,7 +33,7 @@ fn the_services_of_a_compose_file_start_in_order_and_find_each_other() {
     let Some(project) = project() else { return };
     let services = "etcd3 (n3; clients use port 2379), prepare (once, on n4), worker (n4, n5)";
     let ignored = "ignored keys: services.etcd1.mem_limit";
-    let once = "[services] worker = { once = true }";
+    let once = "services.worker.once = true";
     in_project(&project, "init tests --from store/compose.yaml").finish().expect_printed(0, &[services, ignored, once]);
     let toml = project.path().join("tests/tests.toml");
     fs::write(&toml, fs::read_to_string(&toml).unwrap() + "pass_environment = ['MY_TOKEN']").unwrap();
@@ -46,7 +46,7 @@ fn the_services_of_a_compose_file_start_in_order_and_find_each_other() {
     assert!(run.output.stderr.contains(ignored), "{}", run.output);
     assert!(!run.read("plan.json").contains("\"abc\"") && !project.path().join("store/keys/key").exists());
     assert!(run.read("nodes/n4/jobs.log").contains(r#""health":"true""#));
-    let log = run.read("nodes/n4/node.log");
+    let log = run.read("nodes/n5/node.log");
     assert_eq!(
         log.matches("builder, prepared, signed, abc, hi {{ world }}, 2 arguments, scratch: []\n").count(),
         2,
@@ -71,7 +71,7 @@ fn the_services_of_a_compose_file_start_in_order_and_find_each_other() {
 #[test]
 fn init_finds_the_login_of_a_database_and_prints_no_escapes() {
     let project = tempfile::tempdir().unwrap();
-    let compose = r#"services: { db: { image: d, expose: [5432], "\e[2J": 1,
+    let compose = r#"services: { db: { image: d, expose: [5432], deploy: { "\e[2J": 1 },
         environment: [POSTGRES_USER=shop, "POSTGRES_PASSWORD=${PW:-a b}"] } }"#;
     fs::write(project.path().join("compose.yaml"), compose).unwrap();
     let output = in_project(&project, "init db --from compose.yaml").finish();
@@ -80,5 +80,24 @@ fn init_finds_the_login_of_a_database_and_prints_no_escapes() {
     let toml = fs::read_to_string(project.path().join("db/db.toml")).unwrap();
     for (name, value) in [("user", "shop"), ("password", "a b"), ("database", "shop")] {
         assert!(toml.contains(&format!("settings.{name} = {{ default = {value:?}")), "{toml}");
+    }
+}
+
+#[test]
+fn init_chooses_the_database_or_leaves_a_blank() {
+    let db = "db: { image: 'cockroachdb/cockroach:v24.1.0', ports: [8080, 26257] }";
+    for (services, expected) in [
+        (
+            format!("{db}, web: {{ image: adminer, ports: [8080], depends_on: [db] }}"),
+            "\nport = 26257\nprotocol = \"postgres\"",
+        ),
+        (format!("{db}, web: {{ image: other, ports: [8080], depends_on: [db] }}"), "\nport = ???"),
+        ("db: { image: etcd }, driver: { image: driver }".into(), "the test commands in the images are the workload"),
+    ] {
+        let project = tempfile::tempdir().unwrap();
+        fs::write(project.path().join("compose.yaml"), format!("services: {{ {services} }}")).unwrap();
+        in_project(&project, "init db --from compose.yaml").finish().expect_code(0);
+        let toml = fs::read_to_string(project.path().join("db/db.toml")).unwrap();
+        assert!(toml.contains(expected), "{toml}");
     }
 }

@@ -164,6 +164,35 @@ fn faults_of_disks_do_not_count_for_a_container_without_a_volume() {
 }
 
 #[test]
+fn services_of_a_compose_file_have_fixed_addresses_and_share_a_folder() {
+    if !has(&["busybox"]) {
+        return;
+    }
+    let project = Project::of_compose(
+        r#"services:
+  app:
+    image: ./image.tar
+    expose: [80]
+    networks: { back: { ipv4_address: 172.20.3.5 } }
+    volumes: ["./pages:/www/pages:ro"]
+    entrypoint: [httpd, -f, -h, /www]
+  shell:
+    image: ./image.tar
+    entrypoint: [sh]
+    stdin_open: true
+    extra_hosts: ["fixed:172.20.3.5"]
+    volumes: ["./pages:/out"]
+    healthcheck: { test: "echo shared >/out/page && wget -qO- http://fixed/pages/page" }
+"#,
+    );
+    for environment in ["", "--simulate"] {
+        let run = project.test(rashomon(&[]), &format!("--nemesis none --time-limit 1s {environment}"));
+        assert!(run.read("nodes/n2/health.log").contains("shared\n"), "{}", run.output);
+        assert_eq!(run.checker("register")["verdict"], "valid", "{}", run.output);
+    }
+}
+
+#[test]
 fn a_kill_of_a_console_in_a_compose_file_does_not_count() {
     if !has(&["busybox"]) {
         return;

@@ -27,8 +27,8 @@ pub fn exec_in_container(file: &Path, argv: &[String]) -> SandboxError {
     };
     match fs::read(file).and_then(|json| Ok(serde_json::from_slice::<Container>(&json)?)) {
         Ok(container) => {
-            if let Some(Err(error)) = std::env::var_os(STARTS_CONTAINER).map(|_| container.empty_tmpfs()) {
-                return SandboxError::Io { doing: "empty a tmpfs".into(), error };
+            if let Some(Err(error)) = std::env::var_os(STARTS_CONTAINER).map(|_| container.prepare_start()) {
+                return SandboxError::Io { doing: "prepare the tmpfs and the input of a container".into(), error };
             }
             let Err(error) = container.exec(argv, &std::env::vars_os().filter_map(passed).collect());
             error

@@ -1,7 +1,7 @@
 //! What a system under test can do beyond the five methods of [`System`](crate::System): one small trait per ability.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -304,6 +304,11 @@ pub trait Setup {
     /// # Errors
     /// Why the commands can't be determined.
     fn commands(&self, cluster: &Cluster<'_>) -> Result<Vec<SetupCommand>, SystemError>;
+
+    /// An address of the network, and the nodes with a fixed address in it. `None` if the sandbox chooses both.
+    fn fixed_addresses(&self, _plan: &Plan) -> Option<(Ipv4Addr, BTreeMap<NodeId, Ipv4Addr>)> {
+        None
+    }
 
     /// More names of the nodes, besides `n1`, `n2`, ... Several nodes can have the same name.
     fn host_names(&self, _plan: &Plan) -> Vec<(NodeId, String)> {

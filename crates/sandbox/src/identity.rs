@@ -20,6 +20,7 @@ use crate::Sandbox;
 
 /// Users that the machine lacks get the first free number from here.
 const FIRST_ID: u32 = 20_000;
+pub(crate) const HOSTS: &str = "/etc/hosts";
 const USERS: &str = "/etc/passwd";
 
 /// Lets all processes in the sandbox resolve the names of these nodes. `folder` is for a temporary mount.
@@ -32,11 +33,16 @@ pub(crate) fn add_host_names(names: &[(NodeId, String)], folder: &Path) -> io::R
         return Ok(());
     }
     let lines: Vec<String> = names.iter().map(|(node, name)| format!("{} {name}\n", Sandbox::address(*node))).collect();
-    match prepend("/etc/hosts", &lines.concat(), folder) {
+    let earlier = match fs::read(HOSTS) {
         // On a machine without this file, only addresses work.
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        result => result,
-    }
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        result => String::from_utf8_lossy(&result?).into_owned(),
+    };
+    // A service named n1 need not be the node n1.
+    let is_replaced =
+        |line: &str| line.trim_end().split_once(' ').is_some_and(|(_, old)| names.iter().any(|(_, name)| name == old));
+    let kept: String = earlier.split_inclusive('\n').filter(|line| !is_replaced(line)).collect();
+    replace(HOSTS, (lines.concat() + &kept).as_bytes(), folder)
 }
 
 /// Makes `$HOME` the home folder of the user id 0, which nodes have. Java and others don't read that variable.
@@ -112,7 +118,10 @@ fn find_or_add(file: &str, name: &str, line: impl Fn(u32) -> String, folder: &Pa
 }
 
 fn prepend(file: &str, lines: &str, folder: &Path) -> io::Result<()> {
-    let content = [lines.as_bytes(), &fs::read(file)?].concat();
+    replace(file, &[lines.as_bytes(), &fs::read(file)?].concat(), folder)
+}
+
+fn replace(file: &str, content: &[u8], folder: &Path) -> io::Result<()> {
     // The copy is in memory, so that the users and hosts of the machine never end up in results.
     let memory = folder.join(".etc");
     let nothing = None::<&str>;

@@ -9,9 +9,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
-use rashomon_supervisor::subnet::{GATEWAY, PREFIX_LEN};
+use rashomon_supervisor::subnet::Subnet;
 
 use super::NetNamespace;
+use super::addresses::{client_address_for, subnet};
 
 /// All rules are in this chain, so that rules of the tested system are not affected.
 const CHAIN: &str = "RASHOMON";
@@ -21,8 +22,6 @@ const QUEUE_CHAIN: &str = "RASHOMON-QUEUE";
 const OUTSIDE_CHAIN: &str = "RASHOMON-OUTSIDE";
 /// All multicast addresses, and 255.255.255.255.
 const GROUP_ADDRESSES: &str = "224.0.0.0/3";
-/// Clients that a partition separates from some nodes, too, connect from [`client_address_for`] their node.
-const CLIENT_BIT: Ipv4Addr = Ipv4Addr::new(0, 0, 1, 0);
 
 /// The paths of the iptables programs.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -65,12 +64,6 @@ pub(crate) struct Counter {
     pub(crate) packets: u64,
 }
 
-/// The address of the clients that are always on the same side of a partition as the node with this address.
-#[must_use]
-pub fn client_address_for(node: Ipv4Addr) -> Ipv4Addr {
-    Ipv4Addr::from(node.to_bits() ^ CLIENT_BIT.to_bits())
-}
-
 /// The input of `iptables-restore --noflush` that makes a node drop packets from exactly these senders and the clients
 /// [`client_address_for`] them. Declaring the chain empties it, and all lines up to COMMIT are one transaction. `hook` also activates
 /// the chain, which is needed once.
@@ -106,9 +99,10 @@ pub(crate) fn render_queue_rules(senders: &[String], hook: bool) -> String {
 
 /// Drops packets to the outside before they leave. The sender then gets an error, so that a DNS lookup fails at once.
 fn render_outside_rules() -> String {
+    let Subnet { gateway, prefix_len } = subnet();
     format!(
         "*filter\n:{OUTSIDE_CHAIN} - [0:0]\n\
-         -A OUTPUT -o eth0 -s {GATEWAY}/{PREFIX_LEN} ! -d {GATEWAY}/{PREFIX_LEN} -j {OUTSIDE_CHAIN}\n\
+         -A OUTPUT -o eth0 -s {gateway}/{prefix_len} ! -d {gateway}/{prefix_len} -j {OUTSIDE_CHAIN}\n\
          -A {OUTSIDE_CHAIN} ! -d {GROUP_ADDRESSES} -j DROP\nCOMMIT\n"
     )
 }

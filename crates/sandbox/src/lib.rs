@@ -33,6 +33,7 @@
 //! Signals: SIGINT and SIGTERM to the outer process are passed on to the controller, which should end its run in order.
 //! A second one, at least half a second later, kills everything. Nodes do not get the terminal's Ctrl-C.
 
+mod addresses;
 mod clock;
 mod connections;
 mod container;
@@ -55,6 +56,7 @@ mod subordinate;
 mod tools;
 mod virtual_time;
 
+pub use addresses::client_address_for;
 pub use clock::{ClockError, check_clocks};
 pub use container::{
     Container, Layer, Mount, Owner, PinnedPath, User, copy_helper, copy_tree, mount_memory, resolve_in,
@@ -65,7 +67,7 @@ pub use enter::{
 pub use error::SandboxError;
 pub use excuses::{Cause, Excuses, RecordedEvent};
 pub use free_space::is_out_of_space;
-pub use iptables::{IptablesError, client_address_for};
+pub use iptables::IptablesError;
 pub use namespace::NetNamespace;
 pub use node::{MountNamespace, Node, NodeDisk, UnexpectedExit, exit_code, last_lines};
 pub use packets::HostLink;

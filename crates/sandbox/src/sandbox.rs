@@ -15,9 +15,11 @@ use nix::libc::IPPROTO_TCP;
 use rashomon_command::ObservedChild;
 use rashomon_core::NodeId;
 use rashomon_supervisor::Control;
-use rashomon_supervisor::subnet::{BROADCAST, GATEWAY, PREFIX_LEN, mac_address};
+use rashomon_supervisor::subnet::{Subnet, mac_address};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
+use super::addresses::subnet;
+use super::container::reclaim;
 use super::identity::{add_host_names, set_home_of_root};
 use super::iptables::Iptables;
 use super::node::Node;
@@ -34,6 +36,7 @@ pub struct Sandbox {
     pub(super) packet_queues: OnceLock<PacketQueues>,
     pub(super) iptables: Iptables,
     nodes: BTreeMap<NodeId, Node>,
+    shared_folder: PathBuf,
     excuses: Excuses,
     tcp_rto_max_ms: Option<u32>,
 }
@@ -45,14 +48,8 @@ pub(super) const MAX_NODES: u16 = 200;
 const TCP_RTO_MAX_MS: u32 = 1000;
 
 impl Sandbox {
-    /// The address of the controller, from which clients connect to the nodes.
-    pub const CONTROLLER: Ipv4Addr = GATEWAY;
-
-    /// The address of a node.
-    pub fn address(node: NodeId) -> Ipv4Addr {
-        let [.., last] = node.0.to_be_bytes();
-        Ipv4Addr::new(10, 77, 0, 10 + last)
-    }
+    /// The folder beside those of the nodes whose `data` has the volumes that several nodes use.
+    pub const SHARED_FOLDER: &str = "shared";
 
     /// Builds the network for `nodes` nodes, and a folder `n1`, `n2`, ... for each in `folder`. The channel reports
     /// nodes that end although they were not killed.
@@ -89,6 +86,7 @@ impl Sandbox {
                 packet_queues: OnceLock::new(),
                 iptables,
                 nodes: built,
+                shared_folder: folder.join(Self::SHARED_FOLDER),
                 excuses,
                 tcp_rto_max_ms,
             },
@@ -112,14 +110,15 @@ impl Sandbox {
         }
         let namespace = NetNamespace::create().map_err(SandboxError::io("make a network namespace"))?;
         let address = client_address_for(Self::address(node));
+        let prefix_len = subnet().prefix_len;
         let path = namespace.path();
         let lines = format!(
-            "address del {address}/{PREFIX_LEN} dev {BRIDGE}\n\
+            "address del {address}/{prefix_len} dev {BRIDGE}\n\
              link add {node}-clients type veth peer name eth0 netns {path}\n\
              link set {node}-clients master {BRIDGE} up\n"
         );
         IpBatch::start(&inside.tools.ip, None, &lines)?.finish()?;
-        let lines = format!("address add {address}/{PREFIX_LEN} dev eth0\nlink set lo up\nlink set eth0 up\n");
+        let lines = format!("address add {address}/{prefix_len} dev eth0\nlink set lo up\nlink set eth0 up\n");
         IpBatch::start(&inside.tools.ip, Some(&namespace), &lines)?.finish()?;
         Ok(namespace)
     }
@@ -188,7 +187,18 @@ impl Sandbox {
     pub fn shut_down(&self) -> Result<(), SandboxError> {
         // A server may exit when it loses another node.
         self.nodes().filter_map(|node| self.node(node).ok()).for_each(Node::expect_exit);
-        self.at_once(self.nodes(), |node| node.kill().and(node.unmount_disk()).and(node.reclaim_files())).map(drop)
+        // A node may use a volume in the folder of another one.
+        let killed = self.at_once(self.nodes(), Node::kill);
+        let released = self.at_once(self.nodes(), |node| node.unmount_disk().and(node.reclaim_files()));
+        killed.and(released).and(self.reclaim_shared_files())
+    }
+
+    fn reclaim_shared_files(&self) -> Result<(), SandboxError> {
+        let folder = &self.shared_folder;
+        if !folder.exists() {
+            return Ok(());
+        }
+        reclaim(folder).map_err(SandboxError::io(format!("change the owner of {}", folder.display())))
     }
 
     /// The processes, the network and the clock of a node.
@@ -215,12 +225,15 @@ impl Sandbox {
 impl Drop for Sandbox {
     /// The data of a cluster that did not start may explain why.
     fn drop(&mut self) {
+        // Each step is useful even if the one before has failed.
         for node in self.nodes.values() {
-            // Each step is useful even if the one before has failed.
             let _ = node.kill();
+        }
+        for node in self.nodes.values() {
             let _ = node.unmount_disk();
             let _ = node.reclaim_files();
         }
+        let _ = self.reclaim_shared_files();
     }
 }
 
@@ -241,18 +254,18 @@ fn build_network(inside: &Inside, nodes: u16) -> Result<Vec<(NodeId, NetNamespac
 /// Connects the namespaces by a bridge in the current one: one pair of interfaces per node, `n1` at the bridge and
 /// `eth0` inside.
 fn connect(ip: &Path, namespaces: &[(NodeId, NetNamespace)]) -> Result<(), SandboxError> {
+    let Subnet { gateway, prefix_len } = subnet();
     let mut lines = format!(
         "link set lo up\n\
          link add {BRIDGE} type bridge stp_state 0 forward_delay 0 mcast_snooping 0\n\
-         address add {}/{PREFIX_LEN} dev {BRIDGE}\n\
-         link set {BRIDGE} up\n",
-        Sandbox::CONTROLLER
+         address add {gateway}/{prefix_len} dev {BRIDGE}\n\
+         link set {BRIDGE} up\n"
     );
     for (node, namespace) in namespaces {
         let _ = writeln!(lines, "link add {node} type veth peer name eth0 netns {}", namespace.path());
         let _ = writeln!(lines, "link set {node} master {BRIDGE} up");
         let _ =
-            writeln!(lines, "address add {}/{PREFIX_LEN} dev {BRIDGE}", client_address_for(Sandbox::address(*node)));
+            writeln!(lines, "address add {}/{prefix_len} dev {BRIDGE}", client_address_for(Sandbox::address(*node)));
     }
     IpBatch::start(ip, None, &lines)?.finish()?;
 
@@ -275,11 +288,13 @@ fn connect(ip: &Path, namespaces: &[(NodeId, NetNamespace)]) -> Result<(), Sandb
 /// Servers need the default route for multicast, and to find their address. The rules hide it from TCP, so that a connection
 /// to the outside fails at once. For other packets, iptables does that.
 fn node_commands(address: Ipv4Addr) -> String {
+    let Subnet { gateway, prefix_len } = subnet();
+    let broadcast = subnet().broadcast();
     format!(
-        "address add {address}/{PREFIX_LEN} broadcast {BROADCAST} dev eth0\n\
+        "address add {address}/{prefix_len} broadcast {broadcast} dev eth0\n\
          link set lo up\n\
          link set eth0 address {} up\n\
-         route add default via {GATEWAY}\n\
+         route add default via {gateway}\n\
          rule add priority 32000 ipproto {IPPROTO_TCP} lookup main suppress_prefixlength 0\n\
          rule add priority 32001 ipproto {IPPROTO_TCP} unreachable\n",
         mac_address(address)

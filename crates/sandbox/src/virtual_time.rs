@@ -8,6 +8,7 @@ use std::net::Ipv4Addr;
 use rashomon_core::{HoldOptions, NodeId};
 use rashomon_supervisor::{Breakpoint, Control, HostId, HostStatus, Link};
 
+use crate::addresses::{client_addresses, subnet};
 use crate::{Cause, Disturbance, HostLink, Links, NetNamespace, Node, Sandbox, SandboxError, client_address_for};
 
 /// Whether this process has called [`inside_virtual_time`](crate::inside_virtual_time).
@@ -36,7 +37,10 @@ pub(crate) fn failed(error: io::Error) -> SandboxError {
 
 /// Creates a host for each node, and gives the controller its addresses.
 pub(crate) fn add_nodes(control: Control, nodes: u16) -> Result<Vec<(NodeId, NetNamespace)>, SandboxError> {
-    client_addresses(nodes).try_for_each(|address| control.assign_address(HostId::FIRST, address)).map_err(failed)?;
+    control.set_subnet(subnet()).map_err(failed)?;
+    client_addresses(NodeId::all(nodes))
+        .try_for_each(|address| control.assign_address(HostId::FIRST, address))
+        .map_err(failed)?;
     NodeId::all(nodes).map(|node| Ok((node, add_host(control, &node.to_string(), Sandbox::address(node))?))).collect()
 }
 
@@ -44,10 +48,6 @@ pub(crate) fn add_host(control: Control, name: &str, address: Ipv4Addr) -> Resul
     let (id, path) = control.add_host(name).map_err(failed)?;
     control.assign_address(id, address).map_err(failed)?;
     NetNamespace::open(&path, Some(VirtualHost { control, id })).map_err(failed)
-}
-
-fn client_addresses(nodes: u16) -> impl Iterator<Item = Ipv4Addr> + Clone {
-    [Sandbox::CONTROLLER].into_iter().chain(NodeId::all(nodes).map(Sandbox::address).map(client_address_for))
 }
 
 /// As with iptables, a node also drops what the clients of a sender send.
@@ -60,7 +60,7 @@ impl Sandbox {
     pub(crate) fn address_links(&self, (from, to): HostLink) -> BTreeSet<Link> {
         let addresses = |end: Option<NodeId>| match end {
             Some(node) => vec![Self::address(node)],
-            None => client_addresses(self.nodes().last().map_or(0, |last| last.0)).collect(),
+            None => client_addresses(self.nodes()).collect(),
         };
         addresses(from).into_iter().flat_map(|from| addresses(to).into_iter().map(move |to| (from, to))).collect()
     }

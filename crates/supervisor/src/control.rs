@@ -15,6 +15,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::origin::Origin;
+use crate::subnet::Subnet;
 use crate::{NodeMounts, WallClock, sys};
 
 const MAX_RESPONSE_BYTES: usize = 1 << 16;
@@ -140,6 +141,7 @@ pub(crate) enum Request {
     Hello,
     StartClock,
     AddHost(String),
+    SetSubnet(Subnet),
     AssignAddress(HostId, Ipv4Addr),
     Status(HostId),
     NextExit(i32),
@@ -191,6 +193,11 @@ impl Control {
     /// Adds an address to a host, or moves it there. Connections come from the first address of their host.
     pub fn assign_address(self, host: HostId, address: Ipv4Addr) -> io::Result<()> {
         self.request(&Request::AssignAddress(host, address))
+    }
+
+    /// Replaces the default network. No host may have an address yet.
+    pub fn set_subnet(self, subnet: Subnet) -> io::Result<()> {
+        self.request(&Request::SetSubnet(subnet))
     }
 
     /// Creates a mount namespace in which a host has its own `/tmp` and home folder. See [`NodeFiles`](crate::NodeFiles).

@@ -2,12 +2,31 @@
 
 use std::net::Ipv4Addr;
 
-/// The target of the default route. It forwards nothing.
-pub const GATEWAY: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
-/// The length of the netmask, in bits.
-pub const PREFIX_LEN: u8 = 23;
-/// The last address of the network.
-pub const BROADCAST: Ipv4Addr = Ipv4Addr::from_bits(GATEWAY.to_bits() | (u32::MAX >> PREFIX_LEN));
+use serde::{Deserialize, Serialize};
+
+/// The network of all hosts.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Subnet {
+    /// The target of the default route. It forwards nothing.
+    pub gateway: Ipv4Addr,
+    /// The length of the netmask, in bits.
+    pub prefix_len: u8,
+}
+
+impl Default for Subnet {
+    fn default() -> Self {
+        Self { gateway: Ipv4Addr::new(10, 77, 0, 1), prefix_len: 23 }
+    }
+}
+
+impl Subnet {
+    /// The last address of the network.
+    #[must_use]
+    pub fn broadcast(self) -> Ipv4Addr {
+        let host_bits = u32::MAX.checked_shr(self.prefix_len.into()).unwrap_or(0);
+        Ipv4Addr::from_bits(self.gateway.to_bits() | host_bits)
+    }
+}
 
 /// The MAC address of the host with this address, such as `02:00:0a:4d:00:0b`. Servers derive ids from it.
 #[must_use]

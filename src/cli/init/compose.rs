@@ -4,31 +4,25 @@ use std::path::{self, Path};
 use std::process::ExitCode;
 
 use anyhow::anyhow;
-use rashomon_description::description::compose::ComposeFile;
+use rashomon_description::description::compose::{ClientTarget, ComposeFile};
 use rashomon_plan::quote;
 use rashomon_report::printable_lines;
 
 use super::{Failure, create};
 use crate::systems::CATALOG;
 
-/// The protocols that need no requests, with their default port and a workload.
-const PROTOCOLS: [(u16, &str, &str); 5] = [
-    (2181, "zookeeper", "register"),
-    (2379, "etcd", "register"),
-    (3306, "mysql", "append-txn"),
-    (5432, "postgres", "append-txn"),
-    (6379, "redis", "register"),
-];
-const HTTP: &str = r#"
-# Replace these by the requests of your API. If it is not a register, see docs/guides/your-workload.md.
-[http]
-read = "GET /kv/{{ key }}"
-write = "PUT /kv/{{ key }}"
+const HTTP: &str = r#"# Replace these by the requests of your API. If it is not a register, see docs/guides/your-workload.md.
+http.read = "GET /kv/{{ key }}"
+http.write = "PUT /kv/{{ key }}"
 "#;
+const OWN_WORKLOAD: &str = "# Without `port` and `protocol`, the test commands in the images are the workload.\n";
+/// Marks a value that the user must fill in. It is not valid TOML, so a test fails and shows its line.
+const BLANK: &str = "???";
+const COCKROACH_PORT: u16 = 26257;
 
 /// Writes the description into `folder`, by default that of the compose file.
 pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<ExitCode, Failure> {
-    let file = ComposeFile::read(compose).map_err(|error| Failure::Input(error.into()))?;
+    let mut file = ComposeFile::read(compose).map_err(|error| Failure::Input(error.into()))?;
     // `rashomon test FOLDER` looks for a file with the name of the folder.
     let name = folder
         .and_then(|folder| folder.file_name()?.to_str())
@@ -41,44 +35,108 @@ pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<ExitCode, Fai
     let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
     let name = if name.starts_with(|c: char| c.is_ascii_lowercase()) { name } else { format!("system-{name}") };
 
-    let port = file.likely_port();
-    let known = PROTOCOLS.iter().find(|(default, ..)| Some(*default) == port);
-    let (protocol, workload, requests) =
-        known.map_or(("http", "register", HTTP), |(_, name, workload)| (name, workload, ""));
-    let hint = match port {
-        Some(_) => "Clients use the services that have this port in `ports` or `expose`.",
-        None => "No service lists a port: write the one that clients use.",
+    let mut lines = vec![format!("name = \"{name}\"\ncompose = {}\n", serde_json::Value::from(relative(&from, &to)))];
+    let tools = file.remove_unsupported_tools();
+    lines.extend(tools.iter().map(|tool| format!("services.{}.replicas = 0 # It has unsupported keys.\n", key(tool))));
+    let targets = file.client_targets();
+    let chosen = targets.iter().find(|target| target.is_certain && !file.has_own_workload());
+    let (clients, advice) = match chosen {
+        Some(target) => (client_lines(&file, target), advice_for(target)),
+        None if file.has_own_workload() => (
+            OWN_WORKLOAD.into(),
+            "The test commands in the images are the workload. If they have none, add `port` and `protocol`.".into(),
+        ),
+        None => (
+            format!(
+                "port = {BLANK} # Which services do clients use? Replace this line by `port`, `protocol` and `workloads`.\n"
+            ),
+            format!("The file does not show which services clients use: fill in the {BLANK} of the description."),
+        ),
     };
-    let reference = serde_json::Value::from(relative(&from, &to));
-    let port = port.unwrap_or(8080);
-    let login = login_settings(&file, protocol);
-    let text = format!(
-        "name = \"{name}\"\ncompose = {reference}\n# {hint}\nport = {port}\nprotocol = \"{protocol}\"\nworkloads = [\"{workload}\"]\n{login}{requests}"
-    );
+    let is_complete = chosen.is_some() && !clients.contains(BLANK);
+    lines.push(format!("\n{clients}"));
+    for target in targets.iter().filter(|_| chosen.is_none()) {
+        lines.push("\n".into());
+        lines.extend(client_lines(&file, target).lines().map(|line| format!("# {line}\n")));
+    }
     let toml = format!("{name}.toml");
-    create(folder, &[(&toml, &text)])?;
+    create(folder, &[(&toml, &lines.concat())])?;
 
     let path = folder.join(&toml).to_string_lossy().into_owned();
-    let system =
-        CATALOG.find(&path).map_err(|error| Failure::Input(anyhow!("{error}\nFix that before the first test.")))?;
-    outln!("\n{}", printable_lines(&system.description().compose_summary().join("\n")));
-    let next = if requests.is_empty() {
-        "Run the first test"
+    let summary = if is_complete {
+        CATALOG.find(&path).map(|system| {
+            let hints = system.job_hints().map(|hint| format!("  {hint}"));
+            system.description().compose_summary().into_iter().chain(hints).collect()
+        })
     } else {
-        "Write your requests into [http]. Then run the first test"
+        file.into_summary(&compose.to_string_lossy())
     };
-    system.job_hints().for_each(|hint| outln!("  {}", rashomon_report::printable(&hint)));
-    outln!("\n{next}:\n\n  rashomon test {} --time-limit 10s", quote(&path));
+    let mut summary = summary.map_err(|error| Failure::Input(anyhow!("{error}\nFix that before the first test.")))?;
+    summary.extend(tools.iter().map(|tool| format!("  {tool} is left out: it is a tool with unsupported keys")));
+    outln!("\n{}\n\n{}", printable_lines(&summary.join("\n")), printable_lines(&advice));
+    outln!("\nRun the first test:\n\n  rashomon test {} --time-limit 10s", quote(&path));
     Ok(ExitCode::SUCCESS)
 }
 
+/// The name of a service as a key of TOML.
+fn key(service: &str) -> String {
+    let is_bare = service.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
+    if is_bare { service.into() } else { serde_json::Value::from(service).to_string() }
+}
+
+fn describe(target: &ClientTarget) -> String {
+    let names = Vec::from_iter(target.services.iter().map(|name| key(name)));
+    let condition = if names.len() > 1 { ", which must serve the same data" } else { "" };
+    format!("Clients use {}{condition}.", names.join(", "))
+}
+
+fn advice_for(target: &ClientTarget) -> String {
+    let task = match target.protocol {
+        None => format!(" The protocol is not known: fill in the {BLANK} of the description."),
+        Some("process") => format!(" The protocol needs a client program: fill in the {BLANK} of the description."),
+        Some("http") => " Write the requests of your API into the description.".into(),
+        Some(_) => String::new(),
+    };
+    describe(target) + &task
+}
+
+/// The part of a description that sends clients to these services.
+fn client_lines(file: &ComposeFile, target: &ClientTarget) -> String {
+    let protocol = target.protocol.map_or_else(
+        || format!("{BLANK} # \"http\", \"process\" or a built-in one: see docs/guides/your-server.md."),
+        |name| format!("{name:?}"),
+    );
+    let (workload, details) = match target.protocol {
+        Some(sql @ ("postgres" | "mysql")) => ("append-txn", login_settings(file, target, sql)),
+        Some("http") => ("register", HTTP.into()),
+        Some("process") => {
+            ("register", format!("client = {BLANK} # The command of your client: see docs/guides/your-server.md.\n"))
+        }
+        _ => ("register", String::new()),
+    };
+    let exception = |(name, port): (&String, &Option<u16>)| match port {
+        Some(port) => format!("services.{0}.clients = true\nservices.{0}.port = {port}\n", key(name)),
+        None => format!("services.{}.clients = false\n", key(name)),
+    };
+    let exceptions: String = target.exceptions.iter().map(exception).collect();
+    let comment = describe(target);
+    let port = target.port;
+    format!("# {comment}\nport = {port}\nprotocol = {protocol}\nworkloads = [\"{workload}\"]\n{exceptions}{details}")
+}
+
 /// The lines for the login of SQL clients, from the variables of the official images.
-fn login_settings(file: &ComposeFile, protocol: &str) -> String {
-    let postgres = |name: &str| file.likely_variable(&format!("POSTGRES_{name}"));
-    let mysql =
-        |name: &str| ["MARIADB", "MYSQL"].iter().find_map(|kind| file.likely_variable(&format!("{kind}_{name}")));
+fn login_settings(file: &ComposeFile, target: &ClientTarget, protocol: &str) -> String {
+    let variable = |kinds: [&str; 2], name: &str| {
+        kinds.iter().find_map(|kind| file.variable(target.services.first()?, &format!("{kind}_{name}")))
+    };
+    let postgres = |name: &str| variable(["POSTGRES", "POSTGRESQL"], name);
+    let mysql = |name: &str| variable(["MARIADB", "MYSQL"], name);
     let values = match protocol {
-        "postgres" => [postgres("USER"), postgres("PASSWORD"), postgres("DB").or(postgres("USER"))],
+        "postgres" if target.port == COCKROACH_PORT => [Some("root".into()), None, Some("defaultdb".into())],
+        "postgres" => {
+            let user = postgres("USER").or(postgres("USERNAME"));
+            [user.clone(), postgres("PASSWORD"), postgres("DB").or(postgres("DATABASE")).or(user)]
+        }
         "mysql" if mysql("USER").is_some() => [mysql("USER"), mysql("PASSWORD"), mysql("DATABASE")],
         "mysql" => [None, mysql("ROOT_PASSWORD"), mysql("DATABASE")],
         _ => return String::new(),

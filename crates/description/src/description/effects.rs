@@ -57,6 +57,8 @@ impl Description {
             ));
             lines.extend(process.volumes.iter().map(|volume| format!("  with the volume {}", quote(volume))));
         }
+        let volumes = self.composed.iter().flat_map(|composed| &composed.volumes).filter(|it| it.source.is_absolute());
+        lines.extend(volumes.map(|volume| format!("copy {} to a volume", quote(&volume.source.to_string_lossy()))));
         let checks = self.composed.iter().flat_map(|composed| &composed.services).flat_map(|it| &it.health_check);
         lines.extend(checks.map(|command| format!("run as a health check: {}", self.line(command))));
         let steps =

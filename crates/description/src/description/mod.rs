@@ -45,7 +45,7 @@ pub use rules::{GuardRule, InvariantRule};
 pub use setting::{Setting, SettingType};
 
 /// The largest number of nodes in a sandbox.
-pub(crate) const MAX_NODES: u16 = 9;
+pub(crate) const MAX_NODES: u16 = 64;
 const DEFAULT_BUILD_SECONDS: u64 = 600;
 
 /// A system under test.

@@ -30,9 +30,8 @@ impl DescribedSystem {
 
     pub(super) fn job_hint_for(&self, Service { name, role, is_job, .. }: &Service) -> Option<String> {
         let has_port = self.description.roles.iter().any(|own| own.name == *role && own.port != Some(0));
-        (!is_job && !has_port).then(|| {
-            format!("{name} has no port; if it runs once and exits, add [services] {name} = {{ once = true }}")
-        })
+        (!is_job && !has_port)
+            .then(|| format!("{name} has no port; if it runs once and exits, add services.{name}.once = true"))
     }
 
     /// As in Docker Compose, a replica also has a name of its own, such as `shop-app-2`.
@@ -53,9 +52,18 @@ impl DescribedSystem {
         names
     }
 
+    /// The lines of `/etc/hosts` that only this service has.
+    pub(super) fn extra_hosts(&self, cluster: &Cluster<'_>, service: &Service) -> String {
+        let mut addresses = Vec::from_iter(&service.extra_hosts);
+        for (alias, name) in &service.links {
+            let is_linked =
+                |host: &&Host| self.service_of(cluster.plan, host.node).is_some_and(|own| own.name == *name);
+            addresses.extend(cluster.hosts.iter().filter(is_linked).map(|host| (alias, &host.ip)));
+        }
+        Vec::from_iter(addresses.iter().map(|(name, address)| format!("{address} {name}\n"))).concat()
+    }
+
     fn job_command(&self, cluster: &Cluster<'_>, host: &Host, service: &Service) -> Result<NodeCommand, SystemError> {
-        // That creates the containers of the node, which may start later than the job.
-        self.start_server(cluster, host)?;
         let template = self.template(cluster, host)?;
         let process = self.process_of(service)?;
         let command = template.service_command(&service.name, process, &process.command)?;
@@ -96,6 +104,10 @@ impl DescribedSystem {
     }
 
     pub(super) fn service_tasks(&self, cluster: &Cluster<'_>) -> Result<Vec<StartTask>, SystemError> {
+        // As in Docker, all containers are created before the first one starts: each image may fill a volume.
+        for host in cluster.hosts.iter().filter(|host| self.service_of(cluster.plan, host.node).is_some()) {
+            self.start_server(cluster, host)?;
+        }
         let mut tasks = Vec::new();
         // By service: the tasks that start it, and all of its tasks.
         let mut done = BTreeMap::<&String, (Vec<usize>, Vec<usize>)>::new();

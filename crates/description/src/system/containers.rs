@@ -7,7 +7,7 @@ use std::{fs, io};
 
 use rashomon_core::NodeId;
 use rashomon_install::{Image, Installer};
-use rashomon_plan::{Host, SystemError};
+use rashomon_plan::{Cluster, Host, SystemError};
 use rashomon_sandbox::{
     Container, Layer, Mount, Owner, PinnedPath, User, copy_helper, copy_tree, mount_memory, resolve_in,
 };
@@ -27,9 +27,9 @@ impl DescribedSystem {
         containers: &[FilledContainer],
         node: NodeId,
     ) -> Result<Command, SystemError> {
-        let has_tmpfs = matches!(command.target, Target::Container(index) if !containers[index].tmpfs.is_empty());
+        let is_container = command.target != Target::Machine;
         let mut command = on_machine(self.with_entrypoint(command, containers)?, node)?;
-        command.environment.extend(has_tmpfs.then(|| (STARTS_CONTAINER.into(), "1".into())));
+        command.environment.extend(is_container.then(|| (STARTS_CONTAINER.into(), "1".into())));
         Ok(command)
     }
 
@@ -50,6 +50,7 @@ impl DescribedSystem {
     /// Mounts the layer and fills the volumes, unless they exist. A node that was replaced or upgraded gets a new layer.
     pub(super) fn create_container(
         &self,
+        cluster: &Cluster<'_>,
         containers: &[FilledContainer],
         index: usize,
         host: &Host,
@@ -64,7 +65,7 @@ impl DescribedSystem {
         let name = format!("{}-{index}-{}-{}", host.node, host.replacements, image.digest.hex());
         let layer = Layer::mount(folder.join(name), &image.root, &image.owners)?;
         let user = filled.user.as_ref().or(image.options.user.as_ref());
-        let user = User::find(&image.root, user.map_or("", String::as_str))?;
+        let user = User::find(&image.root, user.map_or("", String::as_str), &filled.service.groups)?;
         if index == 0 {
             self.give_data_folder(&host.data, user.owner)?;
         }
@@ -76,7 +77,10 @@ impl DescribedSystem {
         };
         let mut mounts = vec![data];
         for volume in volumes(filled, &image)? {
-            let mount = self.create_volume(&volume, containers, index, host, &layer, user.owner);
+            let mount = match self.project_mount(cluster, &volume) {
+                Some(mount) => mount.create(&layer, user.owner, !file.exists()),
+                None => self.create_volume(&volume, containers, index, host, &layer, user.owner),
+            };
             mounts.push(mount.map_err(|error| format!("creating the volume {}: {error}", volume.target.display()))?);
         }
         mounts.extend(filled.tmpfs.iter().enumerate().map(|(index, target)| layer.tmpfs(index, target.as_ref())));
@@ -87,6 +91,8 @@ impl DescribedSystem {
             workdir: Path::new("/")
                 .join(filled.workdir.as_ref().or(image.options.working_dir.as_ref()).map_or("", String::as_str)),
             environment: self.container_environment(filled, &image, &user, &name),
+            extra_hosts: self.extra_hosts(cluster, &filled.service),
+            has_open_input: filled.service.has_open_input,
             name,
             layer,
             mounts,

@@ -4,12 +4,14 @@ mod administration;
 mod compose;
 mod containers;
 mod images;
+mod project_volumes;
 mod remarks;
 mod start;
 mod used_settings;
 mod workloads;
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -280,7 +282,7 @@ impl Configuration for DescribedSystem {
 
     fn sizes(&self, workload: WorkloadRef, _settings: &Settings) -> Sizes {
         let Description { nodes, min_nodes, max_nodes, .. } = self.description;
-        let sizes = Sizes { nodes, min_nodes, max_nodes: max_nodes.unwrap_or(9), ..Sizes::default() };
+        let sizes = Sizes { nodes, min_nodes, max_nodes: max_nodes.unwrap_or(nodes.max(9)), ..Sizes::default() };
         let sizes = match self.description.protocol {
             _ if workload.has_leases() => Sizes { extra_nodes: 1, clients: 4, rate: 80, ..sizes },
             // Enough to find bugs, but not too much for slow servers and client programs.
@@ -534,6 +536,12 @@ impl Setup for DescribedSystem {
             }
         }
         Ok(commands)
+    }
+
+    fn fixed_addresses(&self, plan: &Plan) -> Option<(Ipv4Addr, BTreeMap<NodeId, Ipv4Addr>)> {
+        let network = self.description.composed.as_ref()?.network?;
+        let fixed = |node| Some((node, self.service_of(plan, node)?.address?));
+        Some((network, NodeId::all(self.servers(plan)).filter_map(fixed).collect()))
     }
 
     fn host_names(&self, plan: &Plan) -> Vec<(NodeId, String)> {

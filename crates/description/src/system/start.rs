@@ -33,7 +33,7 @@ impl DescribedSystem {
         let containers = template.containers()?;
         let mut layers = Vec::new();
         for (index, container) in containers.iter().enumerate() {
-            let created = self.create_container(&containers, index, host);
+            let created = self.create_container(cluster, &containers, index, host);
             let layer = created.map_err(|error| format!("creating a container from {}: {error}", container.image))?;
             layers.push(layer.into_folder());
         }

@@ -6,6 +6,7 @@ use std::env;
 use minijinja::context;
 
 use super::{Command, Template, TemplateError};
+use crate::description::compose::Service;
 use crate::description::{Process, Volume};
 
 /// Where a container sees the data folder of its node.
@@ -23,6 +24,8 @@ pub(crate) enum Target {
 /// The options of a container. Those that are `None` come from the image.
 #[derive(Debug)]
 pub(crate) struct FilledContainer {
+    /// The service of the compose file that it belongs to; the default if there is none.
+    pub(crate) service: Service,
     pub(crate) image: String,
     pub(crate) entrypoint: Option<Vec<String>>,
     pub(crate) user: Option<String>,
@@ -48,6 +51,7 @@ impl Template<'_> {
             let volume =
                 |template| fill(template)?.parse().map_err(|problem| TemplateError { field: field.clone(), problem });
             containers.push(FilledContainer {
+                service: self.description.service_with(process).cloned().unwrap_or_default(),
                 image: fill(image)?,
                 entrypoint: process.entrypoint.as_ref().map(|words| inside.words(&field, words)).transpose()?,
                 user: process.user.as_ref().map(fill).transpose()?,

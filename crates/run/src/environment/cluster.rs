@@ -61,6 +61,9 @@ impl RunningCluster {
             return Ok(Self { nodes, servers: Servers::Foreign(drivers) });
         }
         let inside = inside.context("this process has not entered a sandbox")?;
+        if let Some((network, fixed)) = plan.system.abilities().setup.and_then(|setup| setup.fixed_addresses(plan)) {
+            Sandbox::set_addresses(network, plan.nodes, &fixed)?;
+        }
         let (sandbox, new) = Sandbox::build(inside, plan.nodes, folder)?;
         sandbox.separate_files(|files| share_files(files, plan, folder))?;
         prepare_faults(plan, &sandbox)?;

@@ -120,7 +120,10 @@ fn remove(run: &Path) -> io::Result<()> {
     let nodes = run.join("nodes");
     let is_node =
         |folder: &PathBuf| folder.file_name().and_then(|name| name.to_str()?.strip_prefix('n')).is_some_and(is_number);
-    for node in no_links::folders_in(&nodes).into_iter().filter(is_node) {
+    for node in no_links::folders_in(&nodes)
+        .into_iter()
+        .filter(|folder| is_node(folder) || folder.ends_with(rashomon_sandbox::Sandbox::SHARED_FOLDER))
+    {
         if no_links::is_folder(&node.join("data")) {
             no_links::remove_folder(&node.join("data"))?;
         }

@@ -22,6 +22,7 @@ use rustix::mount::{MoveMountFlags, OpenTreeFlags, move_mount, open_tree};
 use super::paths::path_of;
 use super::{Container, PinnedPath, resolve_in};
 use crate::SandboxError;
+use crate::identity::HOSTS;
 
 const NOTHING: Option<&str> = None;
 /// With these, root could change the kernel of the machine.
@@ -40,6 +41,19 @@ pub fn copy_helper(path: &Path) -> io::Result<()> {
 }
 
 impl Container {
+    /// Prepares this process to be the first one of the container, not a step or a probe.
+    ///
+    /// # Errors
+    /// Those of the file system.
+    pub fn prepare_start(&self) -> io::Result<()> {
+        if self.has_open_input {
+            // A pipe never ends if its reader is also a writer.
+            let (reader, _writer) = io::pipe()?;
+            dup2_stdin(File::options().read(true).write(true).open(path_of(&reader))?)?;
+        }
+        self.empty_tmpfs()
+    }
+
     /// Executes a program in the container, with these additional variables. This process must be the copy of
     /// [`copy_helper`], have one thread, and need none of its open files any more.
     ///
@@ -113,8 +127,15 @@ impl Container {
             (Path::new("/etc/hostname"), Tree::of(&host_name, true)?),
         ];
         // A device can still be written to, but its permissions can't be changed.
-        for path in DEVICES.into_iter().chain(["/etc/hosts"]).map(Path::new).filter(|path| path.exists()) {
+        for path in DEVICES.into_iter().chain([HOSTS]).map(Path::new).filter(|path| path.exists()) {
             mounts.push((path, Tree::of(&path.canonicalize()?, true)?));
+        }
+        if !self.extra_hosts.is_empty() {
+            let hosts = self.layer.path("hosts");
+            if !hosts.exists() {
+                fs::write(&hosts, [self.extra_hosts.as_bytes(), &fs::read(HOSTS)?].concat())?;
+            }
+            mounts.push((Path::new(HOSTS), Tree::of(&hosts, true)?));
         }
         Ok((Tree::of("/proc".as_ref(), false)?, mounts))
     }

@@ -34,6 +34,10 @@ pub struct Container {
     pub user: User,
     /// The working directory. It is created if it is missing.
     pub workdir: PathBuf,
+    /// Lines for its `/etc/hosts`, before those of the sandbox.
+    pub extra_hosts: String,
+    /// Whether the standard input of its first process stays open, so that a shell does not exit.
+    pub has_open_input: bool,
     /// All environment variables.
     pub environment: BTreeMap<String, String>,
 }

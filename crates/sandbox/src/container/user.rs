@@ -44,7 +44,7 @@ impl User {
     ///
     /// # Errors
     /// The image has no such name.
-    pub fn find(root: &Path, text: &str) -> Result<Self, String> {
+    pub fn find(root: &Path, text: &str, extra_groups: &[String]) -> Result<Self, String> {
         let table = |file: &str| -> Vec<Vec<String>> {
             let text = resolve_in(root, file.as_ref()).and_then(fs::read_to_string).unwrap_or_default();
             let rows = text.lines().map(|line| Vec::from_iter(line.split(':').map(String::from)));
@@ -53,10 +53,14 @@ impl User {
         let users = table("/etc/passwd");
         let groups = table("/etc/group");
         let (user, group) = text.split_once(':').map_or((text, None), |(user, group)| (user, Some(group)));
-        let user = if user.is_empty() || user == "root" { "0" } else { user };
+        let user = if user.is_empty() { "0" } else { user };
         let number = |table: &[Vec<String>], name: &str, kind: &str| {
             let listed = || table.iter().find(|row| row[0] == name)?[2].parse().ok();
-            name.parse::<u32>().ok().or_else(listed).ok_or_else(|| format!("the image has no {kind} {name:?}"))
+            name.parse::<u32>()
+                .ok()
+                .or_else(listed)
+                .or((name == "root").then_some(0))
+                .ok_or_else(|| format!("the image has no {kind} {name:?}"))
         };
         let user = number(&users, user, "user")?;
         let row = users.iter().find(|row| row[2].parse() == Ok(user));
@@ -66,10 +70,12 @@ impl User {
             Some(group) => number(&groups, group, "group")?,
             None => row.and_then(|row| row[3].parse().ok()).unwrap_or_default(),
         };
+        let own = groups.iter().filter(|row| is_member(&row[3])).filter_map(|row| row[2].parse().ok());
+        let extra = extra_groups.iter().map(|name| number(&groups, name, "group"));
         Ok(Self {
             owner: Owner { user, group: primary },
             home: row.and_then(|row| row.get(5)).map_or("/", String::as_str).into(),
-            groups: groups.iter().filter(|row| is_member(&row[3])).filter_map(|row| row[2].parse().ok()).collect(),
+            groups: own.map(Ok).chain(extra).collect::<Result<_, _>>()?,
         })
     }
 

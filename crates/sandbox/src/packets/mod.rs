@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 use rashomon_core::{NodeId, Rng};
 use rashomon_supervisor::Control;
 
+use crate::addresses::{client_addresses, node_at};
 use crate::iptables::render_queue_rules;
-use crate::sandbox::MAX_NODES;
 use crate::{Disturbance, NetNamespace, Sandbox, SandboxError};
 use nfqueue::{NfQueue, Packet};
 use raw::RawSocket;
@@ -89,10 +89,7 @@ impl Sandbox {
                 links.entry(*sender).or_default().disturbance = *disturbance;
                 senders.extend(match sender {
                     Some(node) => vec![Self::address(*node).to_string()],
-                    None => vec![
-                        Self::CONTROLLER.to_string(),
-                        format!("{}/24", crate::client_address_for(Self::CONTROLLER)),
-                    ],
+                    None => client_addresses(self.nodes()).map(|address| address.to_string()).collect(),
                 });
             }
             drop(links);
@@ -160,10 +157,9 @@ impl Link {
     }
 }
 
-/// `None` for clients, whose addresses are below and above those of the nodes.
+/// `None` for clients.
 fn sender_of(packet: &Packet) -> Option<NodeId> {
-    let number = raw::source(&packet.bytes)?.to_bits().checked_sub(Sandbox::address(NodeId(0)).to_bits())?;
-    u16::try_from(number).ok().filter(|number| *number <= MAX_NODES).map(NodeId)
+    node_at(raw::source(&packet.bytes)?)
 }
 
 fn lock(links: &Links) -> MutexGuard<'_, BTreeMap<Option<NodeId>, Link>> {

@@ -5,7 +5,8 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::fd::{AsRawFd, OwnedFd};
 
 use nix::sys::socket::{AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, SockaddrIn, sendto, socket};
-use rashomon_supervisor::subnet::BROADCAST;
+
+use crate::addresses::subnet;
 
 const TCP: u8 = 6;
 const SYN: u8 = 0x02;
@@ -44,7 +45,8 @@ pub(super) fn source(packet: &[u8]) -> Option<Ipv4Addr> {
 }
 
 pub(super) fn is_unicast(packet: &[u8]) -> bool {
-    address(packet, DESTINATION).is_some_and(|ip| !ip.is_multicast() && !ip.is_broadcast() && ip != BROADCAST)
+    address(packet, DESTINATION)
+        .is_some_and(|ip| !ip.is_multicast() && !ip.is_broadcast() && ip != subnet().broadcast())
 }
 
 fn address(packet: &[u8], at: usize) -> Option<Ipv4Addr> {

@@ -65,7 +65,7 @@ const PORT: u16 = 4000;
 
 impl Sockets {
     fn open(sandbox: &Sandbox) -> Self {
-        let on_controller = UdpSocket::bind((Sandbox::CONTROLLER, PORT)).unwrap();
+        let on_controller = UdpSocket::bind((Sandbox::controller(), PORT)).unwrap();
         let on_nodes = sandbox.nodes().map(|node| {
             let bind = || UdpSocket::bind((Sandbox::address(node), PORT));
             (node, sandbox.node(node).unwrap().namespace().inside(bind).unwrap())
@@ -78,7 +78,7 @@ impl Sockets {
     }
 
     fn address(node: NodeId) -> Ipv4Addr {
-        if node == CONTROLLER { Sandbox::CONTROLLER } else { Sandbox::address(node) }
+        if node == CONTROLLER { Sandbox::controller() } else { Sandbox::address(node) }
     }
 
     /// Every host sends to every other. Returns the pairs (sender, receiver) that were connected.

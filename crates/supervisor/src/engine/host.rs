@@ -126,7 +126,7 @@ impl Supervisor {
         }
         self.host_mut(host).address = Some(address);
         let first = self.host(HostId::FIRST);
-        self.host(host).interfaces.add_ethernet(address, &first.interfaces, &first.namespace)
+        self.host(host).interfaces.add_ethernet(address, self.network.subnet, &first.interfaces, &first.namespace)
     }
 
     pub(super) fn host_name(&self, host: HostId) -> &str {

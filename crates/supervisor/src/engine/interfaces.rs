@@ -15,7 +15,7 @@ use nix::sys::socket::{AddressFamily, SockFlag, SockProtocol, SockType, socket};
 use rustix::net::netdevice::name_to_index;
 
 use crate::isolation::NOTHING;
-use crate::subnet::{BROADCAST, GATEWAY, PREFIX_LEN, mac_address, mac_bytes};
+use crate::subnet::{Subnet, mac_address, mac_bytes};
 use crate::sys::{self, InterfaceRequest, Plain};
 
 const ETHERNET: &str = "eth0";
@@ -55,16 +55,22 @@ impl Interfaces {
     }
 
     /// Adds `eth0` and the default route. The other end of the link goes to `switch`, which is in `switch_namespace`.
-    pub(super) fn add_ethernet(&self, address: Ipv4Addr, switch: &Self, switch_namespace: &File) -> io::Result<()> {
+    pub(super) fn add_ethernet(
+        &self,
+        address: Ipv4Addr,
+        subnet: Subnet,
+        switch: &Self,
+        switch_namespace: &File,
+    ) -> io::Result<()> {
         let port = format!("veth{:x}", address.to_bits());
         self.add_link(address, &port, switch_namespace).map_err(|error| {
             io::Error::other(format!("creating a network interface failed: {error}; run `sudo modprobe veth`"))
         })?;
         switch.set_flags(&port, libc::IFF_UP | libc::IFF_MULTICAST)?;
         self.set_flags(ETHERNET, libc::IFF_UP | libc::IFF_MULTICAST)?;
-        self.add_address(address)?;
-        if address != GATEWAY {
-            self.add_default_route()?;
+        self.add_address(address, subnet)?;
+        if address != subnet.gateway {
+            self.add_default_route(subnet.gateway)?;
         }
         self.wait_for_carrier(ETHERNET)?;
         switch.wait_for_carrier(&port)
@@ -110,21 +116,21 @@ impl Interfaces {
         self.create(libc::RTM_NEWLINK, &message)
     }
 
-    fn add_address(&self, address: Ipv4Addr) -> io::Result<()> {
+    fn add_address(&self, address: Ipv4Addr, subnet: Subnet) -> io::Result<()> {
         // `struct ifaddrmsg`
-        let mut message = vec![libc::AF_INET as u8, PREFIX_LEN, 0, libc::RT_SCOPE_UNIVERSE];
+        let mut message = vec![libc::AF_INET as u8, subnet.prefix_len, 0, libc::RT_SCOPE_UNIVERSE];
         message.extend(name_to_index(self, ETHERNET)?.to_ne_bytes());
         message.extend(attribute(libc::IFA_LOCAL, &address.octets()));
-        message.extend(attribute(libc::IFA_BROADCAST, &BROADCAST.octets()));
+        message.extend(attribute(libc::IFA_BROADCAST, &subnet.broadcast().octets()));
         self.create(libc::RTM_NEWADDR, &message)
     }
 
-    fn add_default_route(&self) -> io::Result<()> {
+    fn add_default_route(&self, gateway: Ipv4Addr) -> io::Result<()> {
         // `struct rtmsg`, with empty prefixes and without flags.
         let mut message = vec![libc::AF_INET as u8, 0, 0, 0];
         message.extend([libc::RT_TABLE_MAIN, libc::RTPROT_BOOT, libc::RT_SCOPE_UNIVERSE, libc::RTN_UNICAST]);
         message.extend(0u32.to_ne_bytes());
-        message.extend(attribute(libc::RTA_GATEWAY, &GATEWAY.octets()));
+        message.extend(attribute(libc::RTA_GATEWAY, &gateway.octets()));
         self.create(libc::RTM_NEWROUTE, &message)
     }
 

@@ -1,13 +1,20 @@
 //! Compose files. When a description is loaded, their services become its roles, processes and settings.
 
+mod clients;
+mod merge;
+mod networks;
+mod products;
 mod service;
+mod unsupported;
 mod variables;
+mod volumes;
 mod yaml;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::env;
 use std::mem::take;
-use std::path::Path;
+use std::net::{IpAddr, Ipv4Addr};
+use std::path::{Path, PathBuf};
 
 use rashomon_plan::FaultTarget;
 use rashomon_template::fill;
@@ -15,14 +22,17 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Description, DescriptionError, File, MAX_NODES, Probe, Process, Role, Setting};
-use crate::limited_file::read_limited;
+pub use clients::ClientTarget;
+use merge::{Merger, override_file};
 pub(crate) use service::health_command;
-use service::{Definition, Project, Source};
+use service::{Definition, Project};
+use unsupported::Unsupported;
 use variables::Variables;
+use volumes::{ProjectVolume, ServiceMount, inherit_volumes, project_volumes};
 use yaml::Document;
 
 /// A service without ports is expected to exit if a word of its name begins with one of these.
-const JOB_WORDS: [&str; 5] = ["init", "migrat", "setup", "seed", "bootstrap"];
+const JOB_WORDS: [&str; 6] = ["init", "creat", "migrat", "setup", "seed", "bootstrap"];
 
 /// What `[services.NAME]` changes about a service of the compose file.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -40,6 +50,9 @@ pub struct ServiceOptions {
     pub once: Option<bool>,
     /// `false` disables its health check.
     pub healthcheck: Option<bool>,
+    /// Its unsupported keys that it works without, such as `privileged`.
+    #[serde(default)]
+    pub ignore: Vec<String>,
     /// Replaces the `ready` of the description.
     pub ready: Option<Probe>,
     /// Replaces the `leader` of the description.
@@ -55,10 +68,14 @@ pub(crate) struct Composed {
     pub(crate) services: Vec<Service>,
     /// The keys that are ignored, and other differences to Docker Compose.
     pub(crate) notices: Vec<String>,
+    #[serde(default)]
+    pub(crate) volumes: Vec<ProjectVolume>,
+    /// An address in the network of the nodes, if the file chooses it.
+    pub(crate) network: Option<Ipv4Addr>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 pub(crate) struct Service {
     pub(crate) name: String,
     /// The role of its nodes. A job has no nodes: it runs on the first node of this role.
@@ -72,6 +89,16 @@ pub(crate) struct Service {
     pub(crate) process: usize,
     /// Whether it runs once and exits.
     pub(crate) is_job: bool,
+    /// The fixed address of its only node.
+    pub(crate) address: Option<Ipv4Addr>,
+    /// Names that only resolve in its containers.
+    pub(crate) extra_hosts: BTreeMap<String, IpAddr>,
+    /// The same for names of other services: the service by its alias.
+    pub(crate) links: BTreeMap<String, String>,
+    /// More groups of its user, as names or numbers.
+    pub(crate) groups: Vec<String>,
+    /// Whether its standard input stays open.
+    pub(crate) has_open_input: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -85,6 +112,8 @@ pub(crate) enum Condition {
 /// A compose file that was read.
 pub struct ComposeFile {
     project: String,
+    folder: PathBuf,
+    network: Option<Ipv4Addr>,
     definitions: Vec<Definition>,
     settings: BTreeMap<String, Setting>,
     ignored_keys: Vec<String>,
@@ -104,15 +133,19 @@ impl ComposeFile {
     fn read_with(
         path: &Path,
         options: &BTreeMap<String, ServiceOptions>,
-        variables: Variables,
+        mut variables: Variables,
     ) -> Result<Self, DescriptionError> {
         let unreadable = |problem: String| DescriptionError::Unreadable { path: path.display().to_string(), problem };
-        let text = read_limited(path).map_err(|error| unreadable(error.to_string()))?;
         let absolute = std::path::absolute(path).map_err(|error| unreadable(error.to_string()))?;
         let folder = absolute.parent().and_then(|folder| folder.canonicalize().ok()).unwrap_or_default();
-        let variables =
-            read_variables(&folder, variables).map_err(|problem| unreadable(format!("in .env: {problem}")))?;
-        let document = Document::parse(&text, variables).map_err(|error| unreadable(error.to_string()))?;
+        variables.values.entry("PWD".into()).or_insert(folder.display().to_string());
+        if folder.join(".env").is_file() {
+            variables.add_defaults(&folder.join(".env")).map_err(unreadable)?;
+        }
+        let overrides = override_file(&absolute);
+        let paths = Vec::from_iter([absolute].into_iter().chain(overrides.clone()));
+        let merged = Merger::new(&mut variables).project(&paths, &folder, 0).map_err(unreadable)?;
+        let document = Document::new(merged, variables);
         let root = document.root();
         if !root.get("services").value.is_mapping() {
             return Err(unreadable("it has no `services`, so it is not a compose file".into()));
@@ -125,14 +158,24 @@ impl ComposeFile {
         let mut name = name.unwrap_or_else(|| folder.file_name().unwrap_or_default().to_string_lossy().to_lowercase());
         name.retain(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
         let project = Project { name, folder: &folder, root };
-        let definitions = read_services(&project, options);
+        let mut definitions = read_services(&project, options);
+        mark_jobs(&mut definitions, options);
+        let network = project.network_address(&definitions);
 
         let mut notices = document.notices.take();
         let settings = document.variables.borrow().settings();
-        let extra = path.with_extension(format!("override.{}", path.extension().unwrap_or_default().display()));
-        notices.extend(extra.exists().then(|| format!("{}: ignored", extra.display())));
+        notices.extend(overrides.map(|file| format!("{}: merged", file.file_name().unwrap_or_default().display())));
         let ignored_keys = project.root.unread();
-        Ok(Self { project: project.name, definitions, ignored_keys, settings, notices, errors: document.errors.take() })
+        Ok(Self {
+            project: project.name,
+            folder,
+            network,
+            definitions,
+            ignored_keys,
+            settings,
+            notices,
+            errors: document.errors.take(),
+        })
     }
 
     /// The `name` of the project, by default that of its folder.
@@ -141,43 +184,68 @@ impl ComposeFile {
         &self.project
     }
 
-    /// The most likely port for clients: that of the service with the longest chain of dependencies, or else with the most
-    /// nodes.
+    /// The value of an environment variable of a service, unless it is empty.
     #[must_use]
-    pub fn likely_port(&self) -> Option<u16> {
-        self.likely_server().map(|server| server.ports[0])
-    }
-
-    /// The value of an environment variable of the service that has the [likely port](Self::likely_port), unless it is empty.
-    #[must_use]
-    pub fn likely_variable(&self, name: &str) -> Option<String> {
+    pub fn variable(&self, service: &str, name: &str) -> Option<String> {
         let settings: BTreeMap<_, _> = self.settings.iter().map(|(name, setting)| (name, &setting.default)).collect();
-        let template = self.likely_server()?.process.environment.get(name)?;
+        let template =
+            self.definitions.iter().find(|own| own.service.name == service)?.process.environment.get(name)?;
         fill(template, &minijinja::context! { settings }).ok().filter(|value| !value.is_empty())
     }
 
-    fn likely_server(&self) -> Option<&Definition> {
-        let mut depths = BTreeMap::new();
-        for Definition { service, .. } in &self.definitions {
-            let below = service.depends_on.keys().filter_map(|name| depths.get(name)).max();
-            depths.insert(&service.name, below.map_or(0, |depth| depth + 1));
+    /// Removes the consoles and monitoring tools that have unsupported keys, and returns their names.
+    pub fn remove_unsupported_tools(&mut self) -> Vec<String> {
+        let removed = self.definitions.extract_if(.., |own| own.is_tool() && !own.unsupported.is_empty());
+        removed.map(|own| own.service.name).collect()
+    }
+
+    /// Like [`Description::compose_summary`], before the clients are chosen. `path` is for messages.
+    ///
+    /// # Errors
+    /// The services can't be run.
+    pub fn into_summary(self, path: &str) -> Result<Vec<String>, DescriptionError> {
+        let mut description = Description::parse_unchecked("name = 'preview'\nprotocol = 'http'\nport = 0", path)?;
+        description.compose = Some(path.into());
+        description.add_services(self).map_err(|problem| DescriptionError::Malformed { path: path.into(), problem })?;
+        Ok(description.compose_summary())
+    }
+
+    /// The services that are nodes.
+    fn servers(&self) -> Vec<&Definition> {
+        self.definitions.iter().filter(|own| !own.service.is_job).collect()
+    }
+
+    /// An unsupported key is an error, unless the description ignores it.
+    fn report_unsupported(&mut self, options: &BTreeMap<String, ServiceOptions>) {
+        for Definition { service: Service { name, .. }, unsupported, .. } in &self.definitions {
+            for Unsupported { key, reason } in unsupported {
+                let problem = format!("services.{name}.{key} is not supported: {reason}");
+                if options.get(name).is_some_and(|options| options.ignore.contains(key)) {
+                    self.notices.push(problem);
+                } else {
+                    let line = format!("services.{name:?}.ignore = [{key:?}]");
+                    self.errors.push(format!("{problem}. If the service works anyway, add to the description: {line}"));
+                }
+            }
         }
-        let peers = |own: &Definition| self.definitions.iter().filter(|other| are_peers(own, other)).count();
-        let with_ports = self.definitions.iter().rev().filter(|definition| !definition.ports.is_empty());
-        with_ports.max_by_key(|own| (depths[&own.service.name], peers(own), own.replicas))
     }
 }
 
-fn read_variables(folder: &Path, mut variables: Variables) -> Result<Variables, String> {
-    variables.values.entry("PWD".into()).or_insert(folder.display().to_string());
-    if folder.join(".env").is_file() {
-        let text = read_limited(&folder.join(".env")).map_err(|error| error.to_string())?;
-        for (name, text) in variables.read_env_file(&text)? {
-            let value = variables.fix(&text);
-            variables.values.entry(name).or_insert(value);
-        }
+fn mark_jobs(definitions: &mut [Definition], options: &BTreeMap<String, ServiceOptions>) {
+    let is_job_word = |word: &str| JOB_WORDS.iter().any(|start| word.starts_with(start));
+    let is_job = |own: &Definition| {
+        let Service { name, .. } = &own.service;
+        let is_awaited =
+            definitions.iter().any(|other| other.service.depends_on.get(name) == Some(&Condition::Completed));
+        // Other members connect to the seed of a cluster. A single word, such as `init`, may also be part of a command.
+        let is_host = name.contains(['-', '_']) && definitions.iter().any(|other| other.mentions(own));
+        let has_job_name = own.ports.is_empty() && !is_host && name.split(['-', '_']).any(is_job_word);
+        options.get(name).and_then(|options| options.once).unwrap_or(is_awaited || has_job_name)
+    };
+    let jobs = Vec::from_iter(definitions.iter().map(is_job));
+    for (own, is_job) in definitions.iter_mut().zip(jobs) {
+        own.service.is_job = is_job;
     }
-    Ok(variables)
 }
 
 /// The services that are started, each after those that it depends on.
@@ -189,10 +257,6 @@ fn read_services(project: &Project<'_>, options: &BTreeMap<String, ServiceOption
     let is_defined = |name: &String| services.iter().any(|(defined, _)| defined == name);
     for name in options.keys().filter(|name| !is_defined(name)) {
         root.get("services").error(format!("the description has [services.{name}], but there is no such service"));
-    }
-    let others = services.iter().map(|(_, entry)| entry.get("extends")).chain([root.get("include")]);
-    for other in others.filter(|other| !other.value.is_null()) {
-        other.error("this is not supported: use the output of `docker compose config --no-interpolate`");
     }
     for (name, entry) in &services {
         let options = options.get(name).cloned().unwrap_or_default();
@@ -213,7 +277,9 @@ fn read_services(project: &Project<'_>, options: &BTreeMap<String, ServiceOption
         all.iter().all(|other| !own.service.depends_on.contains_key(&other.service.name))
     };
     while let Some(index) = waiting.iter().position(|own| is_free(own, &waiting)) {
-        sorted.push(waiting.remove(index));
+        let mut own = waiting.remove(index);
+        inherit_volumes(&mut own, &mut sorted);
+        sorted.push(own);
     }
     if let Some(first) = waiting.first() {
         root.get("services").get(&first.service.name).error("depends_on leads to a cycle");
@@ -221,10 +287,8 @@ fn read_services(project: &Project<'_>, options: &BTreeMap<String, ServiceOption
     sorted
 }
 
-/// Whether two services are members of one cluster, such as etcd1 and etcd2.
-fn are_peers(one: &Definition, other: &Definition) -> bool {
-    let stem = |definition: &Definition| definition.service.name.replace(|c: char| c.is_ascii_digit(), "");
-    one.process.image == other.process.image && stem(one) == stem(other)
+fn is_node_name(name: &str) -> bool {
+    name.strip_prefix('n').is_some_and(|number| number.parse::<u16>().is_ok())
 }
 
 fn role_name(service: &str) -> String {
@@ -250,9 +314,6 @@ impl Description {
         variables.values =
             self.settings.iter().map(|(name, setting)| (name.clone(), setting.default.clone())).collect();
         let mut file = ComposeFile::read_with(&folder.join(&path), &self.services, variables)?;
-        if !file.errors.is_empty() {
-            return Err(malformed(format!("in {path}:\n  {}", file.errors.join("\n  "))));
-        }
         for (name, setting) in take(&mut file.settings) {
             if self.pass_environment.contains(&name) {
                 file.notices.push(format!("${name}: your value is only used in `environment` and `env_file`"));
@@ -268,20 +329,19 @@ impl Description {
         self.add_services(file).map_err(malformed)
     }
 
-    fn add_services(&mut self, file: ComposeFile) -> Result<(), String> {
-        let ComposeFile { project, definitions, ignored_keys, mut notices, .. } = file;
+    fn add_services(&mut self, mut file: ComposeFile) -> Result<(), String> {
         let all_options = take(&mut self.services);
+        file.report_unsupported(&all_options);
+        if !file.errors.is_empty() {
+            return Err(format!("in {}:\n  {}", self.compose.as_deref().unwrap_or_default(), file.errors.join("\n  ")));
+        }
         let options = |own: &Definition| all_options.get(&own.service.name).cloned().unwrap_or_default();
-        let is_job_word = |word: &str| JOB_WORDS.iter().any(|start| word.starts_with(start));
-        let is_job = |own: &Definition| {
-            let Service { name, .. } = &own.service;
-            let is_awaited =
-                definitions.iter().any(|other| other.service.depends_on.get(name) == Some(&Condition::Completed));
-            options(own).once.unwrap_or(is_awaited || own.ports.is_empty() && name.split(['-', '_']).any(is_job_word))
-        };
-        let servers: Vec<&Definition> = definitions.iter().filter(|own| !is_job(own)).collect();
+        let servers = file.servers();
+        if servers.is_empty() {
+            return Err("no service keeps running: set `replicas`, or once = false, in [services.NAME]".into());
+        }
         self.roles = servers.iter().map(|own| self.role_for(own, &servers, options(own))).collect();
-        if !self.roles.iter().any(|role| role.clients) {
+        if self.port != 0 && !self.roles.iter().any(|role| role.clients) {
             return Err(format!(
                 "no service lists the port {}: change `port`, or add clients = true to [services.NAME]",
                 self.port
@@ -293,37 +353,41 @@ impl Description {
                 "the services need {nodes} nodes, but the limit is {MAX_NODES}: lower `replicas` in [services.NAME]; 0 leaves a service out"
             ));
         }
-        let mut services: Vec<Service> =
-            definitions.iter().map(|own| Service { is_job: is_job(own), ..own.service.clone() }).collect();
+        let mut services = Vec::from_iter(file.definitions.iter().map(|own| own.service.clone()));
         // Steps and probes run in the first container of a node, so jobs come last.
-        let mut in_order: Vec<_> = definitions.iter().zip(&mut services).collect();
+        let mut in_order: Vec<_> = file.definitions.iter().zip(&mut services).collect();
         in_order.sort_by_key(|(_, service)| service.is_job);
         for (own, service) in in_order {
             let host = if service.is_job { host_of_job(own, &servers) } else { own };
             (service.role, service.process) = (role_name(&host.service.name), self.processes.len());
             self.files.extend(own.files.iter().map(|file| File { role: Some(service.role.clone()), ..file.clone() }));
-            self.processes.push(Process { role: Some(service.role.clone()), ..own.process.clone() });
+            let mut process = Process { role: Some(service.role.clone()), ..own.process.clone() };
+            process.volumes.extend(own.mounts.iter().map(ServiceMount::template));
+            // The default, such as n1, may be the name of another service.
+            if own.replicas == 1
+                && servers.iter().flat_map(|server| &server.service.names).any(|name| is_node_name(name))
+            {
+                process.hostname.get_or_insert_with(|| service.name.clone());
+            }
+            self.processes.push(process);
         }
-        let is_on_several_nodes = |source: &&Source| {
-            let users = definitions.iter().zip(&services).filter(|(own, _)| source.reaches(own));
-            let roles: BTreeSet<&String> = users.map(|(_, service)| &service.role).collect();
-            self.roles.iter().filter(|role| roles.contains(&role.name)).filter_map(|role| role.nodes).sum::<u16>() > 1
-        };
-        let split = definitions.iter().flat_map(|own| &own.sources).filter(is_on_several_nodes);
-        let names: BTreeSet<_> = split.map(|source| &source.name).collect();
-        notices.extend(names.iter().map(|name| format!("{name}: not shared; each node has its own")));
+        let ComposeFile { project, folder, network, definitions, ignored_keys, mut notices, .. } = file;
+        let volumes = project_volumes(&definitions, &folder);
+        let shared =
+            Vec::from_iter(volumes.iter().filter(|volume| volume.role.is_none()).map(|volume| volume.name(&folder)));
+        notices.extend(
+            (!shared.is_empty()).then(|| format!("shared volumes, which no fault hits: {}", shared.join(", "))),
+        );
         notices.extend((!ignored_keys.is_empty()).then(|| format!("ignored keys: {}", ignored_keys.join(", "))));
-        self.composed = Some(Composed { project, services, notices });
+        self.composed = Some(Composed { project, services, notices, volumes, network });
         self.fit_nodes_to_roles();
         Ok(())
     }
 
     fn role_for(&self, own: &Definition, servers: &[&Definition], options: ServiceOptions) -> Role {
-        let has_port = servers.iter().any(|other| are_peers(own, other) && other.ports.contains(&self.port));
-        let is_only_kind =
-            own.ports.is_empty() && servers.iter().all(|other| are_peers(own, other) && other.ports.is_empty());
-        let clients = options.clients.unwrap_or(has_port || is_only_kind);
-        let port = if has_port || clients { Some(self.port) } else { own.ports.first().copied() };
+        let client_port = own.client_port(self.port, servers);
+        let clients = options.clients.unwrap_or(client_port.is_some());
+        let port = client_port.or(if clients { Some(self.port) } else { own.ports.first().copied() });
         let ServiceOptions { ready, leader, .. } = options;
         let name = role_name(&own.service.name);
         let nodes = Some(own.replicas);
@@ -332,8 +396,12 @@ impl Description {
 
     /// Whether this process is that of a service that runs once.
     pub(crate) fn is_job(&self, process: &Process) -> bool {
-        let mut jobs = self.composed.iter().flat_map(|composed| &composed.services).filter(|service| service.is_job);
-        jobs.any(|job| self.processes.get(job.process).is_some_and(|own| std::ptr::eq(own, process)))
+        self.service_with(process).is_some_and(|service| service.is_job)
+    }
+
+    pub(crate) fn service_with(&self, process: &Process) -> Option<&Service> {
+        let mut services = self.composed.iter().flat_map(|composed| &composed.services);
+        services.find(|service| self.processes.get(service.process).is_some_and(|own| std::ptr::eq(own, process)))
     }
 
     /// What became of the compose file, as one line each: the nodes of each service, and every key that is ignored.
@@ -361,8 +429,7 @@ impl Description {
 
 /// The service on whose first node a job runs: best one that needs what the job writes to a volume.
 fn host_of_job<'a>(job: &Definition, servers: &[&'a Definition]) -> &'a Definition {
-    let shares_volume = |server: &&&Definition| job.sources.iter().any(|source| source.reaches(server));
-    servers.iter().find(shares_volume).unwrap_or(&servers[0])
+    servers.iter().find(|server| job.writes_for(server)).unwrap_or(&servers[0])
 }
 
 #[cfg(test)]

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::env;
 use std::path::{Path, PathBuf};
 
+use super::unsupported::Unsupported;
 use super::variables::literal;
+use super::volumes::ServiceMount;
 use super::yaml::Entry;
 use super::{Condition, Service, ServiceOptions};
 use crate::description::{File, Process, Restart, is_host_path};
@@ -19,37 +21,47 @@ pub(super) struct Project<'a> {
 }
 
 /// A service, as the file and the options define it.
+#[derive(Default)]
 pub(super) struct Definition {
     pub(super) service: Service,
     pub(super) process: Process,
     pub(super) replicas: u16,
     /// The TCP ports in the container: those of `ports`, then those of `expose`.
     pub(super) ports: Vec<u16>,
-    pub(super) sources: Vec<Source>,
+    pub(super) mounts: Vec<ServiceMount>,
+    /// The services whose volumes it also mounts, and whether read-only.
+    pub(super) volumes_from: Vec<(String, bool)>,
+    pub(super) unsupported: Vec<Unsupported>,
+    /// Its `image` with the default values of variables; empty if it only has `build`.
+    pub(super) image_name: String,
+    /// Whether the project builds its image.
+    pub(super) is_built: bool,
     /// The configs whose content is in the compose file.
     pub(super) files: Vec<File>,
 }
 
-/// A named volume or a path of this machine that a service mounts.
-pub(super) struct Source {
-    /// For notices.
-    pub(super) name: String,
-    /// Relative for a named volume.
-    path: PathBuf,
-    /// Whether each node has its own.
-    is_per_node: bool,
-}
+impl Definition {
+    /// The templates of its entry point, command and environment.
+    pub(super) fn configuration(&self) -> impl Iterator<Item = &String> {
+        let Process { entrypoint, command, environment, .. } = &self.process;
+        entrypoint.iter().flatten().chain(command).chain(environment.values())
+    }
 
-impl Source {
-    /// Whether the service sees what is written here, if it runs on the same node.
-    pub(super) fn reaches(&self, service: &Definition) -> bool {
-        self.is_per_node && service.sources.iter().any(|other| other.path.starts_with(&self.path))
+    /// The host names, numbers and options in its configuration.
+    pub(super) fn tokens(&self) -> impl Iterator<Item = &str> {
+        self.configuration().flat_map(|text| text.split(|c: char| !c.is_ascii_alphanumeric() && !"-_.".contains(c)))
+    }
+
+    /// Whether its configuration has a host name of the other service.
+    pub(super) fn mentions(&self, other: &Self) -> bool {
+        self.service.name != other.service.name
+            && self.tokens().any(|token| other.service.names.iter().any(|name| name == token))
     }
 }
 
 impl Project<'_> {
     pub(super) fn read_service(&self, name: &str, entry: &Entry<'_>, options: &ServiceOptions) -> Definition {
-        let host_name = entry.get("hostname").string();
+        let host_name = entry.get("hostname").string().filter(|name| !name.is_empty());
         let process = Process {
             image: Some(self.image(name, entry, options)),
             command: entry.get("command").command().unwrap_or_default(),
@@ -68,12 +80,11 @@ impl Project<'_> {
         let count = |entry: &Entry<'_>| entry.string()?.parse().map_err(|_| entry.error("expected a number")).ok();
         let replicas = options.replicas.or(counts.iter().find_map(count)).unwrap_or(1);
         let ports = [entry.get("ports").items(), entry.get("expose").items()].concat();
-        let networks = entry.get("networks").entries();
-        let aliases = networks.iter().flat_map(|(_, network)| network.get("aliases").items());
-        let names = [Some(name.into()), entry.get("container_name").string()].into_iter();
+        let names =
+            [Some(name.into()), entry.get("container_name").string().filter(|name| !name.is_empty())].into_iter();
         let service = Service {
             name: name.into(),
-            names: host_name.into_iter().chain(names.chain(aliases.map(|alias| alias.string())).flatten()).collect(),
+            names: host_name.into_iter().chain(names.flatten()).collect(),
             depends_on: entry
                 .get("depends_on")
                 .entries()
@@ -81,17 +92,21 @@ impl Project<'_> {
                 .map(|(name, on)| (name, condition(&on)))
                 .collect(),
             health_check: health_check(&entry.get("healthcheck"), options),
-            role: String::new(),
-            process: 0,
-            is_job: false,
+            groups: entry.get("group_add").strings(),
+            has_open_input: [entry.get("stdin_open"), entry.get("tty")].iter().any(Entry::is_true),
+            ..Service::default()
         };
-        for name in service.names.iter().filter(|name| !name.is_empty()) {
-            check_name(name, entry);
-        }
         let ports = ports.iter().filter_map(port).collect();
-        let mut definition = Definition { service, process, replicas, ports, sources: Vec::new(), files: Vec::new() };
+        let is_built = !entry.get("build").value.is_null() || process.image.as_deref().is_some_and(is_host_path);
+        let image_name =
+            entry.get("image").text().map(|text| entry.document.variables.borrow().preview(&text)).unwrap_or_default();
+        let mut definition =
+            Definition { service, process, replicas, ports, image_name, is_built, ..Definition::default() };
+        definition.service.names.iter().for_each(|name| check_name(name, entry));
+        self.add_networks(entry, &mut definition);
         self.add_volumes(entry, &mut definition);
         self.add_configs(entry, &mut definition);
+        definition.unsupported.extend(Unsupported::find(entry));
         definition
     }
 
@@ -105,7 +120,7 @@ impl Project<'_> {
             }
             (None, Some(template)) => template,
             (None, None) => {
-                if image.value.is_null() && build.value.is_null() && entry.get("extends").value.is_null() {
+                if image.value.is_null() && build.value.is_null() {
                     entry.error("there is no image");
                 }
                 literal(&format!("{}-{name}", self.name))
@@ -117,7 +132,7 @@ impl Project<'_> {
         template
     }
 
-    fn path(&self, path: &str) -> PathBuf {
+    pub(super) fn path(&self, path: &str) -> PathBuf {
         let in_home = path.strip_prefix("~/").and_then(|rest| Some(env::home_dir()?.join(rest)));
         in_home.unwrap_or_else(|| self.folder.join(path)).components().collect()
     }
@@ -150,54 +165,6 @@ impl Project<'_> {
         texts.into_iter().map(|(name, text)| (name, variables.environment_template(&text))).collect()
     }
 
-    fn add_volumes(&self, entry: &Entry<'_>, definition: &mut Definition) {
-        for tmpfs in entry.get("tmpfs").items().iter().filter_map(Entry::string) {
-            definition.process.tmpfs.extend(tmpfs.split(':').next().map(literal));
-        }
-        for volume in entry.get("volumes").items() {
-            let kind = volume.long("type").string().unwrap_or_default();
-            let (source, target, is_read_only) = if volume.value.is_mapping() {
-                let [source, target, read_only] =
-                    ["source", "target", "read_only"].map(|key| volume.get(key).string().unwrap_or_default());
-                (source, target, read_only == "true")
-            } else {
-                match volume.string().unwrap_or_default().splitn(3, ':').collect::<Vec<_>>()[..] {
-                    [source, target, ref options @ ..] => {
-                        (source.into(), target.into(), options.concat().split(',').any(|option| option == "ro"))
-                    }
-                    ref target => (String::new(), target.concat(), false),
-                }
-            };
-            let target = Path::new("/").join(target).components().collect::<PathBuf>().display().to_string();
-            let path = self.path(&source);
-            let mode = if is_read_only { ":ro" } else { "" };
-            let is_bind = kind == "bind" || source.starts_with(['.', '/', '~']);
-            let mount = if kind == "tmpfs" {
-                definition.process.tmpfs.push(literal(&target));
-                continue;
-            } else if is_bind && (path.is_file() || path.is_dir()) {
-                definition.sources.push(Source { name: source, path: path.clone(), is_per_node: !is_read_only });
-                format!("{}:{target}{mode}", path.display())
-            } else if is_bind && path.exists() {
-                volume.ignore(format!("{source} is not a file or a folder"));
-                continue;
-            } else if is_bind {
-                volume.notice(format!("{source} does not exist, so {target} is a new volume"));
-                let name = path.strip_prefix(self.folder).unwrap_or(&path).display().to_string().replace('/', "%");
-                definition.sources.push(Source { name: source, path, is_per_node: true });
-                format!("new%{name}:{target}{mode}")
-            } else if source.is_empty() {
-                target
-            } else {
-                self.root.get("volumes").get(&source);
-                let name = format!("volumes.{source}");
-                definition.sources.push(Source { name, path: source.clone().into(), is_per_node: true });
-                format!("{source}:{target}{mode}")
-            };
-            definition.process.volumes.push(literal(&mount));
-        }
-    }
-
     fn add_configs(&self, entry: &Entry<'_>, definition: &mut Definition) {
         for (kind, folder) in [("configs", "/"), ("secrets", "/run/secrets")] {
             for config in entry.get(kind).items() {
@@ -208,8 +175,8 @@ impl Project<'_> {
                 let source = if let Some(file) = defined.get("file").string() {
                     self.path(&file).display().to_string()
                 } else if let Some(content) = defined.get("content").template() {
-                    definition.files.push(File { path: format!("{kind}/{name}"), content, on: None, role: None });
-                    format!("{kind}/{name}")
+                    definition.files.push(File { path: format!("{kind}%{name}"), content, on: None, role: None });
+                    format!("{kind}%{name}")
                 } else {
                     config.error(format!("{kind}.{name} needs `file` or `content`"));
                     continue;
@@ -221,7 +188,7 @@ impl Project<'_> {
 }
 
 /// Names become host names and file names.
-fn check_name(name: &str, entry: &Entry<'_>) {
+pub(super) fn check_name(name: &str, entry: &Entry<'_>) {
     if name.trim_matches('.').is_empty() || name.contains(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c)) {
         entry.error(format!("the name {name:?} is invalid: use letters, digits, `.`, `_` and `-`"));
     }
@@ -278,6 +245,9 @@ pub(crate) fn health_command(test: &[String]) -> Vec<String> {
 
 /// No fault on another service explains a crash by a signal. A service that exits with 0 may be a job.
 fn restart(entry: &Entry<'_>) -> Option<Restart> {
-    let policy = entry.get("restart").string().filter(|policy| !["no", "false"].contains(&policy.as_str()));
+    let deployed = entry.get("deploy").get("restart_policy");
+    let condition = deployed.value.is_mapping().then(|| deployed.get("condition").string().unwrap_or_default());
+    let policy = condition.or(entry.get("restart").string());
+    let policy = policy.filter(|policy| !["no", "none", "false"].contains(&policy.as_str()));
     policy.map(|_| Restart { status: (1..128).chain([255]).collect(), log: Vec::new(), within_s: None })
 }

@@ -9,6 +9,7 @@ fn load(compose: &str, files: &[(&str, &str)]) -> Result<Description, String> {
     let folder = tempfile::tempdir().unwrap();
     let head = "name = 'x'\ncompose = 'compose.yaml'\nport = 80\nprotocol = 'native'\nworkloads = ['register']\n";
     for (name, content) in [("compose.yaml", compose), ("x.toml", "")].iter().chain(files) {
+        fs::create_dir_all(folder.path().join(name).parent().unwrap()).unwrap();
         fs::write(folder.path().join(name), format!("{}{content}", if *name == "x.toml" { head } else { "" })).unwrap();
     }
     let system = crate::test_config::catalog().find(folder.path().join("x.toml").to_str().unwrap());
@@ -66,7 +67,7 @@ fn services_become_nodes_and_every_ignored_key_is_reported() {
     let compose = "
         name: shop
         services:
-          web-1: { build: ., ports: ['127.0.0.1:8080:80/tcp'], image: w, depends_on: [migrate], cap_add: [NET_ADMIN] }
+          web-1: { build: ., ports: ['127.0.0.1:8080:80/tcp'], image: w, depends_on: [migrate], cap_add: [IPC_LOCK] }
           web-2: { image: w, deploy: { replicas: 2, resources: { limits: { cpus: 1 } } }, volumes: ['data:/d'] }
           worker: { image: w, ports: [{ target: 80, protocol: udp, mode: host }] }
           migrate: { build: { context: . }, depends_on: { worker: { condition: service_healthy, restart: true } } }
@@ -80,13 +81,12 @@ fn services_become_nodes_and_every_ignored_key_is_reported() {
         "  services.web-1.build: ignored: the image w must exist; `docker compose build` creates it",
         "  services.migrate.build: ignored: the image shop-migrate must exist; `docker compose build` creates it",
         "  services.debug: ignored: its profile is not active",
-        "  volumes.data: not shared; each node has its own",
+        "  shared volumes, which no fault hits: data",
         "  ignored keys: services.web-1.cap_add, services.web-2.deploy.resources, services.worker.ports[0].mode, \
-         services.migrate.depends_on.worker.restart, volumes.data.driver, networks",
+         services.migrate.depends_on.worker.restart, volumes.data.driver",
     ];
     assert_eq!(summary, expected);
-    let changes =
-        "[services]\ndebug = { replicas = 1, clients = true, port = 9 }\nweb-2.replicas = 0\nweb-1.clients = false";
+    let changes = "[services]\ndebug = { replicas = 1, clients = true, port = 9, ignore = ['privileged'] }\nweb-2.replicas = 0\nweb-1.clients = false";
     let summary = load(compose, &[("x.toml", changes)]).unwrap().compose_summary();
     assert!(
         summary[0].ends_with("worker (n1), migrate (once, on n1), web-1 (n2), debug (n3; clients use port 9)"),
@@ -114,7 +114,7 @@ fn a_job_runs_on_the_node_that_mounts_its_folder() {
     ";
     let summary = load(compose, &[]).unwrap().compose_summary();
     assert!(summary[0].ends_with("init (once, on n2)"), "{summary:?}");
-    assert_eq!(summary[1..], ["  .: not shared; each node has its own"]);
+    assert_eq!(summary[1..], ["  shared volumes, which no fault hits: ./"]);
 }
 
 #[test]
@@ -127,9 +127,14 @@ fn a_wrong_compose_file_is_explained() {
         ("a: { image: a, command: '${' }", "services.a.command: `${` has no `}`"),
         ("a: { image: a, command: \"'\" }", "a quote is not closed"),
         ("a: { image: a, env_file: no.env }", "services.a.env_file: can't read"),
-        ("a: { image: a, scale: 10 }", "need 10 nodes"),
+        ("a: { image: a, scale: 65 }", "need 65 nodes"),
         ("a: { image: a, ports: [81] }", "no service lists the port 80"),
-        ("a: { extends: b }", "services.a.extends: this is not supported"),
+        ("a: { extends: b }", "services.a.extends: there is no service b"),
+        ("a: { extends: a }", "leads to a cycle"),
+        ("a: { image: a, network_mode: host }", "services.a.network_mode is not supported"),
+        ("a: { image: a, cap_add: [NET_ADMIN] }", "services.a.cap_add is not supported"),
+        ("a: { image: a, volumes: ['/var/run/docker.sock:/s'] }", "services.a.volumes is not supported"),
+        ("a: { image: a, scale: 2, networks: { b: { ipv4_address: 10.0.0.2 } } }", "several replicas"),
         ("a: { image: a, deploy: 3 }", "services.a.deploy: expected keys with values"),
         ("a: { image: a, healthcheck: curl }", "services.a.healthcheck: expected keys with values"),
         ("a: { image: a, depends_on: { b: healthy } }, b: { image: b }", "depends_on.b: expected keys with values"),
@@ -145,4 +150,40 @@ fn a_wrong_compose_file_is_explained() {
         let error = load(&format!("services: {{ {services} }}"), &[]).unwrap_err();
         assert!(error.contains(expected), "{error}");
     }
+}
+
+#[test]
+fn extended_included_and_override_files_are_merged() {
+    let compose = "
+        include: [db/compose.yaml]
+        services:
+          app:
+            extends: { file: base/base.yaml, service: base }
+            command: [own]
+            environment: { B: own, TAG: '${TAG:-unset}' }
+            volumes: ['own:/data']
+    ";
+    let base = "services: { base: { image: a, expose: [80], command: [base], privileged: true, env_file: e, \
+                environment: [A=base, B=base], volumes: ['base:/data', './e:/e:ro'] } }";
+    let files = [
+        ("base/base.yaml", base),
+        ("base/e", "C=file"),
+        ("db/compose.yaml", "services: { db: { image: 'db:$TAG', depends_on: [app] } }"),
+        ("db/.env", "TAG=16"),
+        ("compose.override.yaml", "services: { app: { privileged: !reset null, environment: [A=override] } }"),
+    ];
+    let description = load(compose, &files).unwrap();
+    let environment = json!({ "A": "override", "B": "own", "C": "file", "TAG": "unset" });
+    assert_eq!(filled(&description, &[]), json!({ "command": ["own"], "environment": environment }));
+    let volumes = &description.processes[0].volumes;
+    assert!(volumes[0].ends_with("/base/e:/e:ro") && volumes[1..] == ["own:/data"], "{volumes:?}");
+    assert_eq!(description.processes[1].image.as_deref(), Some("db:16"));
+    assert!(load("include: [compose.yaml]", &[]).unwrap_err().contains("cycle"));
+}
+
+#[test]
+fn members_may_have_ports_of_their_own() {
+    let compose = "services: { a1: { image: a, ports: [9, 80] }, a2: { image: a, ports: [9, 81] }, a3: { image: a } }";
+    let roles = load(compose, &[]).unwrap().roles;
+    assert_eq!(Vec::from_iter(roles.iter().filter(|role| role.clients).filter_map(|role| role.port)), [80, 81, 80]);
 }

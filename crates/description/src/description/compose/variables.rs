@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
+use std::path::Path;
 
 use crate::description::{Setting, SettingType};
+use crate::limited_file::read_limited;
 
 /// Stands before and after the index of a [`Use`] in a [`Text`].
 const MARK: char = '\0';
@@ -54,6 +56,17 @@ pub(super) struct Variables {
 }
 
 impl Variables {
+    /// Reads a file such as `.env`. Variables that have a value keep it.
+    pub(super) fn add_defaults(&mut self, path: &Path) -> Result<(), String> {
+        let text = read_limited(path).map_err(|error| error.to_string());
+        let assigned = text.and_then(|text| self.read_env_file(&text));
+        for (name, text) in assigned.map_err(|problem| format!("in {}: {problem}", path.display()))? {
+            let value = self.fix(&text);
+            self.values.entry(name).or_insert(value);
+        }
+        Ok(())
+    }
+
     pub(super) fn interpolate(&mut self, raw: &str) -> Result<Text, String> {
         if raw.contains(MARK) {
             return Err("the text has a null character".into());
@@ -139,6 +152,11 @@ impl Variables {
         });
         self.fixed.extend(names);
         filled
+    }
+
+    /// Like [`Self::fix`], but a run can still change the values.
+    pub(super) fn preview(&self, text: &Text) -> String {
+        self.render(&text.0, str::to_owned, |used, _| self.value(used).into())
     }
 
     pub(super) fn template(&self, text: &Text) -> String {

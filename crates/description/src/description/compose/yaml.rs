@@ -26,16 +26,9 @@ pub(super) struct Entry<'a> {
 }
 
 impl Document {
-    pub(super) fn parse(text: &str, variables: Variables) -> Result<Self, yaml_serde::Error> {
-        let mut root = yaml_serde::from_str::<Value>(text)?;
-        let mut before = Value::Null;
-        // A merged mapping may have a merge key itself.
-        while root != before {
-            before = root.clone();
-            root.apply_merge()?;
-        }
+    pub(super) fn new(root: Value, variables: Variables) -> Self {
         let (read, notices, errors) = Default::default();
-        Ok(Self { root, variables: variables.into(), read, notices, errors })
+        Self { root, variables: variables.into(), read, notices, errors }
     }
 
     pub(super) fn root(&self) -> Entry<'_> {
@@ -79,9 +72,29 @@ impl<'a> Entry<'a> {
         self.long(key)
     }
 
+    /// Like [`Self::long`], but the key is still reported as ignored.
+    pub(super) fn peek(&self, key: &str) -> Self {
+        self.child(key, self.value.get(key).unwrap_or(&Value::Null))
+    }
+
+    pub(super) fn is_true(&self) -> bool {
+        self.string().is_some_and(|text| ["true", "yes", "on"].contains(&text.to_lowercase().as_str()))
+    }
+
+    pub(super) fn strings(&self) -> Vec<String> {
+        self.items().iter().filter_map(Self::string).collect()
+    }
+
+    /// The keys of this mapping that were never read. Keys with `x-` only hold anchors.
+    pub(super) fn unread_entries(&self) -> Vec<(String, Self)> {
+        let mut children = self.children();
+        children.retain(|(key, entry)| !key.starts_with("x-") && !self.document.read.borrow().contains(&entry.path));
+        children
+    }
+
     /// The value of `key` in the long syntax, or null in the short one.
     pub(super) fn long(&self, key: &str) -> Self {
-        self.child(key, self.value.get(key).unwrap_or(&Value::Null)).mark_read()
+        self.peek(key).mark_read()
     }
 
     /// The items of a list, or the value as the only item.

@@ -78,6 +78,10 @@ impl Supervisor {
                 response.send(Ok(()))
             }
             Request::AddHost(name) => response.send(self.add_host(name)),
+            Request::SetSubnet(subnet) => {
+                self.network.subnet = subnet;
+                response.send(Ok(()))
+            }
             Request::AssignAddress(host, address) => {
                 self.network.assign_address(host, address);
                 response.send(self.show_address(host, address))

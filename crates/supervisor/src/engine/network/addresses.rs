@@ -9,7 +9,7 @@ use nix::libc::{self, SOL_IP, SOL_IPV6, SOL_SOCKET};
 
 use super::packets::{Endpoint, Route};
 use super::{Network, Socket, SocketId};
-use crate::{HostId, subnet};
+use crate::HostId;
 
 /// The ports that Linux chooses from by default.
 const EPHEMERAL_PORTS: std::ops::Range<u16> = 32768..61000;
@@ -44,7 +44,7 @@ impl Network {
     }
 
     fn is_broadcast(&self, ip: IpAddr) -> bool {
-        ip == subnet::BROADCAST || ip == Ipv4Addr::BROADCAST || ip == LOOPBACK_BROADCAST
+        ip == self.subnet.broadcast() || ip == Ipv4Addr::BROADCAST || ip == LOOPBACK_BROADCAST
     }
 
     /// Whether it is an address for multicast or broadcast.

@@ -34,6 +34,7 @@ use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use rashomon_core::Time;
 
 use super::recorder::Recorder;
+use crate::subnet::Subnet;
 use crate::{HostId, Options};
 pub(super) use addresses::interface_index;
 use behaviors::Behaviors;
@@ -61,6 +62,7 @@ enum Event {
 pub(super) struct Network {
     pub(super) now: Time,
     pub(super) links: Links,
+    pub(super) subnet: Subnet,
     /// See [`Report::ignored_options`](crate::Report::ignored_options).
     pub(super) ignored_options: BTreeSet<String>,
     behaviors: Behaviors,
@@ -92,6 +94,7 @@ impl Network {
             links: Links::new(options.seed),
             ignored_options: BTreeSet::new(),
             behaviors: Behaviors::new(options),
+            subnet: Subnet::default(),
             addresses: Vec::new(),
             sockets: BTreeMap::new(),
             time_wait: TimeWait::default(),

@@ -1,0 +1,228 @@
+//! Which services serve clients, and on which port.
+
+use std::collections::BTreeMap;
+
+use super::ComposeFile;
+use super::products::{
+    COMMON_PORTS, COORDINATOR_PORTS, HELPER_COMMANDS, HELPER_WORDS, PRODUCTS, Product, TOOL_WORDS, words,
+};
+use super::service::Definition;
+use super::unsupported::has_word;
+
+/// Like digits, these words only count the members of a cluster.
+const COUNTING_WORDS: &str = "one two three four five first second third";
+/// The ports on which a server that is not known likely speaks HTTP.
+const HTTP_PORTS: [u16; 5] = [80, 3000, 5000, 8000, 8080];
+
+/// Services that clients could use.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ClientTarget {
+    /// The names of the services; at least one.
+    pub services: Vec<String>,
+    /// The `port` of the description.
+    pub port: u16,
+    /// `None` if it is not known.
+    pub protocol: Option<&'static str>,
+    /// The services for which `port` alone is wrong: their port for clients, or `None` if they have no clients.
+    pub exceptions: BTreeMap<String, Option<u16>>,
+    /// Whether the file leaves no doubt that this is the system under test.
+    pub is_certain: bool,
+}
+
+impl Definition {
+    /// Without the registry, the owner and the tag.
+    fn image_words(&self) -> Vec<String> {
+        let name = self.image_name.rsplit('/').next().unwrap_or_default();
+        words(name.split([':', '@']).next().unwrap_or_default())
+    }
+
+    fn is_named(&self, list: &str) -> bool {
+        self.image_words().iter().chain(&words(&self.service.name)).any(|word| has_word(list, word))
+    }
+
+    /// An image that a project builds may have any name, so its port must confirm it.
+    fn named_product(&self) -> Option<&'static Product> {
+        let image = self.image_words();
+        let has_image = |product: &&Product| !self.is_built && image.iter().any(|word| has_word(product.words, word));
+        let has_port = |product: &&Product| self.ports.is_empty() || self.ports.contains(&product.port);
+        let by_image = PRODUCTS.iter().find(has_image);
+        by_image.or_else(|| PRODUCTS.iter().filter(has_port).find(|product| self.is_named(product.words)))
+    }
+
+    /// Whether it is a console or monitoring.
+    pub(super) fn is_tool(&self) -> bool {
+        self.is_named(TOOL_WORDS)
+    }
+
+    fn is_helper(&self) -> bool {
+        let Some(product) = self.named_product() else { return false };
+        let mut program =
+            self.process.entrypoint.iter().flatten().chain(&self.process.command).flat_map(|text| words(text));
+        let runs_helper = program.any(|word| has_word(HELPER_COMMANDS, &word));
+        // A container with the image of a server often only runs its command-line client.
+        let runs_script =
+            self.ports.is_empty() && self.process.entrypoint.is_some() && !self.service.depends_on.is_empty();
+        let is_other_product = PRODUCTS.iter().any(|other| other != product && self.is_named(other.words));
+        self.is_named(HELPER_WORDS)
+            || runs_helper
+            || (runs_script || is_other_product) && !self.lists_or_mentions(product.port)
+    }
+
+    fn lists_or_mentions(&self, port: u16) -> bool {
+        self.ports.contains(&port) || self.tokens().any(|token| token.parse() == Ok(port))
+    }
+
+    /// Its port for the clients of a product, and whether that is certain.
+    fn port_for(&self, product: &Product) -> (u16, bool) {
+        let option = self.tokens().skip_while(|token| *token != "--port").nth(1).and_then(|port| port.parse().ok());
+        if let Some(port) = option.or(self.ports.contains(&product.port).then_some(product.port)) {
+            return (port, true);
+        }
+        match self.ports.iter().find(|port| !product.other_ports.contains(port)) {
+            Some(port) => (*port, self.tokens().any(|token| token.parse() == Ok(*port))),
+            None => (product.port, true),
+        }
+    }
+
+    /// Whether both are members of one cluster, such as etcd1 and etcd2.
+    fn is_peer_of(&self, other: &Self) -> bool {
+        let stem = |own: &Self| {
+            let mut words = words(&own.service.name);
+            let has_several = words.len() > 1;
+            words.retain(|word| !(has_several && (word.len() == 1 || has_word(COUNTING_WORDS, word))));
+            words
+        };
+        self.image_words() == other.image_words() && stem(self) == stem(other)
+    }
+
+    /// The port on which it serves clients if the description has this `port`; `None` if it has no clients.
+    pub(super) fn client_port(&self, port: u16, servers: &[&Self]) -> Option<u16> {
+        if port == 0 || self.ports.contains(&port) {
+            return Some(port).filter(|port| *port != 0);
+        }
+        let mut peers = servers.iter().filter(|other| self.is_peer_of(other));
+        if let Some(peer) = peers.find(|peer| peer.ports.contains(&port)) {
+            // Members with ports of their own list them in the same order.
+            let own = peer.ports.iter().zip(&self.ports).find(|(listed, _)| **listed == port).map(|(_, own)| *own);
+            return own.filter(|own| !peer.ports.contains(own)).or(Some(port));
+        }
+        let is_listed = servers.iter().any(|other| other.ports.contains(&port));
+        let is_default = self.named_product().is_some_and(|product| self.port_for(product).0 == port);
+        let is_only_kind = servers.iter().all(|other| self.is_peer_of(other) && other.ports.is_empty());
+        (is_only_kind || is_default && !is_listed && !self.is_helper() && !self.is_tool()).then_some(port)
+    }
+}
+
+impl ComposeFile {
+    /// Whether the file looks as if its images bring their own workload: it lists no port, or it is written for Antithesis.
+    #[must_use]
+    pub fn has_own_workload(&self) -> bool {
+        let mut texts = self.definitions.iter().flat_map(Definition::configuration);
+        self.definitions.iter().all(|own| own.ports.is_empty())
+            || self.folder.iter().any(|name| name == "antithesis")
+            || texts.any(|text| text.contains("/opt/antithesis"))
+    }
+
+    /// All that clients could use, except for consoles and monitoring. At most one is certain.
+    #[must_use]
+    pub fn client_targets(&self) -> Vec<ClientTarget> {
+        let servers = self.servers();
+        let groups = groups(&servers);
+        let main = main_group(&groups);
+        let mut targets = Vec::new();
+        for group in &groups {
+            let is_main = main.is_some_and(|main| std::ptr::eq(main, group));
+            if let Some(product) = group[0].named_product() {
+                let ports = Vec::from_iter(group.iter().map(|own| (*own, own.port_for(product).0)));
+                let is_certain = is_main && group.iter().all(|own| own.port_for(product).1) && is_one_cluster(group);
+                targets.extend(target(&ports, &servers, Some(product.protocol), is_certain));
+                continue;
+            }
+            let Some(first) = group.iter().find(|own| !own.ports.is_empty()) else { continue };
+            let mut listed = first.ports.clone();
+            listed.sort_unstable();
+            listed.dedup();
+            for port in &listed {
+                let ports = Vec::from_iter(group.iter().filter_map(|own| Some((*own, own.client_port(*port, group)?))));
+                let product = PRODUCTS.iter().find(|product| product.port == *port && !COMMON_PORTS.contains(port));
+                let protocol = product.map(|product| product.protocol).or(HTTP_PORTS.contains(port).then_some("http"));
+                // The only port of another project's image may be that of its console.
+                let is_certain = is_main && listed.len() == 1 && (first.is_built || product.is_some());
+                targets.extend(target(&ports, &servers, protocol, is_certain));
+            }
+        }
+        targets
+    }
+}
+
+/// The servers of each product, and the peers among the others.
+fn groups<'a>(servers: &[&'a Definition]) -> Vec<Vec<&'a Definition>> {
+    let mut groups: Vec<Vec<&Definition>> = Vec::new();
+    for own in servers.iter().filter(|own| !own.is_tool() && !own.is_helper()) {
+        let product = own.named_product();
+        let is_alike =
+            |other: &Definition| other.named_product() == product && (product.is_some() || own.is_peer_of(other));
+        match groups.iter_mut().find(|group| is_alike(group[0])) {
+            Some(group) => group.push(own),
+            None => groups.push(vec![own]),
+        }
+    }
+    groups
+}
+
+/// Two databases of one product may be independent. Clients that use both would report a false violation.
+fn is_one_cluster(group: &[&Definition]) -> bool {
+    let is_linked = |own: &&Definition| group.iter().any(|other| own.mentions(other) || other.mentions(own));
+    let is_server =
+        |own: &&Definition| !own.ports.is_empty() || own.process.command.is_empty() && own.process.entrypoint.is_none();
+    group.iter().all(|own| own.is_peer_of(group[0])) || group.iter().all(|own| is_linked(own) && is_server(own))
+}
+
+/// The only group that can be the system under test.
+fn main_group<'a, 'b>(groups: &'a [Vec<&'b Definition>]) -> Option<&'a Vec<&'b Definition>> {
+    let needs = |user: &[&Definition], used: &[&Definition]| {
+        let needs_one = |own: &Definition, other: &Definition| {
+            own.service.depends_on.contains_key(&other.service.name) || own.mentions(other)
+        };
+        user.iter().any(|own| used.iter().any(|other| needs_one(own, other)))
+    };
+    // A single service without a port is a worker or a client.
+    let may_serve =
+        |group: &&Vec<&Definition>| group.len() > 1 || !group[0].ports.is_empty() || group[0].named_product().is_some();
+    let is_backend = |group: &Vec<&Definition>| {
+        let Some(product) = group[0].named_product().or_else(|| PRODUCTS.iter().find(|it| group[0].ports == [it.port]))
+        else {
+            return false;
+        };
+        let mut users =
+            groups.iter().filter(may_serve).filter(|user| !std::ptr::eq(*user, group) && needs(user, group));
+        // An application beside a cluster may only be a demo.
+        users.any(|user| {
+            COORDINATOR_PORTS.contains(&product.port) && user[0].named_product().is_some()
+                || user[0].is_built && group.len() == 1
+        })
+    };
+    let mut candidates = groups.iter().filter(may_serve).filter(|group| !is_backend(group));
+    candidates.next().filter(|_| candidates.next().is_none())
+}
+
+fn target(
+    ports: &[(&Definition, u16)],
+    servers: &[&Definition],
+    protocol: Option<&'static str>,
+    is_certain: bool,
+) -> Option<ClientTarget> {
+    let port = ports.first()?.1;
+    let exception = |own: &&Definition| {
+        let wanted = ports.iter().find(|(member, _)| member.service.name == own.service.name).map(|(_, port)| *port);
+        (wanted != own.client_port(port, servers)).then(|| (own.service.name.clone(), wanted))
+    };
+    let services = ports.iter().map(|(own, _)| own.service.name.clone()).collect();
+    Some(ClientTarget {
+        services,
+        port,
+        protocol,
+        exceptions: servers.iter().filter_map(exception).collect(),
+        is_certain,
+    })
+}
