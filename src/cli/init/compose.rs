@@ -69,7 +69,7 @@ pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<ExitCode, Fai
             system.description().compose_summary().into_iter().chain(hints).collect()
         })
     } else {
-        file.into_summary(&compose.to_string_lossy())
+        file.into_summary(&path, &compose.to_string_lossy())
     };
     let mut summary = summary.map_err(|error| Failure::Input(anyhow!("{error}\nFix that before the first test.")))?;
     summary.extend(tools.iter().map(|tool| format!("  {tool} is left out: it is a tool with unsupported keys")));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::ComposeFile;
 use super::products::{
-    COMMON_PORTS, COORDINATOR_PORTS, HELPER_COMMANDS, HELPER_WORDS, PRODUCTS, Product, TOOL_WORDS, words,
+    COMMON_PORTS, COORDINATOR_PORTS, HELPER_COMMANDS, HELPER_WORDS, PRODUCTS, PROXY_WORDS, Product, TOOL_WORDS, words,
 };
 use super::service::Definition;
 use super::unsupported::has_word;
@@ -95,6 +95,17 @@ impl Definition {
         self.image_words() == other.image_words() && stem(self) == stem(other)
     }
 
+    /// Whether both are the same kind of server. The name of a product may also be in that of its console.
+    fn is_like(&self, other: &Self) -> bool {
+        let Some(product) = self.named_product() else { return self.is_peer_of(other) };
+        let have_port = self.ports.contains(&product.port) && other.ports.contains(&product.port);
+        other.named_product() == Some(product) && (have_port || self.image_words() == other.image_words())
+    }
+
+    fn needs(&self, other: &Self) -> bool {
+        self.service.depends_on.contains_key(&other.service.name) || self.mentions(other)
+    }
+
     /// The port on which it serves clients if the description has this `port`; `None` if it has no clients.
     pub(super) fn client_port(&self, port: u16, servers: &[&Self]) -> Option<u16> {
         if port == 0 || self.ports.contains(&port) {
@@ -147,7 +158,8 @@ impl ComposeFile {
                 let product = PRODUCTS.iter().find(|product| product.port == *port && !COMMON_PORTS.contains(port));
                 let protocol = product.map(|product| product.protocol).or(HTTP_PORTS.contains(port).then_some("http"));
                 // The only port of another project's image may be that of its console.
-                let is_certain = is_main && listed.len() == 1 && (first.is_built || product.is_some());
+                let is_known = first.is_built || first.is_named(PROXY_WORDS) || product.is_some();
+                let is_certain = is_main && listed.len() == 1 && is_known;
                 targets.extend(target(&ports, &servers, protocol, is_certain));
             }
         }
@@ -159,10 +171,7 @@ impl ComposeFile {
 fn groups<'a>(servers: &[&'a Definition]) -> Vec<Vec<&'a Definition>> {
     let mut groups: Vec<Vec<&Definition>> = Vec::new();
     for own in servers.iter().filter(|own| !own.is_tool() && !own.is_helper()) {
-        let product = own.named_product();
-        let is_alike =
-            |other: &Definition| other.named_product() == product && (product.is_some() || own.is_peer_of(other));
-        match groups.iter_mut().find(|group| is_alike(group[0])) {
+        match groups.iter_mut().find(|group| own.is_like(group[0])) {
             Some(group) => group.push(own),
             None => groups.push(vec![own]),
         }
@@ -180,30 +189,31 @@ fn is_one_cluster(group: &[&Definition]) -> bool {
 
 /// The only group that can be the system under test.
 fn main_group<'a, 'b>(groups: &'a [Vec<&'b Definition>]) -> Option<&'a Vec<&'b Definition>> {
-    let needs = |user: &[&Definition], used: &[&Definition]| {
-        let needs_one = |own: &Definition, other: &Definition| {
-            own.service.depends_on.contains_key(&other.service.name) || own.mentions(other)
-        };
-        user.iter().any(|own| used.iter().any(|other| needs_one(own, other)))
-    };
     // A single service without a port is a worker or a client.
     let may_serve =
         |group: &&Vec<&Definition>| group.len() > 1 || !group[0].ports.is_empty() || group[0].named_product().is_some();
-    let is_backend = |group: &Vec<&Definition>| {
-        let Some(product) = group[0].named_product().or_else(|| PRODUCTS.iter().find(|it| group[0].ports == [it.port]))
-        else {
-            return false;
-        };
-        let mut users =
-            groups.iter().filter(may_serve).filter(|user| !std::ptr::eq(*user, group) && needs(user, group));
-        // An application beside a cluster may only be a demo.
-        users.any(|user| {
-            COORDINATOR_PORTS.contains(&product.port) && user[0].named_product().is_some()
-                || user[0].is_built && group.len() == 1
-        })
-    };
+    let is_backend =
+        |group: &Vec<&Definition>| groups.iter().any(|user| !std::ptr::eq(user, group) && is_behind(group, user));
     let mut candidates = groups.iter().filter(may_serve).filter(|group| !is_backend(group));
-    candidates.next().filter(|_| candidates.next().is_none())
+    let main = candidates.next().filter(|_| candidates.next().is_none())?;
+    // Otherwise it may be a tool beside an application that lists no port.
+    let mut others = groups.iter().filter(|group| !std::ptr::eq(*group, main));
+    let is_front = others.clone().any(|group| is_behind(group, main));
+    (is_front || !others.any(is_backend)).then_some(main)
+}
+
+/// Whether clients reach a group through another one.
+fn is_behind(group: &[&Definition], user: &[&Definition]) -> bool {
+    if !user.iter().any(|own| group.iter().any(|other| own.needs(other))) {
+        return false;
+    }
+    let by_port = || PRODUCTS.iter().find(|product| group[0].ports == [product.port]);
+    match group[0].named_product().or_else(by_port) {
+        Some(product) if user[0].named_product().is_some() => COORDINATOR_PORTS.contains(&product.port),
+        // An application beside a cluster may only be a demo.
+        Some(_) => user[0].is_built && group.len() == 1,
+        None => group[0].is_built && user[0].is_named(PROXY_WORDS),
+    }
 }
 
 fn target(

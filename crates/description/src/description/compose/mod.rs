@@ -31,7 +31,7 @@ use variables::Variables;
 use volumes::{ProjectVolume, ServiceMount, inherit_volumes, project_volumes};
 use yaml::Document;
 
-/// A service without ports is expected to exit if a word of its name begins with one of these.
+/// A service without ports is expected to exit if a word of its name begins or ends with one of these.
 const JOB_WORDS: [&str; 6] = ["init", "creat", "migrat", "setup", "seed", "bootstrap"];
 
 /// What `[services.NAME]` changes about a service of the compose file.
@@ -199,13 +199,13 @@ impl ComposeFile {
         removed.map(|own| own.service.name).collect()
     }
 
-    /// Like [`Description::compose_summary`], before the clients are chosen. `path` is for messages.
+    /// Like [`Description::compose_summary`], before the clients are chosen. For messages, `path` is that of the description.
     ///
     /// # Errors
     /// The services can't be run.
-    pub fn into_summary(self, path: &str) -> Result<Vec<String>, DescriptionError> {
+    pub fn into_summary(self, path: &str, compose: &str) -> Result<Vec<String>, DescriptionError> {
         let mut description = Description::parse_unchecked("name = 'preview'\nprotocol = 'http'\nport = 0", path)?;
-        description.compose = Some(path.into());
+        description.compose = Some(compose.into());
         description.add_services(self).map_err(|problem| DescriptionError::Malformed { path: path.into(), problem })?;
         Ok(description.compose_summary())
     }
@@ -232,7 +232,7 @@ impl ComposeFile {
 }
 
 fn mark_jobs(definitions: &mut [Definition], options: &BTreeMap<String, ServiceOptions>) {
-    let is_job_word = |word: &str| JOB_WORDS.iter().any(|start| word.starts_with(start));
+    let is_job_word = |word: &str| JOB_WORDS.iter().any(|part| word.starts_with(part) || word.ends_with(part));
     let is_job = |own: &Definition| {
         let Service { name, .. } = &own.service;
         let is_awaited =

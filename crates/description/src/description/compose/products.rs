@@ -50,6 +50,8 @@ pub(super) const COMMON_PORTS: [u16; 2] = [4000, 9000];
 /// The default ports of products that mostly coordinate other servers.
 pub(super) const COORDINATOR_PORTS: [u16; 3] = [2181, 2379, 8500];
 
+pub(super) const PROXY_WORDS: &str = "caddy envoy haproxy nginx proxy traefik";
+
 /// Consoles and monitoring.
 pub(super) const TOOL_WORDS: &str = "adminer akhq alertmanager cadvisor cerebro cloudbeaver cmak commander console dashboard \
     dashboards dejavu dozzle elastichq etcdkeeper exporter filebeat flower grafana gui insight jaeger jupyter jupyterlab kafdrop \
