@@ -92,6 +92,7 @@ fn init_chooses_the_database_or_leaves_a_blank() {
             "\nport = 26257\nprotocol = \"postgres\"",
         ),
         (format!("{db}, web: {{ image: other, ports: [8080], depends_on: [db] }}"), "\nport = ???"),
+("b: { image: kafka, ports: [9092], environment: ['KAFKA_ADVERTISED_LISTENERS=A://localhost:9092,B://b:19092'] }".into(), "\nport = 19092"),
         ("db: { image: etcd }, driver: { image: driver }".into(), "the test commands in the images are the workload"),
     ] {
         let project = tempfile::tempdir().unwrap();

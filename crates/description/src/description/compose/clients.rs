@@ -56,12 +56,15 @@ impl Definition {
 
     fn is_helper(&self) -> bool {
         let Some(product) = self.named_product() else { return false };
-        let mut program =
-            self.process.entrypoint.iter().flatten().chain(&self.process.command).flat_map(|text| words(text));
-        let runs_helper = program.any(|word| has_word(HELPER_COMMANDS, &word));
-        // A container with the image of a server often only runs its command-line client.
-        let runs_script =
-            self.ports.is_empty() && self.process.entrypoint.is_some() && !self.service.depends_on.is_empty();
+        let command = self.process.entrypoint.iter().flatten().chain(&self.process.command);
+        let mut arguments = command.flat_map(|text| text.split([' ', '/']));
+        let runs_helper = arguments.any(|argument| has_word(HELPER_COMMANDS, argument));
+        // A container with the image of a server often only runs its command-line client. Members have numbers.
+        let has_number = self.service.name.contains(|c: char| c.is_ascii_digit());
+        let runs_script = self.process.entrypoint.is_some()
+            && self.ports.is_empty()
+            && !self.service.depends_on.is_empty()
+            && !has_number;
         let is_other_product = PRODUCTS.iter().any(|other| other != product && self.is_named(other.words));
         self.is_named(HELPER_WORDS)
             || runs_helper
@@ -74,6 +77,15 @@ impl Definition {
 
     /// Its port for the clients of a product, and whether that is certain.
     fn port_for(&self, product: &Product) -> (u16, bool) {
+        // Kafka sends its clients on to the advertised address. That of a published port is mostly localhost.
+        if let Some((_, listeners)) =
+            self.process.environment.iter().find(|(name, _)| name.ends_with("ADVERTISED_LISTENERS"))
+        {
+            let mut addresses = listeners.split([',', '/']).filter_map(|address| address.trim().split_once(':'));
+            let own = addresses.find(|(host, _)| host.is_empty() || self.service.names.iter().any(|name| name == host));
+            let port = own.and_then(|(_, port)| port.parse().ok());
+            return (port.unwrap_or(product.port), port.is_some());
+        }
         let option = self.tokens().skip_while(|token| *token != "--port").nth(1).and_then(|port| port.parse().ok());
         if let Some(port) = option.or(self.ports.contains(&product.port).then_some(product.port)) {
             return (port, true);

@@ -63,7 +63,8 @@ pub(super) const HELPER_WORDS: &str = "admin arb arbiter backup bench benchmark 
     consumer controller express head keeper manager mgmd monitor ndb ndbd producer registry rest sentinel stat tools viewer workload";
 
 /// The same for the words of a command.
-pub(super) const HELPER_COMMANDS: &str = "configsvr mgmd ndbd sentinel shardsvr";
+pub(super) const HELPER_COMMANDS: &str =
+    "--configsvr --sentinel --shardsvr ndb_mgmd ndbd redis-sentinel valkey-sentinel";
 
 /// The words of a name, in lower case and without digits.
 pub(super) fn words(name: &str) -> Vec<String> {
