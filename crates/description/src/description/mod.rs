@@ -48,7 +48,7 @@ pub use setting::{Setting, SettingType};
 pub use test_commands::TestDefinition;
 
 /// The largest number of nodes in a sandbox.
-pub(crate) const MAX_NODES: u16 = 9;
+pub(crate) const MAX_NODES: u16 = 64;
 const DEFAULT_BUILD_SECONDS: u64 = 600;
 
 /// A system under test.
