@@ -87,7 +87,9 @@ impl Description {
         let has_own_process =
             |role: &Role| self.processes.iter().any(|process| process.role.as_ref() == Some(&role.name));
         let may_be_tool = |role: &Role| !role.clients && (role.port == Some(0) || has_own_process(role));
-        self.composed.is_some() || self.roles.iter().any(may_be_tool)
+        // Beside built-in systems, the other roles are the application. Its workers only connect to others.
+        let has_parts = self.parts().next().is_some();
+        self.composed.is_some() || !has_parts && self.roles.iter().any(may_be_tool)
     }
 
     /// The nodes of the roles that have a number.
