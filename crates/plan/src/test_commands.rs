@@ -20,6 +20,12 @@ pub trait TestCommands {
     /// There are none, or their folder can't be read.
     fn find(&self, plan: &Plan) -> Result<Vec<TestCommand>, SystemError>;
 
+    /// The names of all commands that [`Self::find`] chooses from.
+    ///
+    /// # Errors
+    /// Their folder can't be read.
+    fn all_names(&self, plan: &Plan) -> Result<std::collections::BTreeSet<String>, SystemError>;
+
     /// Whether they are found in the containers. Then one of the nodes must report that the setup is complete.
     fn are_in_containers(&self) -> bool;
 

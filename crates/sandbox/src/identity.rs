@@ -117,12 +117,8 @@ fn find_or_add(file: &str, name: &str, line: impl Fn(u32) -> String, folder: &Pa
     prepend(file, &line(id), folder).map(|()| id)
 }
 
-/// Lines that the file already has move to the front.
 fn prepend(file: &str, lines: &str, folder: &Path) -> io::Result<()> {
-    let is_moved = |old: &[u8]| lines.split_inclusive('\n').any(|line| line.as_bytes() == old);
-    let mut content = lines.as_bytes().to_vec();
-    content.extend(fs::read(file)?.split_inclusive(|byte| *byte == b'\n').filter(|old| !is_moved(old)).flatten());
-    replace(file, &content, folder)
+    replace(file, &[lines.as_bytes(), &fs::read(file)?].concat(), folder)
 }
 
 fn replace(file: &str, content: &[u8], folder: &Path) -> io::Result<()> {

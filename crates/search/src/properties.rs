@@ -66,6 +66,10 @@ impl PropertyTable {
         if self.rows.len() == MAX_PROPERTIES {
             return Some(format!("assertions have {MAX_PROPERTIES} different messages: move values to their details"));
         }
+        let is_missing = |row: &&PropertyCounts| row.property.kind == PropertyKind::Test && row.checked == 0;
+        if let Some(row) = self.rows().find(is_missing) {
+            return Some(format!("no run completed the test command `{}`: make more runs", row.property.name));
+        }
         let unmet = self.unmet().filter(|row| self.known.link(&row.property.signature()).is_none());
         Some(format!("no run met {}: make more runs, add faults, or set it aside with --known", describe(unmet)?))
     }

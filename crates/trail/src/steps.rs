@@ -20,6 +20,8 @@ const MAX_TEXT_CHARS: usize = 240;
 /// An excerpt has so many bytes on each side of the value. It also has the first ones of a message, which are often its command.
 const CONTEXT_BYTES: usize = 32;
 const MAX_EXCERPT_CHARS: usize = 150;
+/// The duration of a write whose completion is not in the history.
+const ASSUMED_WRITE_US: u64 = 200_000;
 
 impl Journey<'_> {
     pub(crate) fn steps(&self) -> Vec<TrailStep> {
@@ -83,6 +85,11 @@ impl Journey<'_> {
         step
     }
 
+    fn end_of_write(&self) -> Time {
+        let writer = self.subject.writer;
+        writer.completed.unwrap_or(writer.invoked.plus_micros(ASSUMED_WRITE_US))
+    }
+
     /// The most relevant ones first.
     pub(crate) fn faults(&self) -> Vec<&FaultInterval> {
         let tracer = self.tracer;
@@ -97,7 +104,7 @@ impl Journey<'_> {
         }
         faults.extend(self.crash_of_last_receiver().map(|(.., crash)| crash));
         let has_visible_end = !faults.is_empty();
-        faults.extend(tracer.faults_during(writer.invoked..=writer.completed.unwrap_or(writer.invoked)));
+        faults.extend(tracer.faults_during(writer.invoked..=self.end_of_write()));
         if !has_visible_end && self.has_violation() {
             let nodes = self.nodes();
             let crashes = nodes.iter().filter_map(|node| self.next_crash(*node, writer.invoked));
@@ -124,7 +131,7 @@ impl Journey<'_> {
         let writer = self.subject.writer;
         let is_relevant_hold = |event: &&Event| {
             let Action::Hold { until_ns, .. } = event.action else { return false };
-            let overlaps = event.time <= writer.completed.unwrap_or(Time::MAX) && until_ns >= writer.invoked;
+            let overlaps = event.time <= self.end_of_write() && until_ns >= writer.invoked;
             let meets_fault = faults.iter().any(|fault| (event.time..=until_ns).contains(&fault.started_at));
             (overlaps || meets_fault) && event.nodes().any(|node| nodes.contains(&node))
         };

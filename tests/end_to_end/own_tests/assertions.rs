@@ -32,7 +32,7 @@ fn output_that_was_not_read_makes_a_run_unknown() {
         ("yes \"$(printf '{%9999s}')\" | head -n 4000", "more than 32 MiB"),
         ("for i in $(seq 2100); do assert always key$i true; done", "different messages"),
     ] {
-        let server = format!("(assert always sorted true; {output}) >> $OUT");
+        let server = format!("sleep 1; (assert always sorted true; {output}) >> $OUT");
         let Some(project) = Project::new(&server, DRIVER) else { return };
         let run = project.test_without_faults();
         run.expect_verdict("unknown", 2);
@@ -42,8 +42,8 @@ fn output_that_was_not_read_makes_a_run_unknown() {
 
 #[test]
 fn a_series_must_meet_each_sometimes() {
-    let server =
-        "(assert always sorted true; assert sometimes restarted $(cat state || echo false)) >> $OUT; echo true > state";
+    let server = "assert sometimes restarted $(cat state || echo false) >> $OUT; echo true > state
+        sleep 1; assert always sorted true >> $OUT";
     let Some(project) = Project::new(server, DRIVER) else { return };
     project.test_without_faults().output.expect_printed(0, &["did not reach or meet", "restarted"]);
     let series = "test ./app.toml --simulate --threads 1 --count 2 --time-limit 5s --rate 20 --seed 1 --nemesis";
@@ -73,4 +73,11 @@ fn a_kept_failure_needs_its_assertion() {
     project.run(test).expect_printed(2, &["the check that found the kept failure ran"]);
     project.script("server", "assert always sorted true >> $OUT; exec sleep 9999");
     project.run(test).expect_code(0);
+}
+
+#[test]
+fn an_assertion_of_the_start_checks_nothing() {
+    let fields = format!("ready = ['test', '-e', '{{{{ data }}}}/started']\n{DRIVER}");
+    let Some(project) = Project::new("assert always sorted true >> $OUT; touch started", &fields) else { return };
+    project.test_without_faults().output.expect_printed(2, &["something was checked"]);
 }

@@ -55,6 +55,11 @@ fn only_a_command_that_could_test_the_system_finds_a_violation() {
         ("serial_driver_a", "no-such-program", 2),
         ("finally_a", "false", 1),
         ("finally_a", "echo 'No module named requests'; false", 2),
+        ("finally_a", "echo 'Warning: No module named ujson'; false", 1),
+        ("finally_a", "echo '=== 2 skipped in 0.01s ==='", 2),
+        ("finally_a", "echo '=== 1 passed, 2 skipped in 0.01s ==='", 0),
+        ("finally_a", "echo 'ok  app 0.002s [no tests to run]'", 2),
+        ("finally_a", "echo 'connection refused'; false", 2),
         ("finally_a", "sleep 9999", 2),
     ] {
         let Some(project) = Project::new("", FOLDER) else { return };
@@ -86,4 +91,16 @@ fn commands_are_found_in_a_container_and_wait_for_its_setup() {
         run.output.expect_printed(1, &["always: n1"]);
         assert_eq!(run.verdict()["statistics"]["operations"]["ok"], 2);
     }
+}
+
+#[test]
+fn a_series_must_run_each_template() {
+    let Some(project) = Project::new("", FOLDER) else { return };
+    for template in ["a", "b", "c"] {
+        project.script(&format!("tests/{template}/serial_driver_a"), "true");
+        project.script(&format!("tests/{template}/finally_a"), "true");
+    }
+    project.test_without_faults().output.expect_printed(0, &["4 test commands that other seeds choose"]);
+    let series = project.run("test ./app.toml --simulate --threads 1 --count 2 --time-limit 2s --nemesis none");
+    series.expect_printed(2, &["no run completed the test command"]);
 }

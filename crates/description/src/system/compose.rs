@@ -6,6 +6,7 @@ use std::time::Duration;
 use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
 use rashomon_plan::{Cluster, Host, Plan, SetupCommand, StartAction, StartTask, SystemError};
+use rashomon_verdict::{Gap, GapScope};
 
 use super::DescribedSystem;
 use crate::container_helper::on_machine;
@@ -13,6 +14,13 @@ use crate::description::Process;
 use crate::description::compose::{Condition, Service, health_command};
 
 impl DescribedSystem {
+    pub(super) fn gap_of_shared_volumes(&self) -> Option<Gap> {
+        let volume = self.description.composed.as_ref()?.volumes.iter().find(|volume| volume.has_shared_writes)?;
+        let name = volume.source.file_name().unwrap_or_default().to_string_lossy();
+        let text = format!("whether data in shared volumes such as {name} is synced: no fault hits them");
+        Some(Gap::new(GapScope::AnyRun, text))
+    }
+
     fn services(&self) -> impl Iterator<Item = &Service> {
         self.description.composed.iter().flat_map(|composed| &composed.services)
     }

@@ -350,6 +350,7 @@ impl Configuration for DescribedSystem {
         faults.retain(|kind| match kind {
             FaultKind::Membership => membership.is_some(),
             FaultKind::Custom => !custom_faults.is_empty(),
+            FaultKind::Power if listed.is_none() && self.gap_of_shared_volumes().is_some() => false,
             _ if listed.is_none() && self.are_in_containers() => test_commands::HARMLESS_FAULTS.contains(kind),
             _ => listed.as_ref().is_none_or(|listed| listed.contains(kind)),
         });
@@ -429,7 +430,8 @@ impl Rules for DescribedSystem {
     }
 
     fn gaps(&self, plan: &Plan, operations: &[Operation]) -> Vec<Gap> {
-        Vec::from_iter(self.description.unlisted_writes(plan.workload.name(), operations))
+        let unlisted = self.description.unlisted_writes(plan.workload.name(), operations);
+        unlisted.into_iter().chain(self.gap_of_shared_volumes()).collect()
     }
 }
 

@@ -77,6 +77,12 @@ impl TestCommands for DescribedSystem {
         .into())
     }
 
+    fn all_names(&self, plan: &Plan) -> Result<BTreeSet<String>, SystemError> {
+        let in_templates = self.templates(plan)?.into_values().flatten().map(|test| test.name);
+        let listed = self.description.tests.iter().filter(|test| test.folder.is_none());
+        Ok(in_templates.chain(listed.map(|test| test.command.join(" "))).collect())
+    }
+
     fn are_in_containers(&self) -> bool {
         self.description.has_test_commands() && self.description.tests.is_empty()
     }

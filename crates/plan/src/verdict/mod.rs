@@ -13,6 +13,7 @@ mod scripted_writes;
 use std::time::Duration;
 
 use rashomon_checker::Options;
+use rashomon_checker::catalog::Model;
 use rashomon_history::Operation;
 use rashomon_verdict::{CheckerReport, Failure, Guard, PropertyResult, Signature, Verdict};
 use rashomon_workloads::ModelError;
@@ -122,6 +123,10 @@ pub fn check_history(
             Some(Err(ModelError::Program(reason))) => return Ok((vec![CheckResult::of_failed_model(reason)], idle)),
             Some(checked) => checked?,
         };
+        // The only write of a shrunk plan may fail, which leaves all copies empty.
+        if plan.is_shrunk && checked.is_empty() && checked.model == Model::Copies {
+            continue;
+        }
         let mut result = CheckResult::of(&checked, operations);
         if !is_simulated {
             result.hidden_losses.count(&checked);

@@ -61,6 +61,21 @@ impl AssertionWatch {
         self.collector.files().tally.is_setup_complete
     }
 
+    /// From now on, an assertion that holds counts as a check of the run.
+    pub(crate) fn mark_start(&self) {
+        self.collector.read_all(false);
+        self.collector.files().tally.has_workload_started = true;
+    }
+
+    /// A failed assertion is often the reason why a set-up does not finish.
+    pub(crate) fn explain(&self, error: anyhow::Error) -> anyhow::Error {
+        self.collector.read_all(true);
+        match self.collector.files().tally.first_failure() {
+            Some(failure) => error.context(failure),
+            None => error,
+        }
+    }
+
     /// The results up to now, and the time of the first failure. Call it before the teardown, which may make assertions fail.
     pub(crate) fn results(&self, in_history: impl Fn(Instant) -> Time) -> (ProgramResults, Option<Time>) {
         self.task.abort();

@@ -37,6 +37,9 @@ pub(super) struct Tally {
     problems: usize,
     has_sdk: bool,
     pub(super) is_setup_complete: bool,
+    pub(super) has_workload_started: bool,
+    /// Assertions that are only declared, or only reached while the servers start, say nothing about the run.
+    has_workload_reached_one: bool,
 }
 
 struct AssertionState {
@@ -101,6 +104,7 @@ impl Tally {
         let state =
             self.properties.entry(property).or_insert(AssertionState { held: initial, must_hit: assertion.must_hit });
         if assertion.hit {
+            self.has_workload_reached_one |= self.has_workload_started && !is_for_series;
             let before = state.held.unwrap_or(holds);
             state.held = Some(if is_for_series { before || holds } else { before && holds });
         }
@@ -108,6 +112,10 @@ impl Tally {
 
     pub(super) fn first_failure_at(&self) -> Option<Instant> {
         self.failures.first().map(|failure| failure.time)
+    }
+
+    pub(super) fn first_failure(&self) -> Option<String> {
+        self.failures.first().map(|failure| failure.describe(Time::ZERO).0)
     }
 
     /// `in_history` converts to the clock of the history.
@@ -136,7 +144,7 @@ impl Tally {
             .iter()
             .filter(|(property, state)| !property.kind.is_for_series() && state.held.is_some())
             .count();
-        (checked > 0).then(|| {
+        self.has_workload_reached_one.then(|| {
             CheckResult::of_invariant(CHECK_NAME, METHOD, Ok(format!("{} held.", counted(checked, "assertion"))))
         })
     }

@@ -121,7 +121,8 @@ pub(crate) async fn observe(
     progress.phase("set up");
     let (run, ready_after) = Run::set_up(plan, folder, inside, stop, progress).await?;
     let system_version = run.read_version(folder).await?;
-    let tests = Tests::prepare(&run).await?;
+    let tests = Tests::prepare(&run).await.map_err(|error| run.assertions.explain(error))?;
+    run.assertions.mark_start();
 
     let recorder = run.workload.recorder();
     let history_path = folder.history();

@@ -41,8 +41,12 @@ impl<'a> Run<'a> {
         let violated = Stop::default();
         let assertions = AssertionWatch::start(&folder.nodes(), plan.nodes, violated.clone());
         let assertions = assertions.context("creating the folders for assertions")?;
-        let cluster =
-            RunningCluster::start(plan, &folder.nodes(), inside, stop).await.context("setting up the cluster")?;
+        // A kept failure may be in the start of a server.
+        if plan.is_shrunk {
+            assertions.mark_start();
+        }
+        let cluster = RunningCluster::start(plan, &folder.nodes(), inside, stop).await;
+        let cluster = cluster.context("setting up the cluster").map_err(|error| assertions.explain(error))?;
         let started_at = Instant::now();
         let nodes = cluster.nodes();
         let recorder = Arc::new(Recorder::create(&folder.history())?);
@@ -60,7 +64,7 @@ impl<'a> Run<'a> {
         let workload = Arc::new(WorkloadRun::new(plan, recorder));
         let run =
             Self { plan, cluster, nodes, watch, log_watch, assertions, used_nodes, workload, stop, violated, progress };
-        run.get_ready(folder).await?;
+        run.get_ready(folder).await.map_err(|error| run.assertions.explain(error))?;
         let ready_after = started_at.elapsed();
         run.reject_earlier_data().await?;
         Ok((run, ready_after))

@@ -31,6 +31,9 @@ pub(crate) struct ProjectVolume {
     pub(crate) source: PathBuf,
     /// The role of the node that has it on its disk. `None` if it is shared: a fault of one node must not hit others.
     pub(crate) role: Option<String>,
+    /// Whether it is shared and a server may write to it, so that a missing sync would stay hidden.
+    #[serde(default)]
+    pub(crate) has_shared_writes: bool,
 }
 
 impl ProjectVolume {
@@ -199,7 +202,8 @@ pub(super) fn project_volumes(definitions: &[Definition], folder: &Path) -> Vec<
             [only] if only.replicas == 1 && only.writes_to(source) => Some(role_name(&only.service.name)),
             _ => None,
         };
-        ProjectVolume { source: source.into(), role }
+        let has_shared_writes = role.is_none() && servers.iter().any(|server| server.writes_to(source));
+        ProjectVolume { source: source.into(), role, has_shared_writes }
     };
     outermost.map(volume).collect()
 }

@@ -42,6 +42,7 @@ const LOAD_ERRORS: [&str; 10] = [
     "Cannot find module",
     "error: could not compile",
 ];
+const NO_TESTS_OF_GO: &str = "no tests to run";
 /// pytest, Go and unittest put these before the name of a test.
 const FAILED_TEST_PREFIXES: [&str; 3] = ["FAILED ", "--- FAIL: ", "FAIL: "];
 
@@ -92,7 +93,19 @@ impl Execution {
     }
 
     pub(super) fn has_succeeded(&self) -> bool {
-        self.has_code(&[0])
+        self.has_code(&[0]) && !self.has_skipped_all_tests()
+    }
+
+    /// pytest and Go exit with 0 although they have tested nothing.
+    fn has_skipped_all_tests(&self) -> bool {
+        let mut lines = self.output.lines().filter(|line| !line.trim().is_empty());
+        let summary = lines.clone().next_back().unwrap_or_default().trim_start_matches(['=', ' ']);
+        // pytest lists the failed and the passed tests before the skipped ones: `2 skipped in 0.01s`.
+        let after_count = summary.trim_start_matches(|character: char| character.is_ascii_digit());
+        let of_pytest = after_count.starts_with(" skipped") && after_count.contains(" in ");
+        let is_passed_package = |line: &str| line.starts_with("ok ") && !line.contains(NO_TESTS_OF_GO);
+        let of_go = self.output.contains(NO_TESTS_OF_GO) && !lines.any(is_passed_package);
+        self.has_code(&[0]) && (of_pytest || of_go)
     }
 
     /// Whether it had no chance to finish its work: a time limit, a fault or the machine has ended it.
@@ -107,11 +120,14 @@ impl Execution {
     /// Whether the program could not be run at all, which says nothing about the system.
     pub(super) fn is_broken(&self, test: &TestCommand) -> bool {
         let is_pytest = test.argv.iter().any(|word| word.ends_with("pytest"));
-        let has_load_error = !self.has_succeeded() && LOAD_ERRORS.iter().any(|error| self.output.contains(error));
+        let mut errors = self.output.lines().filter(|line| !line.to_lowercase().contains("warn"));
+        let has_load_error =
+            !self.has_succeeded() && errors.any(|line| LOAD_ERRORS.iter().any(|error| line.contains(error)));
         self.ending == Ending::NotStarted
             || self.has_code(&CODES_OF_SHELL)
             || (is_pytest && self.has_code(&CODES_OF_PYTEST))
             || has_load_error
+            || self.has_skipped_all_tests()
     }
 
     pub(super) fn may_be_io_error(&self) -> bool {
@@ -128,8 +144,9 @@ impl Execution {
     /// How it ended, and its error, in one line.
     pub(super) fn describe(&self) -> String {
         let ending = match self.ending {
+            Ending::Exited(_) if self.has_skipped_all_tests() => "no test ran".into(),
             Ending::Exited(status) => status.to_string(),
-            Ending::Timeout => "timeout; see --operation-deadline".into(),
+            Ending::Timeout => return "timeout; see --operation-deadline".into(),
             Ending::NotStarted => "it can't be started".into(),
         };
         match self.error_line() {

@@ -62,7 +62,10 @@ impl<'a> Tests<'a> {
         let scratch = tempfile::Builder::new().prefix(".scratch").tempdir_in(&run.nodes.folder)?;
         let processes = (0..plan.clients.into()).map(ProcessId).chain([run.workload.process_of_new_client()]);
         let processes = RefCell::new(processes.collect());
-        let results = RefCell::new(TestResults::new(&commands));
+        // A shrunk plan only has to run the commands of its failure.
+        let all_names = if plan.is_shrunk { Ok(BTreeSet::new()) } else { system.all_names(plan) };
+        let all_names = all_names.map_err(|error| system_error(&error))?;
+        let results = RefCell::new(TestResults::new(&commands, all_names));
         Ok(Some(Self { run, system, commands, scratch, processes, turn: RwLock::default(), results }))
     }
 
@@ -186,7 +189,13 @@ impl<'a> Tests<'a> {
         if drivers_work && !self.results.borrow().has_killed_driver {
             for test in self.of(&[TestPhase::Finally]) {
                 let execution = self.execute(0, test).await?;
-                self.add_check(test, &execution, "after the cluster had recovered");
+                let is_readiness_unknown = self.run.nodes.addresses.iter().any(|address| address.port() == 0);
+                if is_readiness_unknown && !execution.has_succeeded() && execution.may_be_io_error() {
+                    let advice = "a node without a port may still have been starting: set `port`, or use `eventually`";
+                    self.results.borrow_mut().add_problem(test, format!("{}; {advice}", execution.describe()));
+                } else {
+                    self.add_check(test, &execution, "after the cluster had recovered");
+                }
             }
         }
         Ok(())

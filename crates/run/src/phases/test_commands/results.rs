@@ -1,8 +1,8 @@
 //! What the executions of test commands mean for the verdict. `docs/guides/your-tests.md` has the same rules as a table.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use rashomon_core::Time;
+use rashomon_core::{Time, counted};
 use rashomon_plan::{CheckResult, ProgramResults, TestCommand, TestPhase};
 use rashomon_report::{Gap, GapScope, Guard, PropertyKind, Signature};
 
@@ -14,6 +14,8 @@ const METHOD: &str = "exit status";
 #[derive(Default)]
 pub(super) struct TestResults {
     commands: BTreeMap<String, CommandResult>,
+    /// The commands that a series must run, including those that this run has not chosen.
+    all_names: BTreeSet<String>,
     /// Whether a driver was killed, so that its own records may be incomplete.
     pub(super) has_killed_driver: bool,
 }
@@ -34,8 +36,8 @@ struct CommandResult {
 }
 
 impl TestResults {
-    pub(super) fn new(tests: &[TestCommand]) -> Self {
-        let mut results = Self::default();
+    pub(super) fn new(tests: &[TestCommand], all_names: BTreeSet<String>) -> Self {
+        let mut results = Self { all_names, ..Self::default() };
         for test in tests {
             results.of(test).is_check |= matches!(test.phase, TestPhase::Eventually | TestPhase::Finally);
         }
@@ -113,10 +115,18 @@ impl TestResults {
     }
 
     pub(super) fn add_to(self, programs: &mut ProgramResults) {
+        let unchosen = Vec::from_iter(self.all_names.iter().filter(|name| !self.commands.contains_key(*name)));
+        programs.properties.extend(unchosen.iter().map(|name| PropertyKind::Test.result(*name, None)));
+        if let Some(name) = unchosen.first() {
+            let text = format!("{} that other seeds choose, such as `{name}`", counted(unchosen.len(), "test command"));
+            programs.gaps.push(Gap::new(GapScope::ThisRun, text));
+        }
         for (name, result) in self.commands {
             let is_complete = if result.is_check { result.has_passed } else { result.first_success_at.is_some() };
             let held = if result.violation.is_some() { Some(false) } else { is_complete.then_some(true) };
-            programs.properties.push(PropertyKind::Test.result(&name, held));
+            if held.is_some() || self.all_names.contains(&name) {
+                programs.properties.push(PropertyKind::Test.result(&name, held));
+            }
             programs.gaps.extend(result.gap(&name));
             let guard =
                 |detail, is_coverage| Guard { name: format!("`{name}` succeeded"), held: false, detail, is_coverage };
@@ -134,6 +144,8 @@ impl TestResults {
                 programs
                     .guards
                     .push(guard("it was skipped, because a driver did not succeed or was killed".into(), true));
+            } else if result.executions == 0 {
+                programs.guards.push(guard("it never ran".into(), true));
             } else if !is_complete {
                 programs.guards.push(guard(format!("0 of {}; {}", result.executions, result.last_error), true));
             }
