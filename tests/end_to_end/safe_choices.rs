@@ -184,12 +184,14 @@ fn a_power_loss_at_a_large_sync_tears_a_small_record() {
 }
 
 #[test]
-fn a_single_server_is_its_own_leader() {
+fn a_fault_for_the_leader_hits_a_single_server() {
     if has(&["python3"]) {
         let (_folder, server) = server_with("pass");
         let options =
             "--rate 5 --clients 1 --time-limit 4s --nemesis pause --fault-duration 100ms --fault-target leader";
         let run = Run::in_virtual_time(&format!("{server} {options}"));
-        assert!(run.history().contains("the leader (n1)"), "{}", run.output);
+        let history = run.history();
+        assert!(history.lines().any(|line| line.contains("pause") && line.contains("n1")), "{}", run.output);
+        assert!(!history.contains("the leader"), "{history}");
     }
 }

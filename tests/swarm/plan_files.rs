@@ -126,7 +126,8 @@ fn each_random_plan_can_be_saved_as_a_regression_test() {
             let test = parse(path.to_str().unwrap(), &text, &Overrides::default(), &rashomon::BuiltInSystems);
             let read = test.unwrap_or_else(|error| panic!("{error:#}\n{text}")).plan;
             let Plan { system, nemesis, command, .. } = plan.clone();
-            assert_eq!(Plan { system, nemesis, command, seed, ..read }, plan, "{text}");
+            assert_eq!(read.kept_failure.as_deref(), Some(failure.signature.as_str()));
+            assert_eq!(Plan { system, nemesis, command, seed, kept_failure: None, ..read }, plan, "{text}");
         }
     }
 }

@@ -43,7 +43,7 @@ fn output_that_was_not_read_makes_a_run_unknown() {
 #[test]
 fn a_series_must_meet_each_sometimes() {
     let server = "assert sometimes restarted $(cat state || echo false) >> $OUT; echo true > state
-        sleep 1; assert always sorted true >> $OUT";
+        while sleep 0.1; do assert always sorted true >> $OUT; done";
     let Some(project) = Project::new(server, DRIVER) else { return };
     project.test_without_faults().output.expect_printed(0, &["did not reach or meet", "restarted"]);
     let series = "test ./app.toml --simulate --threads 1 --count 2 --time-limit 5s --rate 20 --seed 1 --nemesis";
@@ -77,7 +77,7 @@ fn a_kept_failure_needs_its_assertion() {
 
 #[test]
 fn an_assertion_of_the_start_checks_nothing() {
-    let fields = format!("ready = ['test', '-e', '{{{{ data }}}}/started']\n{DRIVER}");
-    let Some(project) = Project::new("assert always sorted true >> $OUT; touch started", &fields) else { return };
+    let fields = format!("setup = [{{ command = ['sleep', '1'] }}]\n{DRIVER}");
+    let Some(project) = Project::new("assert always sorted true >> $OUT", &fields) else { return };
     project.test_without_faults().output.expect_printed(2, &["something was checked"]);
 }

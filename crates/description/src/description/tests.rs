@@ -34,7 +34,7 @@ fn mistakes_are_reported_with_the_file_and_the_line() {
     assert!(unknown_field.contains("prot") && unknown_field.contains("line 8"), "{unknown_field}");
     let workload = problem_without("\"register\"", "\"registers\"");
     assert!(workload.contains("registers") && workload.contains("append"), "{workload}");
-    assert!(problem_without("port = 6379", "").contains("missing field `port`"));
+    assert!(problem_without("port = 6379", "").contains("port is 0 or missing"));
     assert!(problem_without("name = \"valkey\"", "name = \"../x\"").contains("lower-case"));
     assert!(problem_without("[\"register\"]", "[]").contains("workloads is empty"));
     assert!(problem_without("nodes = 1", "nodes = 0").contains("nodes is 0"));
