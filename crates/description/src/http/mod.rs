@@ -1,6 +1,6 @@
 //! Clients of any HTTP API: the description has one request for each operation.
 //!
-//! A request is sent once. The status code decides about the outcome: see [`Statuses`](crate::description::http::Statuses).
+//! A request is sent once. The status code decides about the outcome: see [`Statuses`].
 
 mod cut_off;
 mod request;
