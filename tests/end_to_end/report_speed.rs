@@ -74,7 +74,7 @@ fn report_speed() {
 #[test]
 #[ignore = "a benchmark, see above"]
 fn report_speed_with_events() {
-    let Some(shop) = Shop::with_faults(&["partition"], "--rate 750 --time-limit 40s --clients 4") else { return };
+    let Some(shop) = Shop::with_faults(&["partition"], "--rate 750 --time-limit 51s --clients 4") else { return };
     let Some(mut browser) = Browser::start() else { return };
     browser.open_file(&shop.run.folder().join("report.html"));
     browser.wait_until("Boolean(eventList)");
