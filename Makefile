@@ -43,9 +43,8 @@ dist: packages $(LICENSES) target/tools/bin/maturin
 	tools/scripts/test-packages
 
 # Only the Debian package, without tests.
-deb: $(LICENSES)
-	$(CARGO) build --profile dist --locked
-	tools/scripts/deb target/dist/rashomon dist
+deb: $(LICENSES) build
+	tools/scripts/deb target/release/rashomon dist
 
 # Compares a build for arm64, under QEMU, with one for x86-64.
 test-arm64:
@@ -209,7 +208,7 @@ lint-pipelines: $(TOOLS) $(ACTIONLINT)
 	target/tools/bin/kubernetes-validate --strict docs/ci/kubernetes.yaml
 
 build:
-	$(CARGO) build --release
+	$(CARGO) build --release --locked
 
 # Installs what the sandbox and `rashomon install` need.
 packages:
