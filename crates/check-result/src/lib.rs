@@ -5,6 +5,7 @@ mod hidden_anomalies;
 mod hidden_losses;
 mod linearizability;
 mod mixed_keys;
+mod partial_transaction;
 mod property;
 mod signatures;
 mod streamed;

@@ -6,7 +6,7 @@ use rashomon_verdict::{Anomaly, CheckerReport, Failure, KnownKind, Signature};
 use rashomon_workloads::{Checked, Model, ModelReport};
 
 use super::CheckResult;
-use crate::{Check, Violation};
+use crate::{Check, Violation, partial_transaction};
 
 const LOST_ELEMENTS: &str = "lost elements";
 const LOST_INCREMENTS: &str = "lost increments";
@@ -30,7 +30,8 @@ pub(super) fn history_failures(check: &Checked, result: &CheckResult) -> Vec<Fai
         return witness_failures(check.model, &property, witness);
     }
     let of_anomaly = |anomaly: &Anomaly| failure(&property, &anomaly.kind, &anomaly.summary);
-    Failure::distinct(result.anomalies.iter().map(of_anomaly))
+    let is_own_failure = |anomaly: &&Anomaly| !partial_transaction::explains(&result.anomalies[0], anomaly);
+    Failure::distinct(result.anomalies.iter().filter(is_own_failure).map(of_anomaly))
 }
 
 /// The witness is about one key, and the damage about all keys. So they may show different bugs.

@@ -5,20 +5,27 @@ use rashomon_checker::transactions::{AnomalyKind, Cycle, CycleClass, Order, Tran
 use rashomon_history::Operation;
 use rashomon_verdict::{self as report, Anomaly, CheckerReport, CycleEdge, Verdict};
 
-use super::{CheckResult, HiddenLosses, NO_VERDICT, NO_VIOLATION, STALE_READ, records};
+use super::{CheckResult, HiddenLosses, NO_VERDICT, NO_VIOLATION, STALE_READ, partial_transaction, records};
 
 pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &[Operation]) -> CheckResult {
-    let (verdict, reason) = match &report.verdict {
-        Checked::Valid { .. } => (Verdict::Valid, String::new()),
-        Checked::Invalid(()) => (Verdict::Invalid, broken_levels(report)),
-        Checked::Unknown { reason, proven, .. } => (Verdict::Unknown, format!("{}; {proven}", reason.with_advice())),
-    };
     // Anomalies that the consistency level allows are not errors of the system.
     let forbidden = || report.anomalies.iter().filter(|anomaly| anomaly.is_forbidden);
+    let first_cycle = forbidden().next().and_then(|anomaly| anomaly.cycle.as_ref());
+    let in_cycle = first_cycle.iter().flat_map(|cycle| &cycle.transactions).map(|it| &operations[it.position]);
+    let partial = partial_transaction::find_in(in_cycle, operations);
+    let partial_summary = partial.as_ref().map(|partial| partial.summary.clone());
+    let others = forbidden().map(|anomaly| transaction_anomaly(anomaly, operations));
+    let anomalies = Vec::from_iter(partial.into_iter().chain(others));
+    let (verdict, reason) = match &report.verdict {
+        Checked::Valid { .. } => (Verdict::Valid, String::new()),
+        Checked::Invalid(()) => (Verdict::Invalid, broken_levels(report, anomalies.first())),
+        Checked::Unknown { reason, proven, .. } => (Verdict::Unknown, format!("{}; {proven}", reason.with_advice())),
+    };
     let summary = match &report.verdict {
         Checked::Valid { .. } => NO_VIOLATION.into(),
         Checked::Invalid(()) => {
-            forbidden().next().map_or_else(|| format!("the history is not {}", report.consistency), headline)
+            let first = partial_summary.or_else(|| forbidden().next().map(headline));
+            first.unwrap_or_else(|| format!("the history is not {}", report.consistency))
         }
         Checked::Unknown { .. } => NO_VERDICT.into(),
     };
@@ -37,7 +44,7 @@ pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &
         },
         failures: Vec::new(),
         hidden_losses: HiddenLosses::default(),
-        anomalies: forbidden().map(|anomaly| transaction_anomaly(anomaly, operations)).collect(),
+        anomalies,
     }
 }
 
@@ -67,10 +74,9 @@ fn name(kind: AnomalyKind, has_phantom: bool) -> String {
 }
 
 /// The first anomaly, and the weakest levels that all anomalies together rule out.
-fn broken_levels(report: &TransactionReport) -> String {
+fn broken_levels(report: &TransactionReport, first: Option<&Anomaly>) -> String {
     let weaker = report.ruled_out.iter().filter(|level| **level != report.consistency);
     let weaker: Vec<&str> = weaker.map(|level| level.name()).collect();
-    let first = report.anomalies.iter().find(|anomaly| anomaly.is_forbidden);
     let mut text = first.map_or(String::new(), |anomaly| anomaly.explanation.clone());
     let has_phantom = report.anomalies.iter().any(|anomaly| anomaly.phantom.is_some());
     let counts: Vec<String> =

@@ -24,7 +24,8 @@ impl<'a> Subject<'a> {
         let in_witness = Vec::from_iter(witness.iter().flat_map(|it| Self::written_by(it)).filter(has_key));
         // A write that has failed is only in a witness if it had an effect.
         let failed = in_witness.iter().find(|subject| matches!(subject.writer.outcome, Outcome::Fail(_)));
-        let subject = failed.or_else(|| Self::missed_in_cycle(anomaly, &in_witness)).cloned();
+        let subject = failed.or_else(|| Self::lost_element(&in_witness, operations));
+        let subject = subject.or_else(|| Self::missed_in_cycle(anomaly, &in_witness)).cloned();
         let subject = subject.or_else(|| Self::in_reads(anomaly, &witness, operations));
         let subject = subject.or_else(|| Self::most_specific(in_witness.into_iter().rev(), operations));
         subject.or_else(|| Self::quoted_in(&anomaly.explanation, operations))
@@ -34,6 +35,17 @@ impl<'a> Subject<'a> {
     fn quoted_in(explanation: &str, operations: &'a [Operation]) -> Option<Self> {
         let mut subjects = operations.iter().flat_map(Self::written_by);
         subjects.find(|it| explanation.contains(&format!(" {} = {:?}", it.pattern.key, it.pattern.value)))
+    }
+
+    /// An element that a transaction of the witness has appended, and that no final read of its list has. The other writes of the
+    /// witness may all be intact.
+    fn lost_element<'s>(in_witness: &'s [Self], operations: &[Operation]) -> Option<&'s Self> {
+        let final_reads = Vec::from_iter(operations.iter().filter(|operation| operation.is_final));
+        let is_lost = |Pattern { key, value }: &Pattern| {
+            let mut results = final_reads.iter().filter_map(|read| read_values(read, key)).peekable();
+            results.peek().is_some() && results.all(|values| !values.contains(value))
+        };
+        in_witness.iter().find(|it| appends_to(it.writer, &it.pattern.key) && is_lost(&it.pattern))
     }
 
     /// The write that a transaction of the cycle has not seen.
@@ -138,6 +150,11 @@ fn written_values(call: &Call) -> Vec<(String, &Value)> {
         }
         _ => Vec::new(),
     }
+}
+
+fn appends_to(transaction: &Operation, list: &str) -> bool {
+    let Call::Txn { ops } = &transaction.call else { return false };
+    ops.iter().any(|step| matches!(step, MicroOp::Append { key, .. } if key.to_string() == list))
 }
 
 fn written_in_transaction(step: &MicroOp) -> Option<(String, &Value)> {
