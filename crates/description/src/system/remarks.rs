@@ -8,7 +8,7 @@ use std::time::Duration;
 use rashomon_checker::Options;
 use rashomon_checker::transactions::Consistency;
 use rashomon_core::list_nodes;
-use rashomon_history::{ErrorCode, Operation, Outcome, Returned, Value};
+use rashomon_history::{Call, ErrorCode, MicroOp, Operation, Outcome, Returned, Value};
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{Configuration, FinishedRun, LockSettings};
 use rashomon_verdict::statistics::{fault_intervals, most_frequent_errors};
@@ -296,6 +296,8 @@ fn weaker_level(run: &FinishedRun, anomalies: &[Anomaly]) -> Option<Remark> {
         .find(|level| passes(run, &Parameters { consistency: Some(*level), ..guarantees.clone() }, run.operations()));
     let min_isolation = workload.requirements().min_isolation;
     let text = match satisfied {
+        // A weaker level may order the final reads before a write that was lost.
+        Some(_) if final_reads_fail(run) => return None,
         Some(level) => format!(
             "The history is not {checked}, but it is {level}. If the system promises no more, use --consistency {level}."
         ),
@@ -311,6 +313,36 @@ fn weaker_level(run: &FinishedRun, anomalies: &[Anomaly]) -> Option<Remark> {
         None => return None,
     };
     Some(remark("--consistency", text))
+}
+
+/// Whether the final reads contradict the writes, whatever the other reads have returned.
+fn final_reads_fail(run: &FinishedRun) -> bool {
+    let guarantees = run.plan.guarantees();
+    let (final_reads, others): (Vec<_>, Vec<_>) = run.operations().iter().partition(|operation| operation.is_final);
+    let mut operations = Vec::from_iter(others.into_iter().filter_map(without_reads));
+    if !passes(run, &guarantees, &operations) {
+        return false;
+    }
+    operations.extend(final_reads.into_iter().cloned());
+    operations.sort_by_key(|operation| operation.invoke_index);
+    !passes(run, &guarantees, &operations)
+}
+
+/// `None` if the operation has only read.
+fn without_reads(operation: &Operation) -> Option<Operation> {
+    let has_not_swapped = matches!(operation.outcome, Outcome::Ok(Returned::NotSwapped { .. }));
+    if operation.call.only_reads() || has_not_swapped {
+        return None;
+    }
+    let is_write = |step: &MicroOp| matches!(step, MicroOp::Write { .. } | MicroOp::Append { .. });
+    let mut operation = operation.clone();
+    if let Call::Txn { ops } = &mut operation.call {
+        ops.retain(is_write);
+    }
+    if let Outcome::Ok(Returned::Txn(ops)) = &mut operation.outcome {
+        ops.retain(is_write);
+    }
+    Some(operation)
 }
 
 /// The settings of the run without the safe ones. Those of built-in systems and compose files only count if they were changed.
