@@ -51,6 +51,12 @@ pub(crate) fn last_error(lines: &[String], start: usize, exit: Exit) -> Option<u
     })
 }
 
+/// Whether a line of a log reports an error, by its level or by its words.
+#[must_use]
+pub fn is_error_line(line: &str) -> bool {
+    ERROR.is_match(line) || FATAL.is_match(line)
+}
+
 fn letters(line: &str) -> impl Iterator<Item = char> {
     line.chars().filter(|letter| letter.is_alphabetic())
 }

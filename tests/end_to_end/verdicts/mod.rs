@@ -4,6 +4,7 @@ mod acknowledged;
 mod after_faults;
 mod exits;
 mod fault_targets;
+mod losses;
 mod maelstrom_guide;
 mod queues;
 mod recorded;

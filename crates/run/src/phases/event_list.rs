@@ -4,7 +4,7 @@ use rashomon_command::masked;
 use rashomon_core::NodeEventKind;
 use rashomon_events::{Action, Event, Roles};
 use rashomon_plan::Plan;
-use rashomon_report::{NodeEvent, Verdict};
+use rashomon_report::{KnownKind, NodeEvent, Verdict};
 use rashomon_trail::Tracer;
 
 use super::ObservedRun;
@@ -37,7 +37,13 @@ impl ObservedRun {
                 anomaly.trail = tracer.follow(anomaly);
             }
         }
-        self.verdict.log_lines = self.logs.around(&self.verdict.anomalies[0]);
+        let first = &self.verdict.anomalies[0];
+        self.verdict.log_lines = if first.known_kind() == Some(KnownKind::NoRecovery) {
+            let last_fault_at = self.run.history.nemesis().last().map(|event| event.time);
+            self.logs.most_frequent_errors(last_fault_at.unwrap_or_default())
+        } else {
+            self.logs.around(first)
+        };
         if let Some(time) = self.run.violated_at.filter(|_| self.verdict.log_lines.is_empty()) {
             self.verdict.log_lines = self.logs.closest(&[(time, time)], |_| true);
         }

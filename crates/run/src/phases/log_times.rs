@@ -3,7 +3,8 @@
 //! Every server writes other timestamps, or none. So the sizes of the logs are recorded during the run: a line was written by the
 //! first moment at which its log was long enough to contain it. In virtual time, the recorded writes give the exact time.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -14,6 +15,7 @@ use flate2::read::GzDecoder;
 use rashomon_binary::log_line_kind;
 use rashomon_command::masked;
 use rashomon_core::{NodeId, Time};
+use rashomon_crash::is_error_line;
 use rashomon_events::{Action, Event, Events, FileCall, FileChange};
 use rashomon_history::{Recorder, shortened};
 use rashomon_report::{Anomaly, KnownKind, LogLine, OperationRecord};
@@ -37,6 +39,8 @@ const LINES_OF_NODE_MAX: usize = 5;
 const FARTHEST_NS: u64 = 1_000_000_000;
 /// With fewer restarts, all of them may have had the problem that a line is about.
 const MIN_RESTARTS: usize = 4;
+/// Limits the memory for counting the errors of one log.
+const MAX_ERROR_KINDS: usize = 1000;
 
 /// The events have the last lines of each log, up to this size.
 const EVENT_BYTES_MAX: usize = 8 << 20;
@@ -165,6 +169,17 @@ impl Logs {
         lines.sort_by_key(|close| close.distance_ns);
         lines.truncate(LINES_MAX);
         let mut lines: Vec<LogLine> = lines.into_iter().map(|close| close.line).collect();
+        lines.sort_by_key(|line| line.time_ns);
+        lines
+    }
+
+    /// For each node, the error that it has logged most often since shortly before this time, in order of time. Errors that
+    /// a healthy system also logs don't count.
+    pub(super) fn most_frequent_errors(&self, since: Time) -> Vec<LogLine> {
+        let ordinary = self.ordinary_kinds();
+        let since = Time(since.0.saturating_sub(FARTHEST_NS));
+        let mut lines = Vec::from_iter(self.all.iter().filter_map(|log| log.most_frequent_error(since, &ordinary)));
+        lines.truncate(LINES_MAX);
         lines.sort_by_key(|line| line.time_ns);
         lines
     }
@@ -315,6 +330,23 @@ impl Log {
             },
         );
         closest
+    }
+
+    /// The first line of that kind, with the number of such lines.
+    fn most_frequent_error(&self, since: Time, ordinary: &BTreeSet<u32>) -> Option<LogLine> {
+        let mut errors: BTreeMap<u32, (usize, Line)> = BTreeMap::new();
+        let count = |line: Line| {
+            let kind = log_line_kind(line.text.as_bytes());
+            if let Some((count, _)) = errors.get_mut(&kind) {
+                *count += 1;
+            } else if errors.len() < MAX_ERROR_KINDS && !ordinary.contains(&kind) && is_error_line(&line.text) {
+                errors.insert(kind, (1, line));
+            }
+        };
+        self.for_each_line(|time| time >= since, count);
+        let (count, line) = errors.into_values().max_by_key(|(count, line)| (*count, Reverse(line.offset)))?;
+        let times = if count > 1 { format!("({count} times) ") } else { String::new() };
+        Some(LogLine { node: self.node.clone(), time_ns: line.time, text: times + &shortened(line.text, CHARS_MAX) })
     }
 
     /// The kinds of lines that the node has written after each of several restarts, such as "loading the data".
