@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use rashomon_core::{NodeId, Time};
 use rashomon_nemesis::{Nemesis, Schedule, ScheduledFault};
 use rashomon_plan::{Environment, Plan};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{Notify, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -31,7 +31,8 @@ impl Run<'_> {
         let Self { plan, cluster, nodes, workload, stop, progress, .. } = self;
         let _following = progress.follow(workload);
         let pauses = ClientPauses::default();
-        let injector = cluster.injector(plan, pauses.clone(), self.hang_check())?;
+        let hang_check_waits = Arc::new(Notify::new());
+        let injector = cluster.injector(plan, pauses.clone(), self.hang_check(Arc::clone(&hang_check_waits)))?;
         let servers = plan.layout().servers;
         let working = &WorkingNodes::new(self);
         let observed_plan = Plan::clone(plan);
@@ -52,6 +53,15 @@ impl Run<'_> {
             }
             // The run may have ended already.
             let _ = healed.send(changed_at);
+        };
+        let mut faults = nemesis.current();
+        let read_during_faults = async {
+            let nemesis_ended = async { while faults.changed().await.is_ok() {} };
+            tokio::select! {
+                biased;
+                () = nemesis_ended => Ok(()),
+                read = self.read_for_hang_check(&hang_check_waits), if plan.script.is_some() => read,
+            }
         };
         // A single server counts as the leader, even if it does not say so.
         let only_server = (self.plan.layout().servers == 1).then_some(NodeId(1));
@@ -97,13 +107,15 @@ impl Run<'_> {
             // Without its clients, the run shows nothing more.
             driven.inspect_err(|_| stop.request())
         };
-        let (broken, driven, (), stopped_at) = tokio::join!(
+        let (broken, driven, read, (), stopped_at) = tokio::join!(
             nemesis.run(leader, |event, targets| self.watch_for(event, targets), end_faults.requested()),
             driving,
+            read_during_faults,
             follow_faults,
             timing
         );
         broken.context("breaking the cluster")?;
+        read.context("reading from a node after a disk fault")?;
         driven.map(|()| stopped_at)
     }
 
