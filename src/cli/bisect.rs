@@ -36,7 +36,7 @@ pub(crate) fn run(args: &BisectArgs) -> Result<ExitCode, Failure> {
             outln!("  {CUT_SHORT}");
         }
         outln!("report      {}", options.folder.report().display());
-        Ok(())
+        Ok(ExitCode::SUCCESS)
     })
 }
 

@@ -14,6 +14,8 @@ const ERROR_CHARS: usize = 4000;
 pub(crate) enum Failure {
     /// The arguments or input files are wrong, and the user can correct them. Exit code 254.
     Input(anyhow::Error),
+    /// The time budget has ended without a result. Exit code 2.
+    OutOfBudget(anyhow::Error),
     /// Any other error. Exit code 255.
     Internal(anyhow::Error),
 }
@@ -21,12 +23,17 @@ pub(crate) enum Failure {
 impl Failure {
     /// Prints the error and returns its exit code.
     pub(crate) fn report(&self) -> ExitCode {
-        let (error, code) = match self {
-            Self::Input(error) => (error, 254),
-            Self::Internal(error) => (error, 255),
-        };
-        errln!("rashomon: {}", clip(&masked(&format!("{error:#}")), ERROR_CHARS));
-        ExitCode::from(code)
+        errln!("rashomon: {}", clip(&masked(&format!("{:#}", self.error())), ERROR_CHARS));
+        ExitCode::from(match self {
+            Self::Input(_) => 254,
+            Self::OutOfBudget(_) => Verdict::Unknown.exit_code(),
+            Self::Internal(_) => 255,
+        })
+    }
+
+    pub(crate) fn error(&self) -> &anyhow::Error {
+        let (Self::Input(error) | Self::OutOfBudget(error) | Self::Internal(error)) = self;
+        error
     }
 }
 

@@ -8,6 +8,7 @@ use std::time::Instant;
 
 use anyhow::{Context, anyhow};
 use clap::Args;
+use rashomon_campaign::elapsed;
 use rashomon_command::masked;
 use rashomon_plan::{Plan, Rate, quote};
 use rashomon_report::describe::counted;
@@ -16,8 +17,8 @@ use rashomon_run::plan_file::PlanFile;
 use rashomon_run::prepared_backend;
 use rashomon_run::regression_file::default_path;
 use rashomon_search::VariationOptions;
-use rashomon_search::keep::{Keeper, Kept};
-use rashomon_search::shrink::{SHRUNK_SUFFIX, Size, shrink};
+use rashomon_search::keep::{KeepEvent, Keeper, Kept};
+use rashomon_search::shrink::{SHRUNK_SUFFIX, Shrunk, shrink};
 
 use crate::BuiltInSystems;
 use crate::cli::Failure;
@@ -66,31 +67,42 @@ pub(crate) fn run(args: &KeepArgs) -> Result<ExitCode, Failure> {
 
         let start = Instant::now();
         let budget = options.budget(backend.capabilities());
-        let shrink_options =
-            VariationOptions { budget: Some(budget / SHRINK_PART), signature: Some(signature.as_str()), ..options };
-        let shrunk = match shrunk_before(&file, &signature) {
-            Some(plan) => plan,
-            None => match shrink(&*backend, &file.plan, Some(&saved), shrink_options, print_event) {
-                Ok(shrunk) => {
-                    if shrunk.is_cut_short {
-                        errln!("shrinking ended early; a longer --time-budget may give a smaller test");
-                    }
-                    shrunk.plan
-                }
-                // After an edit the seed makes another run, but its variations may still fail.
-                Err(error) => {
-                    errln!("{}", printable(&format!("the run was not shrunk: {error}")));
-                    file.plan.clone()
-                }
-            },
+        let shrunk = if let Some(plan) = shrunk_before(&file, &signature) {
+            errln!("step 1 of 3: the run has been shrunk before");
+            plan
+        } else {
+            errln!("step 1 of 3: shrinking the run for up to {}", elapsed((budget / SHRINK_PART).as_secs_f64()));
+            // It has a folder of its own, which stays if a later step fails.
+            let shrunk = args.variation.in_new_folder(SHRUNK_SUFFIX, |options| {
+                let options = VariationOptions {
+                    budget: Some(budget / SHRINK_PART),
+                    signature: Some(signature.as_str()),
+                    ..options
+                };
+                let shrunk = shrink(&*backend, &file.plan, Some(&saved), options, print_event)?;
+                print_shrunk(&shrunk, options.folder.path());
+                Ok(shrunk.plan)
+            });
+            // After an edit the seed makes another run, but its variations may still fail.
+            shrunk.unwrap_or_else(|failure| {
+                errln!("{}", printable(&format!("the run was not shrunk: {}", failure.error())));
+                file.plan.clone()
+            })
         };
         let options = VariationOptions { budget: Some(budget.saturating_sub(start.elapsed())), ..options };
-        let keeper =
-            Keeper { backend: &*backend, systems: &BuiltInSystems, failure, path: &path, options, on_run: &print_rate };
+        let keeper = Keeper {
+            backend: &*backend,
+            systems: &BuiltInSystems,
+            failure,
+            path: &path,
+            options,
+            on_event: &print_progress,
+        };
         let kept = keeper.keep(&file.plan, &shrunk)?;
         write_new_file(&path, &kept.text)?;
         print_result(&kept, &signature);
-        Ok(options.folder.remove()?)
+        options.folder.remove()?;
+        Ok(ExitCode::SUCCESS)
     })
 }
 
@@ -111,7 +123,7 @@ fn write_new_file(path: &Path, text: &str) -> anyhow::Result<()> {
     written.with_context(|| format!("writing {}; save the test above in its folder", path.display()))
 }
 
-/// The result of an earlier `rashomon shrink`, or of the series that has found the failure.
+/// The result of an earlier `rashomon shrink` or `keep`, or of the series that has found the failure.
 fn shrunk_before(file: &PlanFile, signature: &Signature) -> Option<Plan> {
     let plan_path = file.beside("plan.json");
     let folder = plan_path.parent()?;
@@ -119,7 +131,9 @@ fn shrunk_before(file: &PlanFile, signature: &Signature) -> Option<Plan> {
         return Some(file.plan.clone());
     }
     let shrunk = PlanFile::read(Path::new(&format!("{}-{SHRUNK_SUFFIX}", folder.to_str()?)), &BuiltInSystems).ok()?;
-    let has_failure = shrunk.verdict().ok()??.failures.iter().any(|failure| failure.signature == *signature);
+    // A plan in real time has several tries instead of a verdict. If it has another failure, its variations show that.
+    let verdict = shrunk.verdict().ok()?;
+    let has_failure = verdict.is_none_or(|verdict| verdict.failures.iter().any(|it| it.signature == *signature));
     // The user has only agreed to the commands of the first plan.
     let has_same_commands = shrunk.plan.system == file.plan.system
         && shrunk.plan.programs == file.plan.programs
@@ -128,8 +142,22 @@ fn shrunk_before(file: &PlanFile, signature: &Signature) -> Option<Plan> {
     (has_failure && has_same_commands).then_some(shrunk.plan)
 }
 
-fn print_rate(size: &Size, rate: Rate) {
-    errln!("{}", printable(&format!("{} of {} variations failed with {size}", rate.failed, rate.runs)));
+fn print_shrunk(shrunk: &Shrunk, folder: &Path) {
+    errln!("the result is in {}; another `keep` of this run starts from it", folder.display());
+    if shrunk.is_cut_short {
+        errln!("shrinking ended early; for a smaller test, remove that folder and use a longer --time-budget");
+    }
+}
+
+fn print_progress(event: KeepEvent<'_>) {
+    let line = match event {
+        KeepEvent::Choosing => "step 2 of 3: choosing the smallest plan whose variations fail".into(),
+        KeepEvent::Measuring(failures) => {
+            format!("step 3 of 3: measuring how often it fails, until {failures} failures")
+        }
+        KeepEvent::Ran(size, rate) => format!("{} of {} variations failed with {size}", rate.failed, rate.runs),
+    };
+    errln!("{}", printable(&line));
 }
 
 fn print_result(Kept { test, size, .. }: &Kept, signature: &Signature) {

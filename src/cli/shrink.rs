@@ -52,7 +52,7 @@ pub(crate) fn run(args: &ShrinkArgs) -> Result<ExitCode, Failure> {
                 );
             }
         }
-        Ok(())
+        Ok(ExitCode::SUCCESS)
     })
 }
 

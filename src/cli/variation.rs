@@ -1,7 +1,6 @@
 //! The arguments that `rashomon shrink`, `bisect` and `keep` share.
 
 use std::path::PathBuf;
-use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
@@ -62,11 +61,11 @@ impl VariationArgs {
     }
 
     /// Does the work in a new folder `RUN-<suffix>`. The folder is removed if the work fails.
-    pub(super) fn in_new_folder(
+    pub(super) fn in_new_folder<T>(
         &self,
         suffix: &str,
-        work: impl FnOnce(VariationOptions<'_>) -> Result<(), VariationError>,
-    ) -> Result<ExitCode, Failure> {
+        work: impl FnOnce(VariationOptions<'_>) -> Result<T, VariationError>,
+    ) -> Result<T, Failure> {
         let folder = RunFolder::create_next_to(&self.run, suffix).map_err(Failure::Internal)?;
         let options = VariationOptions {
             folder: &folder,
@@ -74,18 +73,20 @@ impl VariationArgs {
             budget: self.time_budget,
             threads: self.threads.map(usize::from),
         };
-        let Err(error) = work(options) else { return Ok(ExitCode::SUCCESS) };
+        let error = match work(options) {
+            Ok(result) => return Ok(result),
+            Err(error) => error,
+        };
         // The first error is the one that matters.
         let _ = folder.remove();
         Err(match error {
             // Its files are gone.
             VariationError::Run(error) => Failure::Internal(anyhow::Error::msg(error.reason)),
             VariationError::Other(error) => Failure::Internal(error),
-            VariationError::NotInvalid(_)
-            | VariationError::Signature { .. }
-            | VariationError::NotReproduced(_)
-            | VariationError::TooRare(_)
-            | VariationError::CannotBranch => Failure::Input(error.into()),
+            VariationError::NotReproduced(_) | VariationError::TooRare(_) => Failure::OutOfBudget(error.into()),
+            VariationError::NotInvalid(_) | VariationError::Signature { .. } | VariationError::CannotBranch => {
+                Failure::Input(error.into())
+            }
         })
     }
 }

@@ -178,6 +178,48 @@ fn a_fix_may_refuse_a_write_during_a_fault_that_has_waited_for_an_event() {
 }
 
 #[test]
+fn a_server_that_gets_no_further_request_does_not_hang() {
+    let Some(project) = journal_project() else { return };
+    let project = project.path();
+    let test = r#"regression = 'set: lost elements'
+        system = './journal.toml'
+        reproduced = { failed = 8, runs = 8 }
+        checks = []
+        [plan]
+        environment = 'virtual-time'
+        workload = 'set'
+        nodes = 1
+        clients = 1
+        rate = 10
+        time_limit_ms = 3000
+        operation_deadline_ms = 1000
+        [[plan.schedule]]
+        at_ms = 500
+        duration_ms = 2000
+        fault = { disk = { of = { choice = 'one', nodes = [1] }, trouble = 'sync-error' } }
+        [plan.script]
+        clients = [{ node = 1, timeout_ms = 1000 }]
+        operations = [
+            '{"at_us":100000,"client":0,"f":"add","key":"s0","value":901}',
+            '{"at_us":700000,"client":0,"f":"add","key":"s0","value":902}',
+        ]
+        final_reads = ['{"f":"read","key":"s0","node":1}']"#;
+    fs::write(project.join("kept.toml"), test).unwrap();
+    let server = project.join("server.py");
+    let test = || run_in(project, "test kept.toml --threads 1 --count 2");
+    // The client gives up before this server does.
+    let give_up = "try: os.fsync(journal)\n        except OSError: return __import__('time').sleep(1.5)";
+    replace_in(
+        &server,
+        "sets[key].append(element)\n        self",
+        &format!("{give_up}\n        sets[key].append(element)\n        self"),
+    );
+    test().expect_code(0);
+    replace_in(&server, "sleep(1.5)", "sleep(9999)");
+    test().expect_printed(2, &["no response within ready_s"]);
+}
+
+#[test]
 fn a_slower_server_does_not_hide_a_kept_failure() {
     let Some(project) = journal_project() else { return };
     let project = project.path();
@@ -217,7 +259,7 @@ fn a_failure_that_is_fixed_already_is_not_kept() {
     let project = shop.project.path();
     replace_in(&project.join("shop.py"), "RESENDS = False", "RESENDS = True");
     let keep = format!("keep {} {TEST} --allow-commands --threads 1 --time-budget 5s", shop.run.folder().display());
-    run_in(project, &keep).expect_error(254, &["came back in 0 of"]);
+    run_in(project, &keep).expect_error(2, &["came back in 0 of"]);
     assert!(!project.join(TEST).exists());
 }
 
@@ -228,7 +270,9 @@ fn a_kept_failure_of_the_simulation_runs_from_rust() {
     let search =
         "test raft --simulate --bug RR-02 --workload register --time-limit 2s --clients 3 --seed 1 --count 2000";
     run_in(project, search).expect_code(1);
-    run_in(project, "keep results/latest stale.toml --time-budget 1h").expect_code(0);
+    let keep = |file: &str| run_in(project, &format!("keep results/latest {file} --time-budget 1h"));
+    keep("first.toml").expect_error(0, &["step 1 of 3: shrinking", "step 2 of 3", "step 3 of 3"]);
+    keep("stale.toml").expect_error(0, &["step 1 of 3: the run has been shrunk before"]);
     let file = project.join("stale.toml");
     let run = || rashomon::run_regression_test(file.to_str().unwrap(), project);
     let error = run().unwrap_err().to_string();

@@ -48,8 +48,18 @@ pub struct Keeper<'a> {
     pub path: &'a Path,
     /// The folder for the runs, and the limits.
     pub options: VariationOptions<'a>,
-    /// Is called after each variation, with the size of its plan and its rate so far.
-    pub on_run: &'a (dyn Fn(&Size, Rate) + Sync),
+    /// Shows the progress.
+    pub on_event: &'a (dyn Fn(KeepEvent<'_>) + Sync),
+}
+
+/// What happens while a failure becomes a test.
+pub enum KeepEvent<'a> {
+    /// The comparison of plans begins.
+    Choosing,
+    /// The measurement of the chosen plan begins. It ends after this many failures.
+    Measuring(u64),
+    /// A variation of a plan of this size has ended, and this is the rate of that plan so far.
+    Ran(&'a Size, Rate),
 }
 
 /// A test that is ready to be saved.
@@ -88,8 +98,10 @@ impl Keeper<'_> {
             let loaded = self.test_of(&saved, Rate { failed: 1, runs: 1 })?.test.plan;
             candidates.push(Candidate { saved, loaded, rate: Rate::default() });
         }
+        (self.on_event)(KeepEvent::Choosing);
         let mut chosen = self.choose(candidates, &limits)?;
 
+        (self.on_event)(KeepEvent::Measuring(WANTED_FAILURES));
         chosen.rate = Rate::default();
         let is_enough = |rate: Rate| rate.failed >= WANTED_FAILURES;
         self.run_variations(&mut chosen, RegressionTest::FIRST_SEED.., 0, &limits, is_enough)?;
@@ -156,7 +168,7 @@ impl Keeper<'_> {
                     errors.push(error);
                 }
             }
-            (self.on_run)(&size, *rate);
+            (self.on_event)(KeepEvent::Ran(&size, *rate));
             break_if(is_enough(*rate))
         });
         ensure!(!self.backend.is_stopped(), "it was stopped, and no test was saved");
