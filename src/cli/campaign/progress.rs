@@ -13,6 +13,9 @@ use rashomon_report::describe::counted;
 use super::print::{print_line, runs};
 
 const REFRESH: Duration = Duration::from_millis(200);
+/// Without a terminal, the first line of progress comes after this time. The pause then doubles, up to the maximum.
+const FIRST_PAUSE: Duration = Duration::from_secs(10);
+const MAX_PAUSE: Duration = Duration::from_secs(300);
 
 pub(super) struct ProgressLine {
     bar: ProgressBar,
@@ -20,11 +23,26 @@ pub(super) struct ProgressLine {
     /// The number of unfinished runs by the id of their combination.
     left: HashMap<String, u64>,
     signatures: HashSet<Signature>,
+    /// When the progress is printed next if there is no terminal, as the time since the start.
+    next_line_at: Duration,
 }
 
 impl ProgressLine {
     pub(super) fn new(has_store: bool) -> Self {
-        Self { bar: ProgressBar::no_length(), has_store, left: HashMap::new(), signatures: HashSet::new() }
+        let bar = ProgressBar::no_length();
+        Self { bar, has_store, left: HashMap::new(), signatures: HashSet::new(), next_line_at: FIRST_PAUSE }
+    }
+
+    /// A pipe or the log of a CI job does not get the progress bar.
+    fn print_progress_if_due(&mut self, plan: &CampaignPlan) {
+        let now = self.bar.elapsed();
+        if !self.bar.is_hidden() || now < self.next_line_at {
+            return;
+        }
+        self.next_line_at = now + now.min(MAX_PAUSE);
+        let finished = self.bar.position();
+        let share = if is_timed(plan) { runs(finished) } else { format!("{finished} of {}", runs(plan.runs())) };
+        errln!("{share} after {}{}", elapsed(now.as_secs_f64()), self.bar.message());
     }
 
     /// Prints what is going to be run, and what is already done.
@@ -101,6 +119,7 @@ impl Observer for ProgressLine {
             Some(_) => self.print_if_finished(plan, &run.combination, records),
             None => self.print_new_findings(plan, run),
         }
+        self.print_progress_if_due(plan);
     }
 
     fn shrinking(&mut self, finding: &CampaignFinding, budget: Duration) {

@@ -10,6 +10,16 @@ use crate::process::{Background, pid, wait_until};
 use crate::rashomon::{BINARY, Finish, has, read_json};
 
 #[test]
+fn a_search_without_a_terminal_shows_its_progress() {
+    let project = Project::new();
+    let log = std::fs::File::create(project.path("log")).unwrap();
+    let mut command = project.command(&format!("{VALID} --for 1h --threads 1"));
+    let _search = Background(command.stderr(log).spawn().unwrap());
+    let has_progress = || std::fs::read_to_string(project.path("log")).unwrap().contains(" runs after ");
+    wait_until("the log has a line of progress", has_progress);
+}
+
+#[test]
 fn the_first_signal_ends_the_build_of_a_swarm() {
     let start = "build = 'echo $$ > build.pid; exec sleep 600'\ncommand = ['true']";
     let Some(project) = Project::with_server("sh", start) else { return };
