@@ -19,7 +19,7 @@ use crate::systems;
 const EXAMPLES: &str = "\
 Examples:
   rashomon detect                                  every planted bug, 20 trials each
-  rashomon detect --bug RC-01,RR-05 --tries 5
+  rashomon detect --bug RC-01,RR-05 --trials 5
   rashomon detect --markdown bugs.md               also write the table to that page
 
 A trial makes random simulated runs, without knowing the bug, until one fails. Every run that found a bug is then repeated without the \
@@ -33,7 +33,7 @@ pub(crate) struct DetectArgs {
     bug: Vec<String>,
     /// Number of trials per bug, each with its own seeds
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..))]
-    tries: u64,
+    trials: u64,
     /// The first seed of the first trial
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
@@ -85,7 +85,7 @@ impl DetectArgs {
 /// Runs the trials of the bugs, and then the same runs of the correct systems.
 fn measure(bugs: &[(SystemRef, BugDescription)], args: &DetectArgs, backend: &dyn Backend) -> Result<Measured> {
     let trials = bugs.iter().flat_map(|(system, bug)| {
-        (0..args.tries).map(|number| (Trial { system: system.clone(), bug: Some(*bug), number }, args.per_trial()))
+        (0..args.trials).map(|number| (Trial { system: system.clone(), bug: Some(*bug), number }, args.per_trial()))
     });
     let mut measured = with_progress(&trials.collect::<Vec<_>>(), args.seed, backend)?;
     measured.extend(with_progress(&control_trials(&measured), args.seed, backend)?);
