@@ -13,7 +13,7 @@ INSTALL_PYTHON = python3 -c 'import ensurepip' 2> /dev/null || tools/scripts/pac
 TEST_SYSTEMS = etcd zookeeper etcd@3.4 postgres redis redis@7.0
 TEST_ALL_SYSTEMS = nats hdfs rabbitmq galera consul kafka mongodb valkey
 
-.PHONY: demo install dist test test-all prepare-tests known-servers oracle test-systems real-bugs bench lint deny docs lint-pipelines fuzz mutants packages build try-readme
+.PHONY: demo install dist test test-all prepare-tests known-servers oracle test-systems real-bugs bench screenshots lint deny docs lint-pipelines fuzz mutants packages build try-readme
 
 demo: packages
 	$(CARGO) run --profile demo -- test --out results
@@ -95,7 +95,7 @@ INSTALL_SYSTEMS = xargs -n 1 -P 4 target/debug/rashomon install
 
 # Each start through a shim of pyenv costs seconds on a busy machine, and killed nodes would be down for most of a run.
 PYENV_PATH = $(shell prefix=$$(pyenv prefix 2> /dev/null) && [ "$$prefix" != /usr ] && echo "$$prefix/bin:")
-test test-all prepare-tests known-servers oracle real-bugs: export PATH := $(NEW_GO:%/go=$(CURDIR)/%:)$(PYENV_PATH)$(PATH)
+test test-all prepare-tests known-servers oracle real-bugs bench: export PATH := $(NEW_GO:%/go=$(CURDIR)/%:)$(PYENV_PATH)$(PATH)
 
 # Several tests install tools with pip, and must not create its environment at the same time.
 # Ubuntu lacks the package of the browser. Tests that lack a program are listed as not run.
@@ -138,8 +138,19 @@ test-systems: packages build
 real-bugs: packages build $(NEW_GO)
 	tools/real-bugs/benchmark measure $(REAL_BUGS)
 
-bench: build
-	tools/scripts/bench
+# The benchmarks in Rust. One command for all of them compiles their dependencies only once.
+BENCHES = --bench=* $(addprefix --package rashomon-,checker history kv raft server)
+
+# The measurements with a browser are tests, which start the release build.
+bench: build prepare-tests
+	tools/scripts/packages wrk
+	$(CARGO) bench $(BENCHES) --no-run
+	$(TEST_BUILD) BENCHES='$(BENCHES)' tools/scripts/bench
+
+# Renews the pictures in docs/images. That of `compare --cap` runs real servers for about eight minutes.
+screenshots: build prepare-tests
+	$(TEST_BUILD) RASHOMON_RELEASE=$(CURDIR)/target/release/rashomon RASHOMON_SCREENSHOTS=$(CURDIR)/docs/images \
+		$(CARGO) test --workspace --test end_to_end -- --ignored --test-threads 1 pictures::
 
 # Runs each fuzz target for FUZZ_SECONDS; `make fuzz-elf` runs one. With RUSTC_BOOTSTRAP=1, cargo-fuzz works with a stable compiler.
 # The code is safe Rust, so a memory sanitizer would only slow it down.

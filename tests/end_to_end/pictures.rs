@@ -1,4 +1,4 @@
-//! The pictures of the documentation: `tools/scripts/screenshots`. Most show simulated runs, which are always the same.
+//! The pictures of the documentation: `make screenshots`. Most show simulated runs, which are always the same.
 
 use std::path::Path;
 
@@ -34,7 +34,7 @@ nemesis = ["kill", "partition"]
 const NIGHTS: [&str; 9] = ["1900", "700", "100", "2200", "800", "1000", "2600", "1100", "500"];
 
 #[test]
-#[ignore = "takes a screenshot for the docs: run tools/scripts/screenshots"]
+#[ignore = "takes a screenshot for the docs: run make screenshots"]
 fn report() {
     let run = Run::of("raft --simulate --bug RR-01 --seed 5");
     run.expect_verdict("invalid", 1);
@@ -44,7 +44,7 @@ fn report() {
 }
 
 #[test]
-#[ignore = "takes a screenshot for the docs: run tools/scripts/screenshots"]
+#[ignore = "takes a screenshot for the docs: run make screenshots"]
 fn campaign() {
     let campaign = Campaign::new(CAMPAIGN);
     for seed in NIGHTS {
@@ -55,7 +55,7 @@ fn campaign() {
 }
 
 #[test]
-#[ignore = "takes a screenshot for the docs: run tools/scripts/screenshots"]
+#[ignore = "takes a screenshot for the docs: run make screenshots"]
 fn comparison() {
     const OPTIONS: &str = "txn --simulate --workload bank --nemesis partition,kill --fault-duration 2s --fault-gap 1s --time-limit 20s \
                            --clients 10 --rate 100 --seed 5 --set isolation=serializable --set";
@@ -71,7 +71,7 @@ fn comparison() {
 
 /// Takes about eight minutes, because the servers are real.
 #[test]
-#[ignore = "takes a screenshot for the docs: run tools/scripts/screenshots"]
+#[ignore = "takes a screenshot for the docs: run make screenshots"]
 fn cap() {
     const SYSTEMS: [&str; 8] = [
         "raft",

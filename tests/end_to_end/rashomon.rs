@@ -18,9 +18,9 @@ use crate::once::once;
 /// The binary under test.
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_rashomon");
 
-/// A command of the binary.
+/// A command of the binary. For benchmarks and screenshots, `RASHOMON_RELEASE` names the optimized one.
 pub(crate) fn rashomon(arguments: &[&str]) -> Command {
-    let mut command = Command::new(BINARY);
+    let mut command = Command::new(std::env::var_os("RASHOMON_RELEASE").unwrap_or_else(|| BINARY.into()));
     command.args(arguments);
     command
 }

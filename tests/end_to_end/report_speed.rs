@@ -63,7 +63,7 @@ fn measure(operations: u64, folder: &Path) {
 }
 
 #[test]
-#[ignore = "a benchmark: run cargo test --release --test end_to_end -- --ignored --nocapture report_speed"]
+#[ignore = "a benchmark: run make bench"]
 fn report_speed() {
     let folder = tempfile::tempdir().unwrap();
     for operations in [10_000, 100_000, 1_000_000] {
