@@ -89,8 +89,11 @@ runs:
         RASHOMON_ARGS: ${{ inputs.args }}
         RASHOMON_AUTO_INSTALL: "1"
         RASHOMON_FOLDER: ${{ steps.find.outputs.folder }}
+      # The arguments may have several lines, with or without a backslash at their ends.
       # With exec, rashomon gets the signal when the job is cancelled.
-      run: eval exec '"$RASHOMON_FOLDER/rashomon"' "$RASHOMON_ARGS"
+      run: |
+        arguments=${RASHOMON_ARGS//\\$'\n'/ }
+        eval exec '"$RASHOMON_FOLDER/rashomon"' "${arguments//$'\n'/ }"
     - name: Save the history of findings
       if: always() && startsWith(inputs.args, 'campaign')
       uses: actions/cache/save@v4

@@ -1,7 +1,7 @@
 //! Campaigns: many runs with one command.
 //!
 //! A [`CampaignFile`] describes a matrix of runs. The [`CampaignPlan`] lists its combinations, each finished run adds a [`CampaignRun`], and the
-//! [`Summary`] follows from both. `docs/guides/campaigns.md` describes the files. A [`Campaign`] makes the runs, and saves them.
+//! [`Summary`] follows from both. `docs/reference/campaign-results.md` describes the files. A [`Campaign`] makes the runs, and saves them.
 //! A swarm of `rashomon test` is a campaign with one combination and no file.
 //!
 //! ```

@@ -1,9 +1,8 @@
 //! `rashomon check --model-command`.
 
 use std::fs;
-use std::path::Path;
 
-use rashomon_testing::external_data;
+use rashomon_testing::{external_data, histories};
 use serde_json::Value;
 
 use crate::rashomon::{CommandOutput, Finish, rashomon};
@@ -38,17 +37,16 @@ const VALID: [&str; 4] = ["set 1 null", "get null 1", "set 2 null", "get null 2"
 
 #[test]
 fn a_register_in_python_agrees_with_porcupine() {
-    let Some(expected) = external_data("porcupine/expected.tsv") else { return };
-    let folder = expected.parent().unwrap_or(Path::new("."));
-    let text = fs::read_to_string(&expected).unwrap();
+    let Some(folder) = external_data("porcupine") else { return };
+    let text = fs::read_to_string(histories("porcupine.tsv")).unwrap();
     let rows = text.lines().skip(1).map(|line| Vec::from_iter(line.split('\t')));
     // `make bench` checks all of them.
     let rows =
         Vec::from_iter(rows.filter(|row| row[0].starts_with("jepsen/etcd_00") || row[0].ends_with("c10-bad.txt")));
-    assert!(rows.iter().any(|row| row[2] == "valid") && rows.iter().any(|row| row[2] == "invalid"));
+    assert!(rows.iter().any(|row| row[1] == "valid") && rows.iter().any(|row| row[1] == "invalid"));
     let mut command = rashomon(&["check", "--json", "--model-command", REGISTER]);
     let results = results(&command.args(rows.iter().map(|row| folder.join(row[0]))).finish());
-    assert_eq!(Vec::from_iter(results.iter().map(|it| &it["verdict"])), Vec::from_iter(rows.iter().map(|row| row[2])));
+    assert_eq!(Vec::from_iter(results.iter().map(|it| &it["verdict"])), Vec::from_iter(rows.iter().map(|row| row[1])));
 }
 
 #[test]
