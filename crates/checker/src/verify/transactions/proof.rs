@@ -174,14 +174,16 @@ impl Transactions<'_> {
         })
     }
 
-    /// Whether reads of the list show that one transaction appended to it before another one.
+    /// Whether reads of the list show that one transaction appended to it before another one. An element that was never read comes
+    /// after all others, so a transaction of which only a part is stored is both before and after those that follow it.
     fn is_appended_later(&self, key: &rashomon_history::Key, earlier: usize, later: usize) -> bool {
         let Some(longest) = self.longest.get(key) else { return false };
-        let first = |id: usize| {
+        let indices = |id: usize| {
             let own = self.all[id].steps.iter().filter_map(|step| step.written()).filter(|(own, _)| *own == key);
-            own.map(|(_, value)| longest.iter().position(|other| other == value).unwrap_or(usize::MAX)).min()
+            own.map(|(_, value)| longest.iter().position(|other| other == value).unwrap_or(usize::MAX))
         };
-        first(earlier) < first(later) && first(earlier).is_some() && self.all[later].status != Status::Failed
+        let is_before = indices(earlier).min().zip(indices(later).max()).is_some_and(|(first, last)| first < last);
+        is_before && earlier != later && self.all[later].status != Status::Failed
     }
 }
 

@@ -97,6 +97,43 @@ fn repeated_values_are_decided_with_evidence_at_every_level() {
     assert!(verdicts.values().all(|count| *count > 300), "{verdicts:?}");
 }
 
+#[test]
+fn a_list_with_a_part_of_a_transaction_is_invalid_with_evidence() {
+    let text = r#"
+{"time":0,"process":0,"type":"invoke","f":"txn","value":[["append","x",1],["append","x",2]]}
+{"time":1,"process":0,"type":"ok","f":"txn","value":[["append","x",1],["append","x",2]]}
+{"time":2,"process":1,"type":"invoke","f":"txn","value":[["append","x",3]]}
+{"time":3,"process":1,"type":"ok","f":"txn","value":[["append","x",3]]}
+{"time":4,"process":1,"type":"invoke","f":"txn","value":[["r","x",null]]}
+{"time":5,"process":1,"type":"ok","f":"txn","value":[["r","x",[1,3]]]}
+"#;
+    let history = parse_history("history.jsonl".as_ref(), text.trim_start().as_bytes()).unwrap();
+    for consistency in Consistency::ALL {
+        assert_eq!(checked(history.operations(), &Value::Nil, consistency).verdict, Verdict::INVALID);
+    }
+}
+
+#[test]
+fn an_element_that_no_read_returns_is_decided_with_evidence_at_every_level() {
+    let mut source = Source::new(9);
+    let mut verdicts = BTreeMap::new();
+    for _ in 0..1500 {
+        let mut transactions = history(&mut source, Workload::Lists, 3);
+        let dropped = Value::from(1 + source.below(4) as i64);
+        for micro_op in transactions.iter_mut().flat_map(|small| &mut small.micro_ops) {
+            if let MicroOp::Read { observed: Some(ReadValue::List(elements)), .. } = micro_op {
+                elements.retain(|element| *element != dropped);
+            }
+        }
+        let operations = recorded(&transactions);
+        for consistency in Consistency::ALL {
+            let report = checked(&operations, &Value::Nil, consistency);
+            *verdicts.entry(report.verdict.is_valid()).or_insert(0) += 1;
+        }
+    }
+    assert!(verdicts.values().all(|count| *count > 1500), "{verdicts:?}");
+}
+
 /// The verifier does not use the checker's method. So if it accepted an order although the checker reports that there
 /// is none, one of them would be wrong.
 #[test]
