@@ -99,7 +99,7 @@ pub(crate) fn event(line: &str) -> Option<&str> {
     };
     let (at, _) = line.match_indices(':').find(is_type)?;
     let before = line[..at].trim_end();
-    let from = before.rfind(char::is_whitespace).map_or(0, |blank| blank + 1);
+    let from = before.trim_end_matches(|letter: char| !letter.is_whitespace()).len();
     let process = before[from..].trim_start_matches(':');
     let is_name =
         !process.is_empty() && process.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter));

@@ -22,6 +22,12 @@ fn array() -> String {
 }
 
 #[test]
+fn a_web_page_may_indent_operations_with_non_breaking_spaces() {
+    let indented = String::from_iter(TEXT.lines().map(|line| format!("\u{a0}{line}\n")));
+    assert_eq!(operations(&indented), operations(TEXT));
+}
+
+#[test]
 fn text_around_a_history_is_skipped() {
     let events = array();
     for text in [
