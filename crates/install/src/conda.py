@@ -4,6 +4,7 @@ Usage: python3 conda.py CACHE PREFIX PACKAGE...    only one process at a time ma
 """
 
 import asyncio
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -52,3 +53,5 @@ try:
     asyncio.run(install(Path(sys.argv[1]), sys.argv[2], sys.argv[3:]))
 except Exception as error:  # A traceback would hide the reason.
     sys.exit(str(error))
+# The threads of rattler are still running, and can crash Python while it shuts down.
+os._exit(0)
