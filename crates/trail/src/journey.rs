@@ -76,23 +76,52 @@ impl<'a> Journey<'a> {
         message.read_ns.is_some_and(|time| self.period.contains(&time))
     }
 
-    /// The first write of the value to each file of each node.
+    /// The first write of the value to each file of each node. Those that were synced before the response come first: a temporary
+    /// file need not be synced.
     pub(crate) fn first_writes(&self) -> Vec<(&'a Event, &'a FileCall)> {
         let mut files = BTreeSet::new();
         let writes = self.matches.iter().filter_map(|found| Some((found.event, file_call(found.event)?)));
-        writes.filter(|(event, call)| call.error.is_none() && files.insert((event.node, &call.path))).collect()
+        let mut writes = Vec::from_iter(
+            writes.filter(|(event, call)| call.error.is_none() && files.insert((event.node, &call.path))),
+        );
+        let is_synced_in_time =
+            |write| self.synced_at(write).is_some_and(|time| Some(time) <= self.subject.writer.completed);
+        writes.sort_by_cached_key(|(write, _)| !is_synced_in_time(write));
+        writes
     }
 
     /// If no write has the value: the writes of the node that has responded, while the operation ran.
     pub(crate) fn writes_during_operation(&self) -> Vec<&'a Event> {
         let writer = self.subject.writer;
         let Some(end) = writer.completed.filter(|_| self.first_writes().is_empty()) else { return Vec::new() };
-        self.tracer
-            .between(writer.invoked..=end)
-            .iter()
-            .filter(|event| is_successful_write(event))
-            .filter(|event| event.node == responder(writer))
-            .collect()
+        let during = self.tracer.between(writer.invoked..=end).iter();
+        let mut events = Vec::from_iter(during.filter(|event| event.node == responder(writer)));
+        // While the response is on its way, the node already writes for other clients.
+        let read_by_client_at = |event: &Event| match &event.action {
+            Action::Message(message) if message.receiver.is_none() => message.read_ns.filter(|time| *time <= end),
+            _ => None,
+        };
+        let responses = events.iter().enumerate().filter_map(|(index, event)| Some((read_by_client_at(event)?, index)));
+        if let Some((_, response)) = responses.max().filter(|_| matches!(writer.outcome, Outcome::Ok(_))) {
+            events.truncate(response);
+        }
+        events.retain(|event| is_successful_write(event));
+        events
+    }
+
+    /// The calls that have put another file in the place of the one of this write: the first new empty file, and the last rename
+    /// before the disk lost something. Compactions do that, and lose data if they are interrupted or not synced.
+    pub(crate) fn replacements_of(&self, write: &Event) -> Vec<&'a Event> {
+        let Some(FileCall { path, .. }) = file_call(write).filter(|_| self.has_violation()) else { return Vec::new() };
+        let later = |end| self.later_calls(write, end).filter(|(_, call)| call.error.is_none());
+        let end = *self.period.end();
+        let creation = later(end).find(|(_, call)| call.change == FileChange::Create && call.path == *path);
+
+        let is_loss = |event: &&Event| matches!(&event.action, Action::Loss { path: lost, .. } if lost == path);
+        let loss = self.tracer.between(write.time..=end).iter().filter(|event| event.node == write.node).find(is_loss);
+        let is_rename = |call: &FileCall| matches!(&call.change, FileChange::Rename { to } if to == path);
+        let rename = loss.and_then(|loss| later(loss.time).filter(|(_, call)| is_rename(call)).last());
+        creation.into_iter().chain(rename).map(|(event, _)| event).collect()
     }
 
     /// The bytes of its file that the next power loss has dropped, if this write was not synced by then. Its record may be torn.
@@ -232,7 +261,12 @@ impl<'a> Tracer<'a> {
     ) -> impl Iterator<Item = Match<'t>> {
         let first = self.carriers.partition_point(|(event, _)| event.time < *period.start());
         let carriers = self.carriers[first..].iter().take_while(move |(event, _)| period.contains(&event.time));
-        carriers.filter_map(|(event, bytes)| Some(Match { event, bytes, range: subject.pattern.find(bytes)? }))
+        let Subject { pattern, .. } = subject;
+        let written = self.history.operations().iter().flat_map(Subject::written_by);
+        // Many formats store a value far from its key. If no other key has the value, its padding is enough.
+        let is_unique = written.filter(|other| other.pattern.value == pattern.value).count() == 1;
+        let find = move |bytes| pattern.find(bytes).or_else(|| is_unique.then(|| pattern.find_padded(bytes)).flatten());
+        carriers.filter_map(move |(event, bytes)| Some(Match { event, bytes, range: find(bytes)? }))
     }
 
     pub(crate) fn between(&self, period: RangeInclusive<Time>) -> &'a [Event] {

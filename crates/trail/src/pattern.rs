@@ -8,6 +8,8 @@ use memchr::memmem;
 /// A shorter number only counts after its key, within so many bytes.
 const MIN_DISTINCTIVE_DIGITS: usize = 6;
 const MAX_GAP: usize = 96;
+/// So many letters show that a number has the padding of `value_bytes`.
+const MIN_PADDING: usize = 6;
 /// What text formats put around a number. `$3` and `*3` are lengths in the protocol of Redis, and `_` begins our padding.
 const BEFORE_NUMBER: &[u8] = b" \t\n\"'=:,[(/|";
 const AFTER_NUMBER: &[u8] = b" \t\r\n\"',])}_&;|\\\0";
@@ -50,6 +52,17 @@ impl Pattern {
             let value = values.find(|found| is_number(bytes, found))?;
             Some(key.start.min(value.start)..key.end.max(value.end))
         })
+    }
+
+    /// The first match of a number with its padding, such as `7_kqzwbxrt`, whatever its key is.
+    pub(crate) fn find_padded(&self, bytes: &[u8]) -> Option<Range<usize>> {
+        let is_padded = |found: &Range<usize>| {
+            let [before, after] = neighbors(bytes, found);
+            let padding = bytes.get(found.end + 1..found.end + 1 + MIN_PADDING);
+            let is_start = !before.is_some_and(|byte| byte.is_ascii_alphanumeric());
+            is_start && after == Some(b'_') && padding.is_some_and(|it| it.iter().all(u8::is_ascii_lowercase))
+        };
+        occurrences(bytes, 0..bytes.len(), &self.value).find(is_padded)
     }
 
     /// Whether the bytes have the value and its key anywhere. Then a trail must not say that they lack it.

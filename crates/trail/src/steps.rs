@@ -144,6 +144,8 @@ impl Journey<'_> {
         events.extend(&during[during.len().saturating_sub(MAX_OF_OTHER_KINDS)..]);
         let writes = self.first_writes();
         events.extend(writes.iter().filter_map(|(write, _)| self.removal_of(write)).take(MAX_OF_OTHER_KINDS));
+        let first_write = writes.first().map(|(write, _)| *write).or(during.last().copied());
+        events.extend(first_write.into_iter().flat_map(|write| self.replacements_of(write)));
         events.extend(self.first_rejection());
         if self.matches.iter().all(|found| found.event.kind() != Kind::Loss) {
             for fault in faults {

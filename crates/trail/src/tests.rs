@@ -36,14 +36,18 @@ fn request(bytes: &[u8]) -> Event {
 }
 
 /// Clients write 1 from 0 to 5 ms, and 3 from 10 to 20 ms. An invariant misses 3.
-fn summary(list: Vec<Event>) -> String {
+fn trail(list: Vec<Event>) -> Trail {
     let mut history = TestHistory::default();
     history.ok(0, "n1", 0, 5 * MS, "write", "r1", "1");
     history.ok(0, "n1", 10 * MS, 20 * MS, "write", "r1", "3");
     let history = history.build();
     let events = Events { list, has_details: true, ..Events::default() };
     let anomaly = Anomaly { summary: "r1 lacks 3".into(), ..Anomaly::default() };
-    Tracer::new(&history, &events).follow(&anomaly).unwrap().summary
+    Tracer::new(&history, &events).follow(&anomaly).unwrap()
+}
+
+fn summary(list: Vec<Event>) -> String {
+    trail(list).summary
 }
 
 #[track_caller]
@@ -59,6 +63,8 @@ fn only_a_later_successful_sync_of_the_same_file_counts() {
     assert_says(vec![written(), sync(12, "log")], "n1 wrote it to log and synced it.");
     assert_says(vec![written(), sync(30, "log")], "synced it after the response");
     assert_says(vec![sync(12, "log"), written(), sync(13, "other")], "without a completed sync");
+    let temporary = FileChange::Write { offset: Some(0), is_synchronous: false, content: Content::whole(b"r1=3") };
+    assert_says(vec![call(11, "other", temporary, None), written(), sync(13, "log")], "wrote it to log and synced it.");
     let failed = call(13, "log", FileChange::Sync, Some("EIO"));
     assert_says(vec![written(), failed, sync(14, "log")], "without a completed sync");
     let rename = call(13, "log", FileChange::Rename { to: "new".into() }, None);
@@ -93,6 +99,36 @@ fn a_write_is_only_missed_if_it_would_have_been_recognized() {
     let mut large = write(12, b"...");
     large.content_mut().unwrap().is_cut = true;
     assert!(!summary(vec![write(1, b"r1=1"), request(b"r1=3"), large]).contains("this one"));
+}
+
+#[test]
+fn a_padded_value_is_found_without_its_key() {
+    assert_says(vec![write(12, b"\x0a3_pfhsldwsq\x01")], "n1 wrote it to log");
+    assert_says(vec![write(12, b"\x0a13_pfhsldwsq\x01")], "n1 wrote something");
+}
+
+#[test]
+fn a_write_after_the_response_belongs_to_another_operation() {
+    let mut response = Event { node: Some(NodeId(1)), time: Time(14 * MS), ..request(b"ok") };
+    let Action::Message(message) = &mut response.action else { unreachable!() };
+    (message.receiver, message.read_ns) = (None, Some(Time(20 * MS)));
+    let sync = |ms| call(ms, "log", FileChange::Sync, None);
+    assert_says(vec![write(12, b"?"), sync(13), response, write(19, b"?"), sync(21)], "to log and synced it.");
+}
+
+#[test]
+fn a_trail_shows_what_has_replaced_the_file() {
+    let rename = |ms, path, to: &str| call(ms, path, FileChange::Rename { to: to.into() }, None);
+    let has_step_at = |list, ms| trail(list).steps.iter().any(|step| step.time_ns == Time(ms * MS));
+    let moved = || vec![write(12, b"r1=3"), call(13, "log", FileChange::Sync, None), rename(30, "log", "old")];
+    let with = |events: Vec<Event>| Vec::from_iter(moved().into_iter().chain(events));
+    assert!(has_step_at(with(vec![call(40, "log", FileChange::Create, None)]), 40));
+    let lost = Loss::Bytes { offset: 0, content: Content::whole(b"?") };
+    assert!(has_step_at(
+        with(vec![rename(40, "packed", "log"), on_n1(50, Action::Loss { path: "log".into(), lost })]),
+        40
+    ));
+    assert!(!has_step_at(with(vec![rename(40, "packed", "log")]), 40));
 }
 
 #[test]
