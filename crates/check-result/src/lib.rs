@@ -1,6 +1,7 @@
 //! Converts the results of the checker to the format of `verdict.json`.
 
 mod assertions;
+mod elements;
 mod hidden_anomalies;
 mod hidden_losses;
 mod linearizability;
@@ -49,8 +50,8 @@ pub struct CheckResult {
 
 impl CheckResult {
     /// The result of checking a history with a model.
-    pub fn of(check: &ModelCheck, operations: &[Operation]) -> Self {
-        let operations = check.operations.as_deref().unwrap_or(operations);
+    pub fn of(check: &ModelCheck, history: &[Operation]) -> Self {
+        let operations = check.operations.as_deref().unwrap_or(history);
         let mut result = match &check.result {
             ModelReport::Linearizability(report) => {
                 let level = check.consistency.unwrap_or(RequestedConsistency::Linearizable);
@@ -58,7 +59,7 @@ impl CheckResult {
             }
             ModelReport::Sequential(report) => sequential(check.model.name(), report, operations),
             ModelReport::Transactions(report) => transactions(check.model.name(), report, operations),
-            ModelReport::Property(report) => property(report, operations),
+            ModelReport::Property(report) => property(report, operations, history),
         };
         if let Some(first) = result.anomalies.first_mut() {
             first.lost_writes = check.damage().and_then(lost_writes);

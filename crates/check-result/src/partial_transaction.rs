@@ -1,22 +1,23 @@
-//! Transactions of which only a part is stored. The checker proves that with a cycle through many later transactions, and the
+//! Transactions of which only a part is visible. The checker proves that with a cycle through many later transactions, and the
 //! name of that cycle says nothing about the cause.
 
-use rashomon_history::{Call, Key, MicroOp, Operation, ReadValue, Returned, Value};
+use rashomon_history::{Call, Key, MicroOp, Operation, Value};
 use rashomon_verdict::Anomaly;
+
+use crate::elements::list_in;
 
 /// The kind of the anomaly.
 const PARTIAL_TRANSACTION: &str = "partial transaction";
 
-/// An append, and what the final reads of its list show.
+/// An append, and a final read of its list.
 struct Append<'a> {
     key: &'a Key,
     element: &'a Value,
-    is_stored: bool,
-    /// A final read of the list. It has the element if any does, since one replica may be behind.
     read: &'a Operation,
+    is_in_read: bool,
 }
 
-/// An anomaly for the first transaction of a forbidden cycle that has an element in the final reads, and another one in none of them.
+/// An anomaly for the first transaction of a forbidden cycle that has an element in a final read, and another one in no read at all.
 /// Its first operation is that transaction.
 pub(super) fn find_in<'a>(
     mut cycle: impl Iterator<Item = &'a Operation>,
@@ -25,9 +26,16 @@ pub(super) fn find_in<'a>(
     let final_reads = Vec::from_iter(operations.iter().filter(|operation| operation.is_final));
     cycle.find_map(|writer| {
         let Call::Txn { ops } = &writer.call else { return None };
-        let appends = Vec::from_iter(ops.iter().filter_map(|step| Append::of(step, &final_reads)));
-        let stored = appends.iter().find(|append| append.is_stored)?;
-        let missing = appends.iter().find(|append| !append.is_stored)?;
+        let appends = Vec::from_iter(ops.iter().flat_map(|step| Append::in_reads(step, &final_reads)));
+        let stored = appends.iter().find(|append| append.is_in_read)?;
+        // Another node may only be behind.
+        let is_at_same_node = |append: &&Append<'_>| append.read.responder() == stored.read.responder();
+        let is_never_read = |append: &&Append<'_>| {
+            // A transaction also reads its own appends.
+            let others = operations.iter().filter(|other| other.invoke_index != writer.invoke_index);
+            !others.filter_map(|other| list_in(other, append.key)).any(|list| list.contains(append.element))
+        };
+        let missing = appends.iter().filter(|append| !append.is_in_read).filter(is_at_same_node).find(is_never_read)?;
         Some(anomaly(writer, stored, missing))
     })
 }
@@ -46,12 +54,12 @@ fn anomaly(writer: &Operation, stored: &Append<'_>, missing: &Append<'_>) -> Ano
     Anomaly {
         kind: PARTIAL_TRANSACTION.into(),
         summary: format!(
-            "only a part of a transaction is stored: {} has its element {}, but {} lacks {}",
+            "only a part of a transaction is visible: {} has its element {}, but {} lacks {}",
             stored.key, stored.element, missing.key, missing.element
         ),
         key: Some(missing.key.to_string()),
         explanation: format!(
-            "One transaction appended {} to {}, and {} to {}. A final read has the first element, but no final read has the second one.",
+            "One transaction appended {} to {}, and {} to {}. A final read has the first element, but no other transaction has read the second one.",
             stored.element, stored.key, missing.element, missing.key
         ),
         operations: witness.into_iter().map(Into::into).collect(),
@@ -60,23 +68,13 @@ fn anomaly(writer: &Operation, stored: &Append<'_>, missing: &Append<'_>) -> Ano
 }
 
 impl<'a> Append<'a> {
-    /// `None` if the step is no append, or its list has no final read.
-    fn of(step: &'a MicroOp, final_reads: &[&'a Operation]) -> Option<Self> {
-        let MicroOp::Append { key, value: element } = step else { return None };
-        let with_result = |read: &&'a Operation| {
-            let is_stored = list_in(read, key)?.contains(element);
-            Some(Self { key, element, is_stored, read })
+    /// One for each read of its list. None if the step is no append.
+    fn in_reads(step: &'a MicroOp, reads: &[&'a Operation]) -> Vec<Self> {
+        let MicroOp::Append { key, value: element } = step else { return Vec::new() };
+        let in_read = |read: &&'a Operation| {
+            let is_in_read = list_in(read, key)?.contains(element);
+            Some(Self { key, element, read, is_in_read })
         };
-        final_reads.iter().filter_map(with_result).max_by_key(|append| append.is_stored)
+        reads.iter().filter_map(in_read).collect()
     }
-}
-
-/// What a transaction has read from this list.
-fn list_in<'a>(operation: &'a Operation, key: &Key) -> Option<&'a [Value]> {
-    let Returned::Txn(steps) = operation.outcome.returned()? else { return None };
-    steps.iter().filter(|step| step.key() == key).find_map(|step| match step {
-        MicroOp::Read { observed: Some(ReadValue::List(elements)), .. } => Some(&elements[..]),
-        MicroOp::Read { observed: Some(ReadValue::Value(Value::Nil)), .. } => Some(&[][..]),
-        _ => None,
-    })
 }

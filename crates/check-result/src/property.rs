@@ -7,10 +7,11 @@ use rashomon_checker::{Damage, Verdict as Checked};
 use rashomon_history::Operation;
 use rashomon_verdict::{Anomaly, CheckerReport, Missing, MissingStatus, Verdict};
 
+use super::elements::first_read_after_loss;
 use super::{CheckResult, HiddenLosses, NO_VERDICT, NO_VIOLATION, missing_between, records};
 
-/// The violations are in order of time.
-pub(super) fn property(report: &PropertyReport, operations: &[Operation]) -> CheckResult {
+/// The violations are in order of time. `operations` are those that were checked, which may be derived from a part of `history`.
+pub(super) fn property(report: &PropertyReport, operations: &[Operation], history: &[Operation]) -> CheckResult {
     let counted = |(what, count): (&_, &u64)| format!("{what} {count}");
     let counts: Vec<String> = report.counts.iter().filter(|(_, count)| **count > 0).map(counted).collect();
     let counts = counts.join(", ");
@@ -32,10 +33,11 @@ pub(super) fn property(report: &PropertyReport, operations: &[Operation]) -> Che
             (Verdict::Unknown, NO_VERDICT.into(), format!("{}; {counts}", reason.with_advice()))
         }
     };
-    let anomaly = |anomaly: &PropertyAnomaly| Anomaly {
+    let anomaly = |(index, anomaly): (usize, &PropertyAnomaly)| Anomaly {
         kind: anomaly.kind.to_string(),
         summary: anomaly.kind.meaning().into(),
-        missing: missing_of_property(anomaly, operations),
+        // Searching all reads is too slow for each of many losses.
+        missing: missing_of_property(anomaly, operations, if index == 0 { history } else { &[] }),
         key: anomaly.object.clone(),
         explanation: anomaly.explanation.clone(),
         operations: records(&anomaly.operations, operations),
@@ -56,7 +58,7 @@ pub(super) fn property(report: &PropertyReport, operations: &[Operation]) -> Che
         },
         failures: Vec::new(),
         hidden_losses: HiddenLosses::default(),
-        anomalies: report.anomalies.iter().map(anomaly).collect(),
+        anomalies: report.anomalies.iter().enumerate().map(anomaly).collect(),
     }
 }
 
@@ -71,7 +73,8 @@ fn further_kinds(report: &PropertyReport) -> String {
 }
 
 /// The change that a later result lacks. The first operation of such an anomaly proves the change.
-fn missing_of_property(anomaly: &PropertyAnomaly, operations: &[Operation]) -> Option<Missing> {
+/// The witness of a loss ends with a final read. If an earlier one of `reads` shows the loss, the faults after it are not its cause.
+fn missing_of_property(anomaly: &PropertyAnomaly, operations: &[Operation], reads: &[Operation]) -> Option<Missing> {
     let status = match anomaly.kind {
         AnomalyKind::Lost => MissingStatus::Lost,
         AnomalyKind::Stale => MissingStatus::Behind,
@@ -79,5 +82,7 @@ fn missing_of_property(anomaly: &PropertyAnomaly, operations: &[Operation]) -> O
         _ => return None,
     };
     let [observed, .., missed] = &anomaly.operations[..] else { return None };
-    Some(missing_between(status, &operations[observed.position], &operations[missed.position]))
+    let observed = &operations[observed.position];
+    let first_missed = (status == MissingStatus::Lost).then(|| first_read_after_loss(observed, reads)).flatten();
+    Some(missing_between(status, observed, first_missed.unwrap_or(&operations[missed.position])))
 }

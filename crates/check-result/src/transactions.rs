@@ -10,7 +10,9 @@ use super::{CheckResult, HiddenLosses, NO_VERDICT, NO_VIOLATION, STALE_READ, par
 pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &[Operation]) -> CheckResult {
     // Anomalies that the consistency level allows are not errors of the system.
     let forbidden = || report.anomalies.iter().filter(|anomaly| anomaly.is_forbidden);
-    let first_cycle = forbidden().next().and_then(|anomaly| anomaly.cycle.as_ref());
+    // A cycle that needs the order in time may only show a stale read.
+    let first = forbidden().next().filter(|anomaly| matches!(anomaly.kind, AnomalyKind::Cycle(_, Order::Data)));
+    let first_cycle = first.and_then(|anomaly| anomaly.cycle.as_ref());
     let in_cycle = first_cycle.iter().flat_map(|cycle| &cycle.transactions).map(|it| &operations[it.position]);
     let partial = partial_transaction::find_in(in_cycle, operations);
     let partial_summary = partial.as_ref().map(|partial| partial.summary.clone());

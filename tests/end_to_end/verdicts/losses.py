@@ -45,6 +45,7 @@ class Handler(BaseHTTPRequestHandler):
         requests += 1
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         if is_broken:
+            print("INFO request done, error=none\n" * 2, end="")
             print(f"ERROR: segment {requests} is corrupt", flush=True)
             return self.wfile.write(b"HTTP/1.0 500 -\r\nContent-Length: 0\r\n\r\n")
         result = json.dumps(transaction(json.loads(body)) if self.path == "/txn" else register(self.path, body))

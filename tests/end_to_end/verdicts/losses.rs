@@ -96,6 +96,22 @@ fn a_cluster_that_does_not_recover_shows_its_most_frequent_error() {
 }
 
 #[test]
+fn a_loss_is_not_blamed_on_faults_after_the_first_read_that_shows_it() {
+    let Some(project) = project() else { return };
+    let read = |key| json!({"client": 1, "f": "txn", "value": [["r", key, null]]});
+    let append = json!({"client": 0, "f": "txn", "value": [["append", "l0", 101]]});
+    let calls = [append, read("l0"), read("l1"), read("l1"), read("l1"), read("l0")];
+    let kill = |at_ms| {
+        format!("{{ at_ms = {at_ms}, duration_ms = 10, fault = {{ kill = {{ choice = 'one', nodes = [1] }} }} }}")
+    };
+    let final_reads = [json!({"f": "txn", "value": [["r", "l0", null]]})];
+    let verdict = run_script(&project, "append-txn", &calls, &final_reads, &[kill(500), kill(1800)].join(", "));
+    let lost = verdict["anomalies"].as_array().unwrap().iter().find(|anomaly| anomaly["kind"] == "lost").unwrap();
+    assert_eq!(lost["faults"].as_array().unwrap().len(), 1, "{lost}");
+    assert_eq!(lost["faults"][0]["name"], "kill #0");
+}
+
+#[test]
 fn a_partial_transaction_is_named_and_its_trail_follows_the_missing_element() {
     let Some(project) = project() else { return };
     let append = |client, first, second| json!({"client": client, "f": "txn", "value": [["append", "l0", first], ["append", "l1", second]]});
@@ -104,7 +120,7 @@ fn a_partial_transaction_is_named_and_its_trail_follows_the_missing_element() {
     let calls = [append(0, 665, 666), append_one("l0", 101), append(1, 102, 103), append_one("l1", 104)];
     let final_reads = [json!({"f": "txn", "value": [["r", "l0", null], ["r", "l1", null]]})];
     let verdict = run_script(&project, "append-txn", &calls, &final_reads, "");
-    assert_eq!(verdict["summary"], "only a part of a transaction is stored: l0 has its element 665, but l1 lacks 666");
+    assert_eq!(verdict["summary"], "only a part of a transaction is visible: l0 has its element 665, but l1 lacks 666");
     assert_eq!(verdict["witness"].as_array().unwrap().len(), 2);
     let [failure] = &verdict["failures"].as_array().unwrap()[..] else { panic!("{verdict}") };
     assert_eq!(failure["signature"], "strict serializability: partial transaction");
