@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use clap::Args;
@@ -12,13 +12,14 @@ use rashomon_campaign::elapsed;
 use rashomon_command::masked;
 use rashomon_plan::{Plan, Rate, quote};
 use rashomon_report::describe::counted;
-use rashomon_report::{Signature, printable, printable_lines};
+use rashomon_report::{Signature, VerdictFile, printable, printable_lines};
 use rashomon_run::plan_file::PlanFile;
-use rashomon_run::prepared_backend;
 use rashomon_run::regression_file::default_path;
+use rashomon_run::results::RunFolder;
+use rashomon_run::{Backend, prepared_backend};
 use rashomon_search::VariationOptions;
 use rashomon_search::keep::{KeepEvent, Keeper, Kept};
-use rashomon_search::shrink::{SHRUNK_SUFFIX, Shrunk, shrink};
+use rashomon_search::shrink::{CUT_SHORT_MARKER, SHRUNK_SUFFIX, shrink};
 
 use crate::BuiltInSystems;
 use crate::cli::Failure;
@@ -67,28 +68,7 @@ pub(crate) fn run(args: &KeepArgs) -> Result<ExitCode, Failure> {
 
         let start = Instant::now();
         let budget = options.budget(backend.capabilities());
-        let shrunk = if let Some(plan) = shrunk_before(&file, &signature) {
-            errln!("step 1 of 3: the run has been shrunk before");
-            plan
-        } else {
-            errln!("step 1 of 3: shrinking the run for up to {}", elapsed((budget / SHRINK_PART).as_secs_f64()));
-            // It has a folder of its own, which stays if a later step fails.
-            let shrunk = args.variation.in_new_folder(SHRUNK_SUFFIX, |options| {
-                let options = VariationOptions {
-                    budget: Some(budget / SHRINK_PART),
-                    signature: Some(signature.as_str()),
-                    ..options
-                };
-                let shrunk = shrink(&*backend, &file.plan, Some(&saved), options, print_event)?;
-                print_shrunk(&shrunk, options.folder.path());
-                Ok(shrunk.plan)
-            });
-            // After an edit the seed makes another run, but its variations may still fail.
-            shrunk.unwrap_or_else(|failure| {
-                errln!("{}", printable(&format!("the run was not shrunk: {}", failure.error())));
-                file.plan.clone()
-            })
-        };
+        let shrunk = smallest_plan(args, &*backend, &file, &signature, budget / SHRINK_PART);
         let options = VariationOptions { budget: Some(budget.saturating_sub(start.elapsed())), ..options };
         let keeper = Keeper {
             backend: &*backend,
@@ -123,30 +103,64 @@ fn write_new_file(path: &Path, text: &str) -> anyhow::Result<()> {
     written.with_context(|| format!("writing {}; save the test above in its folder", path.display()))
 }
 
-/// The result of an earlier `rashomon shrink` or `keep`, or of the series that has found the failure.
-fn shrunk_before(file: &PlanFile, signature: &Signature) -> Option<Plan> {
-    let plan_path = file.beside("plan.json");
-    let folder = plan_path.parent()?;
-    if folder.to_str()?.ends_with(SHRUNK_SUFFIX) {
-        return Some(file.plan.clone());
+/// Shrinks the run, or continues where an earlier command has ended. The result has a folder of its own, which stays if a later
+/// step fails.
+fn smallest_plan(
+    args: &KeepArgs,
+    backend: &dyn Backend,
+    file: &PlanFile,
+    signature: &Signature,
+    budget: Duration,
+) -> Plan {
+    if is_result_of_shrinking(file) {
+        errln!("step 1 of 3: the run has been shrunk before");
+        return file.plan.clone();
     }
-    let shrunk = PlanFile::read(Path::new(&format!("{}-{SHRUNK_SUFFIX}", folder.to_str()?)), &BuiltInSystems).ok()?;
-    // A plan in real time has several tries instead of a verdict. If it has another failure, its variations show that.
-    let verdict = shrunk.verdict().ok()?;
-    let has_failure = verdict.is_none_or(|verdict| verdict.failures.iter().any(|it| it.signature == *signature));
-    // The user has only agreed to the commands of the first plan.
-    let has_same_commands = shrunk.plan.system == file.plan.system
-        && shrunk.plan.programs == file.plan.programs
-        && shrunk.plan.faults == file.plan.faults
-        && shrunk.plan.changed_settings().iter().all(|setting| file.plan.changed_settings().contains(setting));
-    (has_failure && has_same_commands).then_some(shrunk.plan)
+    let earlier = shrunk_before(args.variation.run(), file, signature);
+    if let Some(earlier) = earlier.as_ref().filter(|earlier| !earlier.beside(CUT_SHORT_MARKER).exists()) {
+        errln!("step 1 of 3: the run has been shrunk before");
+        return earlier.plan.clone();
+    }
+    let what = if earlier.is_some() { "an earlier result further" } else { "the run" };
+    errln!("step 1 of 3: shrinking {what} for up to {}", elapsed(budget.as_secs_f64()));
+    let start = earlier.as_ref().unwrap_or(file);
+    let shrunk = args.variation.in_new_folder(SHRUNK_SUFFIX, |options| {
+        let options = VariationOptions { budget: Some(budget), signature: Some(signature.as_str()), ..options };
+        let shrunk = shrink(backend, &start.plan, start.verdict()?.or(file.verdict()?).as_ref(), options, print_event)?;
+        errln!("the result is in {}; another `keep` of this run starts from it", options.folder.path().display());
+        if shrunk.is_cut_short {
+            errln!("shrinking ended early; a longer --time-budget may give a smaller test");
+        }
+        Ok(shrunk.plan)
+    });
+    // After an edit the seed makes another run, but its variations may still fail.
+    shrunk.unwrap_or_else(|failure| {
+        errln!("{}", printable(&format!("the run was not shrunk: {}", failure.error())));
+        start.plan.clone()
+    })
 }
 
-fn print_shrunk(shrunk: &Shrunk, folder: &Path) {
-    errln!("the result is in {}; another `keep` of this run starts from it", folder.display());
-    if shrunk.is_cut_short {
-        errln!("shrinking ended early; for a smaller test, remove that folder and use a longer --time-budget");
-    }
+fn is_result_of_shrinking(file: &PlanFile) -> bool {
+    let plan_path = file.beside("plan.json");
+    let name = plan_path.parent().and_then(Path::file_stem).and_then(|name| name.to_str());
+    name.is_some_and(|name| name.ends_with(SHRUNK_SUFFIX))
+}
+
+/// The newest result of `rashomon shrink` or `keep`, or of the series that has found the failure. `run` may be the folder or the plan.
+fn shrunk_before(run: &Path, file: &PlanFile, signature: &Signature) -> Option<PlanFile> {
+    let plan_path = file.beside("plan.json");
+    let folders = [run, plan_path.parent()?].into_iter().flat_map(|run| RunFolder::all_next_to(run, SHRUNK_SUFFIX));
+    folders.filter_map(|folder| PlanFile::read(&folder, &BuiltInSystems).ok()).find(|shrunk| {
+        // A plan in real time has several tries instead of a verdict. If it has another failure, its variations show that.
+        let has_signature = |verdict: VerdictFile| verdict.failures.iter().any(|it| it.signature == *signature);
+        let has_failure = shrunk.verdict().is_ok_and(|verdict| verdict.is_none_or(has_signature));
+        // The user has only agreed to the commands of the first plan.
+        let has_same_commands = shrunk.plan.system == file.plan.system
+            && shrunk.plan.programs == file.plan.programs
+            && shrunk.plan.faults == file.plan.faults
+            && shrunk.plan.changed_settings().iter().all(|setting| file.plan.changed_settings().contains(setting));
+        has_failure && has_same_commands
+    })
 }
 
 fn print_progress(event: KeepEvent<'_>) {

@@ -1,6 +1,6 @@
 //! The arguments that `rashomon shrink`, `bisect` and `keep` share.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
@@ -37,6 +37,11 @@ pub(super) struct VariationArgs {
 }
 
 impl VariationArgs {
+    /// The folder or the plan, as the user has named it.
+    pub(super) fn run(&self) -> &Path {
+        &self.run
+    }
+
     /// Reads the plan, and lets the user agree to its commands.
     pub(super) fn read_plan(&self) -> Result<PlanFile, Failure> {
         let file = PlanFile::read(&self.run, &crate::BuiltInSystems).map_err(Failure::Input)?;
@@ -83,7 +88,9 @@ impl VariationArgs {
             // Its files are gone.
             VariationError::Run(error) => Failure::Internal(anyhow::Error::msg(error.reason)),
             VariationError::Other(error) => Failure::Internal(error),
-            VariationError::NotReproduced(_) | VariationError::TooRare(_) => Failure::OutOfBudget(error.into()),
+            VariationError::NotReproduced(_) | VariationError::NotInVariations(_) | VariationError::TooFewFailures => {
+                Failure::OutOfBudget(error.into())
+            }
             VariationError::NotInvalid(_) | VariationError::Signature { .. } | VariationError::CannotBranch => {
                 Failure::Input(error.into())
             }

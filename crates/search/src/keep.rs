@@ -98,6 +98,7 @@ impl Keeper<'_> {
             let loaded = self.test_of(&saved, Rate { failed: 1, runs: 1 })?.test.plan;
             candidates.push(Candidate { saved, loaded, rate: Rate::default() });
         }
+        self.fail_if_stopped()?;
         (self.on_event)(KeepEvent::Choosing);
         let mut chosen = self.choose(candidates, &limits)?;
 
@@ -106,7 +107,7 @@ impl Keeper<'_> {
         let is_enough = |rate: Rate| rate.failed >= WANTED_FAILURES;
         self.run_variations(&mut chosen, RegressionTest::FIRST_SEED.., 0, &limits, is_enough)?;
         if chosen.rate.failed < MIN_FAILURES {
-            return Err(VariationError::TooRare(chosen.rate));
+            return Err(VariationError::TooFewFailures);
         }
         Ok(self.test_of(&chosen.saved, chosen.rate)?)
     }
@@ -141,9 +142,13 @@ impl Keeper<'_> {
                 break;
             }
         }
-        let failed = candidates.iter().map(|candidate| candidate.rate.failed).sum();
+        let has_failed = candidates.iter().any(|candidate| candidate.rate.failed > 0);
         let runs = candidates.iter().map(|candidate| candidate.rate.runs).sum();
-        Err(VariationError::TooRare(Rate { failed, runs }))
+        Err(if has_failed || runs == 0 {
+            VariationError::TooFewFailures
+        } else {
+            VariationError::NotInVariations(runs)
+        })
     }
 
     /// Adds runs to the rate of the candidate. Fails if none of its first runs has a verdict.
@@ -171,9 +176,14 @@ impl Keeper<'_> {
             (self.on_event)(KeepEvent::Ran(&size, *rate));
             break_if(is_enough(*rate))
         });
-        ensure!(!self.backend.is_stopped(), "it was stopped, and no test was saved");
+        self.fail_if_stopped()?;
         let has_only_errors = errors.len() as u64 == rate.runs;
         errors.pop().filter(|_| has_only_errors).map_or(Ok(()), Err).context("running variations of the failure")
+    }
+
+    fn fail_if_stopped(&self) -> Result<()> {
+        ensure!(!self.backend.is_stopped(), "it was stopped, and no test was saved");
+        Ok(())
     }
 
     /// If too few operations succeed, or no fault takes effect, the run would still be unknown after the fix.

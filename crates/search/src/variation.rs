@@ -7,7 +7,7 @@ use rashomon_report::{Anomaly, Signature, Verdict, VerdictFile};
 use rashomon_run::results::RunFolder;
 use rashomon_run::{Backend, Capabilities, CheckedRun, Location, RunError, RunRequest};
 
-use crate::{Limits, Rate};
+use crate::Limits;
 
 /// The default time limits: if runs take milliseconds, and if they take seconds.
 const SHORT_BUDGET: Duration = Duration::from_secs(60);
@@ -45,12 +45,14 @@ pub enum VariationError {
         "the failure did not come back in {0} runs, so nothing can be compared with it: use a longer --time-budget"
     )]
     NotReproduced(u64),
-    /// Too few variations had the failure to know how many a test needs.
+    /// None of this many variations had the failure.
     #[error(
-        "the failure came back in {} of {} variations, which is too few for a test. If the bug is fixed, check out the code that has it; \
-         otherwise use a longer --time-budget", .0.failed, .0.runs
+        "the failure came back in 0 of {0} variations. If the bug is fixed, check out the code that has it; otherwise use a longer --time-budget"
     )]
-    TooRare(Rate),
+    NotInVariations(u64),
+    /// Too few variations had the failure to know how many a test needs.
+    #[error("the time ended before enough variations had failed for a test: use a longer --time-budget")]
+    TooFewFailures,
     /// The runs of the backend can't branch.
     #[error("the run was not in virtual time: test a described system with --simulate")]
     CannotBranch,

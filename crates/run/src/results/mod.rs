@@ -81,10 +81,14 @@ impl RunFolder {
 
     /// Creates a new folder beside that of another run, or beside its plan: `<run>-<what>`.
     pub fn create_next_to(run: &Path, what: &str) -> Result<Self> {
-        let run = run.canonicalize().with_context(|| format!("finding {}", run.display()))?;
-        let group = run.parent().with_context(|| format!("{} is not a run directory", run.display()))?;
-        let name = run.file_stem().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-        Ok(Self { path: unused_folder(group, &format!("{name}-{what}"))? })
+        let (group, name) = name_next_to(run, what)?;
+        Ok(Self { path: unused_folder(&group, &name)? })
+    }
+
+    /// The folders that [`create_next_to`](Self::create_next_to) has made with these arguments, the newest one first.
+    pub fn all_next_to(run: &Path, what: &str) -> Vec<PathBuf> {
+        let Ok((group, name)) = name_next_to(run, what) else { return Vec::new() };
+        numbered_paths(&group, &name).rev().filter(|path| path.is_dir()).collect()
     }
 
     /// The absolute path, without links.
@@ -151,8 +155,7 @@ pub fn read_verdict(folder: &Path) -> Result<VerdictFile> {
 
 /// Creates `GROUP/NAME`, or a folder with a similar name if that exists.
 pub fn unused_folder(group: &Path, name: &str) -> Result<PathBuf> {
-    for attempt in 0..1000 {
-        let path = group.join(if attempt == 0 { name.to_owned() } else { format!("{name}.{attempt}") });
+    for path in numbered_paths(group, name) {
         match fs::create_dir(&path) {
             Ok(()) => return Ok(path),
             Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => {}
@@ -160,6 +163,19 @@ pub fn unused_folder(group: &Path, name: &str) -> Result<PathBuf> {
         }
     }
     bail!("{} holds a thousand runs named {name}: remove some", group.display())
+}
+
+/// `name`, `name.1`, `name.2` and so on.
+fn numbered_paths(group: &Path, name: &str) -> impl DoubleEndedIterator<Item = PathBuf> {
+    (0..1000).map(move |number| group.join(if number == 0 { name.to_owned() } else { format!("{name}.{number}") }))
+}
+
+/// The parent and the name of a folder beside a run or a plan.
+fn name_next_to(run: &Path, what: &str) -> Result<(PathBuf, String)> {
+    let run = run.canonicalize().with_context(|| format!("finding {}", run.display()))?;
+    let group = run.parent().with_context(|| format!("{} is not a run directory", run.display()))?;
+    let name = run.file_stem().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+    Ok((group.into(), format!("{name}-{what}")))
 }
 
 /// Points `latest` to the run. The link is optional: errors are ignored, and a concurrent run may replace it.

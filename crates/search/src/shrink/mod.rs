@@ -46,6 +46,8 @@ pub(crate) use smaller_plan::moved;
 pub const FINAL_TRIES: u64 = 10;
 /// The folder of the result has the name of the original one, a dash, and this.
 pub const SHRUNK_SUFFIX: &str = "shrunk";
+/// The result has an empty file with this name if more time may give a smaller one.
+pub const CUT_SHORT_MARKER: &str = "cut-short";
 /// How often the number of seeds is increased while the run is not small.
 const MAX_EFFORT_INCREASES: u32 = 3;
 
@@ -119,6 +121,10 @@ pub fn shrink(
     let is_cut_short = search.is_over();
 
     plan.command = Some(format!("rashomon replay {}", quote(&options.folder.path().to_string_lossy())));
+    if is_cut_short {
+        let marker = options.folder.path().join(CUT_SHORT_MARKER);
+        std::fs::write(&marker, "").with_context(|| format!("writing {}", marker.display()))?;
+    }
     write_json(&options.folder.plan(), &plan)?;
     let confirmation = match &search.test {
         Test::SomeSeed(_) => confirm_by_run(&plan, &search)?,
