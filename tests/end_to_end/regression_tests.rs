@@ -178,7 +178,7 @@ fn a_fix_may_refuse_a_write_during_a_fault_that_has_waited_for_an_event() {
 }
 
 #[test]
-fn a_server_that_gets_no_further_request_does_not_hang() {
+fn a_hang_differs_from_a_slow_response_although_the_script_has_ended() {
     let Some(project) = journal_project() else { return };
     let project = project.path();
     let test = r#"regression = 'set: lost elements'
@@ -215,7 +215,11 @@ fn a_server_that_gets_no_further_request_does_not_hang() {
         &format!("{give_up}\n        sets[key].append(element)\n        self"),
     );
     test().expect_code(0);
-    replace_in(&server, "sleep(1.5)", "sleep(9999)");
+    // Now its writes wait for a lock that is never released, but it still serves reads.
+    replace_in(&server, "socketserver.TCPServer((", "socketserver.ThreadingTCPServer((");
+    replace_in(&server, "os.write(", "lock.acquire(); os.write(");
+    replace_in(&server, "self.respond(True)", "lock.release(); self.respond(True)");
+    replace_in(&server, "\nrecover()", "\nlock = __import__('threading').Lock(); recover()");
     test().expect_printed(2, &["no response within ready_s"]);
 }
 
@@ -259,7 +263,7 @@ fn a_failure_that_is_fixed_already_is_not_kept() {
     let project = shop.project.path();
     replace_in(&project.join("shop.py"), "RESENDS = False", "RESENDS = True");
     let keep = format!("keep {} {TEST} --allow-commands --threads 1 --time-budget 5s", shop.run.folder().display());
-    run_in(project, &keep).expect_error(2, &["came back in 0 of"]);
+    run_in(project, &keep).expect_error(2, &["use a longer --time-budget"]);
     assert!(!project.join(TEST).exists());
 }
 
@@ -271,7 +275,10 @@ fn a_kept_failure_of_the_simulation_runs_from_rust() {
         "test raft --simulate --bug RR-02 --workload register --time-limit 2s --clients 3 --seed 1 --count 2000";
     run_in(project, search).expect_code(1);
     let keep = |file: &str| run_in(project, &format!("keep results/latest {file} --time-budget 1h"));
-    keep("first.toml").expect_error(0, &["step 1 of 3: shrinking", "step 2 of 3", "step 3 of 3"]);
+    let hurried = run_in(project, "keep results/latest --time-budget 1ms");
+    hurried.expect_error(2, &["shrinking ended early", "the time ended before"]);
+    keep("first.toml")
+        .expect_error(0, &["step 1 of 3: shrinking an earlier result further", "step 2 of 3", "step 3 of 3"]);
     keep("stale.toml").expect_error(0, &["step 1 of 3: the run has been shrunk before"]);
     let file = project.join("stale.toml");
     let run = || rashomon::run_regression_test(file.to_str().unwrap(), project);

@@ -35,7 +35,7 @@ pub(crate) struct NodeTraffic {
     /// The first request of its clients since the last response of any kind.
     pub(crate) silent_since: Option<Instant>,
     /// The first write of its clients since the last successful one.
-    write_waiting_since: Option<Instant>,
+    pub(crate) write_waiting_since: Option<Instant>,
     /// When an operation of its clients first succeeded after the last fault.
     first_success_after_fault: Option<Instant>,
     /// How long the last successful write took.

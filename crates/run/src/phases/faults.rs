@@ -55,12 +55,12 @@ impl Run<'_> {
             let _ = healed.send(changed_at);
         };
         let mut faults = nemesis.current();
-        let read_during_faults = async {
+        let probe_during_faults = async {
             let nemesis_ended = async { while faults.changed().await.is_ok() {} };
             tokio::select! {
                 biased;
                 () = nemesis_ended => Ok(()),
-                read = self.read_for_hang_check(&hang_check_waits), if plan.script.is_some() => read,
+                probed = self.probe_for_hang_check(&hang_check_waits), if plan.script.is_some() => probed,
             }
         };
         // A single server counts as the leader, even if it does not say so.
@@ -107,15 +107,15 @@ impl Run<'_> {
             // Without its clients, the run shows nothing more.
             driven.inspect_err(|_| stop.request())
         };
-        let (broken, driven, read, (), stopped_at) = tokio::join!(
+        let (broken, driven, probed, (), stopped_at) = tokio::join!(
             nemesis.run(leader, |event, targets| self.watch_for(event, targets), end_faults.requested()),
             driving,
-            read_during_faults,
+            probe_during_faults,
             follow_faults,
             timing
         );
         broken.context("breaking the cluster")?;
-        read.context("reading from a node after a disk fault")?;
+        probed.context("sending a request after a disk fault")?;
         driven.map(|()| stopped_at)
     }
 
