@@ -46,15 +46,32 @@ pub(crate) fn last_error(lines: &[String], start: usize, exit: Exit) -> Option<u
         // Functions such as `log.Fatal` and `sys.exit` print their message without any mark.
         let may_be_error = index == last || ERROR.is_match(line);
         let was_survived = || lines.iter().filter(|other| letters(other).eq(letters(line))).count() > 1;
-        let is_routine = ROUTINE.is_match(line) && !ERROR_LEVEL.is_match(line);
-        may_be_error && !is_routine && letters(line).next().is_some() && !was_survived()
+        may_be_error && !is_routine(line) && letters(line).next().is_some() && !was_survived()
     })
 }
 
-/// Whether a line of a log reports an error, by its level or by its words.
-#[must_use]
-pub fn is_error_line(line: &str) -> bool {
-    ERROR.is_match(line) || FATAL.is_match(line)
+/// How serious an error in a log is. The most serious one is the largest.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Severity {
+    /// The line has the level `error`, or no level and a word such as `failed`.
+    Error,
+    /// It has a word such as `fatal` or `panic`.
+    Fatal,
+}
+
+impl Severity {
+    /// `None` if the line reports no error.
+    #[must_use]
+    pub fn of(line: &str) -> Option<Self> {
+        if FATAL.is_match(line) {
+            return Some(Self::Fatal);
+        }
+        (ERROR.is_match(line) && !is_routine(line)).then_some(Self::Error)
+    }
+}
+
+fn is_routine(line: &str) -> bool {
+    ROUTINE.is_match(line) && !ERROR_LEVEL.is_match(line)
 }
 
 fn letters(line: &str) -> impl Iterator<Item = char> {

@@ -18,7 +18,7 @@ mod normalize;
 mod trace;
 
 pub use crash::Crash;
-pub use error_line::is_error_line;
+pub use error_line::Severity;
 pub use exit::Exit;
 pub use forking_server::last_exception_of_forking_server;
 pub use io_error::{mentions_closed_connection, mentions_io_error, mentions_timeout};

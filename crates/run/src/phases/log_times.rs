@@ -15,7 +15,7 @@ use flate2::read::GzDecoder;
 use rashomon_binary::log_line_kind;
 use rashomon_command::masked;
 use rashomon_core::{NodeId, Time};
-use rashomon_crash::is_error_line;
+use rashomon_crash::Severity;
 use rashomon_events::{Action, Event, Events, FileCall, FileChange};
 use rashomon_history::{Recorder, shortened};
 use rashomon_report::{Anomaly, KnownKind, LogLine, OperationRecord};
@@ -332,19 +332,21 @@ impl Log {
         closest
     }
 
-    /// The first line of that kind, with the number of such lines.
+    /// The first line of that kind, with the number of such lines. A fatal error counts more than any number of others.
     fn most_frequent_error(&self, since: Time, ordinary: &BTreeSet<u32>) -> Option<LogLine> {
         let mut errors: BTreeMap<u32, (usize, Line)> = BTreeMap::new();
         let count = |line: Line| {
             let kind = log_line_kind(line.text.as_bytes());
             if let Some((count, _)) = errors.get_mut(&kind) {
                 *count += 1;
-            } else if errors.len() < MAX_ERROR_KINDS && !ordinary.contains(&kind) && is_error_line(&line.text) {
+            } else if errors.len() < MAX_ERROR_KINDS && !ordinary.contains(&kind) && Severity::of(&line.text).is_some()
+            {
                 errors.insert(kind, (1, line));
             }
         };
         self.for_each_line(|time| time >= since, count);
-        let (count, line) = errors.into_values().max_by_key(|(count, line)| (*count, Reverse(line.offset)))?;
+        let rank = |(count, line): &(usize, Line)| (Severity::of(&line.text), *count, Reverse(line.offset));
+        let (count, line) = errors.into_values().max_by_key(rank)?;
         let times = if count > 1 { format!("({count} times) ") } else { String::new() };
         Some(LogLine { node: self.node.clone(), time_ns: line.time, text: times + &shortened(line.text, CHARS_MAX) })
     }
