@@ -89,11 +89,11 @@ runs:
         RASHOMON_ARGS: ${{ inputs.args }}
         RASHOMON_AUTO_INSTALL: "1"
         RASHOMON_FOLDER: ${{ steps.find.outputs.folder }}
-      # The arguments may have several lines, with or without a backslash at their ends.
+      # An array may have several lines and comments, but no operators such as `&&`.
       # With exec, rashomon gets the signal when the job is cancelled.
       run: |
-        arguments=${RASHOMON_ARGS//\\$'\n'/ }
-        eval exec '"$RASHOMON_FOLDER/rashomon"' "${arguments//$'\n'/ }"
+        eval "arguments=($RASHOMON_ARGS"$'\n)'
+        exec "$RASHOMON_FOLDER/rashomon" "${arguments[@]}"
     - name: Save the history of findings
       if: always() && startsWith(inputs.args, 'campaign')
       uses: actions/cache/save@v4
