@@ -248,7 +248,9 @@ fn requests_during_faults(run: &FinishedRun, faults: &[FaultInterval]) -> Guard 
     if plan.layout().servers == 1 || confirmed.all(|fault| hits_all(fault) || is_power(fault)) {
         // No other server may be able to respond, so it is enough that clients sent requests.
         let detail = format!("{during} operations were in progress, at least {MIN_DURING_FAULTS} needed");
-        return guard("clients sent requests during faults", during >= MIN_DURING_FAULTS, detail);
+        let is_met = during >= MIN_DURING_FAULTS;
+        let advice = if is_met { "" } else { "; use longer faults, or a higher --rate" };
+        return guard("clients sent requests during faults", is_met, detail + advice);
     }
     let detail = format!("{succeeded} succeeded, at least {MIN_DURING_FAULTS} needed");
     guard("operations succeeded during faults", succeeded >= MIN_DURING_FAULTS, detail)
