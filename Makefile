@@ -147,7 +147,7 @@ bench: build prepare-tests
 	$(CARGO) bench $(BENCHES) --no-run
 	$(TEST_BUILD) BENCHES='$(BENCHES)' tools/scripts/bench
 
-# Renews the pictures in docs/images. That of `compare --cap` runs real servers for about eight minutes.
+# Renews the pictures in docs/images.
 screenshots: build prepare-tests
 	$(TEST_BUILD) RASHOMON_RELEASE=$(CURDIR)/target/release/rashomon RASHOMON_SCREENSHOTS=$(CURDIR)/docs/images \
 		$(CARGO) test --workspace --test end_to_end -- --ignored --test-threads 1 pictures::

@@ -1,4 +1,4 @@
-//! The pictures of the documentation: `make screenshots`. Most show simulated runs, which are always the same.
+//! The pictures of the documentation: `make screenshots`. They show simulated runs, which are always the same.
 
 use std::path::Path;
 
@@ -67,28 +67,6 @@ fn comparison() {
     let arguments = [&["compare"], &folders.each_ref().map(String::as_str)[..], &["--report", page.to_str().unwrap()]];
     assert_eq!(run_rashomon(&arguments.concat()).code, Some(1), "three-phase commit does not survive partitions");
     take("comparison", 1060, &page);
-}
-
-/// Takes about eight minutes, because the servers are real.
-#[test]
-#[ignore = "takes a screenshot for the docs: run make screenshots"]
-fn cap() {
-    const SYSTEMS: [&str; 8] = [
-        "raft",
-        "etcd",
-        "etcd+reads=serializable",
-        "zookeeper+reads=quorum",
-        "zookeeper+reads=plain",
-        "redis-sentinel",
-        "redis-sentinel+min_replicas=1",
-        "redis-cluster",
-    ];
-    let folder = tempfile::tempdir().unwrap();
-    let page = folder.path().join("cap.html");
-    let out = folder.path().join("results");
-    let options = ["compare", "--cap", "--out", out.to_str().unwrap(), "--report", page.to_str().unwrap()];
-    run_rashomon(&[&options[..], &SYSTEMS].concat()).expect_code(1);
-    take("cap", 600, &page);
 }
 
 /// A picture of the first part of a page.
