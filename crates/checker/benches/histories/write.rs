@@ -41,7 +41,7 @@ pub(crate) fn write_registers(path: &Path, history: &[Operation<Call, Returned>]
             None => Json::Null,
             Some(Returned::Value(value)) => json!({"value": value}),
             Some(Returned::Swapped) => json!({"ok": true}),
-            Some(Returned::NotSwapped { current }) => json!({"ok": false, "current": current}),
+            Some(Returned::NotSwapped { .. }) => json!({"ok": false}),
             Some(_) => json!({}),
         };
         (input, output)
