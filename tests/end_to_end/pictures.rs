@@ -36,7 +36,7 @@ const NIGHTS: [&str; 9] = ["1900", "700", "100", "2200", "800", "1000", "2600", 
 #[test]
 #[ignore = "takes a screenshot for the docs: run make screenshots"]
 fn report() {
-    let run = Run::of("raft --simulate --bug RR-01 --seed 5");
+    let run = Run::of("raft --simulate --bug RR-01 --seed 11");
     run.expect_verdict("invalid", 1);
     let mut browser = Browser::start().expect("a browser");
     open(&mut browser, &run.folder().join("report.html"));
@@ -58,7 +58,7 @@ fn campaign() {
 #[ignore = "takes a screenshot for the docs: run make screenshots"]
 fn comparison() {
     const OPTIONS: &str = "txn --simulate --workload bank --nemesis partition,kill --fault-duration 2s --fault-gap 1s --time-limit 20s \
-                           --clients 10 --rate 100 --seed 5 --set isolation=serializable --set";
+                           --clients 10 --rate 100 --seed 7 --set isolation=serializable --set";
     let run = |protocol: &str| Run::of(&format!("{OPTIONS} {protocol}"));
     let runs = ["protocol=2pc", "protocol=3pc", "protocol=2pc-raft"].map(run);
     let folders = runs.each_ref().map(|run| run.folder().display().to_string());
