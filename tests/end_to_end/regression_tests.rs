@@ -75,6 +75,20 @@ fn expect_errors_after_changes(project: &Path) {
     run_in(project, &format!("test {TEST} --nemesis none")).expect_error(254, &["--nemesis can't be used"]);
 }
 
+/// The beginning of a kept test of the journal. Its schedule and its script follow.
+const JOURNAL_TEST: &str = "regression = 'set: lost elements'
+    system = './journal.toml'
+    reproduced = { failed = 8, runs = 8 }
+    checks = []
+    [plan]
+    environment = 'virtual-time'
+    workload = 'set'
+    nodes = 1
+    clients = 1
+    rate = 10
+    time_limit_ms = 3000
+    operation_deadline_ms = 1000";
+
 fn journal_project() -> Option<tempfile::TempDir> {
     if !cfg!(target_arch = "x86_64") || !has(&["python3"]) || !has_fuse() {
         return None;
@@ -90,18 +104,7 @@ fn journal_project() -> Option<tempfile::TempDir> {
 fn a_write_between_two_faults_must_be_handled_in_time() {
     let Some(project) = journal_project() else { return };
     let project = project.path();
-    let test = r#"regression = 'set: lost elements'
-        system = './journal.toml'
-        reproduced = { failed = 8, runs = 8 }
-        checks = []
-        [plan]
-        environment = 'virtual-time'
-        workload = 'set'
-        nodes = 1
-        clients = 1
-        rate = 10
-        time_limit_ms = 3000
-        operation_deadline_ms = 1000
+    let test = r#"
         schedule = [
             { at_ms = 100, duration_ms = 100, fault = { kill = { choice = 'one', nodes = [1] } } },
             { at_ms = 2000, duration_ms = 100, fault = { kill = { choice = 'one', nodes = [1] } } },
@@ -113,7 +116,7 @@ fn a_write_between_two_faults_must_be_handled_in_time() {
             '{"at_us":950000,"client":0,"f":"add","key":"s0","value":902}',
         ]
         final_reads = ['{"f":"read","key":"s0","node":1}']"#;
-    fs::write(project.join("kept.toml"), test).unwrap();
+    fs::write(project.join("kept.toml"), JOURNAL_TEST.to_owned() + test).unwrap();
     let server = project.join("server.py");
     let original = fs::read(&server).unwrap();
     let reject = |condition| format!("if {condition}: return self.send_error(409)\n        os.write(");
@@ -133,18 +136,7 @@ fn a_write_between_two_faults_must_be_handled_in_time() {
 fn a_fix_may_refuse_a_write_during_a_fault_that_has_waited_for_an_event() {
     let Some(project) = journal_project() else { return };
     let project = project.path();
-    let test = r#"regression = 'set: lost elements'
-        system = './journal.toml'
-        reproduced = { failed = 8, runs = 8 }
-        checks = []
-        [plan]
-        environment = 'virtual-time'
-        workload = 'set'
-        nodes = 1
-        clients = 1
-        rate = 10
-        time_limit_ms = 3000
-        operation_deadline_ms = 1000
+    let test = r#"
         [[plan.schedule]]
         at_ms = 100
         duration_ms = 800
@@ -157,7 +149,7 @@ fn a_fix_may_refuse_a_write_during_a_fault_that_has_waited_for_an_event() {
             '{"at_us":1900000,"client":0,"f":"add","key":"s0","value":902}',
         ]
         final_reads = ['{"f":"read","key":"s0","node":1}']"#;
-    fs::write(project.join("kept.toml"), test).unwrap();
+    fs::write(project.join("kept.toml"), JOURNAL_TEST.to_owned() + test).unwrap();
     let server = project.join("server.py");
     let test = || run_in(project, "test kept.toml --threads 1 --count 3");
     let ignore = "try: os.fsync(journal)\n        except OSError: pass\n        self.respond(True)";
@@ -181,18 +173,7 @@ fn a_fix_may_refuse_a_write_during_a_fault_that_has_waited_for_an_event() {
 fn a_hang_differs_from_a_slow_response_although_the_script_has_ended() {
     let Some(project) = journal_project() else { return };
     let project = project.path();
-    let test = r#"regression = 'set: lost elements'
-        system = './journal.toml'
-        reproduced = { failed = 8, runs = 8 }
-        checks = []
-        [plan]
-        environment = 'virtual-time'
-        workload = 'set'
-        nodes = 1
-        clients = 1
-        rate = 10
-        time_limit_ms = 3000
-        operation_deadline_ms = 1000
+    let test = r#"
         [[plan.schedule]]
         at_ms = 500
         duration_ms = 2000
@@ -204,7 +185,7 @@ fn a_hang_differs_from_a_slow_response_although_the_script_has_ended() {
             '{"at_us":700000,"client":0,"f":"add","key":"s0","value":902}',
         ]
         final_reads = ['{"f":"read","key":"s0","node":1}']"#;
-    fs::write(project.join("kept.toml"), test).unwrap();
+    fs::write(project.join("kept.toml"), JOURNAL_TEST.to_owned() + test).unwrap();
     let server = project.join("server.py");
     let test = || run_in(project, "test kept.toml --threads 1 --count 2");
     // The client gives up before this server does.
