@@ -77,6 +77,10 @@ const TRIAL_MIN: usize = 200_000;
 /// The first trial uses a prefix with 1 / `TRIAL_PART` of the operations.
 const TRIAL_PART: usize = 16;
 
+/// The time of a fast path grows with this power of the length, because long histories don't fit into the CPU cache. In
+/// the benchmark `scaling`, a million operations take 15 to 17 times as long as 100,000.
+const TIME_EXPONENT: f64 = 1.25;
+
 impl<M: Model> Check<'_, '_, M> {
     /// Decides the objects until a budget runs out or one of them is invalid. Which invalid object is reported does not
     /// depend on the threads: it is the first one that a round finds.
@@ -198,8 +202,7 @@ impl<M: Model> Check<'_, '_, M> {
     fn try_rule(&self, part: &Part<'_, M::Call, M::Return>, deadline: Instant) -> Option<ObjectVerdict> {
         let partition = &part.partition;
         let mut length = partition.len() / TRIAL_PART;
-        let mut proven = None;
-        while length < partition.len() {
+        let cutoff = loop {
             let started = Instant::now();
             let cutoff = Cutoff::before_invocation(partition, length as u32);
             let prefix = cutoff.prefix(partition);
@@ -208,21 +211,18 @@ impl<M: Model> Check<'_, '_, M> {
                 FastPath::Invalid(violation) => {
                     return Some(ObjectVerdict::Invalid(Suspicion::Contradiction(violation)));
                 }
-                FastPath::Valid(_) => proven = Some(cutoff),
+                FastPath::Valid(_) => {}
             }
-            // Longer histories take slightly more time per operation, because they don't fit into the CPU cache.
-            let taken = started.elapsed() * 5 / 4;
             let left = deadline.saturating_duration_since(Instant::now());
-            if taken.saturating_mul(TRIAL_PART as u32) <= left && length == partition.len() / TRIAL_PART {
+            let max_length = max_length(length, started.elapsed(), left);
+            if max_length >= partition.len() {
                 return None;
             }
-            let fits = left.as_secs_f64() / taken.max(Duration::from_nanos(1)).as_secs_f64();
-            if fits < 2.0 {
-                break;
+            if max_length < 2 * length {
+                break cutoff;
             }
-            length = partition.len().min((length as f64 * fits.min(4.0)) as usize);
-        }
-        let cutoff = proven?;
+            length = max_length.min(4 * length);
+        };
         let stuck = cutoff.next_completion(partition)?;
         let reason = Stopped::Late;
         let (completed, _) = cutoff.completed(partition);
@@ -270,4 +270,10 @@ impl<M: Model> Check<'_, '_, M> {
 
 fn positions<C, R>(part: &Part<'_, C, R>, indices: &[u32]) -> Vec<usize> {
     indices.iter().map(|index| part.position(*index)).collect()
+}
+
+/// Estimates how many operations a fast path can check in the time that is `left`, if it has `taken` this long for `length`.
+fn max_length(length: usize, taken: Duration, left: Duration) -> usize {
+    let time_ratio = left.as_secs_f64() / taken.max(Duration::from_nanos(1)).as_secs_f64();
+    (length as f64 * time_ratio.powf(1.0 / TIME_EXPONENT)) as usize
 }

@@ -3,7 +3,7 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::budget::{Budget, Pace, Stopped};
+use crate::budget::{Budget, Pace, Stopped, Watch};
 use crate::model::{Model, Observed};
 use crate::operation::{Entry, Partition};
 
@@ -12,6 +12,9 @@ pub(super) type OpId = u32;
 
 /// The number of a class. Operations with the same call and the same result are in one class: their steps are equal.
 pub(crate) type ClassId = u32;
+
+/// Number of operations that are sorted between two checks of the clock.
+const SORTED_AT_ONCE: usize = 1 << 17;
 
 pub(super) struct Compiled<'a, C, R> {
     /// The completed operations, ordered by completion.
@@ -74,9 +77,13 @@ impl<'a, C: Eq + std::hash::Hash, R: Eq + std::hash::Hash> Compiled<'a, C, R> {
             assign_classes.push(class);
         }
         drop(class_of);
+        // With a million operations, each of these steps takes tens of milliseconds.
+        let mut watch = Watch::until(budget.deadline);
         compiled.unknown = vec![Vec::new(); compiled.classes.len()];
-        compiled.number(&partition.entries, &assign_classes);
+        watch.check_limits()?;
+        compiled.number(&partition.entries, &assign_classes, &mut watch)?;
         compiled.assign_slots();
+        watch.check_limits()?;
         compiled.drop_unobserved(model, budget)?;
         budget.check_limits(compiled.bytes())?;
         Ok(compiled)
@@ -89,12 +96,24 @@ impl<'a, C: Eq + std::hash::Hash, R: Eq + std::hash::Hash> Compiled<'a, C, R> {
             + self.unknown.capacity() * size_of::<Vec<u32>>()
     }
 
-    fn number(&mut self, entries: &[Entry<'a, C, R>], assign_classes: &[ClassId]) {
+    fn number(
+        &mut self,
+        entries: &[Entry<'a, C, R>],
+        assign_classes: &[ClassId],
+        watch: &mut Watch,
+    ) -> Result<(), Stopped> {
         let mut by_completion: Vec<u32> = (0..entries.len() as u32).collect();
         by_completion.retain(|index| !entries[*index as usize].is_optional());
-        by_completion.sort_by_key(|index| (entries[*index as usize].completed, *index));
+        // A sort can't be interrupted. After the short ones, the long one only has to merge their results.
+        let completion = |index: &u32| (entries[*index as usize].completed, *index);
+        for chunk in by_completion.chunks_mut(SORTED_AT_ONCE) {
+            watch.check_limits()?;
+            chunk.sort_by_key(completion);
+        }
+        by_completion.sort_by_key(completion);
         let mut id_of = vec![0; entries.len()];
         for (id, index) in by_completion.iter().enumerate() {
+            watch.tick()?;
             id_of[*index as usize] = id as OpId;
             let class = assign_classes[*index as usize];
             let is_pure = self.classes[class as usize].is_pure;
@@ -104,6 +123,7 @@ impl<'a, C: Eq + std::hash::Hash, R: Eq + std::hash::Hash> Compiled<'a, C, R> {
         let mut completions =
             by_completion.iter().map(|index| entries[*index as usize].completed).enumerate().peekable();
         for (index, entry) in entries.iter().enumerate() {
+            watch.tick()?;
             while let Some((id, _)) = completions.next_if(|(_, completed)| *completed < entry.invoked) {
                 self.events.push(Event::Complete(id as OpId));
             }
@@ -115,6 +135,7 @@ impl<'a, C: Eq + std::hash::Hash, R: Eq + std::hash::Hash> Compiled<'a, C, R> {
             }
         }
         self.events.extend(completions.map(|(id, _)| Event::Complete(id as OpId)));
+        Ok(())
     }
 
     /// Gives each open operation a slot. The slots of completed operations are used again.

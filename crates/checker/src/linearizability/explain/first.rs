@@ -135,6 +135,11 @@ impl<M: Model> First<'_, '_, M> {
     /// Finds the first violation of one object, which is not linearizable in the prefix `until`.
     fn within(&self, part: usize, contradiction: Suspicion, until: Option<Cutoff>) -> Violation {
         let partition = &self.parts[part].partition;
+        // Sorting and copying a long history takes time, too. It is wasted if the first probe can't follow.
+        let probed_operations = contradiction.operations().iter().max().map_or(0, |index| *index as usize);
+        if self.is_found_by_rule && !self.pace.has_time_for(probed_operations) {
+            return Violation { part, contradiction, until, stuck: None };
+        }
         let completed = |index: &u32| (partition.entries[*index as usize].completed, *index);
         let mut by_completion: Vec<u32> = (0..partition.len() as u32).collect();
         by_completion.retain(|index| {
