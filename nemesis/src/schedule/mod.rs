@@ -65,6 +65,12 @@ impl ScheduledFault {
 }
 
 impl Schedule {
+    /// Whether real servers need a disk that can fail and lose data for any of its faults.
+    #[must_use]
+    pub fn needs_disk(&self) -> bool {
+        self.entries.iter().any(|entry| entry.fault.needs_disk())
+    }
+
     /// The kinds of places at which its faults hold threads, or wait for that.
     pub fn hold_sites(&self) -> impl Iterator<Item = HoldSites> {
         let of_faults = self.entries.iter().filter_map(|entry| match &entry.fault {

@@ -13,6 +13,7 @@ mod pacer;
 mod padded_values;
 mod rejections;
 mod renamed_keys;
+mod silences;
 mod stop;
 mod traffic;
 mod workload_run;

@@ -97,7 +97,7 @@ impl WorkloadRun {
             scripted_reads: plan.script.as_ref().map(|script| script.final_reads.clone()),
             started_at: OnceLock::new(),
             counts: Counts::default(),
-            traffic: Traffic::default(),
+            traffic: Traffic::new(plan),
             last_values: LastValues::default(),
             has_leases: plan.workload.has_leases(),
             rejections: Rejections::default(),

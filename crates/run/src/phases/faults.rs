@@ -72,10 +72,13 @@ impl Run<'_> {
         let long_enough = async move {
             self.reach_time_limit(&delay).await;
             end_faults.request();
-            if plan.works_after_faults()
-                && let Ok(Some(ended_at)) = last_fault_end.await
-            {
-                self.work_after_faults(ended_at.into_std()).await;
+            if plan.works_after_faults() {
+                if let Ok(Some(ended_at)) = last_fault_end.await {
+                    self.work_after_faults(ended_at.into_std()).await;
+                }
+            } else if plan.script.is_none() && plan.schedule.needs_disk() {
+                // Without requests, a server could not show that it responds at the end of a disk fault.
+                let _ = last_fault_end.await;
             }
             if (plan.is_shrunk || plan.script.is_some()) && plan.has_invariants() {
                 // An invariant may wait for work in the background, which had this time in the run that was shrunk.

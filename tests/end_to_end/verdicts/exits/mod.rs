@@ -247,6 +247,27 @@ fn a_server_that_hangs_after_a_disk_fault_is_not_valid() {
 }
 
 #[test]
+fn responses_to_other_requests_do_not_hide_a_hang_after_a_disk_fault() {
+    let cases = [("threads-block-writes", "add"), ("threads-block-reads", "read"), ("threads-block-one-key", "add")];
+    // In real time, this would take more than a minute.
+    for (behavior, operation) in cases.iter().filter(|_| cfg!(target_arch = "x86_64") && has(&[PYTHON]) && has_fuse()) {
+        let project = Project::new(&format!("nodes = 1\nready_s = 15\n{}", process(behavior)));
+        let run = project.with_fault(FULL_DISK, "--simulate --clients 4 --operation-deadline 500ms");
+        run.expect_verdict("unknown", 2);
+        let reason = format!("no response within ready_s to requests like `{operation} ");
+        assert!(run.verdict()["guards"].to_string().contains(&reason), "{behavior}: {}", run.output);
+    }
+}
+
+#[test]
+fn writes_may_wait_for_space_while_reads_work_also_at_the_end_of_a_run() {
+    for time_limit in ["7s", "4s"].iter().filter(|_| cfg!(target_arch = "x86_64") && has(&[PYTHON]) && has_fuse()) {
+        let options = format!("--simulate --clients 4 --rate 60 --operation-deadline 500ms --time-limit {time_limit}");
+        expect_valid(&Project::plain("threads-wait-for-space", "").with_fault(FULL_DISK, &options));
+    }
+}
+
+#[test]
 fn a_server_may_wait_until_its_disk_has_space() {
     for environment in ENVIRONMENTS.iter().filter(|_| has(&[PYTHON]) && has_fuse()) {
         expect_valid(&Project::plain("waits-for-space", "").with_fault(FULL_DISK, environment));

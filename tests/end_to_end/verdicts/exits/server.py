@@ -8,12 +8,13 @@ import subprocess
 import sys
 import time
 import traceback
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from http.server import BaseHTTPRequestHandler, HTTPServer, ThreadingHTTPServer
 
 BEHAVIOR = sys.argv[1]
 STARTED_AT = time.monotonic()
 adds = 0
 is_stuck = False
+failed_keys = []
 
 
 def is_time_to_crash():
@@ -57,11 +58,23 @@ def add(key, element):
         print("can't save:", error, flush=True)
         if BEHAVIOR == "hangs":
             time.sleep(1000)
-        if BEHAVIOR == "waits-for-space":
+        failed_keys.append(key)
+        if BEHAVIOR in ("waits-for-space", "threads-wait-for-space"):
             time.sleep(0.5)
             add(key, element)
         else:
             is_stuck = True
+
+
+def block_after_disk_error(method, key):
+    """As if the first error had left a lock behind that only some requests need."""
+    needs_lock = {
+        "threads-block-writes": method == "POST",
+        "threads-block-reads": method == "GET",
+        "threads-block-one-key": method == "POST" and key in failed_keys[:1],
+    }
+    if failed_keys and needs_lock.get(BEHAVIOR):
+        time.sleep(1000)
 
 
 def etcd_members():
@@ -72,6 +85,7 @@ def etcd_members():
 
 class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
+        block_after_disk_error("GET", self.path)
         if self.path == "/members":
             self.respond(etcd_members())
         else:
@@ -82,6 +96,7 @@ class Handler(BaseHTTPRequestHandler):
         if BEHAVIOR == "forks-for-connections" and adds >= 15:
             # The response fails, as if the client had given up.
             self.connection.shutdown(socket.SHUT_WR)
+        block_after_disk_error("POST", self.path)
         if not is_stuck:
             add(self.path, element)
         self.respond(None)
@@ -142,7 +157,8 @@ if BEHAVIOR == "launcher" and os.fork() != 0:
     time.sleep(2)
     subprocess.run([sys.executable, "-S", "-c", "raise SystemExit(1)"])
     os.wait()
-server = HTTPServer(("", 8000), Handler)
+server_class = ThreadingHTTPServer if BEHAVIOR.startswith("threads-") else HTTPServer
+server = server_class(("", 8000), Handler)
 if BEHAVIOR in ("worker-crashes", "young-worker-crashes", "background-of-master"):
     replace_workers()
 server.serve_forever()

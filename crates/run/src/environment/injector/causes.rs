@@ -8,6 +8,8 @@ use rashomon_sandbox::{Cause, SandboxError};
 
 use super::{Faults, Responsiveness};
 
+const FORCED_RESTART: &str = "killed and restarted after a disk fault";
+
 impl Faults {
     /// Each of these commands replaces the one before it, so the cause ends on all other nodes.
     pub(super) fn report_disturbance(&self, command: &FaultCommand) {
@@ -51,20 +53,20 @@ impl Faults {
     pub(super) fn restart(&mut self, id: NodeId, description: &str) -> Result<(), SandboxError> {
         self.sandbox.node(id)?.start()?;
         let (kind, description) = match self.killed_for_recovery.remove(&id) {
-            None => (NodeEventKind::Restart, description),
+            None => (NodeEventKind::Restart, description.into()),
             Some(Responsiveness::NoHang) => {
-                (NodeEventKind::ForcedRestart, "killed and restarted after a disk fault, although it was still running")
+                (NodeEventKind::ForcedRestart, format!("{FORCED_RESTART}, although it was still running"))
             }
-            Some(Responsiveness::Hang) => (
+            Some(Responsiveness::Hang(missing)) => (
                 NodeEventKind::RestartAfterHang,
-                "killed and restarted after a disk fault: no response within ready_s, although its disk worked again",
+                format!("{FORCED_RESTART}: no response within ready_s to {missing}, although its disk worked again"),
             ),
-            Some(Responsiveness::Unclear) => (
+            Some(Responsiveness::Unclear(missing)) => (
                 NodeEventKind::UnclearRestart,
-                "killed and restarted after a disk fault: no response, but another fault or exit may be the reason",
+                format!("{FORCED_RESTART}: no response to {missing}, but another fault or exit may be the reason"),
             ),
         };
-        self.sandbox.excuses().record(kind, id, description);
+        self.sandbox.excuses().record(kind, id, &description);
         Ok(())
     }
 }

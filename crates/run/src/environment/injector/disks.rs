@@ -82,7 +82,8 @@ impl Faults {
             self.expected_exits.contains(&(*id, Cause::FailingDisk)) && !disks.get(id).copied().is_some_and(is_failing)
         };
         let ending: BTreeSet<NodeId> = self.sandbox.nodes().filter(is_ending).collect();
-        let silent = self.find_hangs(&ending)?;
+        let mut silent = self.find_hangs(&ending)?;
+        self.forget_timeouts_of_other_faults();
         for id in Vec::from_iter(self.sandbox.nodes()) {
             let DiskState { slow_sync_us, sync_error, sync_error_once, full, io_error } =
                 disks.get(&id).copied().unwrap_or_default();
@@ -90,7 +91,7 @@ impl Faults {
             let was_failing = self.expected_exits.contains(&(id, Cause::FailingDisk));
             let ends = ending.contains(&id);
             if ends {
-                self.kill_for_recovery(id, silent.get(&id).copied().unwrap_or(Responsiveness::NoHang))?;
+                self.kill_for_recovery(id, silent.remove(&id).unwrap_or(Responsiveness::NoHang))?;
             } else if fails && !was_failing {
                 self.sandbox.node(id)?.forget_disk_errors();
             }
