@@ -1,12 +1,14 @@
 //! The requests to which a node has stopped responding. A deadlock often blocks only the writes, or only those of one key.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use rashomon_history::{Call, Key, MicroOp};
 
-/// A key or a type of operation is no longer in use if clients don't send it again for this time after a timeout.
-const UNUSED_AFTER: Duration = Duration::from_secs(2);
+/// For this time after a timeout, clients may run into the same problem again.
+const RECENT: Duration = Duration::from_secs(2);
+/// With this many timeouts in a row, a key may be blocked even if new keys work.
+const TIMEOUTS_OF_BLOCKED_KEY: u32 = 3;
 
 /// The requests of the clients of one node that still lack a response.
 #[derive(Default)]
@@ -14,9 +16,17 @@ pub(super) struct Silences {
     by_class: BTreeMap<RequestClass, Silence>,
     /// When any write last got a response.
     write_responded_at: Option<Instant>,
+    /// When a class of reads that seemed blocked last got a response.
+    read_recovered_at: Option<Instant>,
+    /// The same for all other calls.
+    change_recovered_at: Option<Instant>,
+    /// Leaves out reads, because some of them give up early by design.
+    last_timeout: Option<(Call, Instant)>,
+    /// Whether calls also timed out just before the fault, for example in deadlocks of transactions.
+    has_routine_timeouts: bool,
 }
 
-/// A response to one request of a class shows that the others don't hang.
+/// Requests that probably need the same locks.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct RequestClass {
     /// See [`Call::type_name`].
@@ -26,12 +36,10 @@ struct RequestClass {
 
 /// The requests of one class since its last response.
 struct Silence {
+    first_call: Call,
     started_at: Instant,
-    last_call: Call,
     last_sent_at: Instant,
-    /// When the node had last responded to another write, at the time of `last_sent_at`.
-    earlier_write_response: Option<Instant>,
-    has_timed_out: bool,
+    timeouts: u32,
     /// The last timeout, unless a request has followed it.
     idle_since: Option<Instant>,
 }
@@ -39,20 +47,20 @@ struct Silence {
 impl Silences {
     pub(super) fn send(&mut self, call: &Call, now: Instant) {
         for class in classes(call) {
-            let mut silence = Silence::new(call, now);
-            silence.earlier_write_response = self.write_responded_at;
-            if let Some(earlier) = self.by_class.get(&class) {
-                silence.started_at = earlier.started_at;
-                silence.has_timed_out = earlier.has_timed_out;
-            }
-            self.by_class.insert(class, silence);
+            let silence = self.by_class.entry(class).or_insert_with(|| Silence::new(call, now));
+            silence.last_sent_at = now;
+            silence.idle_since = None;
         }
     }
 
     /// Records any outcome but a timeout.
     pub(super) fn respond(&mut self, call: &Call, now: Instant) {
+        let recovered_at = if call.only_reads() { &mut self.read_recovered_at } else { &mut self.change_recovered_at };
         for class in classes(call) {
-            self.by_class.remove(&class);
+            let ended = self.by_class.remove(&class);
+            if ended.is_some_and(|silence| silence.timeouts >= TIMEOUTS_OF_BLOCKED_KEY) {
+                *recovered_at = Some(now);
+            }
         }
         if call.is_write() {
             self.write_responded_at = Some(now);
@@ -62,54 +70,63 @@ impl Silences {
     pub(super) fn time_out(&mut self, call: &Call, now: Instant) {
         for class in classes(call) {
             let silence = self.by_class.entry(class).or_insert_with(|| Silence::new(call, now));
-            silence.has_timed_out = true;
+            silence.timeouts += 1;
             silence.idle_since = Some(now);
+        }
+        if !call.only_reads() {
+            self.last_timeout = Some((call.clone(), now));
         }
     }
 
     /// Keeps only the requests for which a client still waits.
-    pub(super) fn forget_timeouts(&mut self) {
+    pub(super) fn forget_timeouts(&mut self, now: Instant) {
+        self.has_routine_timeouts = self.recent_timeout(now).is_some();
         self.by_class.retain(|_, silence| silence.idle_since.is_none());
+        self.by_class.values_mut().for_each(|silence| silence.timeouts = 0);
     }
 
-    /// A request of the class that has been silent for the longest time, among those that may hang. `since` is the start of the check.
+    /// The oldest request that may hang. `since` is the start of the check.
     pub(super) fn hanging(&self, since: Instant, now: Instant) -> Option<&Call> {
-        let hanging = self.by_class.values().filter(|silence| self.may_hang(silence, since, now));
-        hanging.min_by_key(|silence| silence.started_at).map(|silence| &silence.last_call)
+        // A busy node always has new requests in progress.
+        let old = self.by_class.values().filter(|silence| silence.started_at < since);
+        let hanging = old.filter(|silence| self.may_hang(silence, now));
+        match hanging.min_by_key(|silence| silence.started_at) {
+            Some(silence) => Some(&silence.first_call),
+            None if self.has_routine_timeouts => None,
+            // If one of several workers hangs, each class still gets some responses.
+            None => self.recent_timeout(now),
+        }
     }
 
-    fn may_hang(&self, silence: &Silence, since: Instant, now: Instant) -> bool {
-        // A busy node always has new requests in progress, and some reads give up early by design.
-        let is_old = silence.started_at < since;
-        let has_lost_change = silence.has_timed_out && !silence.last_call.only_reads();
-        if !is_old && !has_lost_change {
-            return false;
+    fn recent_timeout(&self, now: Instant) -> Option<&Call> {
+        let (call, timed_out_at) = self.last_timeout.as_ref()?;
+        (now < *timed_out_at + RECENT).then_some(call)
+    }
+
+    fn may_hang(&self, silence: &Silence, now: Instant) -> bool {
+        let is_in_use = silence.idle_since.is_none_or(|idle_since| now < idle_since + RECENT);
+        if is_in_use {
+            return true;
         }
-        let is_in_use = silence.idle_since.is_none_or(|idle_since| now < idle_since + UNUSED_AFTER);
-        if is_in_use || !silence.last_call.is_write() {
-            return is_in_use;
+        // The workload has moved on, so only later requests for other keys can speak for this one.
+        let is_later = |time: Option<Instant>| time > Some(silence.last_sent_at);
+        let call = &silence.first_call;
+        if call.is_write() && !is_later(self.write_responded_at) {
+            return true;
         }
-        // The workload has moved on, so only the writes to other keys can speak for this one. They don't if they worked before it.
-        let has_later_response = self.write_responded_at > Some(silence.last_sent_at);
-        let was_left_behind = is_old && silence.earlier_write_response >= Some(since);
-        was_left_behind || !has_later_response
+        // A server that has only waited for its disk also serves the keys that seemed blocked, and not only new ones.
+        let recovered_at = if call.only_reads() { self.read_recovered_at } else { self.change_recovered_at };
+        silence.timeouts >= TIMEOUTS_OF_BLOCKED_KEY && !is_later(recovered_at)
     }
 }
 
 impl Silence {
     fn new(call: &Call, now: Instant) -> Self {
-        Self {
-            started_at: now,
-            last_call: call.clone(),
-            last_sent_at: now,
-            earlier_write_response: None,
-            has_timed_out: false,
-            idle_since: None,
-        }
+        Self { first_call: call.clone(), started_at: now, last_sent_at: now, timeouts: 0, idle_since: None }
     }
 }
 
-fn classes(call: &Call) -> impl Iterator<Item = RequestClass> {
+fn classes(call: &Call) -> BTreeSet<RequestClass> {
     let keys = match call {
         // A transaction may read a key whose writes hang.
         Call::Txn { ops } if call.is_write() => {
@@ -118,7 +135,7 @@ fn classes(call: &Call) -> impl Iterator<Item = RequestClass> {
         }
         _ => call.keys(),
     };
-    keys.into_iter().map(|key| RequestClass { type_name: call.type_name().into(), key: key.clone() })
+    keys.into_iter().map(|key| RequestClass { type_name: call.type_name().into(), key: key.clone() }).collect()
 }
 
 #[cfg(test)]
@@ -176,25 +193,33 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_stays_blocked_while_others_work_hangs_also_after_its_last_use() {
-        let mut node = TestNode::new();
-        node.ignores(&write("a"), 5);
-        node.serves(&write("b"), 11);
-        node.ignores(&write("a"), 12);
-        node.serves(&write("b"), 29);
-        assert_eq!(node.hanging(30), Some(write("a")));
-        node.serves(&write("a"), 31);
-        assert_eq!(node.hanging(31), None);
+    fn only_a_key_that_has_recovered_speaks_for_a_blocked_key_that_is_no_longer_used() {
+        for call in [read, write] {
+            let mut node = TestNode::new();
+            for second in [3, 4, 5] {
+                node.ignores(&call("a"), second);
+                node.ignores(&call("b"), second + 1);
+            }
+            // A single timeout can have any reason.
+            node.ignores(&call("new"), 8);
+            node.serves(&call("new"), 11);
+            assert_eq!(node.hanging(30), Some(call("a")));
+            node.serves(&call("b"), 31);
+            assert_eq!(node.hanging(31), None);
+        }
     }
 
     #[test]
-    fn reads_hang_for_as_long_as_they_are_sent() {
-        let mut node = TestNode::new();
-        node.ignores(&read("a"), 5);
-        node.serves(&write("a"), 11);
-        node.ignores(&read("a"), 20);
-        assert_eq!(node.hanging(22), Some(read("a")));
-        assert_eq!(node.hanging(30), None);
+    fn occasional_timeouts_are_a_hang_unless_they_also_preceded_the_fault() {
+        for (fault_starts_at, expected) in [(3, None), (8, Some(write("a")))] {
+            let mut node = TestNode::new();
+            node.ignores(&write("a"), 1);
+            node.silences.forget_timeouts(node.at(fault_starts_at));
+            node.ignores(&write("a"), 11);
+            node.serves(&write("a"), 12);
+            assert_eq!(node.hanging(13), expected);
+            assert_eq!(node.hanging(30), None);
+        }
     }
 
     #[test]
@@ -210,7 +235,7 @@ mod tests {
         let mut node = TestNode::new();
         node.ignores(&write("a"), 1);
         node.silences.send(&write("b"), node.at(3));
-        node.silences.forget_timeouts();
+        node.silences.forget_timeouts(node.at(4));
         assert_eq!(node.hanging(30), Some(write("b")));
     }
 }

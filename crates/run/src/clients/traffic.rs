@@ -121,7 +121,8 @@ impl Traffic {
     /// After this, [`hanging_request`](Self::hanging_request) ignores the timeouts so far.
     pub(crate) fn forget_timeouts(&self) {
         if let Some(mut silences) = self.silences() {
-            silences.values_mut().for_each(Silences::forget_timeouts);
+            let now = Instant::now();
+            silences.values_mut().for_each(|silences| silences.forget_timeouts(now));
         }
     }
 

@@ -92,6 +92,12 @@ impl Excuses {
         })
     }
 
+    /// Whether an active cause may let some requests time out, although it blocks none.
+    #[must_use]
+    pub fn may_delay_requests(&self) -> bool {
+        self.lock().timeline.active_causes().any(|(cause, _)| matches!(cause, Cause::SlowDisk | Cause::Holds))
+    }
+
     /// The time since the node first became ready after its last start; zero before that.
     pub(crate) fn since_first_ready(&self, node: NodeId) -> Duration {
         self.lock().timeline.first_ready_at.get(&node).map_or(Duration::ZERO, Instant::elapsed)

@@ -249,9 +249,10 @@ fn a_server_that_hangs_after_a_disk_fault_is_not_valid() {
 #[test]
 fn responses_to_other_requests_do_not_hide_a_hang_after_a_disk_fault() {
     let cases = [("threads-block-writes", "add"), ("threads-block-reads", "read"), ("threads-block-one-key", "add")];
-    // In real time, this would take more than a minute.
+    // In real time, this would take minutes.
     for (behavior, operation) in cases.iter().filter(|_| cfg!(target_arch = "x86_64") && has(&[PYTHON]) && has_fuse()) {
-        let project = Project::new(&format!("nodes = 1\nready_s = 15\n{}", process(behavior)));
+        // The default of `ready_s` is long enough for the workload to move on to other keys.
+        let project = Project::plain(behavior, "");
         let run = project.with_fault(FULL_DISK, "--simulate --clients 4 --operation-deadline 500ms");
         run.expect_verdict("unknown", 2);
         let reason = format!("no response within ready_s to requests like `{operation} ");

@@ -104,11 +104,11 @@ impl Faults {
             self.sandbox.node(*id)?.disk()?.set_failures(Failures::default());
         }
         let silent = self.wait_for_responses(check, silent.into_keys().collect(), ending, check.limit);
-        let is_disturbed = self.is_disturbed(ending);
-        if !is_disturbed && !silent.is_empty() {
+        let is_unclear = self.is_disturbed(ending) || self.may_be_delayed(&silent);
+        if !is_unclear && !silent.is_empty() {
             self.hang_check = None;
         }
-        let state = if is_disturbed { Responsiveness::Unclear } else { Responsiveness::Hang };
+        let state = if is_unclear { Responsiveness::Unclear } else { Responsiveness::Hang };
         Ok(silent.into_iter().map(|(id, requests)| (id, state(requests))).collect())
     }
 
@@ -120,7 +120,7 @@ impl Faults {
         }
     }
 
-    /// Returns those of `nodes` whose requests still hang after the limit. While the cluster is disturbed, the limit is short.
+    /// Returns those of `nodes` whose requests still hang after the limit. If another fault may be the reason, the limit is short.
     fn wait_for_responses(
         &self,
         check: &HangCheck,
@@ -136,7 +136,7 @@ impl Faults {
             let is_disturbed = self.is_disturbed(ending);
             let hanging = |id: &NodeId| Some((*id, check.hanging_requests(*id, since, is_disturbed)?));
             let silent = BTreeMap::from_iter(nodes.iter().filter_map(hanging));
-            let limit = if is_disturbed { SHORT_WAIT } else { limit };
+            let limit = if is_disturbed || self.may_be_delayed(&silent) { SHORT_WAIT } else { limit };
             if silent.is_empty() || since.elapsed() >= limit {
                 return silent;
             }
@@ -144,6 +144,12 @@ impl Faults {
             check.waiting.notify_waiters();
             std::thread::sleep(POLL_EVERY);
         }
+    }
+
+    /// Whether a fault that only slows servers down can explain these timeouts. It does not explain a total silence.
+    fn may_be_delayed(&self, silent: &BTreeMap<NodeId, HangingRequests>) -> bool {
+        let all_respond = silent.values().all(|requests| matches!(requests, HangingRequests::Like(..)));
+        all_respond && self.sandbox.excuses().may_delay_requests()
     }
 
     /// Whether anything but the ending disk faults may keep a node from responding.
