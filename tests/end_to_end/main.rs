@@ -11,6 +11,7 @@ mod campaign_results;
 mod campaigns;
 mod cases;
 mod clean;
+mod clock_start;
 mod comparison;
 mod compose;
 mod consul;

@@ -18,10 +18,13 @@ use crate::once::once;
 /// The binary under test.
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_rashomon");
 
+/// With this variable, a seed gives the same run in virtual time on every day.
+pub(crate) const FIXED_CLOCK: [(&str, &str); 1] = [("RASHOMON_CLOCK_START", "2027-01-15T08:00:00Z")];
+
 /// A command of the binary. For benchmarks and screenshots, `RASHOMON_RELEASE` names the optimized one.
 pub(crate) fn rashomon(arguments: &[&str]) -> Command {
     let mut command = Command::new(std::env::var_os("RASHOMON_RELEASE").unwrap_or_else(|| BINARY.into()));
-    command.args(arguments);
+    command.args(arguments).envs(FIXED_CLOCK);
     command
 }
 
@@ -160,6 +163,7 @@ impl Run {
     /// Like [`Run::new`], with a command that passes its arguments to `rashomon test`.
     pub(crate) fn by(mut command: Command, arguments: &[&str]) -> Self {
         let results = tempfile::tempdir().expect("room on the disk");
+        command.envs(FIXED_CLOCK);
         Self { output: command.args(arguments).arg("--out").arg(results.path()).finish(), results }
     }
 

@@ -43,7 +43,8 @@ fn a_kept_failure_tests_the_checkout_that_it_is_in() {
     replace_in(&second.join("shop.py"), "print(BANNER,", "time.sleep(0.3); print(BANNER,");
     let test = format!("test {TEST} --threads 1");
     run_in(first, &test).expect_printed(0, &["did not come back", "the chance to miss it is at most 0."]);
-    run_in(second, &test).expect_printed(1, &["was not charged", &format!("rashomon test {TEST} --count 1 --seed")]);
+    run_in(second, &test)
+        .expect_printed(1, &["was not charged", &format!("rashomon test {TEST} --clock-start"), "--count 1 --seed"]);
 
     fs::write(
         second.join("nightly.toml"),

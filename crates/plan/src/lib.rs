@@ -17,6 +17,7 @@
 mod abilities;
 mod access;
 mod client;
+mod clock_start;
 mod cluster;
 mod earlier_data;
 mod fault_settings;
@@ -49,6 +50,7 @@ pub use access::{Access, AccessError, Login, http_client};
 pub use client::{
     Client, ClientConfig, Future, HealthProbe, Membership, NeverPaused, NodeRole, NodeStatus, PauseGate, SharedState,
 };
+pub use clock_start::ClockStart;
 pub use cluster::{Cluster, Host, Layout, SetupCommand, Sizes, StartAction, StartTask};
 pub use earlier_data::EarlierData;
 pub use fault_settings::{FaultSettings, FaultTarget, FaultTrigger};

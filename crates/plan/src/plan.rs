@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Burst, Environment, FaultSettings, Hosts, Installation, Layout, LongRun, Script, Setting, Settings, Simulation,
-    SystemError, SystemRef, TestOptions,
+    Burst, ClockStart, Environment, FaultSettings, Hosts, Installation, Layout, LongRun, Script, Setting, Settings,
+    Simulation, SystemError, SystemRef, TestOptions,
 };
 
 /// The version of the format of `plan.json`. It increases if older versions would misunderstand a plan.
@@ -80,6 +80,9 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     /// The rare behavior of Linux that the servers get; only in virtual time.
     #[serde(rename = "kernel_behavior", default, skip_serializing_if = "KernelBehaviors::is_empty")]
     pub kernel: KernelBehaviors,
+    /// What the wall clock shows at the start; only in virtual time. Without it, that is 2027-01-15 08:00 UTC.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_start: Option<ClockStart>,
     /// The instructions at which threads that wait in a loop let others run. A run in virtual time adds those that it needs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub spin_loops: Vec<String>,
@@ -144,6 +147,7 @@ impl SavedPlan {
             script,
             simulation,
             kernel: self.kernel,
+            clock_start: self.clock_start,
             spin_loops: self.spin_loops,
             max_keys,
             max_calls_per_key: self.max_calls_per_key,
@@ -187,6 +191,7 @@ impl Plan {
             nemesis: Some(self.nemesis.clone()),
             faults: self.faults.clone(),
             kernel: (self.environment == Environment::VirtualTime).then(|| self.kernel.clone()),
+            clock_start: self.clock_start,
             nodes: self.hosts.is_none().then(|| self.nodes - extra_nodes),
             clients: Some(self.clients),
             rate: Some(self.rate),

@@ -19,10 +19,10 @@ pub struct RegressionTest {
 }
 
 impl RegressionTest {
-    /// The seed of the first variation by default. With fixed seeds, the same code always has the same result.
+    /// The seed of the first variation by default. With fixed seeds, the same code has the same result for the same start of the clock.
     pub const FIRST_SEED: u64 = 1;
     /// The options of a run that may be given with a test. Its file has all others.
-    pub const OPTIONS: [&str; 2] = ["set", "binary"];
+    pub const OPTIONS: [&str; 3] = ["set", "binary", "clock-start"];
 
     /// The number of variations that brings the failure back reliably.
     #[must_use]

@@ -19,6 +19,8 @@ pub struct Options {
     pub seed: u64,
     /// The rare behavior of Linux that programs get.
     pub kernel: KernelBehaviors,
+    /// The wall clock at the start, since 1970.
+    pub clock_start: Duration,
     /// Other random choices from some time on.
     pub branch: Option<Branch>,
     /// Ends the run at this time, and leaves its processes stopped and untraced.
@@ -44,12 +46,16 @@ pub struct Options {
 }
 
 impl Options {
+    /// 2027-01-15 08:00 UTC.
+    pub const DEFAULT_CLOCK_START: Duration = Duration::from_secs(1_800_000_000);
+
     /// A run of at most a day, in which a thread may compute for ten seconds.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self {
             seed,
             kernel: KernelBehaviors::default(),
+            clock_start: Self::DEFAULT_CLOCK_START,
             branch: None,
             until: None,
             time_limit: Duration::from_secs(24 * 3600),

@@ -78,6 +78,7 @@ impl TestOptions {
         arguments.add_optional("bug", self.bug.as_ref());
         arguments.append(self.faults.arguments());
         arguments.add_optional("kernel-behavior", self.kernel.as_ref());
+        arguments.add_optional("clock-start", self.clock_start);
         arguments.append(self.long_run.arguments());
         if self.regression_test.is_some() {
             arguments.0.retain(|(name, _)| RegressionTest::OPTIONS.contains(name));
@@ -88,7 +89,9 @@ impl TestOptions {
     /// The shell command that makes the run of this seed.
     #[must_use]
     pub fn command(&self, seed: u64) -> String {
-        let mut arguments = Arguments(self.arguments());
+        // The default depends on the date, and the command must make the same run next year.
+        let clock_start = self.effective_clock_start().unwrap_or_default();
+        let mut arguments = Arguments(Self { clock_start, ..self.clone() }.arguments());
         arguments.add_optional("count", self.regression_test.as_ref().map(|_| 1));
         arguments.add("seed", seed);
         format!("rashomon test {} {arguments}", quote(self.argument()))

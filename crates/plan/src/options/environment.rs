@@ -56,6 +56,7 @@ impl TestOptions {
             Environment::Hosts if self.hosts.is_none() => return impossible("the environment hosts needs --hosts"),
             _ => {}
         }
+        self.effective_clock_start()?;
         let Some((need, option)) = self.unmet_need() else { return Ok(()) };
         let problem = format!("{option} only works {}", need.description());
         impossible(match self.advice() {
@@ -96,6 +97,9 @@ impl TestOptions {
         }
         if self.kernel.is_some() {
             needs.push((Need::VirtualTime, "--kernel-behavior".into()));
+        }
+        if self.clock_start.is_some() {
+            needs.push((Need::VirtualTime, "--clock-start".into()));
         }
         let scheduled = self.exact_faults.iter().filter_map(|fault| fault.when.as_ref());
         for event in faults.when.iter().map(|when| &when.event).chain(scheduled) {

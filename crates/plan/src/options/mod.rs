@@ -14,7 +14,9 @@ use rashomon_core::KernelBehaviors;
 use rashomon_nemesis::{FaultKind, Schedule, ScheduleOptions};
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
-use crate::{Environment, FaultSettings, Hosts, LongRun, PLAN_VERSION, Plan, RegressionTest, Settings, SystemRef};
+use crate::{
+    ClockStart, Environment, FaultSettings, Hosts, LongRun, PLAN_VERSION, Plan, RegressionTest, Settings, SystemRef,
+};
 pub use check::PlanError;
 use check::impossible;
 pub(crate) use command::Arguments;
@@ -50,6 +52,8 @@ pub struct TestOptions {
     pub exact_faults: Vec<FaultInFile>,
     /// The rare behavior of Linux that servers get in virtual time.
     pub kernel: Option<KernelBehaviors>,
+    /// What the wall clock shows at the start of a run in virtual time.
+    pub clock_start: Option<ClockStart>,
     /// The number of servers.
     pub nodes: Option<u16>,
     /// The number of concurrent clients.
@@ -83,6 +87,7 @@ impl TestOptions {
             faults: FaultSettings::default(),
             exact_faults: Vec::new(),
             kernel: None,
+            clock_start: None,
             nodes: None,
             clients: None,
             rate: None,
@@ -120,6 +125,15 @@ impl TestOptions {
                 impossible(format!("{} does not support the workload {workload}; use {known}", self.system.name()))
             }
         }
+    }
+
+    /// The chosen start of the clock, or else the default. `None` outside of virtual time.
+    fn effective_clock_start(&self) -> Result<Option<ClockStart>, PlanError> {
+        if self.environment != Environment::VirtualTime {
+            return Ok(None);
+        }
+        let of_test = self.regression_test.as_ref().and_then(|test| test.plan.clock_start);
+        self.clock_start.or(of_test).map_or_else(ClockStart::by_default, Ok).map(Some)
     }
 
     /// The names of the chosen kinds of faults that must take effect in some run of a series.
@@ -207,6 +221,7 @@ impl TestOptions {
             script: None,
             simulation: None,
             kernel: self.kernel.clone().unwrap_or_default(),
+            clock_start: self.effective_clock_start()?,
             spin_loops: Vec::new(),
             max_keys: None,
             max_calls_per_key: None,

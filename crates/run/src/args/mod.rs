@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use rashomon_plan::{Environment, LongRun, RegressionTest, Settings, SystemRef, TestOptions, similar};
+use rashomon_plan::{ClockStart, Environment, LongRun, RegressionTest, Settings, SystemRef, TestOptions, similar};
 use rashomon_workloads::WorkloadRef;
 use serde::Deserialize;
 
@@ -71,6 +71,12 @@ pub struct RunArgs {
     #[cfg_attr(feature = "clap", arg(long, help_heading = "System", value_name = "NAME=PATH"))]
     #[serde(deserialize_with = "repeated")]
     pub binary: Vec<Program>,
+    /// Date or time at which the clock starts with --simulate, such as 2030-01-31T12:00:00Z [default: 6 to 18 hours from now]
+    ///
+    /// The environment variable `RASHOMON_CLOCK_START` replaces the default.
+    #[cfg_attr(feature = "clap", arg(long, help_heading = "System", value_name = "TIME"))]
+    #[serde(deserialize_with = "parsed")]
+    pub clock_start: Option<ClockStart>,
     /// Continue after the first violation
     ///
     /// This applies to the next runs of --count and --for, and within a run of more than a minute.
@@ -140,6 +146,7 @@ impl RunArgs {
             workload: Some(plan.workload),
             // Each of these kinds must take effect in some variation.
             nemesis: Some(plan.nemesis.clone()),
+            clock_start: self.clock_start,
             regression_test: Some(Arc::new(test)),
             ..TestOptions::new(given.system)
         })
@@ -163,6 +170,7 @@ impl RunArgs {
             bug: self.bug.as_ref().map(|id| self.find_bug(id, &system, systems)).transpose()?,
             workload: self.workload.as_ref().map(|name| find_workload(name, &system)).transpose()?,
             consistency: self.consistency.map(|Level(level)| level),
+            clock_start: self.clock_start,
             nodes: self.nodes,
             clients: self.clients.map(|UpTo(clients)| clients),
             rate: self.rate,

@@ -5,7 +5,9 @@ use std::fs;
 use std::path::{self, Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
-use rashomon_plan::{PLAN_VERSION, Plan, RegressionTest, SavedPlan, Settings, SystemRef, split_version};
+use rashomon_plan::{
+    ClockStart, Environment, PLAN_VERSION, Plan, RegressionTest, SavedPlan, Settings, SystemRef, split_version,
+};
 use serde_json::{Map, Value};
 
 use super::{CALL_LISTS, Check, RegressionFile, checks, is_path, roles};
@@ -121,6 +123,10 @@ fn with_system(saved: SavedPlan, system: SystemRef, overrides: &Overrides) -> Re
     }
     plan.settings = plan.settings.complete(plan.system.name(), &plan.system.settings())?;
     plan.programs.extend(overrides.programs.clone());
+    if plan.environment == Environment::VirtualTime && plan.clock_start.is_none() {
+        // The certificates of the current checkout may be much newer than the test.
+        plan.clock_start = Some(ClockStart::by_default()?);
+    }
     plan.nemesis = plan.schedule.kinds().into_iter().collect();
     let triggers = plan.simulation.iter().flat_map(|simulation| &simulation.triggers);
     for kind in Vec::from_iter(triggers.map(|trigger| trigger.kind)) {

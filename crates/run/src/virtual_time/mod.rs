@@ -29,7 +29,7 @@ use jiff::Timestamp;
 use rashomon_binary::{CodeCache, Coverage};
 use rashomon_command::{OpenedFiles, OpenedPath, observe_children};
 use rashomon_core::{HoldSites, NodeId, Time};
-use rashomon_plan::Plan;
+use rashomon_plan::{ClockStart, Plan};
 use rashomon_supervisor::{Branch, Ending, HeldThread, Options, Report, RunHash, Trace};
 
 use crate::phases::{Observations, ObservedRun};
@@ -125,7 +125,9 @@ pub(crate) fn simulate(
         report;
     let rejected = Some(rejected.join(", ")).filter(|calls| !calls.is_empty());
     let hint = rejected.iter().map(|calls| format!("\nthese system calls failed because of virtual time: {calls}"));
-    let hint = String::from_iter(hint);
+    // Certificates, tokens and licenses are only valid for some time.
+    let clock = plan.clock_start.map(|start| format!("\nthe virtual clock started at {start} (see --clock-start)"));
+    let hint = String::from_iter(hint.chain(clock));
     let mut observations = match ending {
         Ending::Exited { status: 0 } => {
             serde_json::from_str(&observations).context("reading the results of the controller")?
@@ -236,6 +238,7 @@ fn supervisor_command(children: &ChildRuns, plan: &Plan, options: &RunOptions, f
         restart: children.restart.clone(),
         options: Options {
             kernel: plan.kernel.clone(),
+            clock_start: plan.clock_start.map_or(Options::DEFAULT_CLOCK_START, ClockStart::unix_time),
             branch: options.branch,
             until: options.until,
             time_limit: Duration::from_millis(plan.time_limit_ms) * 2 + EXTRA_TIME,

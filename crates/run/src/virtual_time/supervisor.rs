@@ -9,6 +9,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result};
 use nix::unistd::{Whence, lseek};
+use rashomon_plan::ClockStart;
 use rashomon_sandbox::{Entered, enter_for_supervisor};
 use rashomon_supervisor::{Core, Ending, Options, PrivateFiles};
 use serde::{Deserialize, Serialize};
@@ -28,8 +29,8 @@ pub(super) const FIXED_VARIABLES: [(&str, &str); 6] = [
     ("TZ", "UTC"),
     ("LANG", "C.UTF-8"),
 ];
-/// Without these, programs use the fixed locale, and the folders of their node.
-pub(super) const REMOVED_VARIABLES: [&str; 4] = ["TMPDIR", "LANGUAGE", "LC_ALL", "LC_CTYPE"];
+/// Without these, programs use the fixed locale, and the folders of their node. The plan has the start of the clock.
+pub(super) const REMOVED_VARIABLES: [&str; 5] = ["TMPDIR", "LANGUAGE", "LC_ALL", "LC_CTYPE", ClockStart::VARIABLE];
 
 /// What the supervisor gets on standard input.
 #[derive(Serialize, Deserialize)]

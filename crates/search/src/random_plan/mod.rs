@@ -38,7 +38,8 @@ pub(crate) use variation::variation;
 pub fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
     options.check()?;
     if let Some(test) = &options.regression_test {
-        return Ok(Plan { command: Some(options.command(seed)), ..variation(&test.plan, seed) });
+        let clock_start = options.clock_start.or(test.plan.clock_start);
+        return Ok(Plan { command: Some(options.command(seed)), clock_start, ..variation(&test.plan, seed) });
     }
     match options.environment {
         Environment::Simulation => simulation_plan(options, seed),
@@ -127,6 +128,7 @@ fn simulation_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
         script: None,
         simulation: Some(Simulation { network, disk, consensus, traffic, worst_majority, tuning, triggers, batch_us }),
         kernel: rashomon_core::KernelBehaviors::default(),
+        clock_start: None,
         spin_loops: Vec::new(),
         max_keys: None,
         max_calls_per_key: None,

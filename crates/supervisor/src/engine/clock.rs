@@ -31,8 +31,6 @@ pub(super) const ZERO_TIMEOUT: u64 = CLOCK_ADDRESS + 64;
 pub(super) const SCRATCH: u64 = CLOCK_ADDRESS + 128;
 /// The monotonic clock at the start. Some programs take 0 for "never".
 pub(super) const START: Time = Time(1_000_000_000_000);
-/// The wall clock at the start, 2027-01-15 08:00 UTC, in nanoseconds since 1970.
-const WALL_START_NS: i64 = 1_800_000_000_000_000_000;
 
 /// How often a thread may read the time before it must yield.
 const READS_BEFORE_YIELD: u64 = 2000;
@@ -96,7 +94,7 @@ impl Supervisor {
 
     /// The wall clock of a host minus the monotonic clock.
     pub(super) fn wall_offset_ns(&self, host: HostId) -> i64 {
-        let offset = WALL_START_NS - START.0.cast_signed();
+        let offset = nanoseconds(self.options.clock_start).cast_signed() - START.0.cast_signed();
         let correct_wall_ns = offset + self.clock.now.0.cast_signed();
         offset.saturating_add(self.host(host).clock.ahead_at(correct_wall_ns))
     }

@@ -146,9 +146,11 @@ impl VirtualMetadata {
             status.id.inode = self.virtual_inode(file);
         }
 
+        // A disk keeps virtual times itself. They may happen to equal the real time.
+        let is_on_disk = libc::minor(status.id.device) >= FIRST_DISK;
         // Other times of stored files are older than the run, or a program has set them. A socket may have any time.
         let real_run = self.real_run();
-        let differs_between_runs = |time: Timestamp| !is_stored || real_run.contains(&time);
+        let differs_between_runs = |time: Timestamp| !is_stored || (!is_on_disk && real_run.contains(&time));
         if differs_between_runs(status.modified) {
             status.modified = self.times_of(file, now).modified.into();
         }
@@ -158,8 +160,7 @@ impl VirtualMetadata {
         if status.created.is_some_and(differs_between_runs) {
             status.created = Some(self.times_of(file, now).created.into());
         }
-        // A disk keeps virtual times itself. Any process of the machine may have read the other files.
-        let is_on_disk = libc::minor(status.id.device) >= FIRST_DISK;
+        // Any process of the machine may have read the other files.
         if !is_on_disk {
             status.accessed = self.times.get(&file).map_or(status.modified, |times| times.accessed);
         }
