@@ -40,7 +40,9 @@ pub use fault_type::{
 };
 pub use faults::{Fault, FaultCommand, FaultKind};
 pub use grudge::{Direction, Grudge};
-pub use runner::{EffectObserver, EventPoll, EventSource, FaultInjector, InjectError, Nemesis, NoEffect};
+pub use runner::{
+    EffectObserver, EventPoll, EventSource, FaultInjector, InjectError, LocalFuture, Nemesis, NoEffect, StallCheck,
+};
 pub use schedule::{
     ExactFault, ExactTargets, RangeMs, Retarget, Schedule, ScheduleError, ScheduleOptions, ScheduledFault, Step,
     StepKind, Storms,

@@ -12,11 +12,11 @@ use rashomon_command::masked;
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{FaultTarget, Plan};
 use rashomon_report::{comparison_page, comparison_table};
+use rashomon_run::ChildProcess;
 use rashomon_run::args::{Length, Millis, RunArgs};
 use rashomon_run::process::ChildRuns;
 use rashomon_run::results::saved_runs::SavedRuns;
 use rashomon_run::results::{check_page, write_page};
-use rashomon_run::{CheckedRun, ChildProcess};
 use rashomon_search::{Comparison, Limits, RunRecord, RunStatus, compared_plan, comparison_verdict, run_series};
 
 use crate::cli::given_options::GivenOptions;
@@ -92,9 +92,8 @@ impl CompareArgs {
         let folders = Vec::from_iter(self.what.iter().map(Path::new));
         let runs = self.show(&folders, &self.out)?;
         let records = runs.compared(|_| None).into_iter().map(|run| {
-            let checked = CheckedRun::of_verdict(run.verdict.clone());
             // The verdict does not depend on the seed.
-            Some(RunRecord::of_checked(0, &checked))
+            Some(RunRecord::of_verdict(0, run.verdict))
         });
         Ok(exit::of_verdict(comparison_verdict(&Vec::from_iter(records)), self.fail_on_unknown))
     }

@@ -105,6 +105,7 @@ fn the_sandbox_does_not_depend_on_the_harness() {
 #[test]
 fn plans_and_verdicts_need_no_code_that_runs_or_shows_them() {
     assert_builds_without("crates/plan", &["crates/sandbox", "crates/supervisor", "crates/disk", "crates/report"]);
+    assert_builds_without("crates/rules", &["crates/sandbox", "crates/description", "crates/report"]);
     assert_builds_without("crates/verdict", &["crates/plan", "crates/report"]);
 }
 

@@ -13,17 +13,11 @@ fn odd(more: &[&str]) -> Run {
     Run::new(&[&["tests/end_to_end/odd_server.toml"], &SHORT[..], more].concat())
 }
 
-/// The guard with this name: whether it held, and its detail.
-fn guard(verdict: &Value, name: &str) -> (bool, String) {
-    let guards = verdict["guards"].as_array().unwrap();
-    let guard = guards.iter().find(|guard| guard["name"] == name).unwrap_or_else(|| panic!("{guards:?}"));
-    (guard["held"].as_bool().unwrap(), guard["detail"].as_str().unwrap().to_owned())
-}
-
 #[track_caller]
 fn expect_invalid_response(run: &Run, expected: &[&str]) {
-    let (is_held, detail) = guard(&run.verdict(), "all responses were valid");
-    assert!(!is_held);
+    let verdict = run.verdict();
+    let mut problems = verdict["trust_problems"].as_array().unwrap().iter();
+    let detail = problems.find(|problem| problem["kind"] == "invalid-response").unwrap()["detail"].as_str().unwrap();
     for expected in expected {
         assert!(detail.contains(expected), "should say {expected:?}: {detail}");
     }

@@ -95,7 +95,7 @@ fn a_run_with_too_few_operations_is_unknown() {
     let run = Run::of("raft --rate 2 --clients 1 --nemesis none --time-limit 2s");
     run.expect_verdict("unknown", 2);
     let reason = run.verdict()["reason"].as_str().unwrap().to_owned();
-    assert!(reason.contains("enough operations succeeded"), "{reason}");
+    assert!(reason.contains("too few successful operations"), "{reason}");
 }
 
 #[test]

@@ -52,7 +52,7 @@ fn a_valid_swarm_keeps_only_its_summary() {
         let swarm = Run::in_virtual_time(&format!(
             "redis --nemesis kill,hold --fault-when kill=after-response {SMALL} --count 2 --json"
         ));
-        swarm.output.expect_printed(0, &[r#""count":2"#, r#""idle":0"#]);
+        swarm.output.expect_printed(0, &[r#""count":2"#, r#""thin":0"#]);
         assert_eq!(
             read_json(&swarm.folder().join("summary.json")),
             swarm.output.stdout.parse::<serde_json::Value>().unwrap()

@@ -147,6 +147,7 @@ fn a_server_that_drops_one_kind_of_request_is_reported_and_a_slow_one_is_not() {
             let mut plan = random_plan(&options, seed).unwrap();
             plan.settings = plan.settings.with("flaw", flaw);
             run_simulated::<FlawedStore>(&plan, false)
+                .observed
                 .server_checks
                 .into_iter()
                 .flat_map(|check| check.anomalies)

@@ -51,7 +51,7 @@ fn problem(expected: &Expected, plan: &Plan) -> Option<String> {
     match expected {
         Expected::Valid => {
             let run = simulate(plan);
-            let has_passed = run.details.unwrap().run.verdict().unwrap().passed_all_checks();
+            let has_passed = rashomon_rules::RunVerdict::of(&run.details.unwrap().run).unwrap().passed_all_checks();
             (!has_passed)
                 .then(|| format!("it should be valid: {:?}", (Violation::of(&run.verdict), run.verdict.reason)))
         }

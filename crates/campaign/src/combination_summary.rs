@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rashomon_report::describe::counted;
 use rashomon_report::statistics::{FaultCounts, OutcomeCounts};
-use rashomon_report::{Failure, KnownKind, LostWrites, Verdict};
+use rashomon_report::{Failure, KnownKind, LostWrites, Untrusted, Verdict};
 use rashomon_search::{Finding, KnownFindings, Occurrences, PropertyCounts, RunCounts, RunRecord, SeriesSummary};
 use serde::{Deserialize, Serialize};
 
@@ -50,9 +50,9 @@ pub struct CombinationSummary {
     /// The faults of all runs, by kind.
     #[serde(default)]
     pub faults: BTreeMap<String, FaultCounts>,
-    /// The conditions that made runs unknown, by name.
+    /// The runs whose observation was broken, by the kind of problem.
     #[serde(default)]
-    pub failed_guards: BTreeMap<String, Occurrences>,
+    pub trust_problems: BTreeMap<Untrusted, Occurrences>,
     /// One sentence for each thing that the runs did not test.
     #[serde(default)]
     pub not_tested: Vec<String>,
@@ -104,7 +104,7 @@ impl CombinationSummary {
             code: records.coverage(combination).map(|coverage| coverage.summary().clone()),
             operations: series.operations,
             faults: series.faults,
-            failed_guards: series.failed_guards,
+            trust_problems: series.trust_problems,
             findings: series.findings,
             seconds: series.seconds,
         };
@@ -165,17 +165,14 @@ impl CombinationSummary {
             if self.faults.is_empty() { "none".into() } else { Vec::from_iter(faults).join(", ") + " took effect" };
         let mut rows = vec![("operations", format!("{ok} ok, {fail} fail, {info} info")), ("faults", faults)];
         rows.extend(self.code.as_ref().map(|code| ("code", code.reached())));
-        for (name, Occurrences { runs, seed, text }) in &self.failed_guards {
-            rows.push((
-                "not met",
-                format!("the condition {name:?}, in {} (seed {seed}: {text})", counted(*runs as usize, "run")),
-            ));
+        for (kind, Occurrences { runs, seed, text }) in &self.trust_problems {
+            rows.push(("untrusted", format!("{kind}, in {} (seed {seed}: {text})", counted(*runs as usize, "run"))));
         }
-        // Nobody relies on a failed series to be complete, and it may have ended early.
-        if self.outcome != Outcome::Violation && !self.never_observed.is_empty() {
-            rows.push(("never seen", self.never_observed.join(", ")));
-        }
-        if self.outcome != Outcome::Violation {
+        // A search that has ended at its first finding was not meant to be complete.
+        if self.outcome != Outcome::Violation || self.runs.not_run == 0 {
+            if !self.never_observed.is_empty() {
+                rows.push(("never seen", self.never_observed.join(", ")));
+            }
             rows.extend(self.code.as_ref().and_then(CodeSummary::unreached).map(|parts| ("never ran", parts)));
         }
         rows.extend(self.not_tested.iter().map(|gap| ("not tested", gap.clone())));
@@ -197,7 +194,7 @@ fn series(
         }
     }
     series.mark_known(known);
-    series.requested_faults.clone_from(&combination.requested_faults);
+    series.require_faults(&combination.requested_faults);
     let left = combination.count.saturating_sub(series.runs.finished());
     series.runs.not_run = match stopped {
         _ if !combination.is_timed => left,
@@ -233,8 +230,9 @@ fn first_failure<'a>(
     let with = |status| records.of(combination).filter(move |run| counted_as(run, combination, known) == status);
     let error = with(RunStatus::Error).next().filter(|_| outcome == Outcome::Error);
     let violation = with(RunStatus::Invalid).find(|run| known.fails(run));
-    let idle = with(RunStatus::Idle).next().filter(|_| outcome == Outcome::Unknown);
-    error.or(violation).or(with(RunStatus::Unknown).next()).or(idle)
+    let untrusted = with(RunStatus::Unknown).find(|run| !run.is_thin());
+    let thin = if outcome == Outcome::Unknown { with(RunStatus::Unknown).next() } else { None };
+    error.or(violation).or(untrusted).or(thin)
 }
 
 /// The status of a run for its combination.

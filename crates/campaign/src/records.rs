@@ -61,7 +61,7 @@ impl Records {
             None => true,
             Some(RunStatus::Invalid) => false,
             Some(RunStatus::Error) => record.outcome != RunStatus::Error,
-            Some(RunStatus::Valid | RunStatus::Unknown | RunStatus::Idle) => record.outcome == RunStatus::Invalid,
+            Some(RunStatus::Valid | RunStatus::Unknown) => record.outcome == RunStatus::Invalid,
         }
     }
 

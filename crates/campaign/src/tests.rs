@@ -56,7 +56,7 @@ fn summary(expect: Expectation, outcomes: &[RunStatus], text: &str) -> Summary {
 
 #[test]
 fn the_outcome_follows_from_the_runs_and_the_expected_verdict() {
-    use RunStatus::{Error, Idle, Invalid, Unknown, Valid};
+    use RunStatus::{Error, Invalid, Unknown, Valid};
     let outcome = |expect, outcomes: &[RunStatus]| summary(expect, outcomes, "").outcome;
     let [valid, invalid, any] = Expectation::ALL;
     assert_eq!(outcome(valid, &[Valid, Valid, Valid]), Outcome::Passed);
@@ -67,9 +67,6 @@ fn the_outcome_follows_from_the_runs_and_the_expected_verdict() {
         assert_eq!(outcome(expect, &[Invalid, Invalid]), Outcome::Error, "a run is missing");
         assert_eq!(outcome(expect, &[Invalid, Error, Invalid]), Outcome::Error);
     }
-    assert_eq!(outcome(valid, &[Idle, Valid, Valid]), Outcome::Passed);
-    assert_eq!(outcome(valid, &[Idle, Valid, Idle]), Outcome::Unknown, "most runs are idle");
-    assert_eq!(outcome(valid, &[Idle, Idle, Idle]), Outcome::Unknown, "nothing was checked");
     assert_eq!(outcome(invalid, &[Valid, Invalid, Valid]), Outcome::Passed);
     assert_eq!(outcome(invalid, &[Valid, Valid, Valid]), Outcome::UnexpectedPass);
     assert_eq!(outcome(invalid, &[Valid, Valid, Unknown]), Outcome::Unknown);
@@ -147,13 +144,11 @@ fn other_shards_do_not_make_up_for_invalid_responses_beside_a_known_finding() {
     let mut plan = plan(Expectation::Valid);
     plan.combinations[0].in_other_shards = 3;
     plan.known.0.push(KnownFinding { signature: "crash".into(), link: "7".into() });
-    let name = "all responses were valid".into();
-    let guard = rashomon_report::Guard { name, held: false, detail: String::new(), is_coverage: false };
     let mut records = Records::default();
     for seed in 7..10 {
         records.add(changed(record(&plan, seed, RunStatus::Invalid, ""), |run| {
             run.kind = Some("crash".into());
-            run.failed_guards = vec![guard.clone()];
+            run.trust_problems = vec![rashomon_report::Untrusted::InvalidResponse.because("<html>")];
         }));
     }
     assert_eq!(Summary::new(&plan, &records, &FailureHistory::default(), None).outcome, Outcome::Unknown);

@@ -46,6 +46,9 @@ pub struct CheckResult {
     /// The losses that a pass may hide. Only runs count them.
     #[serde(default)]
     pub hidden_losses: HiddenLosses,
+    /// Whether it is only `unknown` because the run had nothing for it to check.
+    #[serde(default)]
+    pub lacks_data: bool,
 }
 
 impl CheckResult {
@@ -64,6 +67,7 @@ impl CheckResult {
         if let Some(first) = result.anomalies.first_mut() {
             first.lost_writes = check.damage().and_then(lost_writes);
         }
+        result.lacks_data = check.is_empty();
         result.failures = signatures::history_failures(check, &result);
         result.verified(check.verification.as_ref())
     }
@@ -106,6 +110,7 @@ impl CheckResult {
         let signature = signatures::of_violation(violation);
         Self {
             hidden_losses: HiddenLosses::default(),
+            lacks_data: false,
             failures: vec![Failure { signature, description: summary.clone() }],
             summary: summary.clone(),
             checker: from_outside(violation.check, Verdict::Invalid, reason.clone()),
@@ -156,6 +161,7 @@ impl CheckResult {
             failures,
             anomalies: findings.into_iter().map(anomaly).collect(),
             hidden_losses: HiddenLosses::default(),
+            lacks_data: false,
         })
     }
 
@@ -197,11 +203,6 @@ impl CheckResult {
         )
     }
 
-    /// Whether it is the check of a model of the user, which has no result if no write succeeded.
-    pub fn depends_on_guards(&self) -> bool {
-        self.checker.name == Model::Custom.name()
-    }
-
     fn without_violation(name: &str, method: &str, verdict: Verdict, summary: String, reason: String) -> Self {
         let checker = from_outside(Check::Status, verdict, reason);
         Self {
@@ -210,6 +211,7 @@ impl CheckResult {
             anomalies: Vec::new(),
             failures: Vec::new(),
             hidden_losses: HiddenLosses::default(),
+            lacks_data: false,
         }
     }
 
@@ -221,6 +223,7 @@ impl CheckResult {
             anomalies: Vec::new(),
             failures: Vec::new(),
             hidden_losses: HiddenLosses::default(),
+            lacks_data: false,
         }
     }
 

@@ -46,6 +46,7 @@ pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &
         },
         failures: Vec::new(),
         hidden_losses: HiddenLosses::default(),
+        lacks_data: false,
         anomalies,
     }
 }

@@ -14,8 +14,4 @@ pub enum NodeEventKind {
     Restart,
     /// A running node was killed and started, to help it recover from a fault.
     ForcedRestart,
-    /// The same for a node that did not respond, although its disk worked again. The run can't be valid.
-    RestartAfterHang,
-    /// The same, but another fault or the exit of another node may be why it did not respond.
-    UnclearRestart,
 }

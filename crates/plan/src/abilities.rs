@@ -141,7 +141,7 @@ pub trait Configuration {
         100
     }
 
-    /// Whether the guards ask for fewer operations if the plan has few, as the commands of a tutorial do.
+    /// Whether the goals ask for fewer operations if the plan has few, as the commands of a tutorial do.
     fn accepts_small_runs(&self) -> bool {
         false
     }

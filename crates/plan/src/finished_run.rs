@@ -1,13 +1,14 @@
-//! The record of a finished run, real or simulated. [`FinishedRun::verdict`] decides what it shows.
+//! The record of a finished run, real or simulated. The crate `rashomon-rules` decides what it shows.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use rashomon_core::{NodeId, Time};
 use rashomon_history::{Call, History, Operation};
 use rashomon_verdict::lamport::Lamport;
-use rashomon_verdict::{Gap, Guard, Leadership, NodeEvent, PropertyResult};
+use rashomon_verdict::{Goal, Leadership, NodeEvent, PropertyResult, TrustProblem};
 
-use crate::{CheckResult, FinalState, MissedFiles, Plan, Streamed, Violation};
+use crate::{CheckResult, FinalState, NotRecovered, Plan, Stall, Streamed, UnrepeatedRequest, Violation};
 
 /// Everything that was observed in a run, before its history is checked. What an environment does not observe keeps its
 /// value from [`FinishedRun::new`].
@@ -16,6 +17,29 @@ pub struct FinishedRun {
     pub plan: Plan,
     /// The operations of the clients, and the events of the faults.
     pub history: History,
+    /// What the history does not show.
+    pub observed: Observations,
+    /// The results for a history that is too long for memory. `history` is then an excerpt with all faults.
+    pub streamed: Option<Streamed>,
+
+    // Only in simulated runs.
+    /// The first wrong request or response. It only counts if the run shows no other violation, since the harm to a client is
+    /// easier to understand.
+    pub wrong_exchange: Option<Violation>,
+    /// The simulated time at which the run ended.
+    pub ended_at: Time,
+    /// The final reads that the workload makes at each node, even if the run ended before them.
+    pub planned_final_reads: Vec<Call>,
+    /// The error codes in all responses.
+    pub error_codes: BTreeSet<String>,
+    /// The messages between the nodes, if the run was traced.
+    pub lamport: Option<Lamport>,
+}
+
+/// What was observed at the servers. A run of real servers saves it as `observations.json`.
+#[derive(Default, serde::Serialize, serde::Deserialize)]
+#[serde(default)]
+pub struct Observations {
     /// By process: the number of its client.
     pub clients: Vec<u64>,
     /// When the clients and the schedule of faults started.
@@ -36,14 +60,16 @@ pub struct FinishedRun {
     pub is_interrupted: bool,
     /// When the run was ended early because of a violation.
     pub stopped_at: Option<Time>,
-    /// The results for a history that is too long for memory. `history` is then an excerpt with all faults.
-    pub streamed: Option<Streamed>,
     /// Why the harness could not continue.
     pub harness_error: Option<String>,
     /// Followers, replicas and old keys after the recovery.
     pub final_state: FinalState,
     /// Why the cluster did not recover.
-    pub recovery_error: Option<String>,
+    pub not_recovered: Option<NotRecovered>,
+    /// The requests that made no progress while no fault was active.
+    pub stalls: Vec<Stall>,
+    /// Of the requests that may have stalled but could not be sent again, the one with the most timeouts.
+    pub unrepeated_request: Option<UnrepeatedRequest>,
     /// Servers that ended by themselves, each with what is known about it.
     pub unexpected_exits: Vec<String>,
     /// The exits that are not reported as crashes, and the restarts that the harness made.
@@ -66,19 +92,21 @@ pub struct FinishedRun {
     pub is_untraced: bool,
     /// What assertions and test commands have shown.
     pub programs: ProgramResults,
+}
 
-    // Only in simulated runs.
-    /// The first wrong request or response. It only counts if the run shows no other violation, since the harm to a client is
-    /// easier to understand.
-    pub wrong_exchange: Option<Violation>,
-    /// The simulated time at which the run ended.
-    pub ended_at: Time,
-    /// The final reads that the workload makes at each node, even if the run ended before them.
-    pub planned_final_reads: Vec<Call>,
-    /// The error codes in all responses.
-    pub error_codes: BTreeSet<String>,
-    /// The messages between the nodes, if the run was traced.
-    pub lamport: Option<Lamport>,
+/// What a node has written outside of its data folder after it had started.
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+pub struct MissedFiles {
+    /// Its number.
+    pub node: NodeId,
+    /// Some of the files, as the node names them.
+    pub examples: Vec<PathBuf>,
+    /// One that the node opened for reading after a power loss.
+    pub data: Option<PathBuf>,
+    /// The same, but it may be a log, a lock or shared memory, or the node has only looked for its name.
+    pub possible_data: Option<PathBuf>,
+    /// Whether the node has synced a file in its data folder since the workload began.
+    pub has_synced_disk: bool,
 }
 
 /// What the assertions and the test commands of the user have shown.
@@ -88,10 +116,10 @@ pub struct ProgramResults {
     pub checks: Vec<CheckResult>,
     /// One for each assertion and each command.
     pub properties: Vec<PropertyResult>,
-    /// The conditions that they add to those of every run.
-    pub guards: Vec<Guard>,
-    /// What they did not test.
-    pub gaps: Vec<Gap>,
+    /// The goals that they add to those of every run.
+    pub goals: Vec<Goal>,
+    /// Why their results may be wrong or incomplete.
+    pub trust_problems: Vec<TrustProblem>,
     /// Whether any program was built with assertions. Most only name an assertion when they reach it.
     pub has_sdk: bool,
 }
@@ -114,31 +142,9 @@ impl FinishedRun {
         Self {
             plan,
             history,
-            clients: Vec::new(),
-            leaders: Vec::new(),
-            server_checks: Vec::new(),
-            violated_at: None,
-            recovered_after_ms: None,
-            final_reads: (0, 0),
-            is_interrupted: false,
-            stopped_at: None,
+            observed: Observations::default(),
             streamed: None,
-            harness_error: None,
-            final_state: FinalState::default(),
-            recovery_error: None,
-            unexpected_exits: Vec::new(),
-            exits_and_restarts: Vec::new(),
-            failed_helpers: Vec::new(),
-            ignored_options: Vec::new(),
-            unreadable_code: Vec::new(),
-            idle_nodes: Vec::new(),
-            missed_files: Vec::new(),
-            bypassed_nodes: Vec::new(),
-            damaged_nodes: Vec::new(),
-            is_untraced: false,
-            programs: ProgramResults::default(),
             wrong_exchange: None,
-            clients_started_at: Time::ZERO,
             ended_at: Time::ZERO,
             planned_final_reads: Vec::new(),
             error_codes: BTreeSet::new(),
@@ -153,7 +159,8 @@ impl FinishedRun {
     }
 
     /// The operations that show what kinds of operations there were: all, or the sample of a long run.
-    pub(crate) fn sample(&self) -> &[Operation] {
+    #[must_use]
+    pub fn sample(&self) -> &[Operation] {
         self.streamed.as_ref().map_or(self.operations(), |streamed| &streamed.sample)
     }
 }

@@ -25,6 +25,7 @@ mod final_state;
 mod finished_run;
 mod host_driver;
 mod hosts;
+mod liveness;
 mod load;
 mod locks;
 mod long_run;
@@ -40,7 +41,6 @@ mod simulation_settings;
 mod system;
 mod test_commands;
 mod text;
-mod verdict;
 
 pub use abilities::{
     Abilities, Administration, Configuration, Definition, DynamicMembership, FaultSteps, FinalReads, Guarantees,
@@ -55,9 +55,10 @@ pub use cluster::{Cluster, Host, Layout, SetupCommand, Sizes, StartAction, Start
 pub use earlier_data::EarlierData;
 pub use fault_settings::{FaultSettings, FaultTarget, FaultTrigger};
 pub use final_state::{Divergence, FinalState};
-pub use finished_run::{DamagedNode, FinishedRun, ProgramResults};
+pub use finished_run::{DamagedNode, FinishedRun, MissedFiles, Observations, ProgramResults};
 pub use host_driver::{Driver, DriverKind, InvalidName, SshServer, TargetName};
 pub use hosts::{HostCommands, Hosts};
+pub use liveness::{NotRecovered, Stall, StallExcuse, StalledRequests, Symptom, UnrepeatedRequest};
 pub use load::{AFTER_LAST_FAULT_MS, Burst, VALUE_BYTES, max_value_bytes, values_per_read};
 pub use locks::LockSettings;
 pub use long_run::LongRun;
@@ -76,4 +77,3 @@ pub use simulation_settings::{ConsensusSettings, DiskOptions, NetworkOptions, Si
 pub use system::{ClientSource, System, SystemError, SystemInfo, SystemRef};
 pub use test_commands::{TEST_COMMANDS, TestCommand, TestCommands, TestPhase};
 pub use text::{is_version, parse_duration, similar, split_version, version_in};
-pub use verdict::{MissedFiles, RunVerdict, advice_for_accepted, check_history, min_successes};

@@ -76,7 +76,8 @@ impl Plan {
     }
 
     /// The number of requests within the time limit; zero if the rate is unlimited.
-    pub(crate) fn planned_requests(&self) -> u64 {
+    #[must_use]
+    pub fn planned_requests(&self) -> u64 {
         self.requests_per_period().saturating_mul(self.time_limit_ms) / (PERIOD_SECONDS * 1000)
     }
 

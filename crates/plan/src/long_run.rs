@@ -50,6 +50,8 @@ impl Plan {
     pub fn needs_whole_history(&self) -> bool {
         let rules = self.system.abilities().rules;
         self.workload.runs_programs()
-            || rules.is_some_and(|rules| self.has_invariants() || !rules.guards(self, &[]).is_empty())
+            || rules.is_some_and(|rules| {
+                self.has_invariants() || rules.goals(self, &[]).iter().any(|goal| goal.is_required())
+            })
     }
 }

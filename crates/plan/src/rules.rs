@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use rashomon_history::Operation;
-use rashomon_verdict::{Gap, Guard};
+use rashomon_verdict::{Goal, TrustProblem};
 
 use crate::{CheckResult, ClientConfig, Future, Plan, SystemError};
 
@@ -22,11 +22,13 @@ pub trait Rules {
     /// The results of the invariants that only need the history.
     fn check_operations(&self, plan: &Plan, operations: &[Operation]) -> Vec<CheckResult>;
 
-    /// What must have occurred, in addition to the guards of every run.
-    fn guards(&self, plan: &Plan, operations: &[Operation]) -> Vec<Guard>;
+    /// What must have occurred in addition to the goals of every run, and what the rules could not test.
+    fn goals(&self, _plan: &Plan, _operations: &[Operation]) -> Vec<Goal> {
+        Vec::new()
+    }
 
-    /// What the rules could not test in this history.
-    fn gaps(&self, _plan: &Plan, _operations: &[Operation]) -> Vec<Gap> {
+    /// Why this history may hide violations.
+    fn trust_problems(&self, _plan: &Plan, _operations: &[Operation]) -> Vec<TrustProblem> {
         Vec::new()
     }
 

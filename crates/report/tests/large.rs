@@ -65,7 +65,8 @@ fn long_runs_have_small_reports() {
         log_lines: Vec::new(),
         bisection: None,
         replay: None,
-        guards: Vec::new(),
+        goals: Vec::new(),
+        trust_problems: Vec::new(),
         statistics: Statistics::of(&history, &[]),
     };
     let page = render(&ReportInput {

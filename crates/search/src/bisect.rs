@@ -111,9 +111,9 @@ impl Branches<'_> {
     /// The first time at which the violation has happened.
     fn after_violation(&self) -> Time {
         let run = &self.details.run;
-        let time_limit = run.clients_started_at.plus_micros(run.plan.time_limit_ms * 1000);
+        let time_limit = run.observed.clients_started_at.plus_micros(run.plan.time_limit_ms * 1000);
         let proven_at = witness_times(&self.original.verdict, self.signature).into_iter().max();
-        proven_at.or(run.violated_at).unwrap_or(time_limit).plus_micros(1)
+        proven_at.or(run.observed.violated_at).unwrap_or(time_limit).plus_micros(1)
     }
 
     /// How many branches at this time fail. Only those with the history of the original up to that time count.

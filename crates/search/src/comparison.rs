@@ -42,7 +42,7 @@ impl<F: FnMut(usize) + Send> Strategy for Comparison<F> {
     }
 
     fn observe(&mut self, run: EndedRun) -> ControlFlow<()> {
-        self.records[run.number as usize] = RunRecord::of(&run);
+        self.records[run.number as usize] = run.record();
         ControlFlow::Continue(())
     }
 }

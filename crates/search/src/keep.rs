@@ -188,13 +188,13 @@ impl Keeper<'_> {
 
     /// If too few operations succeed, or no fault takes effect, the run would still be unknown after the fix.
     fn is_reproduced(&self, plan: &Plan, verdict: &VerdictFile) -> bool {
-        let meets_guards = verdict.guards.iter().all(|guard| guard.held || !guard.is_coverage);
+        let meets_goals = !verdict.goals.iter().any(|goal| goal.prevents_pass());
         let has_all_results = verdict.checkers.iter().all(|checker| checker.verdict != Verdict::Unknown);
         // Without the outage, more requests would succeed.
         let mut kinds = verdict.anomalies.iter().filter_map(|anomaly| anomaly.known_kind());
         let has_outage = kinds.any(|kind| matches!(kind, KnownKind::Crash | KnownKind::NoRecovery));
         let sends_requests = plan.script.as_ref().is_none_or(|script| !script.operations.is_empty());
-        let can_pass = sends_requests && (has_outage || (meets_guards && has_all_results));
+        let can_pass = sends_requests && (has_outage || (meets_goals && has_all_results));
         can_pass && has_failure(verdict, &self.failure.signature)
     }
 }

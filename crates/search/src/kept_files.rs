@@ -4,8 +4,7 @@ use std::collections::HashMap;
 
 use rashomon_plan::TestOptions;
 use rashomon_report::{Signature, Verdict, VerdictFile};
-
-use crate::finding::Rank;
+use rashomon_rules::Rank;
 
 /// How many runs keep their files in any case: of each finding, and of the unknown ones.
 const EXAMPLES: usize = 3;
@@ -15,7 +14,7 @@ const EXAMPLES: usize = 3;
 pub(crate) struct KeptFiles {
     by_signature: HashMap<Signature, Examples>,
     unknown: usize,
-    keeps_idle: bool,
+    keeps_thin: bool,
 }
 
 struct Examples {
@@ -27,12 +26,12 @@ struct Examples {
 impl KeptFiles {
     /// Runs in which too little happened are only kept for a regression test: it has no command for a single run.
     pub(crate) fn new(options: &TestOptions) -> Self {
-        Self { keeps_idle: options.regression_test.is_some(), ..Self::default() }
+        Self { keeps_thin: options.regression_test.is_some(), ..Self::default() }
     }
 
     /// Adds a run, and returns whether it keeps its files. The first and the smallest run of each finding always do.
     pub(crate) fn add(&mut self, seed: u64, verdict: &VerdictFile) -> bool {
-        if verdict.verdict == Verdict::Unknown && (self.keeps_idle || !verdict.shows_too_little()) {
+        if verdict.verdict == Verdict::Unknown && (self.keeps_thin || !verdict.shows_too_little()) {
             self.unknown += 1;
             return self.unknown <= EXAMPLES;
         }

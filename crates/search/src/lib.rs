@@ -18,37 +18,27 @@
 
 mod bisect;
 mod comparison;
-mod coverage;
 pub mod detect;
-mod finding;
+mod ended_run;
 pub mod keep;
 mod kept_files;
-mod known;
-mod obscured;
-mod occurrences;
-mod properties;
 mod random_plan;
 mod rate;
-mod record;
 mod sequence;
 mod series;
 pub mod shrink;
-mod summary;
 mod swarm;
 mod tries;
 mod variation;
 
 pub use bisect::{Bisected, bisect};
 pub use comparison::{Comparison, compared_plan, comparison_verdict};
-pub use finding::Finding;
-pub use known::{KnownFinding, KnownFindings};
-pub use occurrences::Occurrences;
-pub use properties::PropertyCounts;
 pub use random_plan::random_plan;
 pub use rashomon_plan::Rate;
-pub use record::{RunRecord, RunStatus};
+pub use rashomon_rules::{
+    Finding, KnownFinding, KnownFindings, Occurrences, PropertyCounts, RunCounts, RunRecord, RunStatus, SeriesSummary,
+};
 pub use series::{EndedRun, Limits, Strategy, run_series};
-pub use summary::{RunCounts, SeriesSummary};
 pub use swarm::{Swarm, SwarmEnd};
 pub use tries::{Tries, TriesReport, Try, TryResult};
 pub use variation::{VariationError, VariationOptions};

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use rashomon_plan::{Plan, TestOptions};
-use rashomon_run::{Capabilities, Keep, Location, RunError, RunRequest};
+use rashomon_run::{Capabilities, Keep, Location, RunRequest};
 
 use crate::kept_files::KeptFiles;
 use crate::{EndedRun, KnownFindings, RunRecord, RunStatus, SeriesSummary, Strategy, random_plan};
@@ -47,7 +47,7 @@ impl Swarm {
     /// A swarm with these seeds. They may be endless if the series has a deadline.
     pub fn new(options: TestOptions, seeds: impl Iterator<Item = u64> + Send + 'static) -> Self {
         let mut summary = SeriesSummary::default();
-        summary.requested_faults = options.required_faults();
+        summary.require_faults(&options.required_faults());
         Self {
             keep_going: false,
             known: KnownFindings::default(),
@@ -86,8 +86,7 @@ impl Swarm {
                 Ok((plan, self.request(seed)))
             }
             Err(error) => {
-                let error = RunError { reason: error.to_string(), folder: None };
-                Err(Box::new(self.add(RunRecord::of_error(seed, self.options.command(seed), &error))))
+                Err(Box::new(self.add(RunRecord::of_error(seed, self.options.command(seed), &error.to_string()))))
             }
         })
     }
@@ -107,6 +106,7 @@ impl Swarm {
 
     /// Adds a run, and decides whether the swarm goes on. Returns the record as it should be saved.
     pub fn add(&mut self, mut run: RunRecord) -> RunRecord {
+        self.summary.remove_settled_goals(&mut run);
         self.summary.add(&run);
         self.summary.mark_known(&self.known);
         self.consecutive_errors = if run.outcome == RunStatus::Error { self.consecutive_errors + 1 } else { 0 };
@@ -116,11 +116,6 @@ impl Swarm {
             self.end = Some(SwarmEnd::Finding);
         } else if self.consecutive_errors >= max_errors {
             self.end.get_or_insert(SwarmEnd::Errors);
-        }
-        // Only what all runs lack matters, and the whole list would be most of each record. Summaries quote other runs, so those
-        // must not depend on the order in which the runs have ended.
-        if run.outcome == RunStatus::Valid {
-            run.never_observed = self.summary.coverage.never_observed().to_vec();
         }
         run
     }
@@ -136,7 +131,7 @@ impl Strategy for Swarm {
     }
 
     fn observe(&mut self, run: EndedRun) -> ControlFlow<()> {
-        match RunRecord::of(&run) {
+        match run.record() {
             Some(record) => _ = self.add(record),
             None => self.summary.runs.not_run += 1,
         }

@@ -1,6 +1,5 @@
 //! Repeats a plan, and counts how often the same failure and the same hash come back.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -150,9 +149,10 @@ fn shows_something_new(verdict: &VerdictFile) -> bool {
 impl TriesReport {
     /// Adds a run, unless it was interrupted.
     fn add(&mut self, run: &EndedRun) -> Option<&Try> {
-        let record = RunRecord::of(run)?;
+        let record = run.record()?;
         // Tries repeat one schedule. That a fault has no effect in all of them shows no more than one try does.
-        self.summary.add(&RunRecord { faults: BTreeMap::new(), properties: Vec::new(), ..record.clone() });
+        let goals = record.goals.iter().filter(|goal| goal.is_required()).cloned().collect();
+        self.summary.add(&RunRecord { goals, ..record.clone() });
         let verdict = run.outcome.checked().map(|checked| &checked.verdict);
         let violation = verdict.and_then(main_signature).cloned();
         if self.signature.is_none() {
@@ -164,7 +164,7 @@ impl TriesReport {
             RunStatus::Invalid if is_same => TryResult::Same,
             RunStatus::Invalid => TryResult::Another,
             RunStatus::Valid => TryResult::Valid,
-            RunStatus::Unknown | RunStatus::Idle => TryResult::Unknown,
+            RunStatus::Unknown => TryResult::Unknown,
             RunStatus::Error => TryResult::NoVerdict,
         };
         let replay = verdict.and_then(|verdict| verdict.replay.clone());

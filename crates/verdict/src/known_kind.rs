@@ -5,7 +5,7 @@
 pub enum KnownKind {
     /// A server ended although no fault killed it.
     Crash,
-    /// A cluster of real servers did not work again after all faults had ended.
+    /// A cluster of real servers stalled without a fault, or did not work again after all faults had ended.
     NoRecovery,
     /// Replicas kept returning different data after all faults and writes had ended.
     Divergence,
@@ -32,6 +32,8 @@ impl KnownKind {
     pub const CRASH: &str = "crash";
     /// The name of [`KnownKind::NoRecovery`].
     pub const NO_RECOVERY: &str = "no recovery";
+    /// Its other name, for requests that made no progress during the workload.
+    pub const STALL: &str = "stall";
     /// The name of [`KnownKind::Divergence`].
     pub const DIVERGENCE: &str = "divergence";
     /// The name of [`KnownKind::ErrorInLog`].
@@ -44,7 +46,7 @@ impl KnownKind {
     pub fn named(name: &str) -> Option<Self> {
         Some(match name {
             Self::CRASH => Self::Crash,
-            Self::NO_RECOVERY => Self::NoRecovery,
+            Self::NO_RECOVERY | Self::STALL => Self::NoRecovery,
             Self::DIVERGENCE => Self::Divergence,
             Self::ERROR_IN_LOG => Self::ErrorInLog,
             Self::LOST_WRITE => Self::LostWrite,

@@ -17,7 +17,7 @@ mod anomaly;
 mod context;
 pub mod describe;
 mod failure;
-mod gap;
+mod goal;
 mod known_kind;
 pub mod lamport;
 mod node_event;
@@ -27,19 +27,21 @@ pub mod statistics;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod text;
+mod trust;
 mod verdict;
 
 pub use anomaly::{Anomaly, Cycle, CycleEdge, LostWrites, Missing, MissingStatus, RelatedFault, Trail, TrailStep};
 pub use context::FaultContext;
 pub use failure::{Failure, Signature};
-pub use gap::{Gap, GapScope};
+pub use goal::{Gap, Goal, GoalId, Required};
 pub use known_kind::KnownKind;
 pub use node_event::NodeEvent;
 pub use operation_record::{OperationRecord, OutcomeKind};
 pub use property::{Property, PropertyKind, PropertyResult};
 pub use statistics::{Leadership, Statistics};
 pub use text::{clipped, printable, printable_lines, with_short_values};
+pub use trust::{TrustProblem, Untrusted};
 pub use verdict::{
-    Bisection, BranchPoint, CheckerReport, Guard, LogLine, Remark, Replay, SCHEMA_VERSION, Verdict, VerdictFile,
+    Bisection, BranchPoint, CheckerReport, LogLine, Remark, Replay, SCHEMA_VERSION, Verdict, VerdictFile,
     checked_guarantees,
 };

@@ -8,8 +8,8 @@ use rashomon_history::{History, parse_history};
 use serde_json::{Value, json};
 
 use crate::{
-    Anomaly, CheckerReport, Guard, Leadership, LogLine, Missing, MissingStatus, OperationRecord, RelatedFault, Remark,
-    SCHEMA_VERSION, Statistics, Verdict, VerdictFile,
+    Anomaly, CheckerReport, Goal, GoalId, Leadership, LogLine, Missing, MissingStatus, OperationRecord, RelatedFault,
+    Remark, Required, SCHEMA_VERSION, Statistics, Verdict, VerdictFile,
 };
 
 /// A millisecond, in the nanoseconds of histories.
@@ -171,12 +171,8 @@ pub fn stale_read() -> (VerdictFile, History) {
         properties: Vec::new(),
         log_lines: vec![LogLine { node: "n2".into(), time_ns: Time(36 * MS), text: "lost the leader".into() }],
         bisection: None,
-        guards: vec![Guard {
-            name: "enough operations succeeded".into(),
-            held: true,
-            detail: "3 of 1".into(),
-            is_coverage: false,
-        }],
+        goals: vec![Goal::new(GoalId::Successes, Required::Always, 3, 3)],
+        trust_problems: Vec::new(),
         replay: None,
         statistics: Statistics::of(
             &history,

@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
 use crate::statistics::Statistics;
-use crate::{Anomaly, NodeEvent, OperationRecord, PropertyResult};
+use crate::{Anomaly, Goal, NodeEvent, OperationRecord, PropertyResult, TrustProblem};
 
 /// The schema version of `verdict.json`. It increases when a field is removed or changes its meaning. New fields don't change
 /// it, so readers must ignore unknown fields.
-pub const SCHEMA_VERSION: u32 = 2;
+pub const SCHEMA_VERSION: u32 = 3;
 
 /// The result of a check or a run.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -119,8 +119,12 @@ pub struct VerdictFile {
     /// When the violation became likely. Only `rashomon bisect` measures it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bisection: Option<Bisection>,
-    /// Conditions that a run must meet to be called `valid`.
-    pub guards: Vec<Guard>,
+    /// What the run set out to do, and how often it did.
+    #[serde(default)]
+    pub goals: Vec<Goal>,
+    /// Why its observation is broken or incomplete.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub trust_problems: Vec<TrustProblem>,
     /// Whether a check rejects the history, but data of earlier runs on hosts of the user may explain that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_have_earlier_data: bool,
@@ -138,10 +142,14 @@ impl VerdictFile {
     /// Whether the run is only `unknown` because too little happened in it. Among many random runs, some are like that.
     #[must_use]
     pub fn shows_too_little(&self) -> bool {
-        let is_checked = self.checkers.iter().all(|checker| checker.verdict == Verdict::Valid);
-        self.verdict == Verdict::Unknown
-            && (is_checked || self.statistics.operations.ok == 0)
-            && self.guards.iter().all(|guard| guard.held || guard.is_coverage)
+        self.verdict == Verdict::Unknown && self.trust_problems.is_empty()
+    }
+
+    /// One sentence for each trust problem, and for each required goal that was missed.
+    #[must_use]
+    pub fn reasons_for_unknown(&self) -> Vec<String> {
+        let missed = self.goals.iter().filter(|goal| goal.prevents_pass());
+        self.trust_problems.iter().map(ToString::to_string).chain(missed.map(Goal::shortfall)).collect()
     }
 }
 
@@ -267,20 +275,6 @@ pub struct LogLine {
     pub time_ns: Time,
     /// The line, shortened if it is long.
     pub text: String,
-}
-
-/// One condition that a run must meet to be called `valid`.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Guard {
-    /// The condition: `every kill took effect`.
-    pub name: String,
-    /// Whether the run met it.
-    pub held: bool,
-    /// The numbers behind it: `6 of 6`.
-    pub detail: String,
-    /// Whether it only asks that enough has happened. Otherwise its failure means that something went wrong.
-    #[serde(rename = "coverage", default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_coverage: bool,
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use rashomon::search::{EndedRun, Limits, RunRecord, SeriesSummary, Strategy, random_plan, run_series};
+use rashomon::search::{EndedRun, Limits, SeriesSummary, Strategy, random_plan, run_series};
 use rashomon::{FaultKind, Plan, RunRequest, Settings, TestOptions, Verdict, find_system};
 
 const SHORTEST_FAULT_MS: u64 = 500;
@@ -25,7 +25,7 @@ impl Strategy for Escalation {
     }
 
     fn observe(&mut self, run: EndedRun) -> ControlFlow<()> {
-        if let Some(record) = RunRecord::of(&run) {
+        if let Some(record) = run.record() {
             self.summary.add(&record);
         }
         if self.summary.verdict() == Verdict::Invalid {

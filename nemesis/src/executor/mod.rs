@@ -268,6 +268,15 @@ impl Executor {
     pub fn finish(&mut self) -> Vec<u64> {
         self.steps.clear();
         self.is_finishing = true;
+        self.ending_order()
+    }
+
+    pub(crate) fn active_faults(&self) -> &ActiveFaults {
+        &self.active
+    }
+
+    /// The numbers of the active faults. Those whose end needs a working cluster come last.
+    pub(crate) fn ending_order(&self) -> Vec<u64> {
         let mut numbers: Vec<u64> = self.active.faults.keys().copied().collect();
         numbers.sort_by_key(|number| self.active.faults[number].fault.kind().info().needs_working_cluster);
         numbers

@@ -1,7 +1,7 @@
 //! The faults, one in each file, and the commands that they give to an environment.
 //!
 //! To add a fault, write a type that implements [`FaultType`] and a [`FaultInfo`] in a new file, and add it to the list below.
-//! If it needs a new [`FaultCommand`], carry that out in each environment. Schedules, shrinking, guards, reports and the
+//! If it needs a new [`FaultCommand`], carry that out in each environment. Schedules, shrinking, goals, reports and the
 //! command line need no change.
 
 pub mod client;

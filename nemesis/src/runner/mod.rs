@@ -1,5 +1,7 @@
 //! Drives the [`Executor`] in real time, and confirms each fault by what the system did while it was active.
 
+mod stall_check;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
 use std::sync::Arc;
@@ -15,6 +17,7 @@ use crate::{
     ActiveFault, Confirmation, Effect, Event, Executor, Fault, FaultCommand, FaultEvent, NemesisError, Schedule, Step,
     StepKind, Summary, Targets,
 };
+pub use stall_check::{LocalFuture, StallCheck};
 
 /// The time limit for finding the leader.
 const LEADER_DEADLINE: Duration = Duration::from_millis(500);
@@ -89,6 +92,7 @@ pub struct Nemesis<'c> {
     baselines: BTreeMap<u64, Baseline>,
     observer: EffectObserver,
     target_check: TargetCheck<'c>,
+    stall_check: Option<&'c dyn StallCheck>,
 }
 
 /// What the evidence for a fault is compared with.
@@ -117,6 +121,7 @@ impl<'c> Nemesis<'c> {
             baselines: BTreeMap::new(),
             observer: Box::new(|_, _| Effect::Observed(String::new())),
             target_check: Box::new(|_| None),
+            stall_check: None,
         }
     }
 
@@ -131,6 +136,12 @@ impl<'c> Nemesis<'c> {
     #[must_use]
     pub fn with_target_check(self, check: impl Fn(&ActiveFault) -> Option<String> + 'c) -> Self {
         Self { target_check: Box::new(check), ..self }
+    }
+
+    /// Lets `check` postpone each restart that could hide a stall.
+    #[must_use]
+    pub fn with_stall_check(self, check: &'c dyn StallCheck) -> Self {
+        Self { stall_check: Some(check), ..self }
     }
 
     /// A description of the active faults for a progress display; empty if there are none.
@@ -166,6 +177,8 @@ impl<'c> Nemesis<'c> {
         F: Future<Output = Option<NodeId>>,
     {
         let started_at = tokio::time::Instant::now();
+        let delay = self.delay();
+        let origin = || started_at + *delay.borrow();
         let mut stop = std::pin::pin!(stop);
         let mut waiting = VecDeque::new();
         let mut poll = None;
@@ -189,20 +202,24 @@ impl<'c> Nemesis<'c> {
                     timeout: trigger.timeout_ms.map_or(Duration::MAX, Duration::from_millis),
                 });
             }
-            let origin = started_at + *self.delay.borrow();
             let next_check = self.next_check();
-            let next_step = self.executor.next_step_ms().map(|at_ms| origin + Duration::from_millis(at_ms));
+            let next_step = self.executor.next_step_ms().map(|at_ms| origin() + Duration::from_millis(at_ms));
             tokio::select! {
                 biased;
                 () = &mut stop => break,
-                () = sleep_until(next_step.unwrap_or(origin)), if next_step.is_some() => {
-                    let Some(Step { kind, fault: number, .. }) = self.executor.next_step() else { continue };
-                    match kind {
-                        StepKind::Begin if self.schedule.entry(number).is_some_and(|entry| entry.when.is_some()) => waiting.push_back(number),
-                        StepKind::Begin => self.start(number, None, &leader).await,
-                        StepKind::End => first_error = self.end(number).await,
+                () = sleep_until(next_step.unwrap_or(started_at)), if next_step.is_some() => {
+                    let Some(Step { kind, fault: number, at_ms }) = self.executor.next_step() else { continue };
+                    if kind == StepKind::Begin && self.schedule.entry(number).is_some_and(|entry| entry.when.is_some()) {
+                        waiting.push_back(number);
+                        continue;
                     }
-                    let lateness = next_step.map(|due| due.elapsed()).filter(|lateness| *lateness > MAX_LATENESS);
+                    first_error = self.check_for_stall(number, kind, &mut poll).await.map(drop);
+                    match kind {
+                        StepKind::Begin => self.start(number, None, &leader).await,
+                        StepKind::End => first_error = first_error.and(self.end(number).await),
+                    }
+                    let due = origin() + Duration::from_millis(at_ms);
+                    let lateness = Some(due.elapsed()).filter(|lateness| *lateness > MAX_LATENESS);
                     self.delay.send_modify(|delay| *delay += lateness.unwrap_or_default());
                     // An event during a slow command is over by now.
                     poll = poll.filter(|_| lateness.is_none());
@@ -213,8 +230,12 @@ impl<'c> Nemesis<'c> {
                         poll = None;
                         continue;
                     }
+                    let healed = self.check_for_stall(number, StepKind::Begin, &mut poll).await;
+                    // After a wait for responses, the event is over.
+                    let source = if matches!(healed, Ok(false)) { source } else { None };
+                    first_error = healed.map(drop);
                     self.start(number, source, &leader).await;
-                    let at_ms = origin.elapsed().as_millis() as u64 + self.schedule.entry(number).map_or(0, |entry| entry.duration_ms);
+                    let at_ms = origin().elapsed().as_millis() as u64 + self.schedule.entry(number).map_or(0, |entry| entry.duration_ms);
                     self.executor.insert(Step { at_ms, kind: StepKind::End, fault: number });
                     (poll, triggered) = (None, Some(number));
                 }
@@ -224,6 +245,7 @@ impl<'c> Nemesis<'c> {
         drop(poll);
         // All faults are ended, even if some of them fail to end.
         for number in self.executor.finish() {
+            first_error = first_error.and(self.check_for_stall(number, StepKind::End, &mut None).await.map(drop));
             first_error = first_error.and(self.end(number).await);
         }
         first_error.map(|()| self.executor.into_summary())
@@ -249,6 +271,7 @@ impl<'c> Nemesis<'c> {
         // A cluster need not accept requests during other faults.
         let may_fail = fault.kind().info().needs_working_cluster && self.executor.has_active_faults();
         let commands = self.executor.start(number, fault, leader_for(fault, leader).await, &remark.unwrap_or_default());
+        self.report_faults();
         self.record();
         if let Some(commands) = commands {
             let objection = self.executor.active(number).and_then(|active| (self.target_check)(active));
@@ -279,6 +302,7 @@ impl<'c> Nemesis<'c> {
         // The commands may have started a node, and paused it again for another fault.
         self.baselines.values_mut().for_each(|baseline| baseline.since = Instant::now());
         let ended = self.executor.ended(ending, result);
+        self.report_faults();
         self.record();
         self.current.send_replace(self.executor.describe());
         ended

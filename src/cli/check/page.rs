@@ -47,7 +47,8 @@ pub(super) fn page(
         log_lines: Vec::new(),
         bisection: None,
         replay: None,
-        guards: Vec::new(),
+        goals: Vec::new(),
+        trust_problems: Vec::new(),
         statistics,
     };
     let plan = [("history", file.to_owned()), ("model", model.description().to_owned())];

@@ -1,9 +1,9 @@
-//! What a run has found outside of its history: crashes, violated invariants, failed guards. A check of the history
+//! What a run has found outside of its history: crashes, violated invariants, missed goals. A check of the history
 //! can't repeat that, and must not hide it.
 
 use std::path::Path;
 
-use rashomon_report::{CheckerReport, Verdict, VerdictFile};
+use rashomon_report::{CheckerReport, GoalId, Untrusted, Verdict, VerdictFile};
 use rashomon_run::results::{RunState, read_verdict};
 use rashomon_workloads::Model;
 
@@ -58,9 +58,11 @@ fn objection(run: &VerdictFile, is_other_check: bool) -> Option<Objection> {
         let summary = format!("the run has failed the check {:?}", checker.name);
         return Some(saved(checker.verdict, &summary, &checker.reason));
     }
-    let guard = run.guards.iter().find(|guard| !guard.held)?;
-    let summary = format!("the run has failed the guard {:?}", guard.name);
-    Some(saved(Verdict::Unknown, &summary, &format!("{summary} ({})", guard.detail)))
+    let mut rest = run.clone();
+    rest.trust_problems.retain(|problem| problem.kind != Untrusted::UndecidedCheck);
+    rest.goals.retain(|goal| !matches!(goal.id, GoalId::Check(_)));
+    let reason = rest.reasons_for_unknown().into_iter().next()?;
+    Some(saved(Verdict::Unknown, "the run can't be valid with any check", &reason))
 }
 
 /// The search in the logs and invariants may have the name of a model, but they have no operations.

@@ -7,7 +7,7 @@ use rashomon_nemesis::FaultKind;
 use rashomon_plan::{
     CheckResult, ClientConfig, FinishedRun, Guarantees, Invariant, Plan, Rules, Settings, SystemError,
 };
-use rashomon_verdict::{Guard, Remark, Verdict, VerdictFile};
+use rashomon_verdict::{Remark, Verdict, VerdictFile};
 use rashomon_workloads::ModelReport;
 
 use crate::names::name;
@@ -35,10 +35,6 @@ impl Rules for Maelstrom {
         let min_share = min_availability(&plan.settings).ok().filter(|share| *share > 0.0);
         let available = min_share.map(|min_share| check_availability(&requests, min_share));
         echoes.into_iter().chain(available).collect()
-    }
-
-    fn guards(&self, _plan: &Plan, _operations: &[Operation]) -> Vec<Guard> {
-        Vec::new()
     }
 }
 
@@ -85,7 +81,7 @@ impl Guarantees for Maelstrom {
             lines.push("The nodes got your environment variables. A replay needs the same: the plan has none.".into());
         }
         let has_crashed = verdict.checkers.iter().any(|check| check.name == "crash" && check.verdict != Verdict::Valid);
-        if run.plan.environment == Environment::VirtualTime && (has_crashed || run.harness_error.is_some()) {
+        if run.plan.environment == Environment::VirtualTime && (has_crashed || run.observed.harness_error.is_some()) {
             lines.push(REAL_TIME_ADVICE.into());
         }
         vec![Remark { title: "Maelstrom".into(), text: lines.join("\n"), source: None }]

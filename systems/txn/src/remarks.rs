@@ -92,7 +92,8 @@ fn breaks_agreement(anomaly: &Anomaly) -> bool {
 
 /// What kept messages from arriving in time, in a sentence; `None` if all arrived in time.
 fn explain_late_messages(run: &FinishedRun) -> Option<String> {
-    let is_earlier = |fault: &&FaultInterval| run.violated_at.is_none_or(|violated| fault.started_at <= violated);
+    let is_earlier =
+        |fault: &&FaultInterval| run.observed.violated_at.is_none_or(|violated| fault.started_at <= violated);
     let faults = fault_intervals(&run.history);
     let confirmed = faults.iter().filter(|fault| fault.confirmed.is_some()).filter(is_earlier);
     let late: Vec<&FaultInterval> = confirmed
@@ -100,7 +101,7 @@ fn explain_late_messages(run: &FinishedRun) -> Option<String> {
         .collect();
     let network = run.plan.simulation.as_ref().map(|simulation| simulation.network);
     let is_lossy = network.is_some_and(|network| network.loss_ppm > 0 || network.straggler_ppm > 0);
-    match (late.last(), run.violated_at) {
+    match (late.last(), run.observed.violated_at) {
         (Some(last), Some(_)) => Some(format!(
             "In this run they did not: fault #{} ({}) was the last one before the violation that delayed messages.",
             last.number, last.detail
@@ -132,9 +133,9 @@ fn blocked(settings: TxnSettings, run: &FinishedRun, verdict: &VerdictFile) -> O
             lasted.then_some((fault, window, availability.ok_after_ns?))
         })
         .max_by_key(|(_, window, _)| window.length_ns())?;
-    let (completed, wanted) = run.final_reads;
+    let (completed, wanted) = run.observed.final_reads;
     let resolved = match run.plan.environment {
-        _ if run.recovered_after_ms.is_none() || completed < wanted => "",
+        _ if run.observed.recovered_after_ms.is_none() || completed < wanted => "",
         Environment::Simulation => " At the end all transactions were decided, and no lock was held.",
         Environment::Sandbox | Environment::Hosts | Environment::VirtualTime => {
             " At the end all transactions were decided."

@@ -63,7 +63,7 @@ fn a_generator_sees_outcomes() {
     run.expect_verdict("valid", 0);
     let verdict = run.verdict();
     assert_eq!(texts(&verdict["checkers"], "name"), ["custom", "sizes are positive", "ids are unique"]);
-    assert!(texts(&verdict["guards"], "name").contains(&"a replacement succeeded".into()));
+    assert!(texts(&verdict["properties"], "name").contains(&"a replacement succeeded".into()));
     let is_chained = |line: &str| line.contains(r#"{"from":{"id":"d"#) && line.contains(r#""status":200"#);
     assert!(run.history().lines().any(is_chained));
     // The recovery needs a write, and this generator only writes after it has seen a read.

@@ -6,6 +6,7 @@ mod network;
 
 use std::fs;
 
+use rashomon_report::{GoalId, VerdictFile};
 use rashomon_testing::shifted_seed;
 use serde_json::Value;
 
@@ -34,10 +35,10 @@ pub(crate) fn events(run: &Run) -> Vec<Value> {
 pub(crate) fn expect_valid(run: &Run) {
     let verdict = run.verdict();
     assert_ne!(verdict["verdict"], "invalid", "{}", run.output);
-    let counts =
-        ["enough operations succeeded", "operations succeeded during faults", "clients sent requests during faults"];
-    for guard in verdict["guards"].as_array().unwrap() {
-        assert!(guard["held"] == true || counts.contains(&guard["name"].as_str().unwrap()), "{}", run.output);
+    let verdict: VerdictFile = serde_json::from_value(verdict).unwrap();
+    assert_eq!(verdict.trust_problems, [], "{}", run.output);
+    for goal in verdict.goals.iter().filter(|goal| goal.prevents_pass()) {
+        assert!(matches!(goal.id, GoalId::Successes | GoalId::OperationsDuringFaults), "{}", run.output);
     }
 }
 

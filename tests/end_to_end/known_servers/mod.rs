@@ -109,14 +109,14 @@ cases! {
     cas_that_never_succeeds: case("correct", "plain", "none").with_registers().with("", "cas = \"POST /cas/{{ key }}\"")
         .is("unknown", &["calls of cas succeeded", "HTTP 404"]);
     node_that_fails_all_writes: case("node-fails-writes", "plain", "none").on_three_nodes()
-        .is("unknown", &["nothing was written through n3"]);
+        .is("unknown", &["writes through n3 succeeded"]);
 
     correct_with_job_control: case("correct", "job-control", "pause");
     correct_in_nested_namespaces: case("correct", "nested", "kill,pause,clock");
     correct_outside_of_its_network: case("leaves-the-network", "daemonized", "kill,pause");
     correct_with_failing_helpers: case("forks-helpers", "piped", "kill,pause").is("valid", &["helper processes exited"]);
     correct_with_read_only_followers: case("read-only-followers", "daemonized", "pause").on_three_nodes()
-        .is("valid", &["nothing was written through n2"]);
+        .is("valid", &["writes through n2 succeeded"]);
     correct_without_tracing: case("correct", "daemonized", "kill,pause").with("trace = false", "").is("valid", &["not traced"]);
     correct_and_restarted_by_design: case("exit-0", "supervised", "none");
     correct_with_a_slow_leader_command: case("correct", "plain", "none").on_three_nodes()

@@ -45,7 +45,7 @@ fn a_series_must_meet_each_sometimes() {
     let server = "assert sometimes restarted $(cat state || echo false) >> $OUT; echo true > state
         while sleep 0.1; do assert always sorted true >> $OUT; done";
     let Some(project) = Project::new(server, DRIVER) else { return };
-    project.test_without_faults().output.expect_printed(0, &["did not reach or meet", "restarted"]);
+    project.test_without_faults().output.expect_printed(0, &["no run met", "restarted"]);
     let series = "test ./app.toml --simulate --threads 1 --count 2 --time-limit 5s --rate 20 --seed 1 --nemesis";
     project.run(&format!("{series} kill")).expect_code(0);
     project.write("known.toml", "known = [{ signature = 'sometimes: rest*', link = 'needs kills' }]");
@@ -70,7 +70,7 @@ fn a_kept_failure_needs_its_assertion() {
     let test = "test kept.toml --threads 1";
     project.run(test).expect_code(1);
     project.script("server", &format!("{other}; exec sleep 9999"));
-    project.run(test).expect_printed(2, &["the check that found the kept failure ran"]);
+    project.run(test).expect_printed(2, &["the check that found the kept failure did not run"]);
     project.script("server", "assert always sorted true >> $OUT; exec sleep 9999");
     project.run(test).expect_code(0);
 }
@@ -79,7 +79,7 @@ fn a_kept_failure_needs_its_assertion() {
 fn an_assertion_of_the_start_checks_nothing() {
     let fields = format!("setup = [{{ command = ['sleep', '1'] }}]\n{DRIVER}");
     let Some(project) = Project::new("assert always sorted true >> $OUT", &fields) else { return };
-    project.test_without_faults().output.expect_printed(2, &["something was checked"]);
+    project.test_without_faults().output.expect_printed(2, &["nothing was checked"]);
 }
 
 #[test]

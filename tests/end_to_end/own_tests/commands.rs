@@ -31,7 +31,7 @@ fn a_refused_connection_is_no_violation_but_lost_data_is() {
         return;
     }
     project.script("tests/main/parallel_driver_get", "busybox wget -qO- http://n1:8000/");
-    project.test_with_kill().output.expect_printed(2, &["something was checked"]);
+    project.test_with_kill().output.expect_printed(2, &["nothing was checked"]);
     project.script("tests/main/eventually_data", "busybox wget -qO- http://n1:8000/data");
     project.test_with_kill().output.expect_printed(0, &["whether faults explain why", "refused"]);
     project.script("server", &format!("rm -f data; touch index.html; {server}"));
@@ -111,9 +111,9 @@ fn a_series_must_run_each_template() {
         project.script(&format!("tests/{template}/serial_driver_a"), "true");
         project.script(&format!("tests/{template}/finally_a"), "true");
     }
-    project.test_without_faults().output.expect_printed(0, &["4 test commands that other seeds choose"]);
+    project.test_without_faults().output.expect_printed(0, &["other seeds choose it (and 3 others)"]);
     let series = project.run("test ./app.toml --simulate --threads 1 --count 2 --time-limit 2s --nemesis none");
-    series.expect_printed(2, &["no run completed the test command"]);
+    series.expect_printed(2, &["never succeeded"]);
 }
 
 #[test]

@@ -34,8 +34,9 @@ fn nodes_start_as_their_role_says_and_faults_target_a_role() {
     }
     assert_eq!((&run.plan()["clients"], &run.plan()["rate"]), (&2.into(), &50.into()));
 
-    let guards = test("--nemesis kill --fault-target store --time-limit 2s").verdict()["guards"].to_string();
-    assert!(guards.contains("clients sent requests during faults"), "no other node can respond: {guards}");
+    let goals = test("--nemesis kill --fault-target store --time-limit 2s").verdict()["goals"].clone();
+    let during = goals.as_array().unwrap().iter().find(|goal| goal["id"] == "operations-during-faults").unwrap();
+    assert_eq!(during["count"], during["attempts"], "no other node can respond, so all requests count");
 
     let first_build = built_at();
     let lossy = test("--nemesis none --set bug=lose");

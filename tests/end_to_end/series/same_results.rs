@@ -16,7 +16,7 @@ fn recorded(project: &Project, out: &str) -> Results {
     let mut results = Results::new();
     for line in project.read(out, "runs.jsonl").lines() {
         let run: Value = serde_json::from_str(line).unwrap();
-        let verdict = run["outcome"].as_str().unwrap().replace("idle", "unknown");
+        let verdict = run["outcome"].as_str().unwrap().to_owned();
         results.insert(run["seed"].as_u64().unwrap(), (verdict, signatures(&run["failures"])));
     }
     results
@@ -28,7 +28,7 @@ fn essence(summary: &Value) -> Value {
         json!([it["signature"], it["runs"], it["common_faults"], it["common_settings"], it["smallest"]["seed"]])
     };
     let findings = Vec::from_iter(summary["findings"].as_array().unwrap().iter().map(finding));
-    let fields = ["runs", "operations", "faults", "failed_guards", "not_tested", "never_observed", "checked", "code"];
+    let fields = ["runs", "operations", "faults", "trust_problems", "not_tested", "never_observed", "checked", "code"];
     json!([summary["verdict"], findings, fields.map(|field| &summary["combinations"][0][field])])
 }
 

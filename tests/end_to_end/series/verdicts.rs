@@ -4,18 +4,17 @@ use super::{INVALID, Project, SERVER, VALID};
 use crate::rashomon::{Finish, Run, can_install, has, has_fuse};
 
 #[test]
-fn runs_that_are_mostly_idle_are_unknown_with_and_without_a_file() {
+fn runs_that_miss_a_goal_together_are_unknown_with_and_without_a_file() {
     if !cfg!(target_arch = "x86_64") || !can_install("redis") {
         return;
     }
     let project = Project::new();
     project.write(
         "few.toml",
-        "[[runs]]\nsystem = 'redis'\nsimulate = true\ncount = 3\ntime-limit = '2s'\nrate = 5\nnemesis = 'none'",
+        "[[runs]]\nsystem = 'redis'\nsimulate = true\ncount = 3\ntime-limit = '2s'\nrate = 1\nnemesis = 'none'",
     );
-    for command in ["campaign few.toml", "test redis --simulate --count 3 --time-limit 2s --rate 5 --nemesis none"] {
-        let texts =
-            ["too little happened in 3 of 3 runs", "enough operations succeeded\", in 3 runs", "were not injected"];
+    for command in ["campaign few.toml", "test redis --simulate --count 3 --time-limit 2s --rate 1 --nemesis none"] {
+        let texts = ["in all runs together, there were too few successful operations", "were not injected"];
         project.run(command).expect_printed(2, &texts);
     }
 }

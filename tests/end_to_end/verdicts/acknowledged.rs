@@ -78,7 +78,7 @@ fn an_old_object_that_is_not_found_at_the_end_is_a_violation() {
     if !has(&["python3"]) {
         return;
     }
-    expect(&Shop::new(&[HTTP, TABLE], &[]).run(""), 0, "all acknowledged writes were read at the end");
+    expect(&Shop::new(&[HTTP, TABLE], &[]).run(""), 0, "no violation was found");
     for client in [HTTP, PROGRAM] {
         let shop = Shop::new(&[client, TABLE], &[(IN_SERVER, "if len(stored) > 20: del stored[next(iter(stored))]")]);
         expect(&shop.run(""), 1, "find returned null instead of");
@@ -100,7 +100,7 @@ fn a_final_list_must_have_all_its_pages() {
     if !has(&["python3"]) {
         return;
     }
-    for (page, code, text) in [("[:]", 0, "were read at the end"), ("[:10]", 2, "were not, such as `order")] {
+    for (page, code, text) in [("[:]", 0, "no violation was found"), ("[:10]", 2, "were not, such as `order")] {
         let in_server = format!("200, sorted(stored.values()){page}");
         let in_model = format!("orders{page}");
         let find_lists_orders = [
@@ -123,8 +123,8 @@ fn the_model_shows_which_writes_a_final_read_leaves_out() {
     for (result, code, text) in [
         ("sorted(ALL)[-2:]", 2, UNOBSERVED),
         ("[it.encode().hex() for it in sorted(ALL)[:10]]", 2, UNOBSERVED),
-        ("[it.encode().hex() for it in sorted(ALL)]", 0, "were read at the end"),
-        ("len(ALL)", 0, "were read at the end"),
+        ("[it.encode().hex() for it in sorted(ALL)]", 0, "no violation was found"),
+        ("len(ALL)", 0, "no violation was found"),
     ] {
         let in_server = format!("200, {}", result.replace("ALL", "stored.values()"));
         let in_model = result.replace("ALL", "orders");

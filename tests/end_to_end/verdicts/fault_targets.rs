@@ -74,7 +74,7 @@ fn kills_of_a_console_do_not_count_although_another_fault_does() {
     for run in runs_with(&["store", "console n1"], leader, test) {
         run.expect_verdict("unknown", 2);
         expect_confirmed(&run, "kill", 0);
-        assert!(run.verdict()["guards"].to_string().contains("no client uses n2"), "{}", run.output);
+        assert!(run.verdict()["reason"].to_string().contains("no client uses n2"), "{}", run.output);
     }
 }
 
@@ -97,7 +97,7 @@ fn a_power_loss_names_the_data_that_it_has_missed() {
     }
     for run in runs(&["never-syncs OUTSIDE/elsewhere"], &POWER_LOSS) {
         run.expect_verdict("unknown", 2);
-        assert!(run.verdict()["guards"].to_string().contains("elsewhere/sets.db"), "{}", run.output);
+        assert!(run.verdict()["reason"].to_string().contains("elsewhere/sets.db"), "{}", run.output);
     }
 }
 
@@ -109,7 +109,7 @@ fn names_without_content_can_be_missed_data() {
     for kind in ["empty-files", "folders", "links"] {
         for run in runs(&[&format!("{kind} OUTSIDE/elsewhere")], &[(5.0, 0.5, "power", "")]) {
             run.expect_verdict("unknown", 2);
-            assert!(run.verdict()["guards"].to_string().contains("/elsewhere"), "{kind}: {}", run.output);
+            assert!(run.verdict()["reason"].to_string().contains("/elsewhere"), "{kind}: {}", run.output);
         }
     }
 }

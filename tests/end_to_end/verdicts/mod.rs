@@ -11,5 +11,6 @@ mod recorded;
 mod recovery;
 mod sentences;
 mod slow_clients;
+mod stalls;
 mod unused_settings;
 mod versions;

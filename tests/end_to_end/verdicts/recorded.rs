@@ -44,7 +44,8 @@ fn a_valid_history_does_not_hide_the_other_failures_of_its_run() {
         let mut changed = original.clone();
         changed["verdict"] = json!(verdict);
         changed["checkers"] = json!(checkers);
-        changed["guards"] = json!([{"name": "every kill took effect", "held": held, "detail": ""}]);
+        changed["goals"] =
+            json!([{"id": {"fault": "kill"}, "count": u8::from(held), "attempts": 1, "min": 1, "required": "always"}]);
         fs::write(&path, changed.to_string()).unwrap();
         on_folder(&run, "check").expect_code(codes[0]);
         on_folder(&run, "check --consistency sequential").expect_code(codes[1]);

@@ -122,7 +122,7 @@ fn runs(summary: &CombinationSummary) -> String {
         (runs.valid, "valid"),
         (runs.unknown, "unknown"),
         (runs.error, "without a verdict"),
-        (runs.idle, "idle"),
+        (runs.thin, "thin"),
         (runs.not_run, "not run"),
     ];
     let counts = counts.iter().filter(|(number, _)| *number > 0);

@@ -12,7 +12,6 @@ use anyhow::{Context, Result, anyhow};
 use jiff::Timestamp;
 use nix::fcntl::{Flock, FlockArg, OFlag};
 use rashomon_report::Verdict;
-use rashomon_run::CheckedRun;
 use rashomon_run::plan_file::read_loaded;
 use rashomon_search::RunRecord;
 use serde::de::DeserializeOwned;
@@ -175,7 +174,7 @@ fn unrecorded_violations(campaign: &Path, plan: &CampaignPlan, records: &Records
                 // The simulation finds it again for certain, and then its record is complete.
                 && (!combination.is_simulated() || verdict.replay.is_some())
             {
-                let mut record = RunRecord::of_checked(seed, &CheckedRun::of_verdict(verdict));
+                let mut record = RunRecord::of_verdict(seed, &verdict);
                 record.folder = Some(folder.path());
                 found.push(CampaignRun {
                     loaded: read_loaded(&folder.path()),

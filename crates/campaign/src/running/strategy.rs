@@ -167,7 +167,7 @@ impl Strategy for CampaignStrategy<'_> {
 
     fn observe(&mut self, run: EndedRun) -> ControlFlow<()> {
         if let Some(index) = self.in_progress.remove(&run.number)
-            && let Some(mut record) = RunRecord::of(&run)
+            && let Some(mut record) = run.record()
         {
             let compared = run.outcome.checked().filter(|_| self.plan.combinations[index].file_names.is_some());
             let loaded = compared.map(|checked| checked.loaded.clone()).unwrap_or_default();

@@ -5,7 +5,7 @@ use rashomon_custom::WorkloadDefinition;
 use rashomon_history::{Operation, Outcome, shortened};
 use rashomon_plan::CheckResult;
 use rashomon_template::{compile_expression, within_limits};
-use rashomon_verdict::{Guard, OperationRecord};
+use rashomon_verdict::{Goal, GoalId, OperationRecord, Property, PropertyKind, Required};
 use serde_json::Value as Json;
 
 use crate::Description;
@@ -56,29 +56,25 @@ impl Description {
         self.invariants_of(workload).filter_map(|rule| check_always(rule, operations)).collect()
     }
 
-    pub(crate) fn evaluate_guards(&self, workload: &str, operations: &[Operation]) -> Vec<Guard> {
+    pub(crate) fn evaluate_guards(&self, workload: &str, operations: &[Operation]) -> Vec<Goal> {
         let rules = self.guards.iter().filter(|rule| applies(rule.workload.as_ref(), workload));
-        let sent =
-            self.custom_workloads.get(workload).map(|definition| every_operation_was_sent(definition, operations));
-        sent.into_iter().chain(rules.map(|rule| evaluate_guard(rule, operations))).collect()
+        let sent = self.custom_workloads.get(workload).map(|definition| sent_operations(definition, operations));
+        sent.into_iter().flatten().chain(rules.map(|rule| evaluate_guard(rule, operations))).collect()
     }
 }
 
-fn every_operation_was_sent(definition: &WorkloadDefinition, operations: &[Operation]) -> Guard {
-    let wanted = definition
-        .operations
-        .iter()
-        .filter(|(_, operation)| operation.weight != Some(0))
-        .map(|(name, _)| name.as_str());
-    let missing = Vec::from_iter(wanted.filter(|name| operations.iter().all(|operation| operation.call.f() != *name)));
-    let detail = match missing.join(", ") {
-        names if names.is_empty() => names,
-        names if definition.generator.is_empty() => {
-            format!("never {names}: check weight, and the names in value_of and result_of")
-        }
-        names => format!("the generator never returned {names}"),
+fn sent_operations(definition: &WorkloadDefinition, operations: &[Operation]) -> Vec<Goal> {
+    let advice = if definition.generator.is_empty() {
+        "check weight, and the names in value_of and result_of"
+    } else {
+        "the generator never returned it"
     };
-    Guard { name: "every operation was sent".into(), held: missing.is_empty(), detail, is_coverage: true }
+    let mut goals = Vec::new();
+    for (name, _) in definition.operations.iter().filter(|(_, operation)| operation.weight != Some(0)) {
+        let sent = operations.iter().filter(|operation| operation.call.f() == name).count();
+        goals.push(Goal::new(GoalId::Sent(name.clone()), Required::Always, sent, sent).if_missed(advice));
+    }
+    goals
 }
 
 fn check_always(rule: &InvariantRule, operations: &[Operation]) -> Option<CheckResult> {
@@ -86,7 +82,8 @@ fn check_always(rule: &InvariantRule, operations: &[Operation]) -> Option<CheckR
     let text = rule.always.as_ref()?;
     let selected = operations.iter().filter(|it| it.call.f() == f && matches!(it.outcome, Outcome::Ok(_)));
     let condition = compile_expression(text).ok()?;
-    let mut error = selected.clone().next().is_none().then(|| format!("no operation {f:?} succeeded"));
+    let lacks_data = selected.clone().next().is_none();
+    let mut error = lacks_data.then(|| format!("no operation {f:?} succeeded"));
     for operation in selected.clone() {
         match holds(&condition, operation) {
             Ok(true) => {}
@@ -101,10 +98,10 @@ fn check_always(rule: &InvariantRule, operations: &[Operation]) -> Option<CheckR
         }
     }
     let held = error.map_or_else(|| Ok(format!("It held for {} operations.", selected.count())), Err);
-    Some(CheckResult::of_invariant(&rule.name, METHOD, held))
+    Some(CheckResult { lacks_data, ..CheckResult::of_invariant(&rule.name, METHOD, held) })
 }
 
-fn evaluate_guard(rule: &GuardRule, operations: &[Operation]) -> Guard {
+fn evaluate_guard(rule: &GuardRule, operations: &[Operation]) -> Goal {
     let selected = operations.iter().filter(|it| rule.operation.as_ref().is_none_or(|f| it.call.f() == f));
     let condition = compile_expression(&rule.sometimes);
     let mut all = 0;
@@ -118,13 +115,8 @@ fn evaluate_guard(rule: &GuardRule, operations: &[Operation]) -> Guard {
             Err(_) => {}
         }
     }
-    let error = error.filter(|_| met == 0).map_or(String::new(), |error| format!("; {error}"));
-    Guard {
-        name: rule.name.clone(),
-        held: met > 0,
-        detail: format!("{met} of {all} operations{error}"),
-        is_coverage: true,
-    }
+    let property = Property { kind: PropertyKind::Guard, name: rule.name.clone() };
+    Goal::new(GoalId::Property(property), Required::Always, met, all).if_missed(error.unwrap_or_default())
 }
 
 #[cfg(test)]

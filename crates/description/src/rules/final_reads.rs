@@ -3,7 +3,7 @@
 use rashomon_core::counted;
 use rashomon_custom::{UnreadWrites, unread_writes};
 use rashomon_history::{Operation, shortened};
-use rashomon_verdict::{Gap, GapScope, Guard};
+use rashomon_verdict::{Gap, Goal, TrustProblem, Untrusted};
 
 use crate::Description;
 
@@ -20,7 +20,7 @@ impl Description {
     }
 
     /// The writes for which the history does not show whether the final lists should contain them.
-    pub(crate) fn unlisted_writes(&self, workload: &str, operations: &[Operation]) -> Option<Gap> {
+    pub(crate) fn unlisted_writes(&self, workload: &str, operations: &[Operation]) -> Option<Goal> {
         let unlisted = self.unread_writes(workload, operations)?.maybe_replaced;
         let example = shortened(&unlisted.first()?.call, MAX_CALL_CHARS);
         let text = format!(
@@ -28,24 +28,17 @@ impl Description {
              or the lists are incomplete",
             counted(unlisted.len(), "acknowledged write")
         );
-        Some(Gap::named(GapScope::AnyRun, "unlisted writes", text))
+        Some(Goal::lasting_gap(Gap::UnlistedWrites, text))
     }
 
-    pub(crate) fn all_writes_were_read(&self, workload: &str, operations: &[Operation]) -> Option<Guard> {
-        let UnreadWrites { missed: unread, maybe_replaced, .. } = self.unread_writes(workload, operations)?;
+    /// The writes whose loss no final read would show.
+    pub(crate) fn missed_writes(&self, workload: &str, operations: &[Operation]) -> Option<TrustProblem> {
+        let unread = self.unread_writes(workload, operations)?.missed;
         let acknowledged = operations.iter().filter(|it| it.call.is_write() && it.outcome.returned().is_some()).count();
-        let detail = match unread.first() {
-            None if maybe_replaced.is_empty() => {
-                format!("each of {acknowledged} has a final read of its object or its key")
-            }
-            None => format!("except {} of {acknowledged} that may have been replaced", maybe_replaced.len()),
-            Some(first) => format!(
-                "{} of {acknowledged} were not, such as `{}`; unless the server has lost them, each key and each object needs a final read that succeeds, and a list all its pages",
-                unread.len(),
-                shortened(&first.call, MAX_CALL_CHARS)
-            ),
-        };
-        let name = "all acknowledged writes were read at the end".into();
-        Some(Guard { name, held: unread.is_empty(), detail, is_coverage: false })
+        Some(Untrusted::UnreadWrites.because(format!(
+            "{} of {acknowledged} were not, such as `{}`; unless the server has lost them, each key and each object needs a final read that succeeds, and a list all its pages",
+            unread.len(),
+            shortened(&unread.first()?.call, MAX_CALL_CHARS)
+        )))
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
 use rashomon_plan::{Cluster, Host, Plan, SetupCommand, StartAction, StartTask, SystemError};
-use rashomon_verdict::{Gap, GapScope};
+use rashomon_verdict::{Gap, Goal};
 
 use super::DescribedSystem;
 use crate::container_helper::on_machine;
@@ -14,11 +14,11 @@ use crate::description::Process;
 use crate::description::compose::{Condition, Service, health_command};
 
 impl DescribedSystem {
-    pub(super) fn gap_of_shared_volumes(&self) -> Option<Gap> {
+    pub(super) fn gap_of_shared_volumes(&self) -> Option<Goal> {
         let volume = self.description.composed.as_ref()?.volumes.iter().find(|volume| volume.has_shared_writes)?;
         let name = volume.source.file_name().unwrap_or_default().to_string_lossy();
         let text = format!("whether data in shared volumes such as {name} is synced: no fault hits them");
-        Some(Gap::new(GapScope::AnyRun, text))
+        Some(Goal::lasting_gap(Gap::SharedVolumes, text))
     }
 
     fn services(&self) -> impl Iterator<Item = &Service> {

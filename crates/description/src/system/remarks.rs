@@ -109,7 +109,7 @@ fn passes(run: &FinishedRun, guarantees: &Parameters, operations: &[Operation]) 
 }
 
 fn damaged_files(run: &FinishedRun) -> Option<Remark> {
-    let nodes = Vec::from_iter(run.damaged_nodes.iter().map(|damaged| damaged.node));
+    let nodes = Vec::from_iter(run.observed.damaged_nodes.iter().map(|damaged| damaged.node));
     let text = format!(
         "A fault damaged files of {}. A system can only restore synced data from an intact copy, and not every system promises \
          to notice the damage.",
@@ -262,7 +262,10 @@ fn weaker_level(run: &FinishedRun, anomalies: &[Anomaly]) -> Option<Remark> {
     let workload = run.plan.workload;
     let guarantees = run.plan.guarantees();
     // A replica may stay behind for good.
-    if run.final_state.divergence.is_some() || run.final_state.custom_results_differ || run.recovery_error.is_some() {
+    if run.observed.final_state.divergence.is_some()
+        || run.observed.final_state.custom_results_differ
+        || run.observed.not_recovered.is_some()
+    {
         return None;
     }
     // No level excuses a loss, and an excerpt satisfies none.

@@ -2,7 +2,7 @@
 
 use rashomon_history::Operation;
 use rashomon_plan::{CheckResult, ClientConfig, Invariant, KeyUse, Plan, Rules, SystemError};
-use rashomon_verdict::{Gap, Guard};
+use rashomon_verdict::{Goal, TrustProblem};
 
 use super::DescribedSystem;
 use crate::template::variables::words_in_tags;
@@ -43,19 +43,22 @@ impl Rules for DescribedSystem {
         results
     }
 
-    fn guards(&self, plan: &Plan, operations: &[Operation]) -> Vec<Guard> {
-        // Shrinking removes operations and final reads on purpose.
+    fn goals(&self, plan: &Plan, operations: &[Operation]) -> Vec<Goal> {
+        let workload = plan.workload.name();
+        let mut goals = Vec::from_iter(self.gap_of_shared_volumes());
+        goals.extend(self.description.unlisted_writes(workload, operations));
+        // Shrinking removes operations on purpose.
+        if plan.script.is_none() {
+            goals.extend(self.description.evaluate_guards(workload, operations));
+        }
+        goals
+    }
+
+    fn trust_problems(&self, plan: &Plan, operations: &[Operation]) -> Vec<TrustProblem> {
+        // Shrinking also removes final reads.
         if plan.script.is_some() {
             return Vec::new();
         }
-        let workload = plan.workload.name();
-        let mut guards = self.description.evaluate_guards(workload, operations);
-        guards.extend(self.description.all_writes_were_read(workload, operations));
-        guards
-    }
-
-    fn gaps(&self, plan: &Plan, operations: &[Operation]) -> Vec<Gap> {
-        let unlisted = self.description.unlisted_writes(plan.workload.name(), operations);
-        unlisted.into_iter().chain(self.gap_of_shared_volumes()).collect()
+        Vec::from_iter(self.description.missed_writes(plan.workload.name(), operations))
     }
 }

@@ -6,7 +6,8 @@ use rashomon_core::Time;
 use rashomon_history::{Call, History, HistoryError, Operation, Outcome, Returned};
 use rashomon_report::lamport::Lamport;
 use rashomon_report::{
-    Anomaly, CheckerReport, Guard, Leadership, OperationRecord, SCHEMA_VERSION, Statistics, Verdict, VerdictFile,
+    Anomaly, CheckerReport, Goal, GoalId, Leadership, OperationRecord, Required, SCHEMA_VERSION, Statistics, Verdict,
+    VerdictFile,
 };
 
 use crate::run::{MS, SECOND, Shape, generate};
@@ -124,9 +125,9 @@ fn stale_read(operations: &[Operation]) -> Vec<OperationRecord> {
 }
 
 fn verdict(statistics: &Statistics, witness: Vec<OperationRecord>) -> VerdictFile {
-    let enough = statistics.operations.ok >= 20;
-    let guards = guards(statistics, enough);
-    let verdict = match (witness.is_empty(), guards.iter().all(|guard| guard.held)) {
+    let goal =
+        Goal { count: statistics.operations.ok, min: 20, ..Goal::new(GoalId::Successes, Required::Always, 0, 0) };
+    let verdict = match (witness.is_empty(), goal.is_met()) {
         (false, _) => Verdict::Invalid,
         (true, true) => Verdict::Valid,
         (true, false) => Verdict::Unknown,
@@ -142,10 +143,7 @@ fn verdict(statistics: &Statistics, witness: Vec<OperationRecord>) -> VerdictFil
             "Process {} read an old value, although a later write was acknowledged before the read began.",
             witness[2].process
         ),
-        Verdict::Unknown => {
-            let first = guards.iter().find(|guard| !guard.held);
-            first.map(|guard| format!("Failed: {} ({}).", guard.name, guard.detail)).unwrap_or_default()
-        }
+        Verdict::Unknown => goal.shortfall(),
     };
     let anomalies = if witness.is_empty() { Vec::new() } else { anomalies(&reason, &witness) };
     VerdictFile {
@@ -184,7 +182,8 @@ fn verdict(statistics: &Statistics, witness: Vec<OperationRecord>) -> VerdictFil
         log_lines: Vec::new(),
         bisection: None,
         replay: None,
-        guards,
+        goals: vec![goal],
+        trust_problems: Vec::new(),
         statistics: statistics.clone(),
     }
 }
@@ -202,18 +201,6 @@ fn anomalies(reason: &str, witness: &[OperationRecord]) -> Vec<Anomaly> {
     let second =
         Anomaly { kind: "not-linearizable".into(), explanation, operations: witness[1..].to_vec(), ..anomaly.clone() };
     vec![anomaly, second]
-}
-
-fn guards(statistics: &Statistics, enough: bool) -> Vec<Guard> {
-    let injected: u64 = statistics.faults.values().map(|faults| faults.injected).sum();
-    let confirmed: u64 = statistics.faults.values().map(|faults| faults.confirmed).sum();
-    let guard = |name: &str, held, detail: String| Guard { name: name.into(), held, detail, is_coverage: false };
-    vec![
-        guard("enough operations succeeded", enough, format!("{} of at least 20", statistics.operations.ok)),
-        guard("most faults took effect", confirmed * 10 >= injected * 8, format!("{confirmed} of {injected}")),
-        guard("operations succeeded during faults", injected > 0, format!("during {confirmed} of {injected} faults")),
-        guard("all final reads succeeded", enough, "from 5 of 5 nodes".into()),
-    ]
 }
 
 fn leaders(shape: &Shape) -> Vec<Leadership> {

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use rashomon_verdict::describe::{bytes, clip, count, counted};
-use rashomon_verdict::{Guard, LogLine, Verdict};
+use rashomon_verdict::{Goal, LogLine, Verdict};
 
 use super::Page;
 use crate::html::{command, verdict_class};
@@ -56,16 +56,16 @@ impl Page<'_> {
         html! { @if !events.is_empty() { (self.collapsed("exits", "Exits and restarts", &total, false, &content)) } }
     }
 
-    pub(super) fn guards(&self) -> Markup {
-        let guards = &self.input.verdict.guards;
-        let held = guards.iter().filter(|guard| guard.held).count();
-        let short = format!("{held} of {} met", guards.len());
-        let is_open = self.input.verdict.verdict == Verdict::Unknown;
+    pub(super) fn goals(&self) -> Markup {
+        let goals = Vec::from_iter(self.input.verdict.goals.iter().filter(|goal| goal.is_required()));
+        let met = goals.iter().filter(|goal| goal.is_met()).count();
+        let short = format!("{met} of {} met", goals.len());
+        let is_open = self.input.verdict.verdict == Verdict::Unknown && met < goals.len();
         let content = html! {
-            p.note { "A run is valid only if it meets all of these conditions." }
-            ul.guards { @for guard in guards { (guard_item(guard)) } }
+            p.note { "A run is valid only if it meets all of these goals. A search adds them up over its runs." }
+            ul.goals { @for goal in &goals { (goal_item(goal)) } }
         };
-        html! { @if !guards.is_empty() { (self.collapsed("guards", "Conditions", &short, is_open, &content)) } }
+        html! { @if !goals.is_empty() { (self.collapsed("goals", "Goals", &short, is_open, &content)) } }
     }
 
     pub(super) fn checkers(&self) -> Markup {
@@ -130,12 +130,12 @@ impl Page<'_> {
     }
 }
 
-fn guard_item(guard: &Guard) -> Markup {
-    let (class, mark, result) = if guard.held { ("passed", "✓", "met") } else { ("failed", "✕", "not met") };
+fn goal_item(goal: &Goal) -> Markup {
+    let (class, mark, result) = if goal.is_met() { ("passed", "✓", "met") } else { ("failed", "✕", "not met") };
     html! {
         li class=(class) {
             span.mark role="img" aria-label=(result) { (mark) }
-            span { (guard.name) @if !guard.detail.is_empty() { " " span.detail { (clip(&guard.detail, 300)) } } }
+            span { (clip(&goal.id.to_string(), 300)) " " span.detail { (count(goal.count)) ", at least " (count(goal.needed())) " needed" } }
         }
     }
 }

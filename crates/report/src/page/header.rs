@@ -22,9 +22,9 @@ impl Page<'_> {
         };
         let (figure, rest) = damage(&file.summary);
         let checked = checked_guarantees(&file.checkers);
-        // If all checks pass, only conditions make a run unknown. A list of them is easier to read than its reason.
+        // If all checks pass, only missed goals and trust problems make a run unknown. A list of them is easier to read than its reason.
         let checks_pass = file.checkers.iter().all(|checker| checker.verdict == Verdict::Valid);
-        let unmet: Vec<_> = file.guards.iter().filter(|guard| checks_pass && !guard.held).collect();
+        let reasons = if checks_pass { file.reasons_for_unknown() } else { Vec::new() };
         html! {
             header class={ "verdict " (file.verdict.as_str()) } {
                 p.run { (clip(self.input.title, 400)) @if let Some(started_at) = &file.started_at { " · " time datetime=(started_at) { (started_at.replace('T', " ").replace('Z', " UTC")) } } }
@@ -33,10 +33,10 @@ impl Page<'_> {
                     @if !figure.is_empty() { span.figure { (figure) } " " }
                     span.damage { (clip(&self.with_roles(rest), 400)) }
                 }
-                @if !unmet.is_empty() {
+                @if !reasons.is_empty() {
                     div.remark {
-                        p.title { "Conditions that were not met" }
-                        ul { @for guard in unmet { li { (guard.name) ": " (clip(&guard.detail, 400)) } } }
+                        p.title { "Why this is not a pass" }
+                        ul { @for reason in &reasons { li { (clip(reason, 500)) } } }
                     }
                 } @else if let Some(reason) = self.reason() {
                     p.reason { (clip(&self.with_roles(&reason), 2000)) }

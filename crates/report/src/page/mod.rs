@@ -110,7 +110,7 @@ impl Page<'_> {
                 (self.load())
                 (self.fault_table())
                 (self.exits_and_restarts())
-                (self.guards())
+                (self.goals())
                 (self.checkers())
                 (self.plan())
                 (self.command())

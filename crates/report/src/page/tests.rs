@@ -60,7 +60,7 @@ fn an_invalid_run_shows_the_reason_the_operations_and_the_command() {
         "Process 1 on n2: sent at 0.030 s, succeeded at 0.040 s (10.0 ms).",
         "partition (1)",
         "yes, after 1.00 ms: 12 packets dropped",
-        "enough operations succeeded 3 of 1",
+        "successful operations 3, at least 1 needed",
         "rashomon test raft --workload register --seed 7",
         "log of n1",
         "n1 n2 n3",
@@ -191,7 +191,7 @@ fn a_run_without_responses_has_a_report() {
     file.verdict = Verdict::Unknown;
     file.witness.clear();
     file.anomalies.clear();
-    file.guards[0].held = false;
+    file.goals[0].min = 50;
     file.statistics = Statistics::of(&history, &[]);
     let page = page(&file, &history);
     assert!(!page.contains("id=\"timeline\""), "there is nothing to show over time");
@@ -362,10 +362,10 @@ fn faults_in_the_timeline_name_their_nodes_and_say_if_they_failed() {
 }
 
 #[test]
-fn conditions_that_were_not_met_are_listed_if_they_decide_the_verdict() {
-    const ITEM: &str = "<li>enough operations succeeded: 3 of 1</li>";
+fn missed_goals_are_listed_if_they_decide_the_verdict() {
+    const ITEM: &str = "<li>there were too few successful operations (3, at least 50 needed)</li>";
     let (mut file, history) = stale_read();
-    file.guards[0].held = false;
+    file.goals[0].min = 50;
     assert!(!page(&file, &history).contains(ITEM), "the violation decides");
     (file.verdict, file.checkers[0].verdict) = (Verdict::Unknown, Verdict::Valid);
     assert!(page(&file, &history).contains(ITEM));

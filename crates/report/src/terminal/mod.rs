@@ -54,7 +54,7 @@ pub fn terminal_summary(file: &VerdictFile, options: &TerminalOptions<'_>) -> St
         summary.labelled("checker", &checker_text(checker));
     }
     summary.exits_and_restarts(&file.exits_and_restarts);
-    summary.guards(file);
+    summary.goals_and_trust(file);
     summary.not_tested(file);
     if let Some(replay) = &file.replay {
         summary.labelled("hash", &clip(&printable(&replay.to_string()), 1000));
@@ -341,15 +341,19 @@ impl Summary {
         }
     }
 
-    fn guards(&mut self, file: &VerdictFile) {
-        let held = file.guards.iter().filter(|guard| guard.held).count();
-        if !file.guards.is_empty() {
-            self.labelled("guards", &format!("{held} of {} passed", file.guards.len()));
+    fn goals_and_trust(&mut self, file: &VerdictFile) {
+        let required = file.goals.iter().filter(|goal| goal.is_required()).count();
+        let missed = Vec::from_iter(file.goals.iter().filter(|goal| goal.prevents_pass()));
+        if required > 0 {
+            self.labelled("goals", &format!("{} of {required} met", required - missed.len()));
         }
-        for guard in file.guards.iter().filter(|guard| !guard.held) {
-            let word = self.styled(Style::Yellow, "failed");
-            let text = printable(&format!("{} ({})", guard.name, guard.detail.replace('\n', " ")));
-            self.line(&format!("              {word}: {}", clip(&text, 300)));
+        let one_line = |text: String| clip(&printable(&text.replace('\n', " ")), 300).into_owned();
+        for goal in missed {
+            let word = self.styled(Style::Yellow, "missed");
+            self.line(&format!("              {word}: {}", one_line(goal.shortfall())));
+        }
+        for (position, problem) in file.trust_problems.iter().enumerate() {
+            self.labelled(if position == 0 { "untrusted" } else { "" }, &one_line(problem.to_string()));
         }
     }
 }

@@ -85,10 +85,10 @@ fn a_gap_that_a_failover_has_ended_is_no_recovery_after_the_fault() {
 }
 
 #[test]
-fn failed_guards_are_listed() {
+fn missed_goals_are_listed() {
     let (mut file, _) = stale_read();
     file.verdict = Verdict::Unknown;
-    file.guards[0].held = false;
+    file.goals[0].min = 50;
     let text = terminal_summary(&file, &PLAIN);
-    assert!(text.contains("failed: enough operations succeeded (3 of 1)"), "{text}");
+    assert!(text.contains("missed: there were too few successful operations (3, at least 50 needed)"), "{text}");
 }

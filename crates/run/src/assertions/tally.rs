@@ -7,7 +7,7 @@ use rashomon_command::masked;
 use rashomon_core::{NodeId, Time, counted};
 use rashomon_history::shortened;
 use rashomon_plan::{CheckResult, ProgramResults};
-use rashomon_report::{Gap, GapScope, Guard, Property, PropertyKind, PropertyResult};
+use rashomon_report::{Property, PropertyKind, PropertyResult, TrustProblem, Untrusted};
 
 use super::format::{Assertion, SdkMessage};
 
@@ -17,7 +17,6 @@ const METHOD: &str = "reported by the programs";
 const MAX_PROPERTIES: usize = 2000;
 const MAX_FAILURES: usize = 20;
 const MAX_QUOTED_CHARS: usize = 160;
-const MAX_LISTED_GAPS: usize = 3;
 
 /// The program that has written a line.
 #[derive(Clone, Copy)]
@@ -45,7 +44,6 @@ pub(super) struct Tally {
 struct AssertionState {
     /// `None` until it is reached.
     held: Option<bool>,
-    must_hit: bool,
 }
 
 struct FailedAssertion {
@@ -101,8 +99,7 @@ impl Tally {
             return self.add_problem(writer.node, &problem);
         }
         let initial = (property.kind == PropertyKind::Unreachable).then_some(true);
-        let state =
-            self.properties.entry(property).or_insert(AssertionState { held: initial, must_hit: assertion.must_hit });
+        let state = self.properties.entry(property).or_insert(AssertionState { held: initial });
         if assertion.hit {
             self.has_workload_reached_one |= self.has_workload_started && !is_for_series;
             let before = state.held.unwrap_or(holds);
@@ -127,8 +124,8 @@ impl Tally {
         ProgramResults {
             checks: Vec::from_iter(self.check(in_history)),
             properties: self.properties.iter().map(result).collect(),
-            guards: Vec::from_iter(self.guard()),
-            gaps: Vec::from_iter(self.gap()),
+            trust_problems: Vec::from_iter(self.trust_problem()),
+            goals: Vec::new(),
             has_sdk: self.has_sdk,
         }
     }
@@ -149,23 +146,9 @@ impl Tally {
         })
     }
 
-    fn guard(&self) -> Option<Guard> {
+    fn trust_problem(&self) -> Option<TrustProblem> {
         let detail = format!("{}; {} in all", self.first_problem.as_ref()?, counted(self.problems, "problem"));
-        Some(Guard { name: "all assertions could be read".into(), held: false, detail, is_coverage: false })
-    }
-
-    /// A series finds its own gaps in the properties.
-    fn gap(&self) -> Option<Gap> {
-        let is_open = |(property, state): &(&Property, &AssertionState)| match state.held {
-            None => state.must_hit,
-            Some(held) => !held && property.kind.is_for_series(),
-        };
-        let open =
-            Vec::from_iter(self.properties.iter().filter(is_open).map(|(property, _)| format!("{:?}", property.name)));
-        let listed = open[..open.len().min(MAX_LISTED_GAPS)].join(", ");
-        let text =
-            format!("{} that this run did not reach or meet, such as {listed}", counted(open.len(), "assertion"));
-        (!open.is_empty()).then(|| Gap::new(GapScope::ThisRun, text))
+        Some(Untrusted::UnreadableAssertions.because(detail))
     }
 }
 

@@ -6,7 +6,7 @@ use anyhow::{Result, bail};
 use rashomon_binary::Coverage;
 use rashomon_core::Time;
 use rashomon_plan::{FinishedRun, Plan};
-use rashomon_report::{Gap, GapScope, Verdict, VerdictFile};
+use rashomon_report::{Verdict, VerdictFile};
 use serde::{Deserialize, Serialize};
 
 use super::{Backend, Keep, RunRequest};
@@ -29,10 +29,6 @@ pub enum RunOutcome {
 pub struct CheckedRun {
     /// The contents of `verdict.json`. In the simulation, it only has latencies and remarks if the files are kept.
     pub verdict: VerdictFile,
-    /// What it did not test, as far as that matters in a series.
-    pub gaps: Vec<Gap>,
-    /// In the simulation: the calls, outcomes and errors that it did not have.
-    pub never_observed: Vec<String>,
     /// The time of the history at which the times of the plan begin.
     pub clients_started_at: Time,
     /// The version that ran. Empty in the simulation.
@@ -131,8 +127,6 @@ impl CheckedRun {
     pub fn of_verdict(verdict: VerdictFile) -> Self {
         Self {
             verdict,
-            gaps: Vec::new(),
-            never_observed: Vec::new(),
             clients_started_at: Time::ZERO,
             loaded: LoadedFiles::default(),
             coverage: Coverage::default(),
@@ -144,12 +138,8 @@ impl CheckedRun {
     }
 
     pub(super) fn new(verdict: VerdictFile, details: RunDetails) -> Self {
-        let mut gaps = details.run.gaps();
-        gaps.retain(|gap| gap.scope != GapScope::ThisRun);
         Self {
-            gaps,
-            never_observed: details.run.never_observed(),
-            clients_started_at: details.run.clients_started_at,
+            clients_started_at: details.run.observed.clients_started_at,
             details: Some(details),
             ..Self::of_verdict(verdict)
         }

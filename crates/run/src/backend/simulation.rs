@@ -3,6 +3,7 @@
 use anyhow::{Context, Result};
 use jiff::Timestamp;
 use rashomon_plan::{Environment, Plan};
+use rashomon_rules::{RunVerdict, complete_verdict};
 
 use super::{Backend, Capabilities, CheckedRun, RunDetails, RunOutcome, RunRequest};
 use crate::Logs;
@@ -34,11 +35,11 @@ impl Backend for Simulation {
 fn simulate(plan: &Plan, request: &RunRequest) -> Result<CheckedRun> {
     let simulator = plan.system.simulator().with_context(|| format!("{} can't be simulated", plan.system.name()))?;
     let run = simulator.simulate(plan, request.records_messages);
-    let mut verdict = run.verdict()?.explain_briefly(&run, Timestamp::now());
+    let mut verdict = RunVerdict::of(&run)?.explain_briefly(&run, Timestamp::now());
     let mut folder = None;
     let mut written = Ok(());
     if request.keep.accepts(&verdict) {
-        run.complete(&mut verdict);
+        complete_verdict(&run, &mut verdict);
         written = match request.location.create(plan) {
             Ok(created) => save_simulated(&run, &verdict, folder.insert(created)),
             Err(error) => Err(error),

@@ -61,10 +61,6 @@ impl ClientPauses {
         if clients.0.is_empty() { "all clients running".into() } else { format!("{clients} paused") }
     }
 
-    pub(crate) fn is_any_paused(&self) -> bool {
-        !self.0.borrow().0.is_empty()
-    }
-
     fn gate(&self, number: usize) -> Result<Gate> {
         Ok(Gate { number: u16::try_from(number)?, paused: self.0.subscribe() })
     }

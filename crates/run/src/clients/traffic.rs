@@ -5,12 +5,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use rashomon_core::NodeId;
-use rashomon_crash::mentions_timeout;
-use rashomon_history::{Call, ErrorCode, Outcome};
+use rashomon_history::Call;
 use rashomon_nemesis::{Confirmation, Effect, FaultKind, Targets};
 use rashomon_plan::Plan;
-
-use super::silences::Silences;
 
 /// A node that serves none of its requests for this time is unavailable.
 const UNAVAILABLE_AFTER: Duration = Duration::from_millis(200);
@@ -22,10 +19,9 @@ const AVAILABLE_BEFORE: Duration = Duration::from_millis(500);
 const COMMAND_DELAY: Duration = Duration::from_millis(100);
 
 /// The traffic of all nodes, by name.
+#[derive(Default)]
 pub(crate) struct Traffic {
     nodes: Mutex<BTreeMap<String, NodeTraffic>>,
-    /// `None` if no disk can fail, because they cost time for each request.
-    silences: Option<Mutex<BTreeMap<String, Silences>>>,
 }
 
 /// What the clients of one node got from it so far.
@@ -35,10 +31,6 @@ pub(crate) struct NodeTraffic {
     pub(crate) last_success: Option<Instant>,
     /// The first request of its clients since the last success.
     pub(crate) waiting_since: Option<Instant>,
-    /// When the node itself last responded, with a result or an error.
-    pub(crate) responded_at: Option<Instant>,
-    /// The first request of its clients since the last response of any kind.
-    pub(crate) silent_since: Option<Instant>,
     /// The first write of its clients since the last successful one.
     pub(crate) write_waiting_since: Option<Instant>,
     /// When an operation of its clients first succeeded after the last fault.
@@ -54,26 +46,12 @@ pub(crate) struct NodeTraffic {
 }
 
 /// Whether a client may complete the call without its server.
-fn may_be_local(call: &Call) -> bool {
+pub(super) fn may_be_local(call: &Call) -> bool {
     use Call::{Assign, KeepAlive, OpenSession, Poll, Release};
     matches!(call, OpenSession { .. } | KeepAlive { .. } | Release { .. } | Assign { .. } | Poll { .. })
 }
 
-fn is_timeout(outcome: &Outcome) -> bool {
-    // Client libraries and proxies have time limits of their own, and no error code for them.
-    outcome.error_code() == Some(ErrorCode::Timeout) || outcome.reason().is_some_and(mentions_timeout)
-}
-
-/// Whether a server has sent a result or an error.
-fn is_response(outcome: &Outcome) -> bool {
-    !is_timeout(outcome) && !matches!(outcome.error_code(), Some(ErrorCode::NotSent | ErrorCode::Unsupported))
-}
-
 impl Traffic {
-    pub(crate) fn new(plan: &Plan) -> Self {
-        Self { nodes: Mutex::default(), silences: plan.schedule.needs_disk().then(Mutex::default) }
-    }
-
     /// Records a request of a client that is assigned to this node. Returns the time of the invocation.
     pub(crate) fn invoke(&self, assigned: &str, call: &Call) -> Instant {
         let now = Instant::now();
@@ -81,49 +59,11 @@ impl Traffic {
             let mut nodes = self.lock();
             let node = nodes.entry(assigned.into()).or_default();
             node.waiting_since.get_or_insert(now);
-            node.silent_since.get_or_insert(now);
             if call.is_write() {
                 node.write_waiting_since.get_or_insert(now);
             }
-            if let Some(mut silences) = self.silences() {
-                silences.entry(assigned.into()).or_default().send(call, now);
-            }
         }
         now
-    }
-
-    /// Records the end of any operation.
-    pub(crate) fn complete(&self, assigned: &str, responder: &str, call: &Call, outcome: &Outcome) {
-        if may_be_local(call) {
-            return;
-        }
-        let now = Instant::now();
-        if is_response(outcome) {
-            let mut nodes = self.lock();
-            nodes.entry(responder.into()).or_default().responded_at = Some(now);
-            nodes.entry(assigned.into()).or_default().silent_since = None;
-        }
-        if let Some(mut silences) = self.silences() {
-            let silences = silences.entry(assigned.into()).or_default();
-            if is_timeout(outcome) {
-                silences.time_out(call, now);
-            } else {
-                silences.respond(call, now);
-            }
-        }
-    }
-
-    /// A request of the clients of this node that may hang, although the node may respond to others. `since` is the start of the check.
-    pub(crate) fn hanging_request(&self, assigned: &str, since: Instant) -> Option<Call> {
-        self.silences()?.get(assigned)?.hanging(since, Instant::now()).cloned()
-    }
-
-    /// After this, [`hanging_request`](Self::hanging_request) ignores the timeouts so far.
-    pub(crate) fn forget_timeouts(&self) {
-        if let Some(mut silences) = self.silences() {
-            let now = Instant::now();
-            silences.values_mut().for_each(|silences| silences.forget_timeouts(now));
-        }
     }
 
     /// Records a successful operation.
@@ -233,10 +173,6 @@ impl Traffic {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, NodeTraffic>> {
         self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
     }
-
-    fn silences(&self) -> Option<MutexGuard<'_, BTreeMap<String, Silences>>> {
-        Some(self.silences.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner))
-    }
 }
 
 #[cfg(test)]
@@ -251,7 +187,7 @@ mod tests {
         let description = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/python/kv.toml");
         let system = SystemRef::new(Catalog::default().find(description).unwrap());
         let plan = TestOptions::new(system).plan(1).unwrap();
-        let traffic = Traffic::new(&plan);
+        let traffic = Traffic::default();
         let targets = Targets { nodes: NodeId::all(3).collect(), ..Targets::default() };
         let write = Call::Write { key: "r1".into(), value: 1.into() };
         let effect_after_a_rejected_write = || {

@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep_until};
 use crate::clients::burst::BurstShare;
 use crate::clients::final_results::FinalResults;
 use crate::clients::last_values::LastValues;
+use crate::clients::liveness::Liveness;
 use crate::clients::old_reads::OldReads;
 use crate::clients::pacer::{Pacer, RETRY_PAUSE};
 use crate::clients::rejections::Rejections;
@@ -48,6 +49,8 @@ pub(crate) struct WorkloadRun {
     pub(crate) counts: Counts,
     /// Shows whether a fault takes effect.
     pub(crate) traffic: Traffic,
+    /// Finds the requests that make no progress.
+    pub(crate) liveness: Liveness,
     /// What the last fault has left in the registers.
     pub(crate) last_values: LastValues,
     has_leases: bool,
@@ -97,7 +100,8 @@ impl WorkloadRun {
             scripted_reads: plan.script.as_ref().map(|script| script.final_reads.clone()),
             started_at: OnceLock::new(),
             counts: Counts::default(),
-            traffic: Traffic::new(plan),
+            traffic: Traffic::default(),
+            liveness: Liveness::new(plan),
             last_values: LastValues::default(),
             has_leases: plan.workload.has_leases(),
             rejections: Rejections::default(),
@@ -303,14 +307,16 @@ impl WorkloadRun {
         is_final: bool,
     ) -> Result<Outcome> {
         let assigned = client.assigned_node();
-        self.recorder.invoke(*process, Some(&assigned), is_final, call).context("recording the history")?;
+        let sent_at =
+            self.recorder.invoke(*process, Some(&assigned), is_final, call).context("recording the history")?;
         let invoked_at = self.traffic.invoke(&assigned, call);
-        let (outcome, node) = client.call(call, deadline).await;
-        self.traffic.complete(&assigned, &node, call, &outcome);
+        let request = self.liveness.send(client.node_id(), call, deadline, sent_at);
+        let (outcome, node) = client.call(call, request.timeout).await;
         if matches!(outcome, Outcome::Ok(_)) {
             self.traffic.succeed(&assigned, &node, call, invoked_at);
         }
-        self.recorder.complete(*process, Some(&node), is_final, call, outcome.clone());
+        let completed_at = self.recorder.complete(*process, Some(&node), is_final, call, outcome.clone());
+        self.liveness.complete(&request, &outcome, completed_at);
         if outcome.error_code() == Some(ErrorCode::Unsupported) {
             self.generate(|generator| generator.exclude(call.type_name()))?;
         }

@@ -18,7 +18,7 @@ use rashomon_sandbox::{Excuses, Inside, NetNamespace, Node, Sandbox, UnexpectedE
 use super::administrator::Administrator;
 use super::exits::Exits;
 use super::hosts::{HostDrivers, HostsInjector, access, connect};
-use super::injector::{HangCheck, SandboxInjector};
+use super::injector::SandboxInjector;
 use super::setup::{CHECK_EVERY, prepare_faults, read_version, run_setup, start_nodes};
 use super::shared_files::share_files;
 
@@ -123,12 +123,7 @@ impl RunningCluster {
     }
 
     /// The fault injector for the nodes and the clients.
-    pub(crate) fn injector(
-        &self,
-        plan: &Plan,
-        clients: ClientPauses,
-        hang_check: HangCheck,
-    ) -> Result<Arc<dyn FaultInjector>> {
+    pub(crate) fn injector(&self, plan: &Plan, clients: ClientPauses) -> Result<Arc<dyn FaultInjector>> {
         Ok(match &self.servers {
             Servers::Started { sandbox, hosts, injector, .. } => {
                 ensure!(
@@ -141,14 +136,7 @@ impl RunningCluster {
                 let membership =
                     plan.system.abilities().membership.map(|members| members.connect(&self.nodes.addresses));
                 let membership = membership.transpose().map_err(|error| system_error(&error))?;
-                let new = SandboxInjector::new(
-                    Arc::clone(sandbox),
-                    plan.seed,
-                    clients,
-                    membership,
-                    administrator,
-                    Some(hang_check),
-                );
+                let new = SandboxInjector::new(Arc::clone(sandbox), plan.seed, clients, membership, administrator);
                 injector.get_or_init(|| Arc::new(new)).clone()
             }
             Servers::Foreign(drivers) => Arc::new(HostsInjector { drivers: drivers.clone(), clients }),

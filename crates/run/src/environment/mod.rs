@@ -11,6 +11,5 @@ mod setup;
 mod shared_files;
 
 pub(crate) use cluster::RunningCluster;
-pub(crate) use injector::HangCheck;
 pub use injector::SandboxInjector;
 pub(crate) use private_files::private_files_remark;

@@ -24,7 +24,7 @@ impl ObservedRun {
         }
         self.logs.add_to(events);
         if !events.has_details {
-            events.add(self.run.exits_and_restarts.iter().flat_map(exits));
+            events.add(self.run.observed.exits_and_restarts.iter().flat_map(exits));
         }
         if self.verdict.anomalies.is_empty() {
             return;
@@ -44,7 +44,7 @@ impl ObservedRun {
         } else {
             self.logs.around(first)
         };
-        if let Some(time) = self.run.violated_at.filter(|_| self.verdict.log_lines.is_empty()) {
+        if let Some(time) = self.run.observed.violated_at.filter(|_| self.verdict.log_lines.is_empty()) {
             self.verdict.log_lines = self.logs.closest(&[(time, time)], |_| true);
         }
     }

@@ -9,10 +9,11 @@ use anyhow::{Context, Result};
 use rashomon_core::{NodeId, Time};
 use rashomon_nemesis::{Nemesis, Schedule, ScheduledFault};
 use rashomon_plan::{Environment, Plan};
-use tokio::sync::{Notify, oneshot, watch};
+use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::stalls::StallWatch;
 use super::test_commands::Tests;
 use super::working_nodes::WorkingNodes;
 use super::{POLL_INTERVAL, Run};
@@ -27,12 +28,16 @@ pub const NEVER_MS: u64 = 30 * 24 * 3_600_000;
 impl Run<'_> {
     /// Runs the clients while the nemesis follows its schedule, and for some time after it. When this returns, all faults are healed, whatever the
     /// clients do. Returns the time at which a violation ended the phase, if one did.
-    pub(super) async fn drive_under_faults(&self, tests: Option<&Tests<'_>>) -> Result<Option<Time>> {
+    pub(super) async fn drive_under_faults(
+        &self,
+        tests: Option<&Tests<'_>>,
+        first_start: Duration,
+    ) -> Result<Option<Time>> {
         let Self { plan, cluster, nodes, workload, stop, progress, .. } = self;
         let _following = progress.follow(workload);
         let pauses = ClientPauses::default();
-        let hang_check_waits = Arc::new(Notify::new());
-        let injector = cluster.injector(plan, pauses.clone(), self.hang_check(Arc::clone(&hang_check_waits)))?;
+        let stalls = &StallWatch::new(self, first_start);
+        let injector = cluster.injector(plan, pauses.clone())?;
         let servers = plan.layout().servers;
         let working = &WorkingNodes::new(self);
         let observed_plan = Plan::clone(plan);
@@ -40,7 +45,7 @@ impl Run<'_> {
         let nemesis = Nemesis::new(schedule(plan), servers, injector, workload.recorder()).with_observer(Box::new(
             move |active, since| observed.traffic.effect(&observed_plan, active.fault.kind(), &active.targets, since),
         ));
-        let nemesis = nemesis.with_target_check(|fault| working.objection_to(fault));
+        let nemesis = nemesis.with_target_check(|fault| working.objection_to(fault)).with_stall_check(stalls);
         let mut current = nemesis.current();
         let (healed, last_fault_end) = oneshot::channel();
         // It ends with the nemesis, which first ends all faults.
@@ -54,15 +59,6 @@ impl Run<'_> {
             // The run may have ended already.
             let _ = healed.send(changed_at);
         };
-        let mut faults = nemesis.current();
-        let probe_during_faults = async {
-            let nemesis_ended = async { while faults.changed().await.is_ok() {} };
-            tokio::select! {
-                biased;
-                () = nemesis_ended => Ok(()),
-                probed = self.probe_for_hang_check(&hang_check_waits), if plan.script.is_some() => probed,
-            }
-        };
         // A single server counts as the leader, even if it does not say so.
         let only_server = (self.plan.layout().servers == 1).then_some(NodeId(1));
         let leader = || std::future::ready(only_server.or_else(|| self.leader()));
@@ -70,21 +66,19 @@ impl Run<'_> {
         let (end, ended) = watch::channel(false);
         let end_faults = &Stop::default();
         let long_enough = async move {
-            self.reach_time_limit(&delay).await;
+            self.reach_time_limit(&delay, stalls).await;
             end_faults.request();
-            if plan.works_after_faults() {
-                if let Ok(Some(ended_at)) = last_fault_end.await {
-                    self.work_after_faults(ended_at.into_std()).await;
-                }
-            } else if plan.script.is_none() && plan.schedule.needs_disk() {
-                // Without requests, a server could not show that it responds at the end of a disk fault.
-                let _ = last_fault_end.await;
+            if let Ok(Some(ended_at)) = last_fault_end.await
+                && plan.works_after_faults()
+            {
+                self.work_after_faults(ended_at.into_std()).await;
             }
             if (plan.is_shrunk || plan.script.is_some()) && plan.has_invariants() {
                 // An invariant may wait for work in the background, which had this time in the run that was shrunk.
                 tokio::time::sleep(Duration::from_millis(rashomon_plan::AFTER_LAST_FAULT_MS)).await;
             }
             self.reach_min_successes().await;
+            stalls.check_at_end().await;
         };
         let timing = async move {
             let stopped_at = tokio::select! {
@@ -110,15 +104,17 @@ impl Run<'_> {
             // Without its clients, the run shows nothing more.
             driven.inspect_err(|_| stop.request())
         };
-        let (broken, driven, probed, (), stopped_at) = tokio::join!(
+        let (broken, driven, repeated, (), stopped_at) = tokio::join!(
             nemesis.run(leader, |event, targets| self.watch_for(event, targets), end_faults.requested()),
             driving,
-            probe_during_faults,
+            async { stalls.run(&ended).await.inspect_err(|_| stop.request()) },
             follow_faults,
             timing
         );
+        // The last requests may have completed a proof.
+        stalls.refresh();
         broken.context("breaking the cluster")?;
-        probed.context("sending a request after a disk fault")?;
+        repeated.context("repeating a request that had no response")?;
         driven.map(|()| stopped_at)
     }
 
@@ -131,12 +127,13 @@ impl Run<'_> {
     }
 
     /// Returns after the time limit and the delay of the schedule.
-    async fn reach_time_limit(&self, delay: &watch::Receiver<Duration>) {
+    async fn reach_time_limit(&self, delay: &watch::Receiver<Duration>, stalls: &StallWatch<'_>) {
         let limit = Duration::from_millis(self.plan.time_limit_ms);
         let started_at = Instant::now();
         let end = || started_at + limit + *delay.borrow();
-        while Instant::now() < end() {
-            tokio::time::sleep_until(end()).await;
+        // The delay only grows when a wait for responses is over.
+        while Instant::now() < end() || stalls.is_waiting() {
+            tokio::time::sleep_until(end().max(Instant::now() + POLL_INTERVAL)).await;
         }
     }
 
@@ -144,7 +141,7 @@ impl Run<'_> {
     async fn reach_min_successes(&self) {
         let limit = Duration::from_millis(self.plan.time_limit_ms);
         let give_up = Instant::now() + limit.min(LONGEST_EXTENSION);
-        while self.workload.counts.read()[0] < rashomon_plan::min_successes(self.plan) && Instant::now() < give_up {
+        while self.workload.counts.read()[0] < rashomon_rules::min_successes(self.plan) && Instant::now() < give_up {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }

@@ -33,6 +33,7 @@ pub(super) fn save_real(
     folder.compress_large_files();
     let saved = retry_write(|| {
         write_json(&folder.plan(), &PlanOfRun { plan: &plan_to_repeat(run), loaded })?;
+        write_json(&folder.observations(), &run.observed)?;
         write_verdict_and_report(run, verdict, Some(events), environment_rows, folder)?;
         // The data is only useful if something went wrong.
         let is_data_useless = run.plan.environment.starts_processes() && verdict.verdict == Verdict::Valid;
@@ -45,8 +46,8 @@ pub(super) fn save_real(
 /// The plan without the hours that a violation has saved: `replay` and `shrink` would spend them whenever it does not come back.
 fn plan_to_repeat(run: &FinishedRun) -> Plan {
     let mut plan = run.plan.clone();
-    if let Some(stopped_at) = run.stopped_at {
-        let ran_ms = stopped_at.0.saturating_sub(run.clients_started_at.0) / 1_000_000;
+    if let Some(stopped_at) = run.observed.stopped_at {
+        let ran_ms = stopped_at.0.saturating_sub(run.observed.clients_started_at.0) / 1_000_000;
         plan.schedule.entries.retain(|entry| entry.at_ms <= ran_ms);
         plan.nemesis.retain(|kind| plan.schedule.entries.iter().any(|entry| entry.fault.kind() == *kind));
         let end_ms = plan.schedule.entries.iter().map(|entry| entry.at_ms + entry.duration_ms).fold(ran_ms, u64::max);

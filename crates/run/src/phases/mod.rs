@@ -20,16 +20,17 @@ mod old_keys;
 mod overload;
 mod progress;
 mod recovery;
+mod repeated_requests;
 mod replicas;
-mod responses;
 mod server_checks;
 mod set_up;
 mod signatures;
+mod stalls;
 mod test_commands;
 mod watch_nodes;
 mod working_nodes;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +40,7 @@ use anyhow::{Context, Result};
 use jiff::Timestamp;
 use rashomon_command::{OpenedFiles, observe_children};
 use rashomon_core::NodeId;
-use rashomon_plan::{CheckResult, DamagedNode, FinalState, Plan};
+use rashomon_plan::{CheckResult, DamagedNode, FinalState, Observations, Plan, StallExcuse};
 use rashomon_sandbox::Inside;
 
 use crate::assertions::AssertionWatch;
@@ -52,8 +53,8 @@ use log_times::LogWatch;
 pub use log_times::Logs;
 use long::Monitor;
 pub use long::VerdictSoFar;
-pub(crate) use observations::Observations;
 pub(crate) use observations::ObservedRun;
+pub(crate) use observations::UncheckedRun;
 pub use progress::Progress;
 use server_checks::Inspection;
 use test_commands::Tests;
@@ -76,6 +77,8 @@ struct Run<'a> {
     stop: &'a Stop,
     /// Requested as soon as any check has found a violation.
     violated: Stop,
+    /// Whether requests were proven to hang when the workload ended.
+    is_stalled: Cell<bool>,
     progress: &'a Progress,
 }
 
@@ -117,7 +120,7 @@ pub(crate) async fn observe(
     inside: Option<&Inside>,
     stop: &Stop,
     progress: &Progress,
-) -> Result<Observations> {
+) -> Result<UncheckedRun> {
     progress.phase("set up");
     let (run, ready_after) = Run::set_up(plan, folder, inside, stop, progress).await?;
     let system_version = run.read_version(folder).await?;
@@ -134,13 +137,17 @@ pub(crate) async fn observe(
     let mut final_reads = (0, 0);
     let mut final_state = FinalState::default();
     let mut stopped_at = None;
+    let (mut stalls, mut unrepeated_request) = (Vec::new(), None);
     let monitor = plan.is_long().then(|| Monitor::start(&run, folder, invariants.held_at())).transpose()?;
     let phases = async {
         progress.phase("run");
         if let Some(tests) = &tests {
             tests.run_first().await?;
         }
-        stopped_at = invariants.check_during(run.drive_under_faults(tests.as_ref()), &run.violated).await?;
+        let driven = invariants.check_during(run.drive_under_faults(tests.as_ref(), ready_after), &run.violated).await;
+        (stalls, unrepeated_request) = run.workload.liveness.finish().results();
+        run.is_stalled.set(stalls.iter().any(|stall| stall.is_ongoing && stall.is_proven_hang()));
+        stopped_at = driven?;
 
         inspection.stop();
         if !plan.sends_requests() {
@@ -222,19 +229,19 @@ pub(crate) async fn observe(
     // The checks of the servers quote the logs.
     folder.mask_secrets(1);
     let is_disk_full = server_checks::blame_full_disk(folder, &mut exits, harness_error.as_ref());
+    if is_disk_full {
+        // A server may wait for space.
+        not_recovered.iter_mut().for_each(|problem| problem.is_violation = false);
+        stalls.iter_mut().for_each(|stall| stall.excuse = Some(StallExcuse::FullMachine));
+    }
     let log_check = server_checks::check_logs(plan, folder, &logs, &cluster, &exits);
     let server_checks = [
-        server_checks::check_crashes_and_recovery(
-            plan,
-            &exits,
-            not_recovered.as_ref().filter(|_| !is_disk_full),
-            is_interrupted,
-        ),
+        server_checks::check_crashes(plan, &exits, is_interrupted),
         log_check,
         violation.as_ref().map(CheckResult::of_violation),
         server_checks::check_stored_data(plan, folder, &statuses, &damaged),
     ];
-    Ok(Observations {
+    let observed = Observations {
         clients: workload.clients(),
         clients_started_at: workload.started_at(),
         leaders,
@@ -246,9 +253,10 @@ pub(crate) async fn observe(
         final_state,
         is_interrupted,
         stopped_at,
-        long_run,
         harness_error: harness_error.map(|error| format!("{error:#}")),
-        recovery_error: not_recovered.as_ref().map(ToString::to_string),
+        not_recovered,
+        stalls,
+        unrepeated_request,
         unexpected_exits: exits.iter().map(|exit| server_checks::with_cause(plan, exit)).collect(),
         exits_and_restarts: server_checks::exits_and_restarts(&cluster, &workload.recorder()),
         failed_helpers: cluster.failed_helpers(),
@@ -259,8 +267,7 @@ pub(crate) async fn observe(
         bypassed_nodes: workload.traffic.bypassed(),
         damaged_nodes,
         is_untraced: cluster.is_untraced(),
-        logs,
-        system_version,
-        rows: files::environment_rows(plan, &cluster, inside, ready_after),
-    })
+    };
+    let rows = files::environment_rows(plan, &cluster, inside, ready_after);
+    Ok(UncheckedRun { observed, long_run, logs, system_version, rows })
 }

@@ -5,11 +5,11 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use jiff::Timestamp;
 use rashomon_command::OpenedFiles;
-use rashomon_core::{NodeId, Time};
 use rashomon_events::Events;
 use rashomon_history::{History, HistoryError, read_history};
-use rashomon_plan::{CheckResult, DamagedNode, FinalState, FinishedRun, MissedFiles, Plan, ProgramResults};
-use rashomon_report::{Leadership, NodeEvent, Remark, VerdictFile};
+use rashomon_plan::{FinishedRun, Observations, Plan};
+use rashomon_report::{Remark, VerdictFile};
+use rashomon_rules::RunVerdict;
 use serde::{Deserialize, Serialize};
 
 use super::files;
@@ -19,34 +19,12 @@ use crate::environment::private_files_remark;
 use crate::loaded::{LoadedFiles, loaded_by};
 use crate::results::RunFolder;
 
-/// [`FinishedRun`] explains most fields. In virtual time they go to another process: time limits of checks mean nothing there.
+/// In virtual time, this goes to another process: the time limits of checks mean nothing there.
 #[derive(Default, Serialize, Deserialize)]
-pub(crate) struct Observations {
-    pub(super) clients: Vec<u64>,
-    pub(super) clients_started_at: Time,
-    pub(super) leaders: Vec<Leadership>,
-    pub(super) server_checks: Vec<CheckResult>,
-    pub(super) violated_at: Option<Time>,
-    pub(super) recovered_after_ms: Option<u64>,
-    pub(super) final_reads: (u64, u64),
-    pub(super) final_state: FinalState,
-    pub(super) is_interrupted: bool,
-    pub(super) stopped_at: Option<Time>,
+pub(crate) struct UncheckedRun {
+    pub(crate) observed: Observations,
     #[serde(skip)]
     pub(super) long_run: LongRunResult,
-    pub(super) harness_error: Option<String>,
-    pub(super) recovery_error: Option<String>,
-    pub(super) unexpected_exits: Vec<String>,
-    pub(super) exits_and_restarts: Vec<NodeEvent>,
-    pub(super) failed_helpers: Vec<String>,
-    pub(crate) ignored_options: Vec<String>,
-    pub(crate) unreadable_code: Vec<String>,
-    pub(super) idle_nodes: Vec<NodeId>,
-    pub(super) missed_files: Vec<MissedFiles>,
-    pub(super) bypassed_nodes: Vec<String>,
-    pub(super) damaged_nodes: Vec<DamagedNode>,
-    pub(super) is_untraced: bool,
-    pub(super) programs: ProgramResults,
     pub(super) logs: Logs,
     /// What the command in `version` has printed.
     pub(super) system_version: Option<String>,
@@ -69,10 +47,10 @@ pub(crate) struct ObservedRun {
     pub(crate) loaded: LoadedFiles,
 }
 
-impl Observations {
-    /// Those of a run that was ended for this reason.
+impl UncheckedRun {
+    /// A run that was ended for this reason.
     pub(crate) fn of_aborted(reason: String) -> Self {
-        Self { harness_error: Some(reason), ..Self::default() }
+        Self { observed: Observations { harness_error: Some(reason), ..Observations::default() }, ..Self::default() }
     }
 
     /// Checks the history in the folder. The history up to an error is checked, too.
@@ -80,48 +58,23 @@ impl Observations {
         let (excerpt, streamed) = self.long_run.streamed.unzip();
         let history = match excerpt.map_or_else(|| read_history(&folder.history()), Ok) {
             // The verdict reports why no operation was sent.
-            Err(HistoryError::Empty { .. }) if self.harness_error.is_some() || !plan.sends_requests() => {
+            Err(HistoryError::Empty { .. }) if self.observed.harness_error.is_some() || !plan.sends_requests() => {
                 History::default()
             }
             history => history.context("reading back what was recorded")?,
         };
-        let run = FinishedRun {
-            clients: self.clients,
-            clients_started_at: self.clients_started_at,
-            leaders: self.leaders,
-            server_checks: self.server_checks,
-            violated_at: self.violated_at,
-            recovered_after_ms: self.recovered_after_ms,
-            final_reads: self.final_reads,
-            final_state: self.final_state,
-            is_interrupted: self.is_interrupted,
-            stopped_at: self.stopped_at,
-            streamed,
-            harness_error: self.harness_error,
-            recovery_error: self.recovery_error,
-            unexpected_exits: self.unexpected_exits,
-            exits_and_restarts: self.exits_and_restarts,
-            failed_helpers: self.failed_helpers,
-            ignored_options: self.ignored_options,
-            unreadable_code: self.unreadable_code,
-            idle_nodes: self.idle_nodes,
-            missed_files: self.missed_files,
-            bypassed_nodes: self.bypassed_nodes,
-            damaged_nodes: self.damaged_nodes,
-            is_untraced: self.is_untraced,
-            programs: self.programs,
-            ..FinishedRun::new(plan.clone(), history)
-        };
-        let mut verdict = run.verdict().context("checking the history")?.explain(&run, started_at);
+        let run = FinishedRun { observed: self.observed, streamed, ..FinishedRun::new(plan.clone(), history) };
+        let mut verdict = RunVerdict::of(&run).context("checking the history")?.explain(&run, started_at);
         verdict.statistics.curves = self.long_run.curves;
-        let stopped = self.stopped_at.map(|time| Remark {
+        let stopped = run.observed.stopped_at.map(|time| Remark {
             title: "the run ended early".into(),
             text: format!("Clients and faults stopped at {time}, after the first violation. --keep-going continues to the time limit."),
             source: None,
         });
         verdict.remarks.extend(stopped.into_iter().chain(self.long_run.remark));
         self.logs.move_to(&folder.nodes());
-        self.logs.first_fault_at = run.history.nemesis().next().map_or(run.clients_started_at, |first| first.time);
+        self.logs.first_fault_at =
+            run.history.nemesis().next().map_or(run.observed.clients_started_at, |first| first.time);
         verdict.system_version = self.system_version.or(verdict.system_version);
         Ok(ObservedRun {
             run,

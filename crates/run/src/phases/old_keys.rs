@@ -6,20 +6,19 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use anyhow::Result;
-use rashomon_history::{Call, ErrorCode, MicroOp, Outcome, Value, shortened};
-use rashomon_plan::FinalState;
+use rashomon_history::{Call, ErrorCode, Outcome, Value, shortened};
+use rashomon_plan::{FinalState, NotRecovered};
 use rashomon_workloads::{ALL, Role};
 use tokio::time::Instant;
 
 use super::overload::{self, Overload};
-use super::recovery::{MAX_ERROR_CHARS, MAX_RETRY_INTERVAL, NotRecovered};
+use super::recovery::{MAX_ERROR_CHARS, MAX_RETRY_INTERVAL};
+use super::repeated_requests::NewValues;
 use super::{POLL_INTERVAL, Run};
 use crate::clients::{RunClient, WrittenKey, next_timeout, rejection};
 
 /// After this time, no further key is tried.
 const TIME_BUDGET: Duration = Duration::from_secs(15);
-/// Workloads never get that far, and it fits into 32 bits.
-const FIRST_VALUE: i64 = 2_000_000_000;
 /// How many calls of a generator are searched for an operation.
 const MAX_SKIPPED_CALLS: usize = 200;
 
@@ -34,7 +33,7 @@ struct KeyWriter<'a> {
     run: &'a Run<'a>,
     /// One for each node. The first one has had the last success.
     clients: VecDeque<RunClient>,
-    last_value: i64,
+    values: NewValues,
     /// The operations that the generator does not return any more.
     exhausted: BTreeSet<String>,
 }
@@ -47,7 +46,8 @@ impl Run<'_> {
             return Ok(None);
         }
         let clients = self.readers()?.into();
-        let mut writer = KeyWriter { run: self, clients, last_value: FIRST_VALUE, exhausted: BTreeSet::new() };
+        let mut writer =
+            KeyWriter { run: self, clients, values: NewValues::AFTER_FINAL_READS, exhausted: BTreeSet::new() };
         let deadline = Instant::now() + TIME_BUDGET;
         state.unwritten_keys = self.workload.written_keys.forgotten();
         for written in self.workload.written_keys.kept() {
@@ -121,32 +121,13 @@ impl KeyWriter<'_> {
 
     /// A write like the one that the key has accepted. It has a new value, because a server may reject duplicates.
     fn another_write(&mut self, written: &WrittenKey) -> Result<Option<Call>> {
-        let mut call = written.write.clone();
-        match &mut call {
-            Call::Write { value, .. }
-            | Call::Append { value, .. }
-            | Call::Add { value, .. }
-            | Call::Enqueue { value, .. }
-            | Call::Send { value, .. } => *value = self.new_value(value),
-            Call::Txn { ops } => {
-                if let [MicroOp::Write { value, .. } | MicroOp::Append { value, .. }] = &mut ops[..] {
-                    *value = self.new_value(value);
-                }
+        match &written.write {
+            Call::Custom(_) => self.generate_write(written),
+            // A key that was deleted must accept a value again.
+            Call::Write { key, value: Value::Nil } => {
+                Ok(self.values.renew(&Call::Write { key: key.clone(), value: 0.into() }))
             }
-            Call::Transfer { amount, .. } => *amount = 1,
-            Call::Increment { .. } => {}
-            Call::Custom(_) => return self.generate_write(written),
-            _ => return Ok(None),
-        }
-        Ok(Some(call))
-    }
-
-    fn new_value(&mut self, old: &Value) -> Value {
-        self.last_value += 1;
-        match old {
-            Value::Nil | Value::Int(_) => Value::Int(self.last_value),
-            Value::Text(_) => Value::from(format!("v{}", self.last_value)),
-            Value::Json(_) => old.clone(),
+            write => Ok(self.values.renew(write)),
         }
     }
 
@@ -188,7 +169,7 @@ fn is_not_understood(outcome: &Outcome) -> bool {
 fn blocked(written: &WrittenKey, errors: &[String], is_overloaded: bool) -> NotRecovered {
     let mut details =
         format!("These writes followed the final reads, and are not in the history: {}.", errors.join("; "));
-    if let Some(advice) = rashomon_plan::advice_for_accepted(&details) {
+    if let Some(advice) = rashomon_rules::advice_for_accepted(&details) {
         details += advice;
     } else if matches!(written.write, Call::Custom(_)) {
         details += " If the server rejects them by design, their outcome must be `fail`.";

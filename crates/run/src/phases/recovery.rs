@@ -2,13 +2,13 @@
 //!
 //! The writes are operations of the workload, and are in the history like all others.
 
-use std::fmt;
 use std::time::Duration;
 
 use crate::clients::{RunClient, is_invalid, rejection};
 use anyhow::Result;
 use rashomon_core::list_nodes;
 use rashomon_history::{Call, ErrorCode, Key, MicroOp, Outcome, ProcessId, ReadValue, Returned, Value, shortened};
+use rashomon_plan::NotRecovered;
 use rashomon_workloads::{Interface, Role};
 use tokio::time::Instant;
 
@@ -31,27 +31,6 @@ pub(super) const MAX_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// The number of the first lock that is acquired as a write. The workload never gets that far.
 const FIRST_LOCK: u64 = 1_000_000_000;
 
-/// Why a cluster has not recovered.
-pub(super) struct NotRecovered {
-    /// What does not work, in a few words: `no write succeeded`.
-    pub(super) problem: String,
-    /// The last errors, and what to do if they are by design.
-    pub(super) details: String,
-    /// Whether the system is to blame. Otherwise it may be the machine, the description or a command of the user.
-    pub(super) is_violation: bool,
-    /// Whether the nodes may only be slow. More time does not help those that answer with errors because their data is gone.
-    pub(super) may_need_time: bool,
-}
-
-impl fmt::Display for NotRecovered {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.details.trim() {
-            "" => f.write_str(&self.problem),
-            details => write!(f, "{}. {details}", self.problem),
-        }
-    }
-}
-
 /// The last response of a node to a read or a write.
 #[derive(Clone, PartialEq, Eq)]
 enum Response {
@@ -66,7 +45,7 @@ enum Response {
 
 impl Response {
     fn of(outcome: &Outcome) -> Self {
-        // A response that makes no sense has a guard of its own.
+        // A response that makes no sense is a trust problem.
         let Some(reason) = outcome.reason().filter(|_| !is_invalid(outcome)) else { return Self::Success };
         let error = shortened(reason, MAX_ERROR_CHARS);
         match outcome.error_code() {
@@ -145,9 +124,9 @@ impl Run<'_> {
         }))
     }
 
-    /// Whether a server has ended by itself, or the run was stopped. Then long waits make no sense.
+    /// Whether a server has ended by itself or hangs for good, or the run was stopped. Then long waits make no sense.
     pub(super) fn is_broken(&self) -> bool {
-        self.stop.is_requested() || !self.cluster.unexpected_exits().is_empty()
+        self.stop.is_requested() || self.is_stalled.get() || !self.cluster.unexpected_exits().is_empty()
     }
 
     async fn recover_within(&self, limit: Duration, first_start: Duration) -> Result<Result<Duration, NotRecovered>> {
@@ -179,7 +158,8 @@ impl Run<'_> {
                     problem.is_violation = false;
                 }
                 if is_broken {
-                    let reason = "the wait was cut short, because a server had ended or the run was stopped";
+                    let reason =
+                        "the wait was cut short, because a server had ended or stalled, or the run was stopped";
                     problem = NotRecovered { is_violation: false, ..violation(reason, String::new()) };
                 }
                 return Ok(Err(problem));
@@ -380,7 +360,7 @@ impl<'a> Recovery<'a> {
         }
         if self.needs_write && !self.probes.iter().any(|probe| probe.write == Response::Success) {
             let failure = failing("no write succeeds", |probe| &probe.write);
-            return Some(match rashomon_plan::advice_for_accepted(&failure.details) {
+            return Some(match rashomon_rules::advice_for_accepted(&failure.details) {
                 Some(advice) => doubt(failure.problem, failure.details + advice),
                 None => failure,
             });
@@ -408,7 +388,7 @@ impl<'a> Recovery<'a> {
         if let Some(probe) = self.probes.iter().find(has_stopped_writing).filter(|_| self.needs_write) {
             let problem = format!("{} no longer accepts writes", probe.client.assigned_node());
             let errors = errors(|probe| &probe.write);
-            let hint = rashomon_plan::advice_for_accepted(&errors).unwrap_or(hint);
+            let hint = rashomon_rules::advice_for_accepted(&errors).unwrap_or(hint);
             return Some(doubt(problem, errors + hint));
         }
         if self.needs_write && !self.is_returned {

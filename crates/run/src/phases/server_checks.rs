@@ -1,4 +1,4 @@
-//! Checks that watch real servers instead of the history: crashes, recovery, logs, stored data, and the inspection of the system.
+//! Checks that watch real servers instead of the history: crashes, logs, stored data, and the inspection of the system.
 
 use std::io;
 use std::os::unix::process::ExitStatusExt;
@@ -15,7 +15,6 @@ use rashomon_sandbox::{RecordedEvent, UnexpectedExit, is_out_of_space};
 use tokio::task::{JoinError, JoinHandle};
 
 use super::log_times::Logs;
-use super::recovery::NotRecovered;
 use super::{Run, signatures};
 use crate::environment::RunningCluster;
 use crate::results::RunFolder;
@@ -25,7 +24,7 @@ const DISK_FULL: &str = "No space left on device";
 const MAX_LOG_CHARS: usize = 1200;
 const MAX_LINE_CHARS: usize = 200;
 
-/// Returns whether the machine ran out of disk space, and marks the exits that this explains. The guards report those.
+/// Returns whether the machine ran out of disk space, and marks the exits that this explains. The trust rule reports those.
 pub(super) fn blame_full_disk(
     folder: &RunFolder,
     exits: &mut [UnexpectedExit],
@@ -69,13 +68,8 @@ pub(super) fn exits_and_restarts(cluster: &RunningCluster, recorder: &Recorder) 
     cluster.excuses().events().into_iter().map(convert).collect()
 }
 
-/// The result of the check `crash` or `liveness`, if it found something.
-pub(super) fn check_crashes_and_recovery(
-    plan: &Plan,
-    exits: &[UnexpectedExit],
-    not_recovered: Option<&NotRecovered>,
-    is_interrupted: bool,
-) -> Option<CheckResult> {
+/// The result of the check `crash`, if it found something.
+pub(super) fn check_crashes(plan: &Plan, exits: &[UnexpectedExit], is_interrupted: bool) -> Option<CheckResult> {
     // What has stopped this run may also have asked the servers to exit.
     let is_crash = |exit: &&UnexpectedExit| {
         !exit.is_from_outside()
@@ -84,28 +78,10 @@ pub(super) fn check_crashes_and_recovery(
             && (exit.status.signal().is_some() || !is_interrupted)
     };
     let crashes: Vec<(String, String)> = exits.iter().filter(is_crash).map(describe).collect();
-    if !crashes.is_empty() {
-        let result =
-            CheckResult::of_findings("crash", "exit status of the processes of each node", KnownKind::CRASH, crashes)?;
-        let causes = exits.iter().filter(is_crash).map(|exit| exit.crash.cause.as_str());
-        // That the cluster has not recovered is only a consequence.
-        return Some(result.with_signatures(causes.map(signatures::of_crash)));
-    }
-    let not_recovered = not_recovered.filter(|problem| problem.is_violation)?;
-    let seconds = plan.system.info().ready_deadline.as_secs();
-    let when = if plan.nemesis.is_empty() { "the workload" } else { "all faults" };
-    let summary =
-        format!("the cluster did not recover within {seconds} s after {when} ended: {}", not_recovered.problem);
-    let can_wait_longer = not_recovered.may_need_time && plan.system.info().has_custom_clients;
-    let setting = if can_wait_longer { " If the system needs more time, increase ready_s." } else { "" };
-    let explanation =
-        format!("This is a violation of liveness: {}.{setting}", not_recovered.to_string().trim_end_matches('.'));
-    CheckResult::of_findings(
-        "liveness",
-        "a read and a write after all faults",
-        KnownKind::NO_RECOVERY,
-        vec![(summary, explanation)],
-    )
+    let result =
+        CheckResult::of_findings("crash", "exit status of the processes of each node", KnownKind::CRASH, crashes)?;
+    let causes = exits.iter().filter(is_crash).map(|exit| exit.crash.cause.as_str());
+    Some(result.with_signatures(causes.map(signatures::of_crash)))
 }
 
 /// What to do if the node may be a job that has finished, and not a server.

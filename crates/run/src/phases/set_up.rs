@@ -62,8 +62,20 @@ impl<'a> Run<'a> {
         let log_watch = LogWatch::start(&folder.nodes(), plan.nodes, &recorder);
         let watch = Watch::start(probes, &recorder, &cluster.excuses());
         let workload = Arc::new(WorkloadRun::new(plan, recorder));
-        let run =
-            Self { plan, cluster, nodes, watch, log_watch, assertions, used_nodes, workload, stop, violated, progress };
+        let run = Self {
+            plan,
+            cluster,
+            nodes,
+            watch,
+            log_watch,
+            assertions,
+            used_nodes,
+            workload,
+            stop,
+            violated,
+            is_stalled: false.into(),
+            progress,
+        };
         run.get_ready(folder).await.map_err(|error| run.assertions.explain(error))?;
         let ready_after = started_at.elapsed();
         run.reject_earlier_data().await?;

@@ -92,15 +92,6 @@ impl Watch {
         latest.iter().enumerate().filter_map(leads).max_by_key(|(term, _)| *term).map(|(_, node)| node)
     }
 
-    /// A function for other threads: whether a node has answered its last poll.
-    pub(crate) fn responding(&self) -> impl Fn(NodeId) -> bool + Send + Sync + use<> {
-        let observed = Arc::clone(&self.observed);
-        move |node| {
-            let observed = observed.lock().unwrap_or_else(PoisonError::into_inner);
-            observed.latest.get(node.index()).is_none_or(Option::is_some)
-        }
-    }
-
     /// Whether every node answers.
     pub(crate) fn all_respond(&self) -> bool {
         self.first_down().is_none()

@@ -17,12 +17,13 @@ use super::no_links;
 use super::removed_runs::mark_removed;
 
 /// The files that a run writes to its folder. The plan is removed last, so that an interrupted `clean` finds the run again.
-const FILES: [&str; 9] = [
+const FILES: [&str; 10] = [
     super::events_file::EVENTS_FILE,
     "trace.gz",
     "holds.log",
     "history.jsonl",
     "history.jsonl.gz",
+    "observations.json",
     "progress.json",
     "report.html",
     "verdict.json",

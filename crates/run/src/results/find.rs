@@ -59,7 +59,7 @@ pub enum RunState {
 /// The part of `verdict.json` that lists show.
 #[derive(Clone, Debug, Deserialize)]
 pub struct FoundVerdict {
-    /// The worst result of its checks and guards.
+    /// The worst result of its checks and rules.
     pub verdict: Verdict,
     /// The result in one sentence.
     #[serde(default)]

@@ -106,6 +106,11 @@ impl RunFolder {
         self.path.join("history.jsonl")
     }
 
+    /// The path of `observations.json`.
+    pub fn observations(&self) -> PathBuf {
+        self.path.join("observations.json")
+    }
+
     /// The path of `verdict.json`.
     pub fn verdict(&self) -> PathBuf {
         self.path.join("verdict.json")

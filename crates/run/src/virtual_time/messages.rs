@@ -52,7 +52,7 @@ pub(super) fn diagram(checked: &ObservedRun) -> Option<Lamport> {
         events.extend(unusual.chain(trail.steps.first()).map(|step| step.time_ns));
     }
     if events.is_empty() {
-        events.push(run.violated_at.unwrap_or(messages.last()?.0.time));
+        events.push(run.observed.violated_at.unwrap_or(messages.last()?.0.time));
     }
     let around = |event: &Time| {
         let next = messages.partition_point(|(sent, _)| sent.time < *event);
@@ -76,7 +76,7 @@ pub(super) fn diagram(checked: &ObservedRun) -> Option<Lamport> {
             detail: String::new(),
         });
     }
-    if let Some(at) = spans.iter().filter_map(|span| span.to).max().or(run.violated_at) {
+    if let Some(at) = spans.iter().filter_map(|span| span.to).max().or(run.observed.violated_at) {
         marks.push(Mark {
             lane: None,
             at,

@@ -32,7 +32,7 @@ use rashomon_core::{HoldSites, NodeId, Time};
 use rashomon_plan::{ClockStart, Plan};
 use rashomon_supervisor::{Branch, Ending, HeldThread, Options, Report, RunHash, Trace};
 
-use crate::phases::{Observations, ObservedRun};
+use crate::phases::{ObservedRun, UncheckedRun};
 use crate::process::{ChildRuns, command_with_input};
 use crate::results::{RunFolder, no_links, write_bytes};
 pub use controller::control;
@@ -140,12 +140,15 @@ pub(crate) fn simulate(
             remove_run_files(folder);
             return simulate(children, &plan, options, folder);
         }
-        _ => Observations::of_aborted(format!("{ending}; leave out --simulate")),
+        _ => UncheckedRun::of_aborted(format!("{ending}; leave out --simulate")),
     };
-    observations.ignored_options = report.ignored_options;
-    observations.unreadable_code = report.unreadable_code;
+    observations.observed.ignored_options = report.ignored_options;
+    observations.observed.unreadable_code = report.unreadable_code;
     if options.has_failed_with_probes {
-        observations.unreadable_code.push("a run failed with breakpoints, so it was made again without them".into());
+        observations
+            .observed
+            .unreadable_code
+            .push("a run failed with breakpoints, so it was made again without them".into());
     }
     let history = fs::OpenOptions::new()
         .append(true)

@@ -3,7 +3,7 @@
 mod cause;
 mod timeline;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::ops::Range;
 use std::path::PathBuf;
@@ -82,20 +82,10 @@ impl Excuses {
         self.lock().timeline.excuse(exit, Instant::now())
     }
 
-    /// Whether an active cause may block requests for as long as it lasts. The disks of `repaired` don't count.
+    /// Whether threads may be held, also for a fault that is still waiting for its event.
     #[must_use]
-    pub fn may_block_requests(&self, repaired: &BTreeSet<NodeId>) -> bool {
-        self.lock().timeline.active_causes().any(|(cause, node)| match cause {
-            Cause::FailingDisk => !repaired.contains(node),
-            Cause::SlowDisk | Cause::Holds | Cause::AwaitedHold | Cause::WrongClock => false,
-            _ => true,
-        })
-    }
-
-    /// Whether an active cause may let some requests time out, although it blocks none.
-    #[must_use]
-    pub fn may_delay_requests(&self) -> bool {
-        self.lock().timeline.active_causes().any(|(cause, _)| matches!(cause, Cause::SlowDisk | Cause::Holds))
+    pub fn may_hold_threads(&self) -> bool {
+        self.lock().timeline.active_causes().any(|(cause, _)| matches!(cause, Cause::Holds | Cause::AwaitedHold))
     }
 
     /// The time since the node first became ready after its last start; zero before that.

@@ -74,9 +74,9 @@ fn client(plan: &Plan, number: u16) -> ScriptedClient {
 
 fn scripted(operation: &Operation, run: &FinishedRun) -> Result<ScriptedOperation> {
     let index = usize::try_from(operation.process.0).ok();
-    let client = index.and_then(|index| run.clients.get(index)).copied();
+    let client = index.and_then(|index| run.observed.clients.get(index)).copied();
     let client = client.and_then(|client| u16::try_from(client).ok()).context("finding whose an operation is")?;
-    let at_us = (operation.invoked.0 / 1000).saturating_sub(run.clients_started_at.as_micros());
+    let at_us = (operation.invoked.0 / 1000).saturating_sub(run.observed.clients_started_at.as_micros());
     Ok(ScriptedOperation { client, at_us, call: operation.call.clone() })
 }
 

@@ -102,7 +102,7 @@ impl<'a> Search<'a> {
         let method = self.method;
         let candidate = |index| {
             let mut plan = candidates(index);
-            // The guards ask for a fault of each kind. Fast runs have a step for this, since it may change them.
+            // The goals ask for a fault of each kind. Fast runs have a step for this, since it may change them.
             if method != Method::Exhaustive {
                 plan.nemesis = plan.schedule.kinds().into_iter().collect();
             }

@@ -94,7 +94,7 @@ impl SomeSeed {
     }
 
     fn fails(&self, run: &CheckedRun, signature: &Signature) -> bool {
-        let is_interrupted = run.details.as_ref().is_some_and(|details| details.run.is_interrupted);
+        let is_interrupted = run.details.as_ref().is_some_and(|details| details.run.observed.is_interrupted);
         if is_interrupted || (self.names_value && !names_value(run, signature)) {
             false
         } else if self.stays_main {

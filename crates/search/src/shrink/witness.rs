@@ -70,7 +70,7 @@ fn plan_of_trail(run: &FinishedRun, anomaly: &Anomaly) -> Option<Plan> {
     for (entry, number) in plan.schedule.entries.iter_mut().zip(numbers) {
         let started_at = intervals.iter().find(|fault| fault.number == *number)?.started_at;
         let lead_ms = if entry.when.is_some() { EVENT_LEAD_MS } else { 0 };
-        entry.at_ms = (started_at.micros_since(run.clients_started_at) / 1000).saturating_sub(lead_ms);
+        entry.at_ms = (started_at.micros_since(run.observed.clients_started_at) / 1000).saturating_sub(lead_ms);
     }
     plan.schedule.entries.sort_by_key(|entry| entry.at_ms);
 

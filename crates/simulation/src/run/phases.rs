@@ -19,7 +19,7 @@ use super::transfers::Transfers;
 use super::triggers::Triggers;
 use super::watcher::Watcher;
 use crate::system::{ResponseOf, SimulatedSystem};
-use rashomon_plan::{Check, CheckResult, FinishedRun, Plan, Tunable, Violation};
+use rashomon_plan::{Check, CheckResult, FinishedRun, Observations, Plan, Tunable, Violation};
 
 /// The time from the start of the servers to a leader that all of them know.
 const READY_DEADLINE_US: u64 = 15_000_000;
@@ -235,15 +235,19 @@ impl<'a, S: SimulatedSystem> Run<'a, S> {
             None if self.majority_lost => vec![CheckResult::of_passed(Check::Invariants)],
             None => [Check::Invariants, Check::Liveness].map(CheckResult::of_passed).into(),
         };
-        FinishedRun {
+        let observed = Observations {
             clients: self.shared.processes,
             leaders: self.cluster.observer().leaders.clone(),
             server_checks,
             violated_at: self.violation.map(|violation| violation.at),
             recovered_after_ms: self.recovered_after_ms,
             final_reads: self.final_read_counts,
-            wrong_exchange: self.cluster.observer().wrong_exchange.clone(),
             clients_started_at: self.clients_started_at,
+            ..Observations::default()
+        };
+        FinishedRun {
+            observed,
+            wrong_exchange: self.cluster.observer().wrong_exchange.clone(),
             ended_at: self.cluster.now(),
             planned_final_reads: self.generator.final_reads(),
             error_codes: self.shared.errors,

@@ -1,4 +1,4 @@
-//! What the report and the guards get of a history that is too long for memory.
+//! What the report and the rules get of a history that is too long for memory.
 
 mod faults;
 mod sample;

@@ -1,4 +1,4 @@
-//! A few operations of each kind, for the guards.
+//! A few operations of each kind, for the goals.
 
 use std::hash::BuildHasher;
 
@@ -6,7 +6,7 @@ use rashomon_history::{Operation, Returned, Value};
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
 const SAMPLE_PER_KIND: usize = 50;
-/// Guards only distinguish no key, one key, and several keys.
+/// Goals only distinguish no key, one key, and several keys.
 const SEVERAL_KEYS: usize = 2;
 
 #[derive(Default)]

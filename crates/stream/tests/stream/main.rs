@@ -93,8 +93,7 @@ fn values_that_never_came_out_are_counted_over_all_queues() {
     }
     let result =
         streamed(Model::TotalQueue, &Parameters::default(), &operations, Limits::default(), &mut Rng::from_seed(1));
-    let guard = result.hidden_losses.failed_guard().unwrap();
-    assert!(guard.detail.starts_with("20 of 20"), "{}", guard.detail);
+    assert_eq!((result.hidden_losses.missing, result.hidden_losses.acknowledged), (20, 20));
 }
 
 /// Passes the history in batches of a few events.

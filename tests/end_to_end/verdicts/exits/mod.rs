@@ -93,12 +93,7 @@ fn expect_crash(run: &Run) {
 fn expect_no_crash(run: &Run) {
     let verdict = run.verdict();
     assert_ne!(verdict["verdict"], "invalid", "{}", run.output);
-    let mut guards = verdict["guards"].as_array().unwrap().iter();
-    assert!(
-        guards.any(|guard| guard["name"] == "no server ended by itself" && guard["held"] == true),
-        "{}",
-        run.output
-    );
+    assert!(!verdict["trust_problems"].to_string().contains("unexpected-exit"), "{}", run.output);
 }
 
 #[track_caller]
@@ -198,17 +193,6 @@ fn a_server_that_exits_with_0_after_a_stack_trace_is_not_valid() {
 }
 
 #[test]
-fn a_kill_does_not_hide_a_hang() {
-    // In real time, this would take half a minute.
-    if cfg!(target_arch = "x86_64") && has(&[PYTHON]) {
-        let project = Project::new(&format!("nodes = 1\nready_s = 10\n{}", process("hangs-once")));
-        let run = project.with_fault("{ at = '20s', duration = '1s', name = 'kill' }", "--simulate --time-limit 30s");
-        run.expect_verdict("unknown", 2);
-        assert!(run.read("verdict.json").contains("although no fault was active"), "{}", run.output);
-    }
-}
-
-#[test]
 fn the_commands_of_a_start_script_may_fail() {
     let script = format!("ls missing; (sleep 4; exit 1) & (sleep 4; exec ls missing) & {PYTHON} $0 correct");
     let project = Project::new(&format!("nodes = 1\ncommand = ['sh', '-c', '{script}', './server.py']"));
@@ -241,8 +225,8 @@ fn a_server_that_hangs_after_a_disk_fault_is_not_valid() {
     for environment in ENVIRONMENTS.iter().filter(|_| has(&[PYTHON]) && has_fuse()) {
         let project = Project::new(&format!("nodes = 1\nready_s = 15\n{}", process("hangs")));
         let run = project.with_fault(FULL_DISK, environment);
-        run.expect_verdict("unknown", 2);
-        assert!(run.verdict()["guards"].to_string().contains("no response within ready_s"), "{}", run.output);
+        run.expect_verdict("invalid", 1);
+        assert!(run.verdict()["failures"].to_string().contains("after a disk error"), "{}", run.output);
     }
 }
 
@@ -254,9 +238,9 @@ fn responses_to_other_requests_do_not_hide_a_hang_after_a_disk_fault() {
         // The default of `ready_s` is long enough for the workload to move on to other keys.
         let project = Project::plain(behavior, "");
         let run = project.with_fault(FULL_DISK, "--simulate --clients 4 --operation-deadline 500ms");
-        run.expect_verdict("unknown", 2);
-        let reason = format!("no response within ready_s to requests like `{operation} ");
-        assert!(run.verdict()["guards"].to_string().contains(&reason), "{behavior}: {}", run.output);
+        run.expect_verdict("invalid", 1);
+        let reason = format!("like `{operation} ");
+        assert!(run.verdict()["failures"].to_string().contains(&reason), "{behavior}: {}", run.output);
     }
 }
 

@@ -32,9 +32,6 @@ def add(key, element):
         except AssertionError:
             traceback.print_exc()
             os._exit(0)
-    if BEHAVIOR == "hangs-once" and adds == 20 and not os.path.exists("has-hung"):
-        open("has-hung", "w").close()
-        time.sleep(1000)
     if BEHAVIOR == "young-worker-crashes":
         # The master replaces each worker after one write.
         os._exit(1 if os.path.getsize("workers") == 20 else 0)

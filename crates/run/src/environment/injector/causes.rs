@@ -6,9 +6,9 @@ use rashomon_core::{NodeEventKind, NodeId};
 use rashomon_nemesis::FaultCommand;
 use rashomon_sandbox::{Cause, SandboxError};
 
-use super::{Faults, Responsiveness};
+use super::Faults;
 
-const FORCED_RESTART: &str = "killed and restarted after a disk fault";
+const FORCED_RESTART: &str = "killed and restarted after a disk fault, although it was still running";
 
 impl Faults {
     /// Each of these commands replaces the one before it, so the cause ends on all other nodes.
@@ -41,10 +41,10 @@ impl Faults {
     }
 
     /// Kills a node to end a disk fault. If it was still running, the verdict must say that it did not recover on its own.
-    pub(super) fn kill_for_recovery(&mut self, id: NodeId, state: Responsiveness) -> Result<(), SandboxError> {
+    pub(super) fn kill_for_recovery(&mut self, id: NodeId) -> Result<(), SandboxError> {
         let node = self.sandbox.node(id)?;
         if node.is_running() && !node.has_failed() {
-            self.killed_for_recovery.insert(id, state);
+            self.killed_for_recovery.insert(id);
         }
         node.kill().map(drop)
     }
@@ -52,21 +52,12 @@ impl Faults {
     /// Starts a node again, and records that for the verdict.
     pub(super) fn restart(&mut self, id: NodeId, description: &str) -> Result<(), SandboxError> {
         self.sandbox.node(id)?.start()?;
-        let (kind, description) = match self.killed_for_recovery.remove(&id) {
-            None => (NodeEventKind::Restart, description.into()),
-            Some(Responsiveness::NoHang) => {
-                (NodeEventKind::ForcedRestart, format!("{FORCED_RESTART}, although it was still running"))
-            }
-            Some(Responsiveness::Hang(missing)) => (
-                NodeEventKind::RestartAfterHang,
-                format!("{FORCED_RESTART}: no response within ready_s to {missing}, although its disk worked again"),
-            ),
-            Some(Responsiveness::Unclear(missing)) => (
-                NodeEventKind::UnclearRestart,
-                format!("{FORCED_RESTART}: no response to {missing}, but another fault or exit may be the reason"),
-            ),
+        let (kind, description) = if self.killed_for_recovery.remove(&id) {
+            (NodeEventKind::ForcedRestart, FORCED_RESTART)
+        } else {
+            (NodeEventKind::Restart, description)
         };
-        self.sandbox.excuses().record(kind, id, &description);
+        self.sandbox.excuses().record(kind, id, description);
         Ok(())
     }
 }

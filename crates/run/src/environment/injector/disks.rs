@@ -10,7 +10,7 @@ use rashomon_nemesis::faults::disk::{Damage, DamageKind, DiskState};
 use rashomon_nemesis::{InjectError, NoEffect};
 use rashomon_sandbox::{Cause, Node, NodeDisk, Sandbox, SandboxError};
 
-use super::{Faults, Responsiveness, SandboxInjector};
+use super::{Faults, SandboxInjector};
 use crate::environment::damage::choose;
 
 /// How much older the copy of an outdated file is.
@@ -78,20 +78,14 @@ impl Faults {
 
     /// A server whose disk has failed is killed at the end of the fault: it may be about to exit, or half dead.
     pub(super) fn disturb_disks(&mut self, disks: &BTreeMap<NodeId, DiskState>) -> Result<(), InjectError> {
-        let is_ending = |id: &NodeId| {
-            self.expected_exits.contains(&(*id, Cause::FailingDisk)) && !disks.get(id).copied().is_some_and(is_failing)
-        };
-        let ending: BTreeSet<NodeId> = self.sandbox.nodes().filter(is_ending).collect();
-        let mut silent = self.find_hangs(&ending)?;
-        self.forget_timeouts_of_other_faults();
         for id in Vec::from_iter(self.sandbox.nodes()) {
             let DiskState { slow_sync_us, sync_error, sync_error_once, full, io_error } =
                 disks.get(&id).copied().unwrap_or_default();
             let fails = disks.get(&id).copied().is_some_and(is_failing);
             let was_failing = self.expected_exits.contains(&(id, Cause::FailingDisk));
-            let ends = ending.contains(&id);
+            let ends = was_failing && !fails;
             if ends {
-                self.kill_for_recovery(id, silent.remove(&id).unwrap_or(Responsiveness::NoHang))?;
+                self.kill_for_recovery(id)?;
             } else if fails && !was_failing {
                 self.sandbox.node(id)?.forget_disk_errors();
             }
@@ -162,7 +156,7 @@ impl Faults {
                 self.expected_exits.iter().all(|reason| reason.0 != id || reason.1 == Cause::DamagedFile);
             if (all || node.has_failed()) && has_no_other_reason {
                 self.refusals.extend(node.has_failed().then_some(id));
-                self.kill_for_recovery(id, Responsiveness::NoHang)?;
+                self.kill_for_recovery(id)?;
                 self.repair(id)?;
                 self.restore(id, "restarted after it had exited with a damaged file")?;
             }

@@ -3,7 +3,6 @@
 
 mod causes;
 mod disks;
-mod hangs;
 mod maintenance;
 mod members;
 
@@ -21,8 +20,6 @@ use rashomon_sandbox::{Cause, Disturbance, HostLink, Node, Sandbox, SandboxError
 
 use super::administrator::Administrator;
 use super::damage::DamagedFile;
-pub(crate) use hangs::HangCheck;
-use hangs::Responsiveness;
 use maintenance::Maintenance;
 
 /// How long a node may take to shut down before it is killed, as with `docker stop`.
@@ -40,8 +37,6 @@ struct Faults {
     clients: ClientPauses,
     membership: Option<Box<dyn Membership>>,
     administrator: Option<Administrator>,
-    /// `None` without clients, and after the first hang, which decides the verdict.
-    hang_check: Option<HangCheck>,
     rng: Rng,
     /// By node: files that have not changed since then are its configuration.
     prepared_at: BTreeMap<NodeId, SystemTime>,
@@ -55,7 +50,7 @@ struct Faults {
     /// The nodes with damage that can't be repaired.
     unrepaired: BTreeSet<NodeId>,
     /// The nodes that were still running at the end of a disk fault, until they are started again.
-    killed_for_recovery: BTreeMap<NodeId, Responsiveness>,
+    killed_for_recovery: BTreeSet<NodeId>,
     /// By node: the damaged file that was not repaired, and whether the server was started with it.
     damaged: BTreeMap<NodeId, (DamagedFile, bool)>,
     /// One entry for each time that a server has exited with a damaged file.
@@ -72,7 +67,7 @@ impl SandboxInjector {
     /// An injector for a sandbox without a plan and without clients, to try whether faults work on this machine.
     #[must_use]
     pub fn for_trial(sandbox: Arc<Sandbox>) -> Self {
-        Self::new(sandbox, 0, ClientPauses::default(), None, None, None)
+        Self::new(sandbox, 0, ClientPauses::default(), None, None)
     }
 
     /// `seed` determines which files and sectors faults hit.
@@ -82,7 +77,6 @@ impl SandboxInjector {
         clients: ClientPauses,
         membership: Option<Box<dyn Membership>>,
         administrator: Option<Administrator>,
-        hang_check: Option<HangCheck>,
     ) -> Self {
         for node in sandbox.nodes() {
             sandbox.excuses().set(node, Cause::FirstStart, false);
@@ -92,7 +86,6 @@ impl SandboxInjector {
             clients,
             membership,
             administrator,
-            hang_check,
             rng: Rng::stream(seed, "disks"),
             prepared_at: sandbox.nodes().map(|node| (node, SystemTime::now())).collect(),
             writes_before: sandbox.nodes().map(|node| (node, disks::writes(&sandbox, node))).collect(),
@@ -100,7 +93,7 @@ impl SandboxInjector {
             paused: BTreeSet::new(),
             expected_exits: BTreeSet::new(),
             unrepaired: BTreeSet::new(),
-            killed_for_recovery: BTreeMap::new(),
+            killed_for_recovery: BTreeSet::new(),
             damaged: BTreeMap::new(),
             refusals: Vec::new(),
             removed: BTreeSet::new(),

@@ -15,13 +15,12 @@ use anyhow::{Context, Result, ensure};
 use futures_util::future::try_join_all;
 use rashomon_core::Rng;
 use rashomon_history::{Call, Outcome, ProcessId, Returned};
-use rashomon_plan::{ProgramResults, TestCommand, TestCommands, TestPhase};
+use rashomon_plan::{NotRecovered, ProgramResults, TestCommand, TestCommands, TestPhase};
 use tempfile::TempDir;
 use tokio::sync::{RwLock, watch};
 use tokio::time::{Instant, sleep};
 
 use super::overload::{self, Overload};
-use super::recovery::NotRecovered;
 use super::{POLL_INTERVAL, Run};
 use crate::clients::{config_of_test, system_error};
 use execution::Execution;
@@ -265,6 +264,11 @@ impl<'a> Tests<'a> {
         let started_at = recorder.invoke(process, None, false, &call).context("recording the history")?;
 
         let timeout = Duration::from_millis(plan.operation_deadline_ms);
+        // A singleton runs only once, and for as long as it likes.
+        let is_repeated = test.phase.is_driver() && test.phase != TestPhase::Singleton;
+        let node = test.node.unwrap_or_else(|| plan.assigned_node(client));
+        let request = is_repeated.then(|| workload.liveness.send(node, &call, timeout, started_at));
+        let timeout = request.as_ref().map_or(timeout, |request| request.timeout);
         let execution = Execution::of(command, &nodes.folder, timeout, stop).await;
         let execution = execution.with_context(|| format!("running `{}`", test.name))?;
 
@@ -272,6 +276,9 @@ impl<'a> Tests<'a> {
         let outcome =
             if execution.has_succeeded() { Outcome::Ok(Returned::Done) } else { Outcome::Info(execution.describe()) };
         workload.counts.count(&outcome);
+        if let Some(request) = &request {
+            workload.liveness.complete(request, &outcome, recorder.now());
+        }
         let ended_at = recorder.complete(process, None, false, &call, outcome);
         if !execution.has_succeeded() {
             self.processes.borrow_mut()[client] = workload.process_after(process);

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rashomon_core::{Time, counted};
+use rashomon_core::Time;
 use rashomon_plan::{CheckResult, ProgramResults, TestCommand, TestPhase};
-use rashomon_report::{Gap, GapScope, Guard, PropertyKind, Signature};
+use rashomon_report::{Gap, Goal, GoalId, Property, PropertyKind, Required, Signature, Untrusted};
 
 use super::execution::Execution;
 
@@ -117,9 +117,9 @@ impl TestResults {
     pub(super) fn add_to(self, programs: &mut ProgramResults) {
         let unchosen = Vec::from_iter(self.all_names.iter().filter(|name| !self.commands.contains_key(*name)));
         programs.properties.extend(unchosen.iter().map(|name| PropertyKind::Test.result(*name, None)));
-        if let Some(name) = unchosen.first() {
-            let text = format!("{} that other seeds choose, such as `{name}`", counted(unchosen.len(), "test command"));
-            programs.gaps.push(Gap::new(GapScope::ThisRun, text));
+        let id = |name: &str| GoalId::Property(Property { kind: PropertyKind::Test, name: name.into() });
+        for name in unchosen {
+            programs.goals.push(Goal::new(id(name), Required::InSearch, 0, 0).if_missed("other seeds choose it"));
         }
         for (name, result) in self.commands {
             let is_complete = if result.is_check { result.has_passed } else { result.first_success_at.is_some() };
@@ -127,38 +127,36 @@ impl TestResults {
             if held.is_some() || self.all_names.contains(&name) {
                 programs.properties.push(PropertyKind::Test.result(&name, held));
             }
-            programs.gaps.extend(result.gap(&name));
-            let guard =
-                |detail, is_coverage| Guard { name: format!("`{name}` succeeded"), held: false, detail, is_coverage };
+            programs.goals.extend(result.gap(&name));
+            if result.problem.is_none() {
+                let reason = match result.executions {
+                    _ if result.is_check => "it was skipped, because a driver did not succeed or was killed".into(),
+                    0 => "it never ran".into(),
+                    executions => format!("0 of {executions}; {}", result.last_error),
+                };
+                programs.goals.push(Goal::of_run(id(&name), Required::Always, held.is_some()).if_missed(reason));
+            }
             if let Some(violation) = result.violation {
                 programs.checks.push(violation);
             } else if let Some(problem) = result.problem {
-                programs.guards.insert(0, guard(problem, false));
+                programs.trust_problems.push(Untrusted::TestCommand.because(format!("`{name}`: {problem}")));
             } else if result.has_passed {
                 programs.checks.push(CheckResult::of_invariant(
                     &name,
                     METHOD,
                     Ok("It passed after the faults.".into()),
                 ));
-            } else if result.is_check {
-                programs
-                    .guards
-                    .push(guard("it was skipped, because a driver did not succeed or was killed".into(), true));
-            } else if result.executions == 0 {
-                programs.guards.push(guard("it never ran".into(), true));
-            } else if !is_complete {
-                programs.guards.push(guard(format!("0 of {}; {}", result.executions, result.last_error), true));
             }
         }
     }
 }
 
 impl CommandResult {
-    fn gap(&self, name: &str) -> Option<Gap> {
+    fn gap(&self, name: &str) -> Option<Goal> {
         let Self { failures_during_faults: failures, executions, last_error, .. } = self;
         let text = format!(
             "whether faults explain why `{name}` failed {failures} of {executions} times, last with: {last_error}"
         );
-        (*failures > 0).then(|| Gap::named(GapScope::AnyRun, name, text))
+        (*failures > 0).then(|| Goal::lasting_gap(Gap::FailedDriver(name.into()), text))
     }
 }

@@ -1,0 +1,48 @@
+//! The goals rule: a pass only counts if enough has happened. Each file counts one part of a run.
+
+mod checks;
+mod choices;
+mod faults;
+mod gaps;
+mod not_tested;
+mod regression;
+mod requests;
+
+use rashomon_plan::{Environment, FinishedRun};
+use rashomon_verdict::statistics::FaultInterval;
+use rashomon_verdict::{Goal, Required};
+
+pub(crate) use checks::{of_checks, of_properties};
+pub(crate) use faults::ineffective_faults;
+pub(crate) use not_tested::not_tested;
+pub use requests::{advice_for_accepted, min_successes};
+
+/// The goals for what the clients and the faults have done.
+pub(crate) fn of_activity(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Goal> {
+    let plan = &run.plan;
+    let mut goals = Vec::from_iter(requests::successes(run));
+    if !plan.sends_requests() {
+        return goals;
+    }
+    goals.extend(faults::of_kinds(run, faults));
+    goals.extend(choices::goals(run, faults));
+    // The other goals are about real processes, and about clients that may be described wrongly.
+    if plan.environment == Environment::Simulation {
+        return goals;
+    }
+    goals.extend_from_slice(&run.observed.programs.goals);
+    goals.extend(faults::of_effects(run, faults));
+    goals.extend(requests::of_groups(run));
+    goals.extend(regression::timely_writes(run, faults));
+    goals.extend(regression::kept_check(run));
+    goals.extend(crate::liveness::goals(run));
+    goals.extend(gaps::goals(run, faults));
+    if let Some(rules) = plan.system.abilities().rules {
+        goals.extend(rules.goals(plan, run.operations()));
+    }
+    if run.observed.stopped_at.is_some() {
+        // A violation has ended the run before it could meet them.
+        goals.iter_mut().for_each(|goal| goal.required = Required::Never);
+    }
+    goals
+}

@@ -1,0 +1,27 @@
+//! Decides the verdict of a run ([`RunVerdict`]) or of many runs ([`SeriesSummary`]) from what was recorded.
+//!
+//! A run is `invalid` if a check finds a violation. Three rules make sure that a pass means something:
+//!
+//! - [liveness]: without faults, requests must make progress. A stall is a violation.
+//! - [goals](rashomon_verdict::Goal): enough must have happened. The runs of a search add up their counters.
+//! - [trust](rashomon_verdict::TrustProblem): a run whose observation is broken is `unknown`.
+//!
+//! This crate starts no server and reads no file. `docs/reference/guards.md` describes the same rules for users.
+
+mod empty_reads;
+mod explain;
+mod goals;
+pub mod liveness;
+mod properties;
+mod replicas;
+mod run_verdict;
+mod series;
+mod trust;
+
+pub use explain::complete_verdict;
+pub use goals::{advice_for_accepted, min_successes};
+pub use run_verdict::{RunVerdict, check_history};
+pub use series::{
+    Finding, KnownFinding, KnownFindings, Occurrences, PropertyCounts, Rank, RunCounts, RunRecord, RunStatus,
+    SeriesSummary,
+};

@@ -1,0 +1,134 @@
+//! The liveness rule: while no fault is active, the requests that clients keep sending must make progress within `ready_s`.
+//!
+//! During the workload, a [`Monitor`] follows all requests and records each [`Stall`]. The recovery after the last fault is the
+//! last such period. This file decides what both mean for the verdict.
+
+mod monitor;
+mod outages;
+mod request;
+mod silences;
+
+use rashomon_history::duration;
+use rashomon_plan::{CheckResult, FinishedRun, NotRecovered, Plan, Stall, StallExcuse, StalledRequests, Symptom};
+use rashomon_verdict::{Gap, Goal, GoalId, KnownKind, Required, Signature, TrustProblem, Untrusted};
+
+pub use monitor::{Checkpoint, Disturbance, Monitor, RequestId};
+pub use request::Reply;
+
+const CHECK_NAME: &str = "liveness";
+/// A network may drop a request or two.
+const MIN_ATTEMPTS: u64 = 3;
+
+/// The violations of the rule.
+pub(crate) fn checks(run: &FinishedRun, has_crashed: bool) -> Vec<CheckResult> {
+    let proven = stalls(run).filter(|stall| stall.excuse.is_none());
+    let mut checks = Vec::from_iter(proven.filter_map(|stall| of_stall(&run.plan, stall)));
+    // After a crash, the missing recovery is only a consequence.
+    if let Some(problem) = &run.observed.not_recovered
+        && problem.is_violation
+        && !has_crashed
+    {
+        checks.extend(of_missing_recovery(&run.plan, problem));
+    }
+    checks
+}
+
+/// The stalls and the missing recovery for which the system may not be to blame.
+pub(crate) fn doubts(run: &FinishedRun) -> Vec<TrustProblem> {
+    let mut problems = Vec::new();
+    let proven = Vec::from_iter(run.observed.stalls.iter().filter(|stall| stall.excuse.is_none()));
+    let is_part_of_proven =
+        |stall: &Stall| proven.iter().any(|other| other.from <= stall.until && stall.from <= other.until);
+    if let Some(stall) = stalls(run).find(|stall| !is_part_of_proven(stall))
+        && let Some(excuse) = stall.excuse
+    {
+        let detail = format!("{}. {}. The last error: {}", headline(stall), advice(excuse), stall.last_error);
+        problems.push(Untrusted::PossibleStall.because(detail));
+    }
+    if run.observed.recovered_after_ms.is_none() {
+        let detail = run.observed.not_recovered.as_ref().map_or("the run ended before".into(), ToString::to_string);
+        problems.push(Untrusted::NoRecovery.because(detail));
+    }
+    problems
+}
+
+/// A request that can't be sent again may hang or not.
+pub(crate) fn goals(run: &FinishedRun) -> Vec<Goal> {
+    let Some(request) = &run.observed.unrepeated_request else {
+        return vec![Goal::of_run(GoalId::ResolvedTimeouts, Required::Always, true)];
+    };
+    let text = format!("`{}` timed out on {}, and was not sent again", request.example, request.node);
+    vec![
+        Goal::lasting_gap(Gap::UnrepeatedRequests, format!("whether a request hangs: {text}")),
+        Goal::of_run(GoalId::ResolvedTimeouts, Required::Always, request.timeouts < MIN_ATTEMPTS).if_missed(text),
+    ]
+}
+
+/// Leaves out those that the check of the recovery has examined further.
+fn stalls(run: &FinishedRun) -> impl Iterator<Item = &Stall> {
+    run.observed
+        .stalls
+        .iter()
+        .filter(|stall| stall.is_proven_hang() || !stall.is_ongoing || run.observed.not_recovered.is_none())
+}
+
+fn of_stall(plan: &Plan, stall: &Stall) -> Option<CheckResult> {
+    let Stall { node, example, last_error, from, until, attempts, .. } = stall;
+    let explanation = format!(
+        "This is a violation of liveness: from {from} to {until}, {attempts} requests like `{example}` on {node} made no progress. \
+         The last error: {}.{}",
+        last_error.trim_end_matches('.'),
+        advice_for_time(plan)
+    );
+    let findings = vec![(headline(stall), explanation)];
+    let result = CheckResult::of_findings(CHECK_NAME, "requests between faults", KnownKind::STALL, findings)?;
+    let state = if stall.symptom == Symptom::NoResponse { "stalled" } else { "failing" };
+    let cause = if stall.follows_disk_error { " after a disk error" } else { "" };
+    Some(result.with_signatures([Signature::new(format!("{CHECK_NAME}: {state} {}{cause}", requests(stall)))]))
+}
+
+fn requests(stall: &Stall) -> &'static str {
+    match stall.requests {
+        StalledRequests::Reads => "reads",
+        StalledRequests::Writes => "writes",
+        StalledRequests::All => "requests",
+        StalledRequests::Commands => "test commands",
+    }
+}
+
+fn headline(stall: &Stall) -> String {
+    let Stall { node, example, .. } = stall;
+    let symptom = if stall.symptom == Symptom::NoResponse { "got no response" } else { "kept failing" };
+    let time = duration(stall.until.0.saturating_sub(stall.from.0));
+    let state = if stall.follows_disk_error { "the disk worked again" } else { "no fault was active" };
+    format!("{} like `{example}` {symptom} on {node} for {time}, although {state}", requests(stall))
+}
+
+fn advice(excuse: StallExcuse) -> &'static str {
+    match excuse {
+        StallExcuse::SlowMachine => "This machine may be too slow for this limit: increase ready_s",
+        StallExcuse::FullMachine => "The disk of this machine was full",
+        StallExcuse::SlowRequests => {
+            "They may only be slow: increase --operation-deadline, or the client's own timeout"
+        }
+        StallExcuse::NeverWorked => "They never worked in this run: check the client and the description",
+        StallExcuse::MayReject => "If the node rejects them by design, their outcome must be `fail`",
+        StallExcuse::HostDown => "Check the commands that end faults",
+    }
+}
+
+fn advice_for_time(plan: &Plan) -> &'static str {
+    if plan.system.info().has_custom_clients { " If the system needs more time, increase ready_s." } else { "" }
+}
+
+fn of_missing_recovery(plan: &Plan, not_recovered: &NotRecovered) -> Option<CheckResult> {
+    let seconds = plan.system.info().ready_deadline.as_secs();
+    let when = if plan.nemesis.is_empty() { "the workload" } else { "all faults" };
+    let summary =
+        format!("the cluster did not recover within {seconds} s after {when} ended: {}", not_recovered.problem);
+    let advice = if not_recovered.may_need_time { advice_for_time(plan) } else { "" };
+    let explanation =
+        format!("This is a violation of liveness: {}.{advice}", not_recovered.to_string().trim_end_matches('.'));
+    let method = "a read and a write after all faults";
+    CheckResult::of_findings(CHECK_NAME, method, KnownKind::NO_RECOVERY, vec![(summary, explanation)])
+}

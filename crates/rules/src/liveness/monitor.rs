@@ -1,0 +1,391 @@
+//! Follows the requests of a run, and finds those that stop making progress. It has no clock, and does no I/O.
+//!
+//! A timeout that no fault explains starts a [silence](super::silences). Before a restart would hide it, the caller heals all
+//! faults and sends the request again. A response ends the silence, and `ready_s` without one proves a stall.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use rashomon_core::{NodeId, Time};
+use rashomon_history::Call;
+use rashomon_plan::{Plan, Stall, StallExcuse, StalledRequests, Symptom, UnrepeatedRequest};
+
+use super::MIN_ATTEMPTS;
+use super::outages::{Outage, Service};
+use super::request::{Reply, Request, elapsed};
+use super::silences::{Evidence, RequestClass, Scope, Silence};
+
+/// A request is overdue if it takes this much longer than twice the slowest response to its type.
+const OVERDUE_AFTER: Duration = Duration::from_secs(1);
+/// For this time after a fault, timeouts of a cluster raise no suspicion. Faults should be able to hit an election.
+const FAILOVER_TIME: Duration = Duration::from_secs(2);
+/// Errors, and timeouts while threads are held, only postpone a fault after this time.
+const TOLERATED_DELAY: Duration = Duration::from_secs(3);
+/// The workload has left a class of requests if it sends none for this time, or for this many requests to its node.
+const MIN_IDLE_TIME: Duration = Duration::from_secs(2);
+const IDLE_REQUESTS: u32 = 20;
+/// Each proof takes `ready_s`, so later restarts no longer wait for one.
+const MAX_AWAITED_STALLS: usize = 2;
+/// A long run may stall again and again.
+const MAX_STALLS: usize = 100;
+
+/// What the active faults may do to requests. The default means that no fault is active.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Disturbance {
+    /// Whether requests may hang for as long as it lasts, as in a partition.
+    pub may_block: bool,
+    /// Whether some requests may be late, as when threads are held.
+    pub may_delay: bool,
+    /// The nodes whose disks return errors.
+    pub failing_disks: BTreeSet<NodeId>,
+}
+
+/// Something that would hide a stall.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Checkpoint {
+    /// A fault that restarts a node. It should interrupt the requests in progress, unless they are overdue.
+    Fault,
+    /// The restart that ends a disk fault. All requests that met its errors must get a response first.
+    EndOfDiskFault,
+    /// The end of the workload.
+    EndOfWorkload,
+}
+
+/// Identifies a request in progress.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct RequestId(u64);
+
+/// The state of the liveness rule during one run. All times are those of the history.
+#[derive(Default)]
+pub struct Monitor {
+    /// `ready_s`.
+    limit: Duration,
+    failover_time: Duration,
+    idle_time: Duration,
+    runs_commands: bool,
+
+    disturbance: Disturbance,
+    disturbance_changed_at: Time,
+    /// From this time on, earlier faults no longer explain a timeout.
+    settled_at: Time,
+    sent: u64,
+    pending: BTreeMap<RequestId, Request>,
+    /// The services that have ever made progress, each with its slowest response while no fault was active.
+    working: BTreeMap<Service, Duration>,
+    /// Whether requests also time out while all disks work, for example in deadlocks of transactions.
+    has_routine_timeouts: bool,
+    silences: BTreeMap<RequestClass, Silence>,
+    outages: BTreeMap<Service, Outage>,
+    stalls: Vec<ProvenStall>,
+    /// The one with the most timeouts.
+    unrepeated: Option<UnrepeatedRequest>,
+}
+
+struct ProvenStall {
+    stall: Stall,
+    service: Service,
+    /// `None` for an outage.
+    class: Option<RequestClass>,
+}
+
+impl Monitor {
+    /// A monitor for a run of this plan, before its first request.
+    #[must_use]
+    pub fn new(plan: &Plan) -> Self {
+        let limit = plan.system.info().ready_deadline;
+        let servers = plan.layout().servers;
+        let runs_commands = plan.runs_test_commands();
+        let between_requests = plan.request_interval() * servers.into();
+        Self {
+            limit,
+            failover_time: if servers > 1 { FAILOVER_TIME } else { Duration::ZERO },
+            idle_time: if runs_commands { limit } else { MIN_IDLE_TIME.max(between_requests * IDLE_REQUESTS) },
+            runs_commands,
+            ..Self::default()
+        }
+    }
+
+    /// Call this before a fault starts, and after it has ended.
+    pub fn set_disturbance(&mut self, disturbance: Disturbance, now: Time) {
+        if disturbance == self.disturbance {
+            return;
+        }
+        if self.disturbance.may_block {
+            self.settled_at = now.plus_micros(self.failover_time.as_micros() as u64);
+        }
+        for request in self.pending.values_mut() {
+            request.met_disk_errors |= disturbance.has_disk_errors_for(request.node);
+        }
+        self.silences.values_mut().for_each(|silence| silence.evidence = None);
+        // A fault interrupts the proof, but does not explain the errors before it.
+        self.outages.retain(|_, outage| outage.is_suspicious);
+        self.outages.values_mut().for_each(|outage| outage.start_over(now));
+        self.disturbance = disturbance;
+        self.disturbance_changed_at = now;
+    }
+
+    /// Call this when nodes are restarted, which may end any stall.
+    pub fn restart(&mut self) {
+        self.silences.clear();
+        self.outages.clear();
+        self.pending.values_mut().for_each(|request| request.met_disk_errors = false);
+        self.stalls.iter_mut().for_each(|proven| proven.stall.is_ongoing = false);
+    }
+
+    /// Records a request. Also returns how much longer than usual its client should wait for the response.
+    pub fn send(&mut self, node: NodeId, call: &Call, now: Time) -> (RequestId, Duration) {
+        let met_disk_errors = self.disturbance.has_disk_errors_for(node);
+        let request = Request { node, call: call.clone(), sent_at: now, met_disk_errors };
+        let mut extra_time = Duration::ZERO;
+        if !self.silences.is_empty() && !self.has_ongoing_hang() {
+            for silence in RequestClass::all_of(&request).iter().filter_map(|class| self.silences.get(class)) {
+                extra_time = extra_time.max(silence.extra_time(self.limit, now));
+            }
+        }
+        self.sent += 1;
+        let id = RequestId(self.sent);
+        self.pending.insert(id, request);
+        (id, extra_time)
+    }
+
+    /// Records the end of a request. `error` is only quoted.
+    pub fn complete(&mut self, id: RequestId, reply: Reply, error: &str, now: Time) {
+        let Some(request) = self.pending.remove(&id) else { return };
+        if reply == Reply::Timeout {
+            return self.time_out(&request, error, now);
+        }
+        if !self.silences.is_empty() {
+            for class in RequestClass::all_of(&request).iter().filter(|class| class.scope != Scope::SomeRequests) {
+                self.end_silence(class);
+            }
+        }
+        // A test command may also fail because of data that an interrupted one has left, so its errors prove nothing.
+        let of_cluster = if self.runs_commands { None } else { Service::of_cluster(&request) };
+        for service in of_cluster.into_iter().chain([Service::of_node(&request)]) {
+            if service.is_progress(&request, reply) {
+                self.add_progress(service, &request, now);
+            } else if self.is_undisturbed(&request) {
+                self.add_error(service, &request, reply, error, now);
+            }
+        }
+    }
+
+    /// Whether a request from before the checkpoint may be stalled. The caller should then heal all faults, and wait.
+    #[must_use]
+    pub fn suspects_stall(&self, checkpoint: Checkpoint, reached_at: Time, now: Time) -> bool {
+        let is_last = checkpoint == Checkpoint::EndOfWorkload;
+        if self.has_ongoing_hang() || (self.stalls.len() >= MAX_AWAITED_STALLS && !is_last) {
+            return false;
+        }
+        let is_delayed = self.disturbance.may_delay && checkpoint == Checkpoint::Fault;
+        let min_age = if is_delayed { TOLERATED_DELAY } else { Duration::ZERO };
+        let is_old = |request: &Request| request.sent_at <= reached_at && elapsed(request.sent_at, now) >= min_age;
+        let is_awaited = |request: &Request| {
+            let ends_disk_fault = checkpoint == Checkpoint::EndOfDiskFault && request.met_disk_errors;
+            // Test commands take long, and run again after the faults.
+            let ends_workload = is_last && !self.runs_commands;
+            !request.may_block() && (ends_disk_fault || ends_workload || self.is_overdue(request, now))
+        };
+        self.silences.values().any(|silence| silence.is_suspicious() && is_old(&silence.first))
+            || self.pending.values().any(|request| is_old(request) && is_awaited(request))
+            // At the end, the check of the recovery deals with errors.
+            || (!is_last && self.suspects_outage(now))
+    }
+
+    /// The requests to send again, the oldest first. The workload gets `delay` to do that by itself.
+    #[must_use]
+    pub fn requests_to_repeat(&self, delay: Duration, now: Time) -> Vec<(NodeId, Call)> {
+        if self.disturbance.may_block || !self.disturbance.failing_disks.is_empty() || self.has_ongoing_hang() {
+            return Vec::new();
+        }
+        let mut due = Vec::from_iter(self.silences.iter());
+        due.retain(|(class, silence)| class.scope != Scope::SomeRequests && elapsed(silence.noticed_at, now) >= delay);
+        due.sort_by_key(|(_, silence)| silence.first.sent_at);
+        due.into_iter().map(|(class, silence)| (class.node, silence.first.call.clone())).collect()
+    }
+
+    /// Gives up on requests that the workload no longer sends, and that the caller can't repeat.
+    pub fn drop_abandoned(&mut self, can_repeat: impl Fn(&Call) -> bool, now: Time) {
+        let Some(healed_at) = self.healed_at() else { return };
+        let mut abandoned = Vec::new();
+        for (class, silence) in &self.silences {
+            let is_idle_at = |time| elapsed(silence.last_timeout_at.max(healed_at), time) > self.idle_time;
+            let is_idle = is_idle_at(now) && self.pending.values().all(|request| is_idle_at(request.sent_at));
+            if is_idle && (class.scope == Scope::SomeRequests || !can_repeat(&silence.first.call)) {
+                abandoned.push(class.clone());
+            }
+        }
+        for class in abandoned {
+            let Some(silence) = self.end_silence(&class) else { continue };
+            let is_worst = self.unrepeated.as_ref().is_none_or(|worst| silence.timeouts > worst.timeouts);
+            if class.scope != Scope::SomeRequests && silence.is_suspicious() && is_worst {
+                let example = silence.first.example();
+                self.unrepeated = Some(UnrepeatedRequest { node: class.node, example, timeouts: silence.timeouts });
+            }
+        }
+    }
+
+    /// Whether anything has gone wrong that may become a stall.
+    #[must_use]
+    pub fn has_symptoms(&self) -> bool {
+        !self.silences.is_empty() || !self.outages.is_empty()
+    }
+
+    /// The stalls so far, so that the caller can add the excuses that only it knows.
+    pub fn stalls_mut(&mut self) -> impl Iterator<Item = &mut Stall> {
+        self.stalls.iter_mut().map(|proven| &mut proven.stall)
+    }
+
+    /// The observations for the record of the run.
+    #[must_use]
+    pub fn results(&self) -> (Vec<Stall>, Option<UnrepeatedRequest>) {
+        let mut stalls = Vec::new();
+        for ProvenStall { stall, service, .. } in &self.stalls {
+            if self.working.contains_key(service) {
+                stalls.push(stall.clone());
+            } else if stall.symptom == Symptom::NoResponse {
+                stalls.push(Stall { excuse: Some(StallExcuse::NeverWorked), ..stall.clone() });
+            }
+            // Requests that only ever get errors miss a goal instead.
+        }
+        let unrepeated = if stalls.is_empty() { self.unrepeated.clone() } else { None };
+        (stalls, unrepeated)
+    }
+
+    /// Whether requests are proven to hang, and still do.
+    #[must_use]
+    pub fn has_ongoing_hang(&self) -> bool {
+        self.stalls.iter().any(|proven| proven.stall.is_ongoing && proven.class.is_some())
+    }
+
+    /// Since when no fault is active.
+    #[must_use]
+    pub fn healed_at(&self) -> Option<Time> {
+        (self.disturbance == Disturbance::default()).then_some(self.disturbance_changed_at)
+    }
+
+    fn is_undisturbed(&self, request: &Request) -> bool {
+        self.healed_at().is_some_and(|healed_at| request.sent_at >= healed_at)
+    }
+
+    /// The part of its wait that no fault explains. A disk error explains a failure, but not a hang.
+    fn unexplained_wait(&self, request: &Request, now: Time) -> Duration {
+        if request.met_disk_errors {
+            elapsed(request.sent_at, now)
+        } else if self.disturbance.may_block {
+            Duration::ZERO
+        } else {
+            elapsed(request.sent_at.max(self.settled_at), now)
+        }
+    }
+
+    fn is_overdue(&self, request: &Request, now: Time) -> bool {
+        // Nobody knows how long a test command takes before it has succeeded once.
+        let unknown = if self.runs_commands { self.limit } else { Duration::ZERO };
+        let slowest = self.working.get(&Service::of_node(request)).filter(|slowest| !slowest.is_zero());
+        self.unexplained_wait(request, now) >= OVERDUE_AFTER + slowest.map_or(unknown, |slowest| *slowest * 2)
+    }
+
+    fn time_out(&mut self, request: &Request, error: &str, now: Time) {
+        let wait = self.unexplained_wait(request, now);
+        let is_unexplained = !wait.is_zero() && wait >= OVERDUE_AFTER.min(elapsed(request.sent_at, now));
+        let follows_disk_error =
+            request.met_disk_errors || self.silences.values().any(|silence| silence.first.met_disk_errors);
+        self.has_routine_timeouts |= is_unexplained && !follows_disk_error;
+        let may_have_stuck_worker = request.met_disk_errors && !self.has_routine_timeouts && !request.may_block();
+        let healed_at = self.healed_at();
+        for class in RequestClass::all_of(request) {
+            let may_start = if class.scope == Scope::SomeRequests { may_have_stuck_worker } else { is_unexplained };
+            if !may_start && !self.silences.contains_key(&class) {
+                continue;
+            }
+            let silence = self.silences.entry(class.clone()).or_insert_with(|| Silence::new(request, now));
+            silence.add_timeout(request, healed_at, now);
+            if let Some(evidence) = silence.proof(request, self.limit, now)
+                && !self.has_ongoing_hang()
+            {
+                let stall = Stall { follows_disk_error, ..self.describe_hang(request, evidence, error, now) };
+                // A rare type may never have reached this node, while others that hang with it did.
+                let mut silent = self.silences.values().map(|silence| Service::of_node(&silence.first));
+                let service = silent.find(|service| self.working.contains_key(service));
+                self.add_stall(stall, service.unwrap_or_else(|| Service::of_node(request)), Some(class));
+            }
+        }
+    }
+
+    fn describe_hang(&self, request: &Request, evidence: Evidence, error: &str, now: Time) -> Stall {
+        let mut stall = request.stall(Symptom::NoResponse, evidence.from, now, evidence.timeouts, error);
+        let mut of_node = self.silences.values().map(|silence| &silence.first).filter(|it| it.node == request.node);
+        if of_node.any(|other| other.call.only_reads() != request.call.only_reads()) {
+            stall.requests = StalledRequests::All;
+        }
+        let slowest = self.working.get(&Service::of_node(request));
+        if slowest.is_some_and(|slowest| *slowest * 2 >= evidence.longest_wait) {
+            stall.excuse = Some(StallExcuse::SlowRequests);
+        }
+        stall
+    }
+
+    fn end_silence(&mut self, class: &RequestClass) -> Option<Silence> {
+        for proven in self.stalls.iter_mut().filter(|proven| proven.class.as_ref() == Some(class)) {
+            proven.stall.is_ongoing = false;
+        }
+        self.silences.remove(class)
+    }
+
+    fn add_progress(&mut self, service: Service, request: &Request, now: Time) {
+        self.outages.remove(&service);
+        for proven in self.stalls.iter_mut().filter(|proven| proven.class.is_none() && proven.service == service) {
+            proven.stall.is_ongoing = false;
+        }
+        let latency = if self.is_undisturbed(request) { elapsed(request.sent_at, now) } else { Duration::ZERO };
+        let slowest = self.working.entry(service).or_default();
+        *slowest = latency.max(*slowest);
+    }
+
+    fn add_error(&mut self, service: Service, request: &Request, reply: Reply, error: &str, now: Time) {
+        if self.stalls.iter().any(|proven| proven.stall.is_ongoing && proven.service == service) {
+            return;
+        }
+        let new = || Outage { from: now, last_error_at: now, errors: 0, is_suspicious: false };
+        let outage = self.outages.entry(service.clone()).or_insert_with(new);
+        if elapsed(outage.last_error_at, request.sent_at) > self.idle_time {
+            // The service may have worked while nobody used it.
+            outage.start_over(now);
+        }
+        outage.last_error_at = now;
+        outage.errors += 1;
+        let is_long = elapsed(outage.from.max(self.settled_at), now) >= TOLERATED_DELAY;
+        // A server that refuses connections may still be starting, and faults should be able to hit that.
+        outage.is_suspicious |= is_long && reply != Reply::NotSent;
+        if outage.errors >= MIN_ATTEMPTS && elapsed(outage.from, request.sent_at) >= self.limit {
+            let mut stall = request.stall(Symptom::Errors, outage.from, now, outage.errors, error);
+            stall.excuse = matches!(service, Service::Node(..)).then_some(StallExcuse::MayReject);
+            self.outages.remove(&service);
+            self.add_stall(stall, service, None);
+        }
+    }
+
+    fn suspects_outage(&self, now: Time) -> bool {
+        self.outages.iter().any(|(service, outage)| {
+            let is_current = self.healed_at().is_none() || elapsed(outage.last_error_at, now) <= self.idle_time;
+            let can_prove_stall = self.runs_commands || !matches!(service, Service::Node(..));
+            can_prove_stall && is_current && outage.is_suspicious && self.working.contains_key(service)
+        })
+    }
+
+    fn add_stall(&mut self, mut stall: Stall, service: Service, class: Option<RequestClass>) {
+        if self.runs_commands {
+            stall.requests = StalledRequests::Commands;
+        }
+        self.stalls.truncate(MAX_STALLS - 1);
+        self.stalls.push(ProvenStall { stall, service, class });
+    }
+}
+
+impl Disturbance {
+    /// The disk of a backend or a follower can also block the requests of other nodes. But so can another fault.
+    fn has_disk_errors_for(&self, node: NodeId) -> bool {
+        self.failing_disks.contains(&node) || (!self.failing_disks.is_empty() && !self.may_block)
+    }
+}

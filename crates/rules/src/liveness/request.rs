@@ -1,0 +1,80 @@
+//! A request, as far as liveness depends on it.
+
+use std::time::Duration;
+
+use rashomon_core::{NodeId, Time};
+use rashomon_history::{Call, Key, MicroOp, shortened};
+use rashomon_plan::{Stall, StalledRequests, Symptom};
+
+use crate::trust::{MAX_CALL_CHARS, MAX_ERROR_CHARS};
+
+/// How a request has ended.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Reply {
+    /// It has a result.
+    Success,
+    /// The server has certainly not carried it out. A follower may do that by design.
+    Rejection,
+    /// The server has returned another error, or has closed the connection.
+    Error,
+    /// It never reached a server, as after a refused connection.
+    NotSent,
+    /// The client, or a proxy, has given up.
+    Timeout,
+}
+
+#[derive(Clone)]
+pub(super) struct Request {
+    pub(super) node: NodeId,
+    pub(super) call: Call,
+    pub(super) sent_at: Time,
+    /// Whether a disk that it may need was failing while it was in progress.
+    pub(super) met_disk_errors: bool,
+}
+
+impl Request {
+    /// Whether a correct server may keep it waiting until another client acts.
+    pub(super) fn may_block(&self) -> bool {
+        matches!(self.call, Call::Dequeue { .. } | Call::Pop { .. } | Call::Acquire { .. })
+    }
+
+    /// The keys whose locks it probably needs.
+    pub(super) fn keys(&self) -> Vec<&Key> {
+        match &self.call {
+            // One queue may stay empty, and one lock may stay taken.
+            _ if self.may_block() => Vec::new(),
+            // A transaction may read a key whose writes hang.
+            Call::Txn { ops } if self.call.is_write() => {
+                let writes = ops.iter().filter(|op| matches!(op, MicroOp::Write { .. } | MicroOp::Append { .. }));
+                writes.map(MicroOp::key).collect()
+            }
+            call => call.keys(),
+        }
+    }
+
+    pub(super) fn example(&self) -> String {
+        shortened(self.call.to_string().trim(), MAX_CALL_CHARS)
+    }
+
+    /// The stall of which this request was the last attempt.
+    pub(super) fn stall(&self, symptom: Symptom, from: Time, until: Time, attempts: u64, error: &str) -> Stall {
+        Stall {
+            node: self.node,
+            requests: if self.call.only_reads() { StalledRequests::Reads } else { StalledRequests::Writes },
+            symptom,
+            example: self.example(),
+            last_error: shortened(error.trim(), MAX_ERROR_CHARS),
+            from,
+            until,
+            attempts,
+            follows_disk_error: false,
+            is_ongoing: true,
+            excuse: None,
+        }
+    }
+}
+
+/// Zero if `from` is later.
+pub(super) fn elapsed(from: Time, until: Time) -> Duration {
+    Duration::from_nanos(until.0.saturating_sub(from.0))
+}

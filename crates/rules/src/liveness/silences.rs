@@ -1,0 +1,95 @@
+//! Requests that get no response. A deadlock often blocks only the writes of one node, or only those of one key.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use rashomon_core::{NodeId, Time};
+use rashomon_history::Key;
+
+use super::MIN_ATTEMPTS;
+use super::request::{Request, elapsed};
+
+/// Requests that may block by design are only suspicious after this many timeouts in a row.
+const TIMEOUTS_OF_BLOCKING_CALLS: u64 = 20;
+
+/// Requests that probably need the same locks.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct RequestClass {
+    pub(super) node: NodeId,
+    pub(super) type_name: String,
+    pub(super) scope: Scope,
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Scope {
+    AllKeys,
+    Key(Key),
+    /// If one of several workers hangs, other requests still get responses. So only the end of the timeouts ends this silence.
+    SomeRequests,
+}
+
+impl RequestClass {
+    pub(super) fn all_of(request: &Request) -> BTreeSet<Self> {
+        let keys = request.keys().into_iter().cloned().map(Scope::Key);
+        let class = |scope| Self { node: request.node, type_name: request.call.type_name().into(), scope };
+        keys.chain([Scope::AllKeys, Scope::SomeRequests]).map(class).collect()
+    }
+}
+
+/// The timeouts of one class since its last response. No fault explains the first one.
+pub(super) struct Silence {
+    pub(super) first: Request,
+    pub(super) noticed_at: Time,
+    pub(super) last_timeout_at: Time,
+    pub(super) timeouts: u64,
+    /// Only the timeouts since the last fault can prove a stall.
+    pub(super) evidence: Option<Evidence>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Evidence {
+    pub(super) from: Time,
+    first_timeout_at: Time,
+    pub(super) timeouts: u64,
+    pub(super) longest_wait: Duration,
+}
+
+impl Silence {
+    pub(super) fn new(first: &Request, now: Time) -> Self {
+        Self { first: first.clone(), noticed_at: now, last_timeout_at: now, timeouts: 0, evidence: None }
+    }
+
+    pub(super) fn is_suspicious(&self) -> bool {
+        !self.first.may_block() || self.timeouts >= TIMEOUTS_OF_BLOCKING_CALLS
+    }
+
+    /// `healed_at` is `None` during a fault.
+    pub(super) fn add_timeout(&mut self, request: &Request, healed_at: Option<Time>, now: Time) {
+        self.timeouts += 1;
+        self.last_timeout_at = now;
+        if let Some(healed_at) = healed_at
+            && self.is_suspicious()
+        {
+            let from = request.sent_at.max(healed_at);
+            let first = Evidence { from, first_timeout_at: now, timeouts: 0, longest_wait: Duration::ZERO };
+            let evidence = self.evidence.get_or_insert(first);
+            evidence.timeouts += 1;
+            evidence.longest_wait = evidence.longest_wait.max(elapsed(from, now));
+        }
+    }
+
+    /// The evidence for a stall, if the timeout of this request completes it.
+    pub(super) fn proof(&self, request: &Request, limit: Duration, now: Time) -> Option<Evidence> {
+        let evidence = self.evidence?;
+        // Requests that were in progress together may have been lost together.
+        let was_sent_again = request.sent_at >= evidence.first_timeout_at;
+        let is_long = elapsed(evidence.from, now) >= limit;
+        (was_sent_again && is_long && evidence.timeouts >= MIN_ATTEMPTS).then_some(evidence)
+    }
+
+    /// How much longer the next request waits. The wait doubles, so that a slow server can respond and clear its backlog.
+    pub(super) fn extra_time(&self, limit: Duration, now: Time) -> Duration {
+        let age = self.evidence.map_or(Duration::ZERO, |evidence| elapsed(evidence.from, now));
+        age.min(limit.saturating_sub(age))
+    }
+}

@@ -1,0 +1,86 @@
+//! All failures with the same signature.
+
+use std::collections::BTreeSet;
+
+use rashomon_verdict::{Failure, Signature};
+use serde::{Deserialize, Serialize};
+
+use crate::RunRecord;
+
+/// All failures with the same signature. They most likely have the same cause.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Finding {
+    /// The property and the kind of anomaly, or the message and the top frames of a crash.
+    pub signature: Signature,
+    /// What happened in the smallest run, in one sentence.
+    pub description: String,
+    /// The number of runs with this failure.
+    pub runs: u64,
+    /// The kinds of faults that took effect in all of them.
+    pub common_faults: BTreeSet<String>,
+    /// The [settings](RunRecord::settings) that all of them had.
+    pub common_settings: BTreeSet<String>,
+    /// The run with the fewest operations. Runs whose report is about this failure take precedence.
+    pub smallest: RunRecord,
+    /// The link with which the user has marked it as known.
+    pub known: Option<String>,
+}
+
+/// The order in which runs are suited to show a failure. It does not depend on the order in which they end.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Rank {
+    /// A report explains the first failure of its run.
+    is_secondary: bool,
+    operations: u64,
+    seed: u64,
+}
+
+impl Rank {
+    /// The rank of a run with these `failures` for the finding with this signature. Lower is better.
+    #[must_use]
+    pub fn new(signature: &Signature, failures: &[Failure], operations: u64, seed: u64) -> Self {
+        Self { is_secondary: failures.first().is_some_and(|first| first.signature != *signature), operations, seed }
+    }
+}
+
+impl Finding {
+    pub(crate) fn of_run(failure: Failure, run: &RunRecord) -> Self {
+        Self {
+            signature: failure.signature,
+            description: failure.description,
+            runs: 1,
+            common_faults: run.effective_faults().cloned().collect(),
+            common_settings: run.settings.clone(),
+            smallest: run.clone(),
+            known: None,
+        }
+    }
+
+    /// Adds the runs of another finding with the same signature.
+    pub fn merge(&mut self, other: Self) {
+        self.runs += other.runs;
+        self.common_faults.retain(|kind| other.common_faults.contains(kind));
+        self.common_settings.retain(|setting| other.common_settings.contains(setting));
+        if other.rank() < self.rank() {
+            self.description = other.description;
+            self.smallest = other.smallest;
+        }
+    }
+
+    fn rank(&self) -> Rank {
+        let run = &self.smallest;
+        Rank::new(&self.signature, &run.failures, run.operations.total, run.seed)
+    }
+
+    /// What its runs have in common, for people: `faults power; appendfsync=no, nodes=1`.
+    #[must_use]
+    pub fn in_common(&self) -> String {
+        let list = |names: &BTreeSet<String>| Vec::from_iter(names.iter().map(String::as_str)).join(", ");
+        let faults = match self.common_faults.len() {
+            0 => "no particular fault".to_owned(),
+            1 => format!("fault {}", list(&self.common_faults)),
+            _ => format!("faults {}", list(&self.common_faults)),
+        };
+        if self.common_settings.is_empty() { faults } else { format!("{faults}; {}", list(&self.common_settings)) }
+    }
+}

@@ -1,0 +1,88 @@
+//! Adds up the goals of many runs.
+
+use std::collections::BTreeMap;
+
+use rashomon_verdict::describe::counted;
+use rashomon_verdict::{Goal, GoalId, Required};
+
+use super::Occurrences;
+use super::properties::MAX_PROPERTIES;
+use crate::goals::not_tested;
+
+/// See [`Required::AfterSeveralRuns`].
+const SEVERAL_RUNS: u64 = 4;
+
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(super) struct GoalTotals(BTreeMap<GoalId, Total>);
+
+#[derive(Clone, PartialEq, Debug)]
+struct Total {
+    goal: Goal,
+    runs_with_attempts: u64,
+    /// The runs that have explained why they missed it.
+    misses: Occurrences,
+}
+
+impl GoalTotals {
+    pub(super) fn add(&mut self, seed: u64, goal: &Goal) {
+        if !self.0.contains_key(&goal.id) {
+            // The table of properties reports such a flood of messages.
+            if matches!(goal.id, GoalId::Property(_)) && self.0.len() > 2 * MAX_PROPERTIES {
+                return;
+            }
+            let empty = Goal { count: 0, attempts: 0, ..goal.clone() };
+            self.0
+                .insert(goal.id.clone(), Total { goal: empty, runs_with_attempts: 0, misses: Occurrences::default() });
+        }
+        if let Some(total) = self.0.get_mut(&goal.id) {
+            total.add(seed, goal);
+        }
+    }
+
+    /// Whether this goal of a further run can't change the result.
+    pub(super) fn is_settled(&self, goal: &Goal) -> bool {
+        let needs_only_one = goal.min == 1 && goal.id.min_percent() == 0;
+        needs_only_one && self.0.get(&goal.id).is_some_and(|total| total.goal.is_met())
+    }
+
+    /// The goals that the runs have missed together.
+    pub(super) fn missed(&self) -> impl Iterator<Item = &Goal> {
+        self.0.values().map(|total| &total.goal).filter(|goal| !goal.is_met())
+    }
+
+    /// One sentence for each missed goal, and for the checks that some runs could not complete.
+    pub(super) fn not_tested(&self, runs: u64) -> Vec<String> {
+        let mut listed = Vec::new();
+        for Total { goal, misses, .. } in self.0.values() {
+            let is_incomplete = matches!(goal.id, GoalId::Check(_) | GoalId::CompleteRun) && misses.runs > 0;
+            if goal.is_met() && !is_incomplete {
+                continue;
+            }
+            let mut goal = goal.clone();
+            if (1..runs).contains(&misses.runs) {
+                goal.detail += &format!(" (in {})", counted(misses.runs as usize, "run"));
+            }
+            listed.push(goal);
+        }
+        not_tested(&listed)
+    }
+}
+
+impl Total {
+    fn add(&mut self, seed: u64, goal: &Goal) {
+        let sum = &mut self.goal;
+        sum.count = sum.count.saturating_add(goal.count);
+        sum.attempts = sum.attempts.saturating_add(goal.attempts);
+        sum.min = sum.min.max(goal.min);
+        self.runs_with_attempts += u64::from(goal.attempts > 0);
+        sum.required = match sum.required.max(goal.required) {
+            Required::InSearch => Required::Always,
+            Required::AfterSeveralRuns if self.runs_with_attempts >= SEVERAL_RUNS => Required::Always,
+            required => required,
+        };
+        if !goal.detail.is_empty() {
+            self.misses.add(seed, &goal.detail);
+            sum.detail.clone_from(&self.misses.text);
+        }
+    }
+}

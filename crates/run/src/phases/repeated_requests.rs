@@ -1,0 +1,107 @@
+//! Sends requests again that timed out without a fault. The workload may have moved on to other keys, and a script may have ended.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::time::Duration;
+
+use anyhow::Result;
+use rashomon_core::NodeId;
+use rashomon_history::{Call, MicroOp, ProcessId, Value};
+use rashomon_plan::Plan;
+use rashomon_workloads::{
+    APPEND, APPEND_TXN, BANK, COUNTER, DELETE, MIXED, QUEUE, REGISTER, RW_TXN, SET, TOTAL_QUEUE, WorkloadRef,
+};
+
+use super::Run;
+use crate::clients::RunClient;
+
+/// Their checks accept one more write to any key, as long as its value is new.
+const WORKLOADS: [WorkloadRef; 11] =
+    [REGISTER, DELETE, APPEND, SET, MIXED, APPEND_TXN, RW_TXN, QUEUE, TOTAL_QUEUE, COUNTER, BANK];
+
+/// Values that no workload reaches, and that fit into 32 bits.
+pub(super) struct NewValues(i64);
+
+impl NewValues {
+    pub(super) const DURING_WORKLOAD: Self = Self(1_900_000_000);
+    pub(super) const AFTER_FINAL_READS: Self = Self(2_000_000_000);
+
+    /// The same write with new values. `None` for other calls, such as the operations of a user.
+    pub(super) fn renew(&mut self, write: &Call) -> Option<Call> {
+        let mut call = write.clone();
+        match &mut call {
+            Call::Write { value, .. }
+            | Call::Cas { to: value, .. }
+            | Call::Append { value, .. }
+            | Call::Add { value, .. }
+            | Call::Enqueue { value, .. }
+            | Call::Send { value, .. } => self.replace(value),
+            Call::Txn { ops } => {
+                for op in ops {
+                    if let MicroOp::Write { value, .. } | MicroOp::Append { value, .. } = op {
+                        self.replace(value);
+                    }
+                }
+            }
+            Call::Transfer { amount, .. } => *amount = 1,
+            Call::Increment { .. } => {}
+            _ => return None,
+        }
+        Some(call)
+    }
+
+    fn replace(&mut self, value: &mut Value) {
+        self.0 += 1;
+        match value {
+            Value::Int(_) => *value = Value::Int(self.0),
+            Value::Text(_) => *value = Value::from(format!("v{}", self.0)),
+            // A delete stays a delete.
+            Value::Nil | Value::Json(_) => {}
+        }
+    }
+}
+
+/// Whether the call can be sent again without breaking the checks of the workload.
+pub(super) fn can_repeat(plan: &Plan, call: &Call) -> bool {
+    // The reads of a lock client depend on what it holds.
+    let is_plain_read = call.only_reads() && !plan.workload.has_leases();
+    is_plain_read || (WORKLOADS.contains(&plan.workload) && NewValues(0).renew(call).is_some())
+}
+
+/// Has its own connections, so that a stuck client is not mistaken for a stuck server.
+pub(super) struct Repeater<'a> {
+    run: &'a Run<'a>,
+    clients: BTreeMap<NodeId, (ProcessId, RunClient)>,
+    values: NewValues,
+}
+
+impl<'a> Repeater<'a> {
+    pub(super) fn new(run: &'a Run<'a>) -> Self {
+        Self { run, clients: BTreeMap::new(), values: NewValues::DURING_WORKLOAD }
+    }
+
+    /// Sends a call that [`can_repeat`] accepts, and returns whether it succeeded. Only writes need to be in the history.
+    pub(super) async fn repeat(&mut self, node: NodeId, call: &Call) -> Result<bool> {
+        let Run { plan, nodes, workload, .. } = self.run;
+        let (process, client) = match self.clients.entry(node) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => {
+                entry.insert((workload.process_of_new_client(), RunClient::reader(plan, node, nodes)?))
+            }
+        };
+        let timeout = Duration::from_millis(plan.operation_deadline_ms);
+        if call.only_reads() {
+            let recorder = workload.recorder();
+            let request = workload.liveness.send(node, call, timeout, recorder.now());
+            let (outcome, _) = client.call(call, request.timeout).await;
+            workload.liveness.complete(&request, &outcome, recorder.now());
+            return Ok(outcome.returned().is_some());
+        }
+        if let Call::Write { key, .. } = call {
+            // Otherwise the write could hide that the value before it was lost.
+            workload.operation(process, client, &Call::Read { key: key.clone() }, timeout, false).await?;
+        }
+        let Some(write) = self.values.renew(call) else { return Ok(false) };
+        Ok(workload.operation(process, client, &write, timeout, false).await?.returned().is_some())
+    }
+}
