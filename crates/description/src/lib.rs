@@ -58,7 +58,7 @@ pub use node_init::NodeInit;
 pub use outcome::{Certainty, short_reason};
 pub use process::{EXIT_CODES_OF_IO, provide_python_package};
 pub use protocol::NativeProtocol;
-pub use sdk_output::SDK_FOLDER;
+pub use sdk_output::{SDK_FOLDER, SDK_STUB};
 pub use system::DescribedSystem;
 
 #[cfg(test)]

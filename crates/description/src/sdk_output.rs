@@ -7,6 +7,8 @@ use std::path::Path;
 pub const SDK_FOLDER: &str = "sdk-output";
 /// Where a container sees that folder.
 pub(crate) const SDK_FOLDER_IN_CONTAINER: &str = "/sdk-output";
+/// If this library exists, the SDKs report to it and write no file. Outside of Antithesis, it is a stub that does nothing.
+pub const SDK_STUB: &str = "/usr/lib/libvoidstar.so";
 /// The SDK for Python prints a line that begins like this, and an empty one.
 pub(crate) const SDK_BANNER: &str = "Assertion output will be sent to: ";
 

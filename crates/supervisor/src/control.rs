@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -108,6 +108,28 @@ pub struct Exit {
     pub age: Duration,
 }
 
+/// The requests that a process and its descendants have sent.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Traffic {
+    /// The addresses that they have tried to reach.
+    pub peers: BTreeSet<IpAddr>,
+    /// What became of the requests.
+    pub responses: Responses,
+}
+
+/// A request fails if its connection breaks, if the client stops waiting, or with the HTTP status 408, 429 or 5xx.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Responses {
+    /// All requests used HTTP, and none has failed.
+    AllServed,
+    /// None has failed, but a response in another protocol may have been an error.
+    AllReceived,
+    /// A request has failed, but not the last one.
+    EarlierFailed,
+    /// The last request has failed.
+    LastFailed,
+}
+
 /// The methods of a [`Disk`] that change it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the disk explains them")]
@@ -155,6 +177,7 @@ pub(crate) enum Request {
     Disturb(BTreeMap<Link, Disturbance>),
     AffectedPackets(BTreeSet<Link>),
     Connections,
+    Traffic(i32),
     ForgetConnections(HostId),
     OutsideWrites(HostId),
     SeparateFiles(HostId, Option<PathBuf>),
@@ -270,6 +293,11 @@ impl Control {
     /// The links on which a host has ever opened a connection or sent a datagram.
     pub fn connections(self) -> io::Result<BTreeSet<Link>> {
         self.request(&Request::Connections)
+    }
+
+    /// The traffic of a child of this process, which may have ended.
+    pub fn traffic(self, child: i32) -> io::Result<Traffic> {
+        self.request(&Request::Traffic(child))
     }
 
     /// Ends the connections of a paused host without FIN or RST, as a power loss does. A peer only notices that when it

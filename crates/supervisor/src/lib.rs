@@ -33,7 +33,7 @@ mod sys;
 mod trace;
 mod wall_clock;
 
-pub use control::{Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link};
+pub use control::{Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, Responses, Traffic};
 pub use engine::supervise;
 pub use isolation::{Core, PrivateFiles};
 pub use machine::Machine;

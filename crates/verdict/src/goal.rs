@@ -97,6 +97,8 @@ pub enum GoalId {
 #[expect(missing_docs, reason = "the code that finds a gap has its sentence")]
 pub enum Gap {
     FailedDriver(String),
+    UnrepeatableCheck(String),
+    UnreachedNodes,
     FilesOutOfReach(String),
     SharedVolumes,
     WorkAfterFaults,

@@ -51,6 +51,17 @@ pub(super) enum Workload {
     Register,
     Table,
     Program,
+    Commands,
+}
+
+/// What the user has done before the test.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Usage {
+    Test,
+    /// Another defect was found and listed as known.
+    KnownFinding,
+    /// A failure was kept, and the test is that file.
+    RegressionTest,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -71,6 +82,7 @@ pub(super) struct Combination {
     faults: &'static str,
     length: Length,
     is_virtual: bool,
+    pub(super) usage: Usage,
 }
 
 impl Combination {
@@ -82,16 +94,28 @@ impl Combination {
             defect == Defect::Diverges || matches!(deployment, Deployment::Roles | Deployment::Compose);
         let nodes = rng.between(if needs_follower { 2 } else { 1 }, 3);
         let built_in = rng.pick(&[Workload::Set, Workload::Append, Workload::Register]);
-        let workload = rng.pick(&[built_in, Workload::Table, Workload::Program]);
+        let workload = rng.pick(&[built_in, Workload::Table, Workload::Program, Workload::Commands]);
         let faults = match rng.pick(&["none", "kill", "power", "pause", "partition", "kill,power", "stop"]) {
             // Otherwise this defect would rarely take effect.
             _ if defect == Defect::NeverSyncs && rng.chance(50) => "power",
             "partition" if nodes == 1 => "kill",
             faults => faults,
         };
-        let length = rng.pick(&[Length::Single, Length::Single, Length::Long, Length::Many]);
+        let length = match rng.pick(&[Length::Single, Length::Single, Length::Long, Length::Many]) {
+            Length::Long if workload == Workload::Commands => Length::Single,
+            length => length,
+        };
         let is_virtual = length != Length::Long && rng.chance(60) && cfg!(target_arch = "x86_64");
-        Self { number, defect, deployment, nodes, workload, faults, length, is_virtual }
+        let usage = match length {
+            Length::Many if rng.chance(50) => Usage::KnownFinding,
+            Length::Single if is_virtual && rng.chance(30) => Usage::RegressionTest,
+            _ => Usage::Test,
+        };
+        Self { number, defect, deployment, nodes, workload, faults, length, is_virtual, usage }
+    }
+
+    pub(super) fn single_run_with(&self, defect: Defect) -> Self {
+        Self { defect, length: Length::Single, ..*self }
     }
 
     /// The command line for the files of [`Self::write_files`].
@@ -105,9 +129,11 @@ impl Combination {
         };
         let environment = if self.is_virtual { "--simulate" } else { "" };
         let timing = if self.faults == "none" { "" } else { "--fault-duration 500ms --fault-gap 700ms" };
+        // Each test command sends several requests.
+        let rate = if self.workload == Workload::Commands { 10 } else { 50 };
         let Self { number, faults, .. } = self;
         format!(
-            "test ./store.toml --seed {number} --clients 6 --rate 50 --time-limit 6s --nemesis {faults} {timing} {length} {environment}"
+            "test ./store.toml --seed {number} --clients 6 --rate {rate} --time-limit 6s --nemesis {faults} {timing} {length} {environment}"
         )
     }
 
@@ -170,6 +196,7 @@ impl Workload {
             Self::Register => built_in("register", "write", "last"),
             Self::Table => TABLE.into(),
             Self::Program => PROGRAM.into(),
+            Self::Commands => COMMANDS.into(),
         }
     }
 }
@@ -186,6 +213,12 @@ operations_per_key = 40
 create = { weight = 6, value = { unique = '' } }
 get = { weight = 3, reads = true, value = { value_of = 'create' } }
 ping = { reads = true }
+";
+
+const COMMANDS: &str = "test = [
+    { command = ['./../commands', 'drive'], when = 'parallel' },
+    { command = ['./../commands', 'check'], when = 'eventually' },
+]
 ";
 
 const PROGRAM: &str = "protocol = 'process'

@@ -3,21 +3,22 @@
 //! `make oracle COMBINATIONS=17..18` repeats one combination.
 
 mod combination;
+mod trial;
 mod truth;
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
 use std::ops::Range;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Mutex;
-use std::{env, io, thread};
+use std::{env, fs, thread};
 
 use rashomon_testing::shifted_seed;
 
-use crate::rashomon::{CommandOutput, Finish, has, has_fuse, rashomon, split};
+use crate::rashomon::{Finish, has, has_fuse};
 use combination::Combination;
-use truth::{Truth, truth};
+use trial::{Observation, Trial};
+use truth::Truth;
 
 const SAMPLE: u64 = 30;
 /// Runs in real time mostly wait.
@@ -85,32 +86,15 @@ fn numbers() -> Range<u64> {
 /// Returns what has really happened, and the exit code.
 fn try_combination(programs: &Path, number: u64) -> (Truth, i32) {
     let combination = Combination::random(number);
-    let folder = programs.join(number.to_string());
-    fs::create_dir_all(folder.join("oracle")).unwrap();
-    combination.write_files(&folder);
-    let arguments = combination.arguments();
-    let mut command = rashomon(&split(&arguments));
-    command.current_dir(&folder).env("XDG_CACHE_HOME", programs.join("cache"));
-    let (output, events) = run_with_events(command, &folder.join("oracle/events"));
-    let truth = truth(&combination, &events);
+    let trial = Trial::new(programs, number);
+    let Observation { arguments, output, events, truth } = trial.run(&combination);
     let code = output.code.expect("no signal");
     if is_right(truth, code) {
+        println!("{truth:?}: {combination:?}");
         assert!(events.contains("storing "), "{combination:?} has no events");
     } else {
         println!("== {truth:?}, exit code {code}: {combination:?}\nrashomon {arguments}\n{output}");
-        fs::write(folder.join("events.txt"), events).unwrap();
+        fs::write(trial.folder.join("events.txt"), events).unwrap();
     }
     (truth, code)
-}
-
-/// Unlike a file, a named pipe is also writable in a read-only volume, and in virtual time.
-fn run_with_events(mut command: Command, pipe: &Path) -> (CommandOutput, String) {
-    Command::new("mkfifo").arg(pipe).finish().expect_code(0);
-    // Without this writer, the pipe would end whenever all nodes are down.
-    let writer = File::options().read(true).write(true).open(pipe).unwrap();
-    let reader = File::open(pipe).unwrap();
-    let events = thread::spawn(|| io::read_to_string(reader).unwrap());
-    let output = command.finish();
-    drop(writer);
-    (output, events.join().unwrap())
 }

@@ -3,10 +3,8 @@
 use std::fs;
 use std::process::Command;
 
-use super::Project;
+use super::{FOLDER, Project};
 use crate::rashomon::{Finish, Run, has, rashomon, split};
-
-const FOLDER: &str = "ready_s = 5\ntest = [{ folder = 'tests' }]";
 
 impl Project {
     /// Writes `image.tar` with the server and the folder `root`.
@@ -53,7 +51,7 @@ fn commands_run_in_the_order_of_their_prefixes() {
         ("eventually_a", "echo >> tries; [ $(wc -l < tries) = 3 ]"),
         ("finally_a", "ls met beside_serial tries"),
     ] {
-        project.script(&format!("tests/main/{name}"), &format!("set -e; cd $RASHOMON_SCRATCH; {commands}"));
+        project.script(&format!("tests/main/{name}"), &format!("set -e; tested; cd $RASHOMON_SCRATCH; {commands}"));
     }
     let run = project.test("--simulate --nemesis none --time-limit 10s --clients 3 --rate 20");
     run.expect_verdict("valid", 0);
@@ -64,21 +62,21 @@ fn commands_run_in_the_order_of_their_prefixes() {
 fn only_a_command_that_could_test_the_system_finds_a_violation() {
     for (name, commands, exit_code) in [
         ("first_a", "false", 2),
-        ("serial_driver_a", "echo 'expected 2, got 3'; false", 1),
-        ("serial_driver_a", "echo 'connection refused'; false", 2),
-        ("serial_driver_a", "no-such-program", 2),
-        ("finally_a", "false", 1),
+        ("serial_driver_a", "tested; echo 'expected 2, got 3'; false", 1),
+        ("serial_driver_a", "tested; echo 'connection refused'; false", 2),
+        ("serial_driver_a", "tested; no-such-program", 2),
+        ("finally_a", "tested; false", 1),
         ("finally_a", "echo 'No module named requests'; false", 2),
-        ("finally_a", "echo 'Warning: No module named ujson'; false", 1),
-        ("finally_a", "echo '=== 2 skipped in 0.01s ==='", 2),
-        ("finally_a", "echo '=== 1 passed, 2 skipped in 0.01s ==='", 0),
-        ("finally_a", "echo 'ok  app 0.002s [no tests to run]'", 2),
-        ("finally_a", "echo 'connection refused'; false", 2),
+        ("finally_a", "echo 1..1; echo ok", 0),
+        ("finally_a", "echo 1..2; echo ok; echo 'ok # SKIP'", 2),
+        ("finally_a", r#"echo '{"Action": "pass", "Test": "Cached"}'"#, 2),
+        ("finally_a", "tested; echo '<a></b>' > $RASHOMON_REPORTS/a.xml", 2),
+        ("finally_a", "tested; echo 'connection refused'; false", 2),
         ("finally_a", "sleep 9999", 2),
     ] {
         let Some(project) = Project::new("", FOLDER) else { return };
-        project.script("tests/main/serial_driver_a", "true");
-        project.script("tests/main/finally_a", "true");
+        project.script("tests/main/serial_driver_a", "tested");
+        project.script("tests/main/finally_a", "tested");
         project.script(&format!("tests/main/{name}"), commands);
         let run = project.test("--simulate --nemesis none --time-limit 1s --operation-deadline 1s");
         run.output.expect_printed(exit_code, &[name]);
@@ -89,7 +87,7 @@ fn only_a_command_that_could_test_the_system_finds_a_violation() {
 fn commands_are_found_in_a_container_and_wait_for_its_setup() {
     let setup = r#"sleep 1; touch /ready; echo '{"antithesis_setup": {"status": "complete"}}' >> $ANTITHESIS_OUTPUT_DIR/sdk.jsonl"#;
     let Some(project) = Project::new(setup, "").filter(|_| has(&["busybox"])) else { return };
-    project.script("root/opt/antithesis/test/v1/main/singleton_driver_a", "cat /ready && mkdir /once");
+    project.script("root/opt/antithesis/test/v1/main/singleton_driver_a", "tested; cat /ready && mkdir /once");
     project.script("check", "[ -e /once ] && assert always $(hostname) false >> $OUT");
     project.build_image();
     let volume = "./check:/opt/antithesis/test/v1/main/finally_a:ro";
@@ -105,11 +103,27 @@ fn commands_are_found_in_a_container_and_wait_for_its_setup() {
 }
 
 #[test]
+fn the_stub_library_of_an_image_swallows_no_assertion() {
+    // An SDK looks at the first path, and the loader also at the second.
+    let server =
+        "[ ! -e /usr/lib/libvoidstar.so -a -e /usr/local/lib/libvoidstar.so ] && assert always sorted false >> $OUT";
+    let Some(project) = Project::new(server, "").filter(|_| has(&["busybox"])) else { return };
+    project.write("root/usr/lib/libvoidstar.so", "");
+    project.write("stub", "");
+    project.build_image();
+    let fields = "name = 'app'\nnodes = 1\nimage = './image.tar'\ncommand = ['/bin/server']\ntest = [{ command = ['sleep', '1'] }]";
+    for volumes in ["", "'./stub:/usr/lib/libvoidstar.so:ro'"] {
+        project.write("app.toml", &format!("{fields}\nvolumes = [{volumes}]"));
+        project.test_with_image("--nemesis none --simulate").output.expect_printed(1, &["always: sorted"]);
+    }
+}
+
+#[test]
 fn a_series_must_run_each_template() {
     let Some(project) = Project::new("", FOLDER) else { return };
     for template in ["a", "b", "c"] {
-        project.script(&format!("tests/{template}/serial_driver_a"), "true");
-        project.script(&format!("tests/{template}/finally_a"), "true");
+        project.script(&format!("tests/{template}/serial_driver_a"), "tested");
+        project.script(&format!("tests/{template}/finally_a"), "tested");
     }
     project.test_without_faults().output.expect_printed(0, &["other seeds choose it (and 3 others)"]);
     let series = project.run("test ./app.toml --simulate --threads 1 --count 2 --time-limit 2s --nemesis none");
@@ -119,10 +133,10 @@ fn a_series_must_run_each_template() {
 #[test]
 fn a_parallel_driver_may_wait_for_a_copy_of_itself() {
     let Some(project) = Project::new("", FOLDER) else { return };
-    let play = "cd $RASHOMON_SCRATCH; exec 3> table
+    let play = "tested; cd $RASHOMON_SCRATCH; exec 3> table
         if flock -n 3; then rm -f guest; until [ -e guest ]; do sleep 0.1; done; else sleep 0.2; touch guest; fi";
     project.script("tests/main/parallel_driver_play", play);
-    project.script("tests/main/eventually_a", "true");
+    project.script("tests/main/eventually_a", "tested");
     project.write("kill.toml", "fault = [{ at = '0s', duration = '1s', name = 'kill', target = 'n1' }]");
     let test = || project.test("--simulate --schedule kill.toml --rate 10 --operation-deadline 3s");
     test().expect_verdict("valid", 0);
@@ -137,7 +151,8 @@ fn a_shared_volume_is_listed_as_not_tested() {
     let service =
         "{ image: ./image.tar, command: [/bin/server], healthcheck: { disable: true }, volumes: ['spool:/spool'] }";
     project.write("compose.yaml", &format!("services: {{ a: {service}, b: {service} }}\nvolumes: {{ spool: }}"));
-    let tests = "test = [{ command = ['true'] }, { command = ['true'], when = 'finally' }]";
+    project.script("check", "tested");
+    let tests = "test = [{ command = ['sleep', '1'] }, { command = ['./check'], when = 'finally' }]";
     project.write("app.toml", &format!("name = 'app'\ncompose = 'compose.yaml'\n{tests}"));
     project.test_with_image("--nemesis none").output.expect_printed(0, &["shared volumes such as spool"]);
     project.test_with_image("--nemesis power").output.expect_error(254, &["power"]);

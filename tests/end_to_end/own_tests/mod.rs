@@ -2,6 +2,7 @@
 
 mod assertions;
 mod commands;
+mod evidence;
 mod sdks;
 
 use std::fs::{self, Permissions};
@@ -12,12 +13,15 @@ use tempfile::TempDir;
 
 use crate::rashomon::{CommandOutput, Finish, Run, can_build_sandboxes, rashomon, split};
 
-/// Writes a line as an SDK does: `assert TYPE MESSAGE CONDITION [MUST_HIT]`.
+const FOLDER: &str = "ready_s = 5\ntest = [{ folder = 'tests' }]";
+
+/// Writes a line as an SDK does: `assert TYPE MESSAGE CONDITION [MUST_HIT]`. `tested` is the evidence of a command without traffic.
 const ASSERT: &str = r#"assert() {
     printf '{"antithesis_assert": {"assert_type": "%s", "message": "%s", "condition": %s, "must_hit": %s, "hit": true, %s}}\n' \
         "$1" "$2" "$3" "${4:-true}" '"location": {"file": "a.c", "begin_line": 7}, "details": {"index": NaN}'
 }
 OUT=$ANTITHESIS_SDK_LOCAL_OUTPUT
+tested() { assert always tested true >> $OUT; }
 "#;
 
 /// A folder with the description `app.toml`.

@@ -195,7 +195,7 @@ fn read_path(thread: Pid, address: u64) -> Option<PathBuf> {
 }
 
 /// Returns fewer bytes if the mapping ends before.
-fn read_memory(thread: Pid, address: u64, len: usize) -> Option<Vec<u8>> {
+pub(super) fn read_memory(thread: Pid, address: u64, len: usize) -> Option<Vec<u8>> {
     let mut bytes = vec![0; len];
     let remote = RemoteIoVec { base: usize::try_from(address).ok()?, len };
     let count = process_vm_readv(thread, &mut [IoSliceMut::new(&mut bytes)], &[remote]).ok()?;

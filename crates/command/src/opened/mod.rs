@@ -9,6 +9,7 @@ mod access;
 mod child;
 mod filter;
 mod imports;
+mod peers;
 mod tracer;
 mod writers;
 

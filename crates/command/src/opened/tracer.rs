@@ -34,8 +34,8 @@ pub enum TraceEvent {
     },
     /// It has loaded a program, and is stopped before the first instruction.
     Executed,
-    /// It is about to make the further call with this number.
-    Calls(c_long),
+    /// It is about to make the further call with this number and these arguments.
+    Calls(c_long, [u64; 6]),
     /// It is about to use the path of a file.
     Accesses(FileAccess),
     /// It has created this process; `None` if it was killed meanwhile.
@@ -120,8 +120,8 @@ impl Tracer {
                 }
                 libc::PTRACE_EVENT_SECCOMP => {
                     match current_call(process) {
-                        Some((number, _)) if !FILE_CALLS.contains(&number) => {
-                            report(process, TraceEvent::Calls(number))
+                        Some((number, arguments)) if !FILE_CALLS.contains(&number) => {
+                            report(process, TraceEvent::Calls(number, arguments))
                         }
                         Some((number, arguments)) => {
                             if let Some(access) = FileAccess::of_call(process, number, arguments) {

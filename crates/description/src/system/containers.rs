@@ -14,9 +14,10 @@ use rashomon_sandbox::{
 };
 
 use super::DescribedSystem;
+use super::sdk_stub::hide_stub;
 use crate::container_helper::{HELPER, STARTS_CONTAINER, container_file, on_machine};
 use crate::description::{Volume, VolumeSource};
-use crate::sdk_output::{SDK_FOLDER, SDK_FOLDER_IN_CONTAINER, sdk_variables};
+use crate::sdk_output::{SDK_FOLDER, SDK_FOLDER_IN_CONTAINER, SDK_STUB, sdk_variables};
 use crate::template::{Command, DATA_IN_CONTAINER, FilledContainer, Target};
 
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -88,7 +89,7 @@ impl DescribedSystem {
         mounts.extend(filled.tmpfs.iter().enumerate().map(|(index, target)| layer.tmpfs(index, target.as_ref())));
         mounts.sort_by(|one, other| one.target.cmp(&other.target));
         let name = filled.hostname.clone().unwrap_or_else(|| host.node.to_string());
-        let container = Container {
+        let mut container = Container {
             network: host.network.clone(),
             workdir: Path::new("/")
                 .join(filled.workdir.as_ref().or(image.options.working_dir.as_ref()).map_or("", String::as_str)),
@@ -100,6 +101,7 @@ impl DescribedSystem {
             mounts,
             user,
         };
+        hide_stub(&mut container).map_err(|error| format!("moving {SDK_STUB}: {error}"))?;
         if !file.exists() {
             container.empty_tmpfs()?;
         }

@@ -10,6 +10,7 @@ mod parts;
 mod project_volumes;
 mod remarks;
 mod rules;
+mod sdk_stub;
 mod start;
 mod test_commands;
 mod used_settings;

@@ -27,9 +27,16 @@ const PREFIXES: [(&str, TestPhase); 7] = [
     ("finally_", TestPhase::Finally),
 ];
 
-/// In virtual time, the project is read-only, and a run that searches the growing results for tests would not repeat.
-const PYTEST_VARIABLE: &str = "PYTEST_ADDOPTS";
-const PYTEST_OPTIONS: &str = "-o cache_dir=$RASHOMON_SCRATCH/.pytest_cache --ignore=results";
+/// Variables with options for test runners. The options of the user follow them, and so take precedence.
+const RUNNER_OPTIONS: [(&str, &str); 2] = [
+    // In virtual time, the project is read-only, and a run that searches the growing results for tests would not repeat.
+    (
+        "PYTEST_ADDOPTS",
+        "-o cache_dir=$RASHOMON_SCRATCH/.pytest_cache --ignore=results --junitxml=$RASHOMON_REPORTS/pytest.xml",
+    ),
+    // Otherwise Go runs no test that has passed before.
+    ("GOFLAGS", "-count=1"),
+];
 
 /// Faults also hit the container of a test command. These only delay it, while others may destroy what it has noted.
 pub(super) const HARMLESS_FAULTS: [FaultKind; 4] =
@@ -97,8 +104,10 @@ impl TestCommands for DescribedSystem {
         let Some(node) = test.node else {
             let program = Program::new(&self.description, tools, &test.argv, config);
             let mut process = program.with_assertions(config).command_without_timeout();
-            if process.get_envs().all(|(name, _)| name != PYTEST_VARIABLE) {
-                process.env(PYTEST_VARIABLE, PYTEST_OPTIONS);
+            for (variable, options) in RUNNER_OPTIONS {
+                let of_user = process.get_envs().find(|(name, _)| *name == variable).and_then(|(_, value)| value);
+                let options = format!("{options} {}", of_user.unwrap_or_default().to_string_lossy());
+                process.env(variable, options.trim_end());
             }
             return Ok(process);
         };

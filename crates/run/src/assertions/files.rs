@@ -23,6 +23,8 @@ const MAX_FILES: usize = 1_000_000;
 pub(super) struct SdkFiles {
     /// By their new paths.
     files: BTreeMap<PathBuf, SdkFile>,
+    /// The new path of the last file that each client has created for each node.
+    pub(super) latest_of_clients: BTreeMap<(NodeId, usize), PathBuf>,
     pub(super) tally: Tally,
 }
 
@@ -59,7 +61,8 @@ impl SdkFiles {
         }
         let renamed = path.with_file_name(format!(".read-{}", self.files.len()));
         fs::rename(path, &renamed)?;
-        let writer = Writer { node, is_client: !client.is_empty() };
+        let writer = Writer { node, client: client.strip_prefix('-').and_then(|number| number.parse().ok()) };
+        self.latest_of_clients.extend(writer.client.map(|client| ((node, client), renamed.clone())));
         self.files.insert(renamed.clone(), SdkFile { writer, offset: Some(0) });
         Ok(renamed)
     }

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use rashomon_core::{NodeId, Time};
-use rashomon_description::SDK_FOLDER;
+use rashomon_description::{SDK_FOLDER, SDK_STUB};
 use rashomon_plan::ProgramResults;
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use tokio::net::unix::pipe::Receiver;
@@ -67,6 +67,16 @@ impl AssertionWatch {
         self.collector.files().tally.has_workload_started = true;
     }
 
+    /// Whether a program of the client has reached an assertion since the last call. `node` is the node that it was assigned to.
+    pub(crate) fn take_has_asserted(&self, node: NodeId, client: usize) -> bool {
+        let renamed = self.collector.files().latest_of_clients.remove(&(node, client));
+        let new = self.collector.folders.get(&node).map(|folder| folder.join(format!("sdk-{client}.jsonl")));
+        for path in renamed.iter().chain(&new) {
+            self.collector.read(node, path, false);
+        }
+        self.collector.files().tally.asserting_clients.remove(&client)
+    }
+
     /// A failed assertion is often the reason why a set-up does not finish.
     pub(crate) fn explain(&self, error: anyhow::Error) -> anyhow::Error {
         self.collector.read_all(true);
@@ -80,7 +90,11 @@ impl AssertionWatch {
     pub(crate) fn results(&self, in_history: impl Fn(Instant) -> Time) -> (ProgramResults, Option<Time>) {
         self.task.abort();
         self.collector.read_all(true);
-        let tally = &self.collector.files().tally;
+        let tally = &mut self.collector.files().tally;
+        // Only the stub of a container can be moved away.
+        if !tally.has_sdk && Path::new(SDK_STUB).exists() {
+            tally.add_problem(NodeId(1), &format!("the SDKs report to {SDK_STUB} of this machine: remove that file"));
+        }
         (tally.results(&in_history), tally.first_failure_at().map(in_history))
     }
 }

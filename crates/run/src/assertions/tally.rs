@@ -1,6 +1,6 @@
 //! Adds up the assertions of all programs of a run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use rashomon_command::masked;
@@ -22,8 +22,8 @@ const MAX_QUOTED_CHARS: usize = 160;
 #[derive(Clone, Copy)]
 pub(super) struct Writer {
     pub(super) node: NodeId,
-    /// A client program or a test command, and not a server.
-    pub(super) is_client: bool,
+    /// The number of the client that runs the program or test command; `None` for a server.
+    pub(super) client: Option<usize>,
 }
 
 #[derive(Default)]
@@ -34,7 +34,9 @@ pub(super) struct Tally {
     /// Why output was not understood, the first time.
     first_problem: Option<String>,
     problems: usize,
-    has_sdk: bool,
+    pub(super) has_sdk: bool,
+    /// The clients that have reached an assertion which can fail.
+    pub(super) asserting_clients: BTreeSet<usize>,
     pub(super) is_setup_complete: bool,
     pub(super) has_workload_started: bool,
     /// Assertions that are only declared, or only reached while the servers start, say nothing about the run.
@@ -102,6 +104,9 @@ impl Tally {
         let state = self.properties.entry(property).or_insert(AssertionState { held: initial });
         if assertion.hit {
             self.has_workload_reached_one |= self.has_workload_started && !is_for_series;
+            if !is_for_series {
+                self.asserting_clients.extend(writer.client);
+            }
             let before = state.held.unwrap_or(holds);
             state.held = Some(if is_for_series { before || holds } else { before && holds });
         }
@@ -160,7 +165,8 @@ impl FailedAssertion {
             PropertyKind::Unreachable => format!("the unreachable code {name:?} was reached"),
             _ => format!("the assertion {name:?} failed"),
         };
-        let program = if self.writer.is_client { "in a client".into() } else { format!("on {}", self.writer.node) };
+        let program =
+            if self.writer.client.is_some() { "in a client".into() } else { format!("on {}", self.writer.node) };
         let location = self.location.as_ref().map(|location| format!(", in {location}")).unwrap_or_default();
         let details = self.details.as_ref().map(|details| format!(": {details}")).unwrap_or_default();
         let summary = format!("{event} {program}{}", shortened(&details, MAX_QUOTED_CHARS));

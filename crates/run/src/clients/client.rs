@@ -187,9 +187,9 @@ pub(crate) fn invariants(plan: &Plan, nodes: &Nodes) -> Result<Vec<Invariant>> {
     rules.invariants(plan, &config).map_err(|error| system_error(&error))
 }
 
-/// The config with which the client with this number runs a test command, in the container of `node` or beside the cluster.
-pub(crate) fn config_of_test(plan: &Plan, number: usize, node: Option<NodeId>, nodes: &Nodes) -> ClientConfig {
-    client_config(plan, number, node.unwrap_or_else(|| plan.assigned_node(number)), nodes, Arc::new(NeverPaused))
+/// The config with which the client with this number runs a test command that gets the address of `node`.
+pub(crate) fn config_of_test(plan: &Plan, number: usize, node: NodeId, nodes: &Nodes) -> ClientConfig {
+    client_config(plan, number, node, nodes, Arc::new(NeverPaused))
 }
 
 /// `n1` for the index 0.

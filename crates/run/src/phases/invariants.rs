@@ -8,14 +8,15 @@ use futures_util::future::join_all;
 use rashomon_core::Time;
 use rashomon_history::{Recorder, shortened};
 use rashomon_plan::{CheckResult, Invariant};
+use rashomon_report::{Goal, GoalId, Required, Signature};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::sleep;
+
+use super::retries::{LATE_SUFFIX, Retries};
 
 /// How often the last check is tried, and the pause in between. A pool may still have broken connections.
 const FINAL_TRIES: usize = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
-/// The longest pause between two checks of an invariant that may still become true.
-const MAX_WAIT_PAUSE: Duration = Duration::from_secs(4);
 const MAX_LISTED_VIOLATIONS: usize = 10;
 const MAX_VIOLATION_CHARS: usize = 300;
 
@@ -35,7 +36,16 @@ struct Progress {
     held_at: watch::Sender<Time>,
     held_at_end: bool,
     last_error: String,
-    violated: Option<CheckResult>,
+    violated: Option<Violations>,
+}
+
+/// The result of a check that has failed.
+struct Violations {
+    descriptions: Vec<String>,
+    /// As in "after the final reads".
+    when: String,
+    /// If the invariant became true after its time limit: the seconds since the final reads.
+    late_s: Option<u64>,
 }
 
 impl<'a> Invariants<'a> {
@@ -110,22 +120,34 @@ impl<'a> Invariants<'a> {
         }
     }
 
+    /// Each invariant with `every` needs a result during the workload. In a search, one run with such a result is enough.
+    pub(super) fn goals(&self) -> Vec<Goal> {
+        let goal = |Progress { invariant, tried, held, last_error, violated, .. }: &Progress| {
+            let reason = match tried {
+                0 => "the run was shorter than `every`".into(),
+                _ => format!("all {tried} checks during the run failed; the last one: {last_error}"),
+            };
+            let results = held + usize::from(violated.is_some());
+            Goal::new(GoalId::PeriodicCheck(invariant.name.clone()), Required::Always, results, results.max(*tried))
+                .if_missed(reason)
+        };
+        self.all.iter().filter(|progress| progress.invariant.every.is_some()).map(goal).collect()
+    }
+
     pub(super) fn results(self) -> Vec<CheckResult> {
         let result = |Progress { invariant, tried, held, held_at_end, last_error, violated, .. }| {
             let held = match invariant.every {
                 _ if !held_at_end => Err(last_error),
                 None => Ok("It held at the end.".into()),
-                Some(_) if tried == 0 => Err("the run was shorter than `every`".into()),
-                Some(_) if held == 0 => {
-                    Err(format!("all {tried} checks during the run failed; the last one: {last_error}"))
-                }
+                Some(_) if held == 0 => Ok("It held at the end, but no check during the run had a result.".into()),
                 Some(_) if held == tried => Ok(format!("It held in {held} checks during the run, and at the end.")),
                 Some(_) => Ok(format!(
                     "It held in {held} checks during the run, and at the end; {} had no result, the last one: {last_error}",
                     tried - held
                 )),
             };
-            Option::unwrap_or_else(violated, || CheckResult::of_invariant(&invariant.name, invariant.method, held))
+            let violated = Option::and_then(violated, |violations: Violations| violations.result(&invariant));
+            violated.unwrap_or_else(|| CheckResult::of_invariant(&invariant.name, invariant.method, held))
         };
         self.all.into_iter().map(result).collect()
     }
@@ -134,18 +156,28 @@ impl<'a> Invariants<'a> {
 impl Progress {
     /// Only a check that starts after the deadline shows a violation.
     async fn wait_until_true(&mut self, recorder: &Recorder, history: &Path) {
-        let deadline = Instant::now() + self.invariant.within;
-        let mut pause = RETRY_PAUSE;
-        while Instant::now() < deadline {
-            self.held_at_end = self.check(true, recorder, history).await;
-            if self.held_at_end {
-                return;
-            }
+        let mut retries = Retries::within(self.invariant.within);
+        loop {
             self.violated = None;
-            sleep_until(deadline.min(Instant::now() + pause)).await;
-            pause = MAX_WAIT_PAUSE.min(pause * 2);
+            self.held_at_end = self.check(true, recorder, history).await;
+            if self.held_at_end || !retries.wait().await {
+                break;
+            }
         }
         self.check_finally(recorder, history).await;
+        let Some(mut violations) = self.violated.take() else { return };
+        violations.when = format!("{} s (`within_s`) after the final reads", retries.limit_s());
+
+        let mut retries = retries.with_overtime();
+        while violations.late_s.is_none() && retries.wait().await {
+            if self.check(true, recorder, history).await {
+                violations.late_s = Some(retries.elapsed_s());
+            } else if let Some(remaining) = self.violated.take() {
+                let seconds = retries.elapsed_s().min(retries.limit_s());
+                violations = Violations { when: format!("even {seconds} s after the final reads"), ..remaining };
+            }
+        }
+        self.violated = Some(violations);
     }
 
     /// Repeats the check only if it has no result.
@@ -162,27 +194,36 @@ impl Progress {
     async fn check(&mut self, is_final: bool, recorder: &Recorder, history: &Path) -> bool {
         // The run reports it if the history can't be written.
         let _ = recorder.flush();
-        let Invariant { name, method, within, probe, .. } = &mut self.invariant;
-        let violations = match probe.violations(is_final, history).await {
-            Ok(violations) => violations,
+        let descriptions = match self.invariant.probe.violations(is_final, history).await {
+            Ok(descriptions) => descriptions,
             Err(error) => {
                 self.last_error = error;
                 return false;
             }
         };
-        let when = match within.as_secs() {
-            _ if !is_final => format!("at {}", recorder.now()),
-            0 => "after the final reads".into(),
-            seconds => format!("{seconds} s (`within_s`) after the final reads"),
-        };
+        let when = if is_final { "after the final reads".into() } else { format!("at {}", recorder.now()) };
+        self.violated = (!descriptions.is_empty()).then_some(Violations { descriptions, when, late_s: None });
+        self.violated.is_none()
+    }
+}
+
+impl Violations {
+    fn result(&self, Invariant { name, method, .. }: &Invariant) -> Option<CheckResult> {
+        let Self { descriptions, when, late_s } = self;
+        let advice = late_s.map(|seconds| format!("; it was only late, and within_s = {seconds} would be enough"));
         let finding = |(index, violation): (usize, &String)| {
             let violation = shortened(violation, MAX_VIOLATION_CHARS);
             let explanation =
-                format!("Violation {} of {}, found by {method} {when}: {violation}", index + 1, violations.len());
-            (violation, explanation)
+                format!("Violation {} of {}, found by {method} {when}: {violation}", index + 1, descriptions.len());
+            (violation + advice.as_deref().unwrap_or_default(), explanation)
         };
-        let findings = violations.iter().enumerate().take(MAX_LISTED_VIOLATIONS).map(finding).collect();
-        self.violated = CheckResult::of_violated_invariant(name, method, findings);
-        violations.is_empty()
+        let findings = descriptions.iter().enumerate().take(MAX_LISTED_VIOLATIONS).map(finding).collect();
+        let mut result = CheckResult::of_violated_invariant(name, method, findings)?;
+        if late_s.is_some() {
+            for failure in &mut result.failures {
+                failure.signature = Signature::new(format!("{}{LATE_SUFFIX}", failure.signature));
+            }
+        }
+        Some(result)
     }
 }

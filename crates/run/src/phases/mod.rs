@@ -22,6 +22,7 @@ mod progress;
 mod recovery;
 mod repeated_requests;
 mod replicas;
+mod retries;
 mod server_checks;
 mod set_up;
 mod signatures;
@@ -195,6 +196,7 @@ pub(crate) async fn observe(
             never = monitor.watch(&run, &inspection) => match never {},
         },
     };
+    let invariant_goals = invariants.goals();
     let mut invariants = invariants.results();
     final_state.earlier_data = run.exposure_to_earlier_data().await;
     // An invariant checks whatever the hosts store. It only fails wrongly if the workload writes over data of earlier runs.
@@ -203,6 +205,7 @@ pub(crate) async fn observe(
     }
 
     let (mut programs, assertion_failed_at) = run.assertions.results(server_checks::clock_of_history(&recorder));
+    programs.goals.extend(invariant_goals);
     tests.into_iter().for_each(|tests| tests.add_results_to(&mut programs));
 
     progress.phase("tear down");

@@ -71,6 +71,15 @@ impl PinnedPath {
         Ok(pinned)
     }
 
+    /// Removes a file or a link from a folder below `root`.
+    ///
+    /// # Errors
+    /// Those of the file system.
+    pub fn remove_file(root: &Path, folder: &Path, name: &str) -> io::Result<()> {
+        let folder = open(Self::new(root, folder)?.path(), O_PATH | O_DIRECTORY)?;
+        fs::remove_file(path_of(&folder).join(name))
+    }
+
     /// It is only valid in this process, and as long as `self` exists.
     #[must_use]
     pub fn path(&self) -> &Path {

@@ -77,9 +77,9 @@ pub(super) fn report_events(tracer: &Tracer, mut report: impl FnMut(Event)) {
             }
             report(Event::Forked);
         }
-        TraceEvent::Calls(number) if SYNC_CALLS.contains(&number) => report(Event::SyncsAll),
-        TraceEvent::Calls(number) if ACCEPT_CALLS.contains(&number) => table.note_accept(thread),
-        TraceEvent::Calls(_) => {}
+        TraceEvent::Calls(number, _) if SYNC_CALLS.contains(&number) => report(Event::SyncsAll),
+        TraceEvent::Calls(number, _) if ACCEPT_CALLS.contains(&number) => table.note_accept(thread),
+        TraceEvent::Calls(..) => {}
         TraceEvent::Accesses(access) => report(Event::Accesses(access)),
     });
 }

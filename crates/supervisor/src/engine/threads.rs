@@ -152,6 +152,7 @@ impl Supervisor {
                 ..Process::new(id, parent_process)?
             };
             self.processes.insert(id, child);
+            self.network.traffic.forget(id);
         }
         let process = if is_thread { parent_process } else { id };
         // A signal that is pending for the process may go to the new thread.

@@ -3,12 +3,16 @@
 //! The primary has the data, and the other nodes forward requests to it. Each node writes what really happens into the named pipe
 //! `EVENTS`, which no fault reaches; `../truth.rs` reads it. The server is linked statically, so that an image needs nothing else.
 
+mod http;
+
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io::{self, BufReader, Write};
 use std::net::{TcpListener, TcpStream, ToSocketAddrs};
 use std::sync::Mutex;
 use std::time::Duration;
 use std::{env, process, thread};
+
+use http::{read_message, send_request};
 
 const PORT: u16 = 8000;
 /// Records have a fixed size, so that none crosses a sector.
@@ -165,29 +169,9 @@ impl Log {
 
 fn forward(primary: &str, path: &str, body: &str) -> io::Result<Response> {
     let address = (primary, PORT).to_socket_addrs()?.next().ok_or(io::ErrorKind::NotFound)?;
-    let mut connection = TcpStream::connect_timeout(&address, FORWARD_TIMEOUT)?;
+    let connection = TcpStream::connect_timeout(&address, FORWARD_TIMEOUT)?;
     connection.set_read_timeout(Some(FORWARD_TIMEOUT))?;
-    let request = format!("POST /forwarded{path} HTTP/1.1\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-    connection.write_all(request.as_bytes())?;
+    send_request(&connection, &format!("/forwarded{path}"), body)?;
     let (status, text) = read_message(&mut BufReader::new(&connection))?;
     Ok((status.parse().map_err(io::Error::other)?, text))
-}
-
-/// Reads the path of a request or the status of a response, and the body.
-fn read_message(reader: &mut BufReader<&TcpStream>) -> io::Result<(String, String)> {
-    let mut lines = reader.lines();
-    let mut next_line = || lines.next().ok_or(io::ErrorKind::UnexpectedEof)?;
-    let path_or_status = next_line()?.split(' ').nth(1).ok_or(io::ErrorKind::InvalidData)?.to_owned();
-    let mut body = Vec::new();
-    loop {
-        let header = next_line()?.to_lowercase();
-        if header.is_empty() {
-            break;
-        }
-        if let Some(length) = header.strip_prefix("content-length: ") {
-            body.resize(length.parse().map_err(io::Error::other)?, 0);
-        }
-    }
-    reader.read_exact(&mut body)?;
-    Ok((path_or_status, String::from_utf8_lossy(&body).into_owned()))
 }

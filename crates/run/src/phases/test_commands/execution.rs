@@ -1,50 +1,38 @@
-//! Runs a test command once, and finds out how it has failed.
+//! Runs a test command once, and collects the evidence that it has tested something.
 
+use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom};
+use std::io::{self, Read, Seek};
+use std::net::IpAddr;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use rashomon_command::{Guard, ObservedChild, masked};
-use rashomon_crash::mentions_io_error;
-use rashomon_description::EXIT_CODES_OF_IO;
+use rashomon_core::NodeId;
 use rashomon_history::shortened;
 use rashomon_plan::TestCommand;
+use rashomon_supervisor::{Control, Responses};
 use tokio::time::{Instant, sleep};
 
+use super::report::TestReport;
 use crate::clients::Stop;
 
 /// The first and the longest interval between two checks for an exit.
 const MIN_POLL: Duration = Duration::from_millis(1);
 const MAX_POLL: Duration = Duration::from_millis(50);
 /// So much of the end of the output is kept.
-const KEPT_OUTPUT_BYTES: u64 = 32 << 10;
+const KEPT_OUTPUT_BYTES: usize = 32 << 10;
 /// The file is emptied at this size, so that a flood does not fill the disk.
 const MAX_OUTPUT_BYTES: u64 = 64 << 20;
-const MAX_LINE_CHARS: usize = 200;
+pub(super) const MAX_LINE_CHARS: usize = 200;
 const QUOTED_LINES: usize = 10;
 /// The codes of a shell for a program that can't be run.
 const CODES_OF_SHELL: [i32; 2] = [126, 127];
 /// pytest was interrupted, had an error of its own, got wrong arguments, or found no tests.
 const CODES_OF_PYTEST: [i32; 4] = [2, 3, 4, 5];
-/// Python, Go, Java, Node.js and Cargo print these if they can't load or build a program.
-const LOAD_ERRORS: [&str; 10] = [
-    "No module named",
-    "ImportError: ",
-    "NameError: ",
-    ": can't open file ",
-    "SyntaxError: invalid syntax",
-    "[build failed]",
-    "[setup failed]",
-    "Could not find or load main class",
-    "Cannot find module",
-    "error: could not compile",
-];
-const NO_TESTS_OF_GO: &str = "no tests to run";
-/// pytest, Go and unittest put these before the name of a test.
-const FAILED_TEST_PREFIXES: [&str; 3] = ["FAILED ", "--- FAIL: ", "FAIL: "];
+const NO_EVIDENCE: &str = "it tested nothing: no connection to a node, test report or assertion was observed";
 
 /// A command that has ended.
 #[derive(Clone)]
@@ -52,6 +40,18 @@ pub(super) struct Execution {
     pub(super) ending: Ending,
     /// The end of its standard output and standard error, without secrets.
     pub(super) output: String,
+    pub(super) report: TestReport,
+    /// The addresses that it has tried to reach.
+    pub(super) peers: BTreeSet<IpAddr>,
+    /// The nodes among the peers.
+    pub(super) nodes: BTreeSet<NodeId>,
+    /// Only known in virtual time.
+    pub(super) responses: Option<Responses>,
+    /// Whether it has reached an assertion of an SDK.
+    pub(super) has_asserted: bool,
+    /// False for a command that is not meant to test anything.
+    pub(super) needs_evidence: bool,
+    process: Option<i32>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -63,14 +63,16 @@ pub(super) enum Ending {
 }
 
 impl Execution {
-    /// Kills the processes of the command when it has ended. `folder` gets a temporary file.
+    /// Kills the processes of the command when it has ended. `folder` gets temporary files.
     pub(super) async fn of(mut command: Command, folder: &Path, timeout: Duration, stop: &Stop) -> io::Result<Self> {
         let output = tempfile::Builder::new().prefix(".output").append(true).tempfile_in(folder)?.into_file();
         command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output.try_clone()?);
+        let reports = tempfile::Builder::new().prefix(".reports").tempdir_in(folder)?;
+        command.env("RASHOMON_REPORTS", reports.path());
         let _group = Guard::new(&mut command)?;
-        let mut child = match ObservedChild::spawn(command) {
+        let mut child = match ObservedChild::spawn_with_peers(command) {
             Ok(child) => child,
-            Err(error) => return Ok(Self { ending: Ending::NotStarted, output: error.to_string() }),
+            Err(error) => return Ok(Self::new(Ending::NotStarted, error.to_string())),
         };
         let deadline = Instant::now() + timeout;
         let mut interval = MIN_POLL;
@@ -89,23 +91,61 @@ impl Execution {
             sleep(interval).await;
             interval = MAX_POLL.min(2 * interval);
         };
-        Ok(Self { ending, output: end_of(&output)? })
+        let output = read_from_start(&output)?;
+        let end = &output[output.len().saturating_sub(KEPT_OUTPUT_BYTES)..];
+        let mut execution = Self::new(ending, masked(&String::from_utf8_lossy(end)).into());
+        execution.report = TestReport::read(reports.path(), &String::from_utf8_lossy(&output), execution.has_failed());
+        execution.peers = child.peers();
+        execution.process = Some(child.id());
+        execution.update_virtual_traffic()?;
+        Ok(execution)
     }
 
+    fn new(ending: Ending, output: String) -> Self {
+        Self {
+            ending,
+            output,
+            report: TestReport::default(),
+            peers: BTreeSet::new(),
+            nodes: BTreeSet::new(),
+            responses: None,
+            has_asserted: false,
+            needs_evidence: true,
+            process: None,
+        }
+    }
+
+    /// Does nothing in real time.
+    pub(super) fn update_virtual_traffic(&mut self) -> io::Result<()> {
+        if let Some((control, process)) = Control::current().zip(self.process) {
+            let traffic = control.traffic(process)?;
+            self.peers = traffic.peers;
+            self.responses = Some(traffic.responses);
+        }
+        Ok(())
+    }
+
+    /// A command that has tested nothing may have neither succeeded nor failed.
     pub(super) fn has_succeeded(&self) -> bool {
-        self.has_code(&[0]) && !self.has_skipped_all_tests()
+        !self.has_failed() && (!self.needs_evidence || (self.has_evidence() && self.report.error.is_none()))
     }
 
-    /// pytest and Go exit with 0 although they have tested nothing.
-    fn has_skipped_all_tests(&self) -> bool {
-        let mut lines = self.output.lines().filter(|line| !line.trim().is_empty());
-        let summary = lines.clone().next_back().unwrap_or_default().trim_start_matches(['=', ' ']);
-        // pytest lists the failed and the passed tests before the skipped ones: `2 skipped in 0.01s`.
-        let after_count = summary.trim_start_matches(|character: char| character.is_ascii_digit());
-        let of_pytest = after_count.starts_with(" skipped") && after_count.contains(" in ");
-        let is_passed_package = |line: &str| line.starts_with("ok ") && !line.contains(NO_TESTS_OF_GO);
-        let of_go = self.output.contains(NO_TESTS_OF_GO) && !lines.any(is_passed_package);
-        self.has_code(&[0]) && (of_pytest || of_go)
+    /// The report counts too, because a pipe such as `pytest | tee` loses the exit status.
+    pub(super) fn has_failed(&self) -> bool {
+        !self.has_code(&[0]) || !self.report.failures.is_empty()
+    }
+
+    /// Whether it has failed in a way that says something about the system.
+    pub(super) fn is_failed_test(&self, test: &TestCommand) -> bool {
+        self.has_failed() && self.has_evidence() && !self.was_killed() && !self.is_broken(test)
+    }
+
+    fn has_evidence(&self) -> bool {
+        // A suite may connect only to decide that it skips its tests.
+        let has_traffic = !self.nodes.is_empty() && (self.has_failed() || !self.report.has_skipped_all());
+        // If all reported tests have passed, they don't explain an exit with an error.
+        let is_reported = self.report.is_evidence() && (self.has_code(&[0]) || !self.report.failures.is_empty());
+        has_traffic || is_reported || self.has_asserted
     }
 
     /// Whether it had no chance to finish its work: a time limit, a fault or the machine has ended it.
@@ -120,38 +160,25 @@ impl Execution {
     /// Whether the program could not be run at all, which says nothing about the system.
     pub(super) fn is_broken(&self, test: &TestCommand) -> bool {
         let is_pytest = test.argv.iter().any(|word| word.ends_with("pytest"));
-        let mut errors = self.output.lines().filter(|line| !line.to_lowercase().contains("warn"));
-        let has_load_error =
-            !self.has_succeeded() && errors.any(|line| LOAD_ERRORS.iter().any(|error| line.contains(error)));
         self.ending == Ending::NotStarted
             || self.has_code(&CODES_OF_SHELL)
             || (is_pytest && self.has_code(&CODES_OF_PYTEST))
-            || has_load_error
-            || self.has_skipped_all_tests()
     }
 
-    pub(super) fn may_be_io_error(&self) -> bool {
-        self.has_code(&EXIT_CODES_OF_IO) || mentions_io_error(&self.output)
-    }
-
-    /// The first test of a suite that has failed, without its parameters.
-    pub(super) fn failed_test(&self) -> Option<&str> {
-        let mut lines = self.output.lines();
-        let rest = lines.find_map(|line| FAILED_TEST_PREFIXES.iter().find_map(|prefix| line.strip_prefix(prefix)))?;
-        rest.split([' ', '[']).next().filter(|name| name.to_lowercase().contains("test"))
-    }
-
-    /// How it ended, and its error, in one line.
+    /// Why it has not succeeded, in one line.
     pub(super) fn describe(&self) -> String {
-        let ending = match self.ending {
-            Ending::Exited(_) if self.has_skipped_all_tests() => "no test ran".into(),
-            Ending::Exited(status) => status.to_string(),
-            Ending::Timeout => return "timeout; see --operation-deadline".into(),
-            Ending::NotStarted => "it can't be started".into(),
+        let ending = match (self.ending, &self.report.error) {
+            (Ending::Timeout, _) => return "timeout; see --operation-deadline".into(),
+            (Ending::NotStarted, _) => "it can't be started".into(),
+            (Ending::Exited(_), Some(error)) => format!("reading its JUnit report failed: {error}"),
+            _ if !self.has_failed() && self.report.has_skipped_all() => "it skipped all of its tests".into(),
+            _ if !self.has_failed() => NO_EVIDENCE.into(),
+            (Ending::Exited(status), None) if self.has_evidence() || !self.needs_evidence => status.to_string(),
+            (Ending::Exited(status), None) => format!("{status}; {NO_EVIDENCE}"),
         };
-        match self.error_line() {
-            "" => ending,
-            line => format!("{} ({ending})", shortened(line, MAX_LINE_CHARS)),
+        match self.failures().iter().find(|failure| !failure.message.is_empty()) {
+            None => ending,
+            Some(failure) => format!("{} ({ending})", shortened(&failure.message, MAX_LINE_CHARS)),
         }
     }
 
@@ -162,22 +189,14 @@ impl Execution {
         last.iter().map(|line| format!("\n| {}", shortened(line, MAX_LINE_CHARS))).collect()
     }
 
-    /// pytest and Go end with a summary, and others with their error.
-    fn error_line(&self) -> &str {
-        let lines = || self.output.lines().map(str::trim);
-        let of_pytest = lines().find_map(|line| line.strip_prefix("E  "));
-        let of_go = || lines().rfind(|line| line.contains("_test.go:"));
-        of_pytest.or_else(of_go).or_else(|| lines().rfind(|line| !line.is_empty())).unwrap_or_default().trim()
-    }
-
-    fn has_code(&self, codes: &[i32]) -> bool {
+    pub(super) fn has_code(&self, codes: &[i32]) -> bool {
         matches!(self.ending, Ending::Exited(status) if status.code().is_some_and(|code| codes.contains(&code)))
     }
 }
 
-fn end_of(mut output: &File) -> io::Result<String> {
-    output.seek(SeekFrom::Start(output.metadata()?.len().saturating_sub(KEPT_OUTPUT_BYTES)))?;
-    let mut end = Vec::new();
-    output.take(KEPT_OUTPUT_BYTES).read_to_end(&mut end)?;
-    Ok(masked(&String::from_utf8_lossy(&end)).into())
+fn read_from_start(mut output: &File) -> io::Result<Vec<u8>> {
+    output.rewind()?;
+    let mut bytes = Vec::new();
+    output.take(MAX_OUTPUT_BYTES).read_to_end(&mut bytes)?;
+    Ok(bytes)
 }

@@ -2,13 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rashomon_core::Time;
+use rashomon_core::{NodeId, Time, list_nodes};
+use rashomon_history::shortened;
 use rashomon_plan::{CheckResult, ProgramResults, TestCommand, TestPhase};
 use rashomon_report::{Gap, Goal, GoalId, Property, PropertyKind, Required, Signature, Untrusted};
 
-use super::execution::Execution;
+use super::execution::{Execution, MAX_LINE_CHARS};
+use super::failure::{Failure, FailureCause};
+use crate::phases::retries::LATE_SUFFIX;
 
 const METHOD: &str = "exit status";
+/// For each command. More probably have a random value in their names.
+const MAX_FINDINGS: usize = 200;
 
 /// By the names of the commands.
 #[derive(Default)]
@@ -18,12 +23,20 @@ pub(super) struct TestResults {
     all_names: BTreeSet<String>,
     /// Whether a driver was killed, so that its own records may be incomplete.
     pub(super) has_killed_driver: bool,
+    /// Whether a fault has interrupted a driver, which may have left data that makes later ones fail.
+    has_interrupted_driver: bool,
+    /// The nodes for clients that no command has contacted after the faults.
+    unreached_nodes: BTreeSet<NodeId>,
 }
 
 #[derive(Default)]
 struct CommandResult {
     executions: usize,
     first_success_at: Option<Time>,
+    /// The nodes with which it has succeeded before the cluster was healed.
+    served_by: BTreeSet<NodeId>,
+    /// Whether it is a check that failed when it ran again with the same node.
+    is_unrepeatable: bool,
     failures_during_faults: usize,
     /// Whether it is a check after the faults, and has passed.
     has_passed: bool,
@@ -32,12 +45,18 @@ struct CommandResult {
     last_error: String,
     /// Why the run can't be valid.
     problem: Option<String>,
-    violation: Option<CheckResult>,
+    findings: Vec<Finding>,
+}
+
+struct Finding {
+    signature: Signature,
+    summary: String,
+    explanation: String,
 }
 
 impl TestResults {
-    pub(super) fn new(tests: &[TestCommand], all_names: BTreeSet<String>) -> Self {
-        let mut results = Self { all_names, ..Self::default() };
+    pub(super) fn new(tests: &[TestCommand], all_names: BTreeSet<String>, nodes: &[NodeId]) -> Self {
+        let mut results = Self { all_names, unreached_nodes: nodes.iter().copied().collect(), ..Self::default() };
         for test in tests {
             results.of(test).is_check |= matches!(test.phase, TestPhase::Eventually | TestPhase::Finally);
         }
@@ -49,12 +68,18 @@ impl TestResults {
     }
 
     /// Counts an execution of any phase.
-    pub(super) fn count(&mut self, test: &TestCommand, execution: &Execution, ended_at: Time) {
+    pub(super) fn count(&mut self, test: &TestCommand, execution: &Execution, ended_at: Time, is_healed: bool) {
+        if is_healed {
+            self.unreached_nodes.retain(|node| !execution.nodes.contains(node));
+        }
         self.has_killed_driver |= test.phase.is_driver() && execution.was_killed();
         let result = self.of(test);
         result.executions += 1;
         if execution.has_succeeded() {
             result.first_success_at.get_or_insert(ended_at);
+            if !is_healed {
+                result.served_by.extend(&execution.nodes);
+            }
         } else {
             result.last_error = execution.describe();
         }
@@ -64,53 +89,131 @@ impl TestResults {
         self.of(test).first_success_at.is_some()
     }
 
-    /// An ordinary test fails if it meets a fault, or data that an earlier one could not remove.
-    pub(super) fn add_failure_during_faults(&mut self, test: &TestCommand) {
-        self.of(test).failures_during_faults += 1;
-    }
-
     /// A driver has failed before the first fault.
     pub(super) fn add_early_failure(&mut self, test: &TestCommand, execution: &Execution, started_at: Time) {
         let has_worked = self.of(test).first_success_at.is_some_and(|time| time <= started_at);
-        if execution.was_killed() || execution.is_broken(test) {
+        if !execution.is_failed_test(test) {
             self.add_problem(test, execution.describe());
-        } else if !has_worked && execution.may_be_io_error() {
+        } else if !has_worked && execution.found_system_unavailable() {
             let advice = "if the servers were still starting, set `port` or `ready`";
             self.add_problem(test, format!("it failed before any fault: {}; {advice}", execution.describe()));
         } else if test.phase == TestPhase::Parallel {
-            self.add_violation(test, execution, "before any fault, while copies of it may have run (see `when`)");
+            self.add_violations(test, execution, "before any fault, while copies of it may have run (see `when`)");
         } else {
-            self.add_violation(test, execution, "before any fault");
+            self.add_violations(test, execution, "before any fault");
         }
     }
 
-    /// The last execution of a check after the faults. `when` says what time it had.
-    pub(super) fn add_check(&mut self, test: &TestCommand, execution: &Execution, when: &str) {
-        if execution.has_succeeded() {
-            self.of(test).has_passed = true;
-        } else if execution.was_killed() || execution.is_broken(test) {
-            self.add_problem(test, execution.describe());
+    /// Holds only delay threads. They explain a timeout, but no wrong response.
+    pub(super) fn add_failure_during_holds(&mut self, test: &TestCommand, execution: &Execution) {
+        let mut wrong = execution.failures();
+        wrong.retain(|failure| execution.cause_of(failure) == FailureCause::WrongResponse);
+        if wrong.is_empty() || !execution.is_failed_test(test) || test.phase == TestPhase::Anytime {
+            self.add_failure_during_faults(test, execution);
+        } else if self.has_interrupted_driver {
+            let doubt = "that is a bug, unless a driver that timed out earlier has left data behind";
+            self.add_problem(test, format!("it rejected a response: {}; {doubt}", execution.describe()));
         } else {
-            self.add_violation(test, execution, when);
+            let when = "although each request got a response, and holds were the only faults";
+            for failure in &wrong {
+                self.add_finding(test, Finding::new(test, execution, failure, when));
+            }
         }
+    }
+
+    /// An ordinary test fails if it meets a fault, or data that an earlier one could not remove. An `anytime` check expects both.
+    pub(super) fn add_failure_during_faults(&mut self, test: &TestCommand, execution: &Execution) {
+        if test.phase != TestPhase::Anytime || !execution.is_failed_test(test) || execution.found_system_unavailable() {
+            self.has_interrupted_driver = true;
+            self.of(test).failures_during_faults += 1;
+            return;
+        }
+        for failure in execution.failures() {
+            match execution.cause_of(&failure) {
+                FailureCause::Unavailable => {}
+                FailureCause::Unclear if !failure.is_assertion => {
+                    let advice = "an `anytime` command must tolerate faults";
+                    self.add_problem(test, format!("it failed during the faults: {}; {advice}", execution.describe()));
+                }
+                FailureCause::Unclear | FailureCause::WrongResponse => {
+                    self.add_finding(
+                        test,
+                        Finding::new(test, execution, &failure, "although it must pass at any time"),
+                    );
+                }
+            }
+        }
+    }
+
+    /// A driver still fails with `node` after the faults. Data that it has left behind may be the reason, unless it works with
+    /// other nodes. One other node is not enough, because that may be a new leader.
+    pub(super) fn add_lasting_failure(
+        &mut self,
+        test: &TestCommand,
+        execution: &Execution,
+        node: NodeId,
+        working_nodes: &BTreeSet<NodeId>,
+    ) {
+        let served_by = &self.of(test).served_by;
+        let has_stopped_serving = served_by.contains(&node) && execution.found_system_unavailable();
+        let others_serve = served_by.intersection(working_nodes).count() > 1;
+        if execution.is_failed_test(test) && has_stopped_serving && others_serve {
+            self.add_violations(test, execution, &format!("with {node} after the faults, but not with other nodes"));
+            return;
+        }
+        self.add_problem(test, format!("it still failed after the faults, with {node}: {}", execution.describe()));
+        if test.phase == TestPhase::Anytime {
+            self.add_failure_during_faults(test, execution);
+        }
+    }
+
+    /// The failures of `before` that `after` no longer has were only late. `seconds` counts from the first attempt.
+    pub(super) fn add_late_tests(&mut self, test: &TestCommand, before: &Execution, after: &Execution, seconds: u64) {
+        let remaining = &after.report.failures;
+        for failure in before.failures() {
+            let has_passed =
+                failure.test.as_ref().is_some_and(|name| !remaining.is_empty() && !remaining.contains_key(name));
+            if has_passed || after.has_succeeded() {
+                let mut finding =
+                    Finding::new(test, before, &failure, "for more than ready_s after all faults had ended");
+                finding.signature = Signature::new(format!("{}{LATE_SUFFIX}", finding.signature));
+                finding.summary += &format!("; it was only late, and ready_s = {seconds} would be enough");
+                self.add_finding(test, finding);
+            }
+        }
+    }
+
+    /// A regression test must not pass because its suite now skips the test that had failed with the signature `kept`.
+    pub(super) fn require_kept_test(&mut self, test: &TestCommand, execution: &Execution, kept: &str) {
+        let is_kept = |name: &&String| signature(test, name).as_str() == kept.trim_end_matches(LATE_SUFFIX);
+        if let Some(name) = execution.report.skipped.iter().find(is_kept) {
+            self.add_problem(test, format!("it skipped `{name}`, which found the kept failure"));
+        }
+    }
+
+    pub(super) fn add_pass(&mut self, test: &TestCommand) {
+        self.of(test).has_passed = true;
+    }
+
+    pub(super) fn add_unrepeatable(&mut self, test: &TestCommand) {
+        self.of(test).is_unrepeatable = true;
     }
 
     pub(super) fn add_problem(&mut self, test: &TestCommand, problem: String) {
         self.of(test).problem.get_or_insert(problem);
     }
 
-    fn add_violation(&mut self, test: &TestCommand, execution: &Execution, when: &str) {
-        let name = &test.name;
-        let failed_test = execution.failed_test();
-        let summary = format!("`{}` failed: {}", failed_test.unwrap_or(name), execution.describe());
-        let explanation =
-            format!("`{name}` failed {when}. clients.log has its output, which ends with:{}", execution.quote());
-        let suffix = failed_test.map(|test| format!(": {test}")).unwrap_or_default();
-        let signature = Signature::new(format!("{}: {name}{suffix}", PropertyKind::Test));
-        let result = self.of(test);
-        if result.violation.is_none() {
-            let check = CheckResult::of_findings(name, METHOD, "failed test", vec![(summary, explanation)]);
-            result.violation = check.map(|check| check.with_signatures([signature]));
+    /// Adds one finding for each failed test, so that a known one hides no other.
+    pub(super) fn add_violations(&mut self, test: &TestCommand, execution: &Execution, when: &str) {
+        for failure in execution.failures() {
+            self.add_finding(test, Finding::new(test, execution, &failure, when));
+        }
+    }
+
+    fn add_finding(&mut self, test: &TestCommand, finding: Finding) {
+        let findings = &mut self.of(test).findings;
+        if findings.len() < MAX_FINDINGS && findings.iter().all(|earlier| earlier.signature != finding.signature) {
+            findings.push(finding);
         }
     }
 
@@ -121,14 +224,22 @@ impl TestResults {
         for name in unchosen {
             programs.goals.push(Goal::new(id(name), Required::InSearch, 0, 0).if_missed("other seeds choose it"));
         }
+        if !self.unreached_nodes.is_empty() {
+            let nodes = list_nodes(&self.unreached_nodes);
+            let text = format!("{nodes} after the faults: no test command connected there; use RASHOMON_ADDRESS");
+            programs.goals.push(Goal::lasting_gap(Gap::UnreachedNodes, text));
+        }
         for (name, result) in self.commands {
+            let violation = result.violation(&name);
             let is_complete = if result.is_check { result.has_passed } else { result.first_success_at.is_some() };
-            let held = if result.violation.is_some() { Some(false) } else { is_complete.then_some(true) };
+            let held = if violation.is_some() { Some(false) } else { is_complete.then_some(true) };
             if held.is_some() || self.all_names.contains(&name) {
                 programs.properties.push(PropertyKind::Test.result(&name, held));
             }
             programs.goals.extend(result.gap(&name));
-            if result.problem.is_none() {
+            if let Some(problem) = &result.problem {
+                programs.trust_problems.push(Untrusted::TestCommand.because(format!("`{name}`: {problem}")));
+            } else {
                 let reason = match result.executions {
                     _ if result.is_check => "it was skipped, because a driver did not succeed or was killed".into(),
                     0 => "it never ran".into(),
@@ -136,11 +247,9 @@ impl TestResults {
                 };
                 programs.goals.push(Goal::of_run(id(&name), Required::Always, held.is_some()).if_missed(reason));
             }
-            if let Some(violation) = result.violation {
+            if let Some(violation) = violation {
                 programs.checks.push(violation);
-            } else if let Some(problem) = result.problem {
-                programs.trust_problems.push(Untrusted::TestCommand.because(format!("`{name}`: {problem}")));
-            } else if result.has_passed {
+            } else if result.has_passed && result.problem.is_none() {
                 programs.checks.push(CheckResult::of_invariant(
                     &name,
                     METHOD,
@@ -151,8 +260,41 @@ impl TestResults {
     }
 }
 
+fn signature(test: &TestCommand, identity: &str) -> Signature {
+    let separator = if identity.is_empty() { "" } else { ": " };
+    Signature::new(format!("{}: {}{separator}{identity}", PropertyKind::Test, test.name))
+}
+
+impl Finding {
+    /// `when` continues the sentence "it failed".
+    fn new(test: &TestCommand, execution: &Execution, failure: &Failure, when: &str) -> Self {
+        let name = &test.name;
+        let summary = match &failure.test {
+            None => format!("`{name}` failed: {}", execution.describe()),
+            Some(test) if failure.message.is_empty() => format!("`{test}` failed"),
+            Some(test) => format!("`{test}` failed: {}", shortened(&failure.message, MAX_LINE_CHARS)),
+        };
+        let nodes = if execution.nodes.is_empty() { "no node".into() } else { list_nodes(&execution.nodes) };
+        let quote = execution.quote();
+        let explanation = format!(
+            "`{name}` failed {when}. It contacted {nodes}. clients.log has its output, which ends with:{quote}"
+        );
+        Self { signature: signature(test, &failure.identity()), summary, explanation }
+    }
+}
+
 impl CommandResult {
+    fn violation(&self, name: &str) -> Option<CheckResult> {
+        let texts = self.findings.iter().map(|finding| (finding.summary.clone(), finding.explanation.clone()));
+        let check = CheckResult::of_findings(name, METHOD, "failed test", texts.collect())?;
+        Some(check.with_signatures(self.findings.iter().map(|finding| finding.signature.clone())))
+    }
+
     fn gap(&self, name: &str) -> Option<Goal> {
+        if self.is_unrepeatable {
+            let text = format!("`{name}` with every node, because it fails when it runs a second time");
+            return Some(Goal::lasting_gap(Gap::UnrepeatableCheck(name.into()), text));
+        }
         let Self { failures_during_faults: failures, executions, last_error, .. } = self;
         let text = format!(
             "whether faults explain why `{name}` failed {failures} of {executions} times, last with: {last_error}"

@@ -126,6 +126,7 @@ impl Supervisor {
                 self.network.forget_connections(host);
                 response.send(Ok(()))
             }
+            Request::Traffic(child) => response.send(Ok(self.network.traffic.of(Pid::from_raw(child)))),
             Request::Connections => response.send(Ok(&self.network.links.connections)),
             Request::AffectedPackets(links) => response.send(Ok(self.network.links.affected_packets(&links))),
         }

@@ -38,6 +38,11 @@ impl Supervisor {
         };
         let (fd, doorbell) = self.new_doorbell(call, kind_and_flags)?;
         let id = self.network.add(Socket::new(call.host, is_datagram, is_ipv6));
+        if call.process != self.first
+            && let Some(process) = self.processes.get(&call.process)
+        {
+            self.network.traffic.add_socket(process.ancestor, id);
+        }
         self.network.attach(id, doorbell, self.descriptor(call, fd)?.as_fd())?;
         Ok(Action::Return(fd.into()))
     }

@@ -26,6 +26,7 @@ impl Network {
         segment: Segment,
         message: Option<MessageEnd>,
     ) {
+        self.traffic.note_arrival(receiver, &segment, self.now);
         let is_expected = |state: &State| match state {
             State::Connecting => matches!(segment, Segment::Accept | Segment::Reject),
             state => *state == State::Connected(sender),

@@ -81,6 +81,7 @@ impl Network {
         }
         self.stop_timer(id);
         self.detach(id);
+        self.traffic.note_closed(id, self.now);
         if let Some(socket) = self.sockets.remove(&id) {
             self.time_wait.add(socket, self.now);
         }

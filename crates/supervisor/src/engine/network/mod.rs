@@ -22,6 +22,7 @@ mod packets;
 mod socket;
 mod time_wait;
 mod timeouts;
+mod traffic;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -46,6 +47,7 @@ use links::Links;
 pub(super) use options::field;
 pub(super) use socket::{Socket, SocketId, State};
 use time_wait::TimeWait;
+use traffic::TrafficLog;
 
 /// What is due for a flow or a socket.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -62,6 +64,7 @@ enum Event {
 pub(super) struct Network {
     pub(super) now: Time,
     pub(super) links: Links,
+    pub(super) traffic: TrafficLog,
     pub(super) subnet: Subnet,
     /// See [`Report::ignored_options`](crate::Report::ignored_options).
     pub(super) ignored_options: BTreeSet<String>,
@@ -92,6 +95,7 @@ impl Network {
         Ok(Self {
             now: Time::ZERO,
             links: Links::new(options.seed),
+            traffic: TrafficLog::default(),
             ignored_options: BTreeSet::new(),
             behaviors: Behaviors::new(options),
             subnet: Subnet::default(),

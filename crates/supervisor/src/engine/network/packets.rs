@@ -135,6 +135,7 @@ impl Network {
     }
 
     pub(super) fn new_packet(&mut self, sender: SocketId, route: Route, payload: Payload) -> Packet {
+        self.traffic.note_sent(sender, route, &payload, self.now);
         if !matches!(payload, Payload::Segment(..)) {
             self.links.connections.extend(route.link());
         }

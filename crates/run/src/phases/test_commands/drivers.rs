@@ -1,0 +1,112 @@
+//! Runs the drivers during the faults.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use futures_util::future::try_join_all;
+use rashomon_core::{NodeId, Rng};
+use rashomon_nemesis::Fault;
+use rashomon_plan::{TestCommand, TestPhase};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+
+use super::Tests;
+
+/// In virtual time, a program may take no time at all.
+const MIN_PAUSE_MS: u64 = 10;
+/// The rest of a response may be delayed by this many holds in a row.
+const HOLDS_PER_RESPONSE: u32 = 2;
+
+/// The faults that have begun so far.
+enum PastFaults {
+    None,
+    OnlyHolds { max_duration: Duration },
+    Other,
+}
+
+impl Tests<'_> {
+    /// Starts drivers until `ended` is true, and waits for the last ones.
+    pub(in crate::phases) async fn drive(&self, ended: &watch::Receiver<bool>) -> Result<()> {
+        let plan = self.run.plan;
+        self.run.workload.mark_start();
+        let schedule_start = Instant::now();
+        let drivers_of = |client| match client {
+            _ if client == usize::from(plan.clients) => self.of(&[TestPhase::Anytime]),
+            0 => self.of(&[TestPhase::Parallel, TestPhase::Serial, TestPhase::Singleton]),
+            _ => self.of(&[TestPhase::Parallel, TestPhase::Serial]),
+        };
+        let clients = (0..=plan.clients.into())
+            .map(|client| self.run_client(client, drivers_of(client), schedule_start, ended.clone()));
+        try_join_all(clients).await.map(drop)
+    }
+
+    async fn run_client(
+        &self,
+        client: usize,
+        drivers: Vec<&TestCommand>,
+        schedule_start: Instant,
+        mut ended: watch::Receiver<bool>,
+    ) -> Result<()> {
+        let plan = self.run.plan;
+        let mut rng = Rng::stream(plan.seed, &format!("drivers of client {client}"));
+        let mean_pause_ms = plan.request_interval().as_millis() as u64 * u64::from(plan.clients);
+        while !drivers.is_empty() && !*ended.borrow() {
+            let test = rng.pick(&drivers);
+            let shared = if test.phase == TestPhase::Parallel { Some(self.turn.read().await) } else { None };
+            let exclusive = if test.phase == TestPhase::Serial { Some(self.turn.write().await) } else { None };
+            let is_down = test.node.and_then(|node| self.run.cluster.node(node)).is_some_and(|node| !node.is_running());
+            if !is_down && !*ended.borrow() {
+                self.run_driver(client, test, schedule_start).await?;
+                if test.phase == TestPhase::Singleton {
+                    break;
+                }
+            }
+            drop(shared);
+            drop(exclusive);
+            let pause = Duration::from_millis(MIN_PAUSE_MS + rng.between(0, 2 * mean_pause_ms));
+            // The loop checks why the wait has ended.
+            let _ = tokio::time::timeout(pause, ended.wait_for(|ended| *ended)).await;
+        }
+        Ok(())
+    }
+
+    async fn run_driver(&self, client: usize, test: &TestCommand, schedule_start: Instant) -> Result<()> {
+        let started_at = self.run.workload.recorder().now();
+        let mut execution = self.execute(client, test, self.next_node(test)).await?;
+        if !execution.has_failed() || self.run.is_broken() {
+            return Ok(());
+        }
+        match self.past_faults(schedule_start.elapsed()) {
+            PastFaults::None => self.results.borrow_mut().add_early_failure(test, &execution, started_at),
+            PastFaults::OnlyHolds { max_duration } => {
+                // If more of a response arrives now, the command had given up on it.
+                sleep(max_duration * HOLDS_PER_RESPONSE).await;
+                execution.update_virtual_traffic()?;
+                self.results.borrow_mut().add_failure_during_holds(test, &execution);
+            }
+            PastFaults::Other => self.results.borrow_mut().add_failure_during_faults(test, &execution),
+        }
+        Ok(())
+    }
+
+    /// Each driver gets the addresses of the nodes in turn, however few clients there are.
+    fn next_node(&self, test: &TestCommand) -> NodeId {
+        let nodes = self.nodes_of(test);
+        let mut starts = self.driver_starts.borrow_mut();
+        let count = starts.entry(test.name.clone()).or_default();
+        let node = nodes[*count % nodes.len()];
+        *count += 1;
+        node
+    }
+
+    /// A fault that waits for a hold disturbs the servers before the history shows it, so its planned time counts.
+    fn past_faults(&self, elapsed: Duration) -> PastFaults {
+        let entries = &self.run.plan.schedule.entries;
+        let mut max_duration = None;
+        for entry in entries.iter().filter(|entry| Duration::from_millis(entry.at_ms) <= elapsed) {
+            let Fault::Hold(hold) = &entry.fault else { return PastFaults::Other };
+            max_duration = max_duration.max(Some(Duration::from_micros(hold.options.max_us.into())));
+        }
+        max_duration.map_or(PastFaults::None, |max_duration| PastFaults::OnlyHolds { max_duration })
+    }
+}

@@ -1,0 +1,119 @@
+//! What traffic and test reports show about a command.
+
+use super::{FOLDER, Project};
+use crate::rashomon::{Run, has};
+
+const GET: &str = "busybox wget -qO- http://$RASHOMON_ADDRESS";
+const SHORT: &str = "--simulate --nemesis none --time-limit 1s --clients 1";
+
+/// A web server that first runs `start`, with a driver and a check that fetch its index.
+fn web_project(start: &str, nodes: u16) -> Option<Project> {
+    let server = format!("touch index.html; {start}\nexec busybox httpd -f -p 8000");
+    let project = Project::new(&server, "").filter(|_| has(&["busybox"]))?;
+    project.write("app.toml", &format!("name = 'app'\nnodes = {nodes}\nport = 8000\ncommand = ['./server']\n{FOLDER}"));
+    project.script("tests/main/serial_driver_a", GET);
+    project.script("tests/main/eventually_a", GET);
+    Some(project)
+}
+
+fn signatures(run: &Run) -> Vec<String> {
+    let verdict = run.verdict();
+    let failures = verdict["failures"].as_array().into_iter().flatten();
+    failures.map(|failure| failure["signature"].as_str().unwrap().to_owned()).collect()
+}
+
+#[test]
+fn a_command_without_traffic_has_tested_nothing() {
+    for options in [SHORT, "--nemesis none --time-limit 1s"] {
+        let Some(project) = web_project("", 1) else { return };
+        project.test(options).expect_verdict("valid", 0);
+        for name in ["eventually_a", "serial_driver_a"] {
+            project.script(&format!("tests/main/{name}"), "echo PASS");
+            project.test(options).output.expect_printed(2, &[name, "tested nothing"]);
+            project.script(&format!("tests/main/{name}"), GET);
+        }
+    }
+}
+
+#[test]
+fn each_failed_test_is_a_finding() {
+    let junit = r#"<testsuite><testcase name="a"><failure/></testcase><testcase name="ok"/>
+        <testcase classname="x" name="b"><error message="1 &lt; 2"/></testcase></testsuite>"#;
+    let go = r#"{"Action":"fail","Package":"x","Test":"A"}\n{"Action":"fail","Package":"x","Test":"B"}\n"#;
+    for (output, ending, names) in [
+        (junit, "> $RASHOMON_REPORTS/x.xml", ["a", "x.b"]),
+        (r"not ok 1 - a\nok 2\nnot ok 3 b\nnot ok 4 c # TODO\n1..4\n", "", ["a", "b"]),
+        (go, "", ["x.A", "x.B"]),
+        (r"\n--- FAIL: A (0.1s)\n--- FAIL: B (0.1s)\n", "; seq 20000; false", ["A", "B"]),
+        (r"FAIL: a (x.T)\n------\nERROR: b (x.T)\n------\n", "; false", ["a (x.T)", "b (x.T)"]),
+        (r"FAILED x.py::a[1] - assert 0\nFAILED x.py::a[2]\n", "; false", ["x.a[1]", "x.a[2]"]),
+        (r"test a ... FAILED\ntest b ... FAILED\n", "; false", ["a", "b"]),
+    ] {
+        let Some(project) = web_project("", 1) else { return };
+        project.script("tests/main/finally_a", &format!("printf '{output}' {ending}"));
+        let run = project.test(SHORT);
+        assert_eq!(signatures(&run), names.map(|name| format!("test: main/finally_a: {name}")), "{}", run.output);
+    }
+}
+
+#[test]
+fn a_hold_excuses_a_timeout_but_no_wrong_response() {
+    let slow = r"mkdir cgi-bin; printf '#!/bin/sh\nsleep 9' > cgi-bin/slow; chmod +x cgi-bin/slow";
+    let Some(project) = web_project(slow, 1) else { return };
+    project.write("hold.toml", "fault = [{ at = '0s', duration = '3s', name = 'hold', target = 'n1' }]");
+    for (request, exit_code) in [("cgi-bin/slow -T 1", 0), ("missing", 1)] {
+        let driver = format!("if mkdir $RASHOMON_SCRATCH/once; then {GET}/{request} 2> /dev/null; else {GET}; fi");
+        project.script("tests/main/serial_driver_a", &driver);
+        project.test("--simulate --schedule hold.toml --clients 1").output.expect_code(exit_code);
+    }
+}
+
+#[test]
+fn an_anytime_check_may_only_fail_while_the_server_is_unavailable() {
+    let Some(project) =
+        web_project("[ -e data ] && rm data && (sleep 1; touch data) & sleep 0.1; [ -e old ] || touch old data", 1)
+    else {
+        return;
+    };
+    project.script("tests/main/anytime_a", &format!("{GET} 2> /dev/null"));
+    project.test_with_kill().expect_verdict("valid", 0);
+    project.script("tests/main/anytime_a", &format!("{GET}/data"));
+    project.test_with_kill().output.expect_printed(1, &["test: main/anytime_a", "404"]);
+}
+
+#[test]
+fn a_check_runs_with_every_node_if_it_can_be_repeated() {
+    let Some(project) = web_project("case $PWD in */n2/*) ;; *) touch data ;; esac", 3) else { return };
+    project.script("tests/main/finally_a", &format!("{GET}/data"));
+    project.test(SHORT).output.expect_printed(1, &["test: main/finally_a", "contacted n2"]);
+    project.script("tests/main/finally_a", &format!("{GET} && mkdir $RASHOMON_SCRATCH/drained"));
+    project.test(SHORT).output.expect_printed(0, &["a second time"]);
+}
+
+#[test]
+fn a_late_success_differs_from_none() {
+    let Some(project) = web_project("(sleep 30; touch late) &", 1) else { return };
+    let check = format!("echo 1..2; for job in late lost; do {GET}/$job && echo ok $job || echo not ok $job; done");
+    project.script("tests/main/eventually_a", &check);
+    let run = project.test(SHORT);
+    run.output.expect_printed(1, &["only late", "ready_s ="]);
+    assert_eq!(signatures(&run), ["test: main/eventually_a: late: late", "test: main/eventually_a: lost"]);
+}
+
+#[test]
+fn a_late_invariant_names_a_limit_that_is_enough() {
+    let project_with = |within_s: &str| {
+        let invariant = format!("invariant = [{{ name = 'done', program = ['./rule'], within_s = {within_s} }}]");
+        let project = Project::new("", &format!("test = [{{ command = ['sleep', '1'] }}]\n{invariant}"))?;
+        let rule = r#"due=$(($(date +%s) + 20)); while read -r _; do
+            [ $(date +%s) -lt $due ] && open='"job"' || open=; echo "{\"type\": \"ok\", \"result\": [$open]}"; done"#;
+        project.script("rule", rule);
+        Some(project)
+    };
+    let Some(project) = project_with("5") else { return };
+    let run = project.test(SHORT);
+    assert_eq!(signatures(&run), ["invariant done: late"], "{}", run.output);
+    let verdict = run.verdict().to_string();
+    let (_, advice) = verdict.split_once("within_s = ").unwrap();
+    project_with(advice.split(' ').next().unwrap()).unwrap().test(SHORT).expect_verdict("valid", 0);
+}
