@@ -36,13 +36,15 @@ impl CheckResult {
     ) -> Self {
         let has_one_witness = matches!(check.result, ModelReport::Linearizability(_) | ModelReport::Sequential(_));
         let operations = check.operations.as_deref().unwrap_or(operations);
+        self = self.with_separate_losses(check, parameters, operations, options);
         let can_relax = |operation| is_supported(check.model, operation);
         if self.failures.is_empty() || !has_one_witness || !operations.iter().all(can_relax) {
             return self;
         }
         for relaxed in relaxed_histories(check.model, operations, &parameters.initial) {
             if let Ok(checked) = check.model.check(parameters, &relaxed, options) {
-                self.failures.extend(failures_with_indexes(Self::of(&checked, &relaxed)));
+                let result = Self::of(&checked, &relaxed).with_separate_losses(&checked, parameters, &relaxed, options);
+                self.failures.extend(failures_with_indexes(result));
             }
         }
         self.failures = Failure::distinct(self.failures);
@@ -66,7 +68,7 @@ fn is_supported(model: Model, operation: &Operation) -> bool {
 }
 
 /// The proof and the counts are about the relaxed history, which users never see. So a description only points into the real one.
-fn failures_with_indexes(result: CheckResult) -> Vec<Failure> {
+pub(crate) fn failures_with_indexes(result: CheckResult) -> Vec<Failure> {
     let operations = result.anomalies.iter().flat_map(|anomaly| &anomaly.operations);
     let indexes: Vec<String> = operations.map(|operation| operation.index.to_string()).collect();
     let description = format!("a further anomaly, at index {} of the history", indexes.join(", "));
@@ -193,10 +195,10 @@ mod tests {
     /// The sorted signatures of consecutive operations, each with its outcome, its function and its value.
     fn signatures(model: Model, calls: &[(&str, &str, &str)]) -> Vec<String> {
         let mut text = String::new();
-        for (outcome, f, value) in calls {
+        for (process, (outcome, f, value)) in calls.iter().enumerate() {
             let argument = if *f == "read" { "nil" } else { value };
-            writeln!(text, "{{:process 0, :type :invoke, :f :{f}, :value {argument}}}").unwrap();
-            writeln!(text, "{{:process 0, :type :{outcome}, :f :{f}, :value {value}}}").unwrap();
+            writeln!(text, "{{:process {process}, :type :invoke, :f :{f}, :value {argument}}}").unwrap();
+            writeln!(text, "{{:process {process}, :type :{outcome}, :f :{f}, :value {value}}}").unwrap();
         }
         let history = ReadOptions::default().read_from("history.edn".as_ref(), text.as_bytes()).unwrap();
         let operations = history.operations();
@@ -208,6 +210,38 @@ mod tests {
         let mut signatures: Vec<String> = result.failures.iter().map(|failure| failure.signature.to_string()).collect();
         signatures.sort();
         signatures
+    }
+
+    #[test]
+    fn the_loss_of_an_unacknowledged_write_has_its_own_signature() {
+        let cases = [
+            (Model::Register, ("write", "1"), ("read", "1", "nil")),
+            (Model::Set, ("add", "1"), ("read", "[1]", "[]")),
+            (Model::SetFull, ("add", "1"), ("read", "[1]", "[]")),
+            (Model::ListAppend, ("append", "1"), ("read", "[1]", "[]")),
+            (Model::Counter, ("add", "1"), ("read", "1", "0")),
+            (Model::ListAppend, ("txn", "[[:append 1 1]]"), ("txn", "[[:r 1 [1]]]", "[[:r 1 []]]")),
+            (Model::RwRegister, ("txn", "[[:w 1 1]]"), ("txn", "[[:r 1 1]]", "[[:r 1 nil]]")),
+        ];
+        for (model, (write, value), (read, before, after)) in cases {
+            for outcome in ["ok", "info"] {
+                let found = signatures(model, &[(outcome, write, value), ("ok", read, before), ("ok", read, after)]);
+                let is_right =
+                    |signature: &String| signature.starts_with("unacknowledged write") == (outcome == "info");
+                assert!(!found.is_empty() && found.iter().all(is_right), "{model}, {outcome} {write}: {found:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn an_unacknowledged_write_hides_no_acknowledged_loss() {
+        let unacknowledged = [("info", "write", "1"), ("ok", "read", "1")];
+        let later_loss = [("ok", "read", "nil"), ("ok", "write", "2"), ("ok", "read", "nil")];
+        let comes_back = [("ok", "write", "2"), ("ok", "read", "2"), ("ok", "read", "1")];
+        for rest in [later_loss, comes_back] {
+            let found = signatures(Model::Register, &[&unacknowledged[..], &rest].concat());
+            assert!(found[0].starts_with("linearizability"), "{found:?}");
+        }
     }
 
     #[test]

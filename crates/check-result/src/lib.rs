@@ -11,6 +11,7 @@ mod property;
 mod signatures;
 mod streamed;
 mod transactions;
+mod unacknowledged;
 mod violation;
 
 use rashomon_checker::verify::Verification;

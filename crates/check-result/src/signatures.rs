@@ -34,6 +34,22 @@ pub(super) fn history_failures(check: &Checked, result: &CheckResult) -> Vec<Fai
     Failure::distinct(result.anomalies.iter().filter(is_own_failure).map(of_anomaly))
 }
 
+/// The signatures that come from the selected anomalies of a result.
+pub(super) fn of_anomalies(
+    check: &Checked,
+    result: &CheckResult,
+    is_selected: impl Fn(&Anomaly) -> bool,
+) -> Vec<Signature> {
+    let mut selected = result.clone();
+    selected.anomalies.retain(is_selected);
+    if selected.anomalies.is_empty() {
+        return Vec::new();
+    }
+    let are_all = selected.anomalies.len() == result.anomalies.len();
+    let failures = if are_all { selected.failures } else { history_failures(check, &selected) };
+    failures.into_iter().map(|failure| failure.signature).collect()
+}
+
 /// The witness is about one key, and the damage about all keys. So they may show different bugs.
 fn witness_failures(model: Model, property: &str, witness: &Witness) -> Vec<Failure> {
     let kind = match witness.kind {

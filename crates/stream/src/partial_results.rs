@@ -1,10 +1,11 @@
 //! Combines the results for the parts of a history.
 
 use rashomon_check_result::{CheckResult, HiddenLosses};
+use rashomon_checker::Options;
 use rashomon_checker::verify::Verification;
 use rashomon_history::Operation;
 use rashomon_verdict::{Failure, Verdict};
-use rashomon_workloads::{Alternative, Checked, Model};
+use rashomon_workloads::{Alternative, Checked, Model, Parameters};
 
 use crate::extent::{Extent, describe};
 
@@ -43,12 +44,22 @@ impl PartialResults {
     }
 
     /// Adds the final result of a part.
-    pub(crate) fn add(&mut self, checked: &Checked, operations: &[Operation], extent: Extent) {
+    pub(crate) fn add(
+        &mut self,
+        checked: &Checked,
+        operations: &[Operation],
+        extent: Extent,
+        parameters: &Parameters,
+        options: &Options,
+    ) {
         self.has_observations = self.has_observations || checked.has_observations(operations);
         self.hidden_losses.count(checked);
         match verdict(checked) {
             Verdict::Invalid => {
                 let result = describe(checked.clone(), operations, extent);
+                let separated = result.clone().with_separate_losses(checked, parameters, operations, options);
+                // A part of a history can't prove a further loss.
+                let result = if separated.failures.len() == result.failures.len() { separated } else { result };
                 if self.violation.is_some() {
                     self.failures =
                         Failure::distinct(std::mem::take(&mut self.failures).into_iter().chain(result.failures));

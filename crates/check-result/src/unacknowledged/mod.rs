@@ -1,0 +1,72 @@
+//! Separates the loss of an acknowledged write from the loss of a write that was read, but never acknowledged.
+//!
+//! Both are violations, but a team may accept the second one as a known finding. So the check is repeated as if no client had
+//! read an unacknowledged write. A loss that disappears then gets a signature of its own.
+
+mod relax;
+
+use rashomon_checker::Options;
+use rashomon_history::{Operation, Outcome};
+use rashomon_verdict::{Anomaly, Failure, Signature, Verdict};
+use rashomon_workloads::{Checked, Model, Parameters};
+
+use crate::{CheckResult, signatures};
+
+/// It comes first, so that a pattern with `*` at its end never matches both kinds of losses.
+const LABEL: &str = "unacknowledged write";
+
+impl CheckResult {
+    /// Renames the losses of unacknowledged writes, and adds the acknowledged losses that they have hidden.
+    #[must_use]
+    pub fn with_separate_losses(
+        mut self,
+        check: &Checked,
+        parameters: &Parameters,
+        operations: &[Operation],
+        options: &Options,
+    ) -> Self {
+        let operations = check.operations.as_deref().unwrap_or(operations);
+        if !self.anomalies.iter().any(Anomaly::may_be_loss) || !operations.iter().any(is_unacknowledged_write) {
+            return self;
+        }
+        let relaxed = relax::without_unacknowledged_values(operations);
+        // Increments have no identity. No acknowledged one is missing if all reads are within their bounds.
+        let model = if check.model == Model::Counter { Model::CounterBounds } else { check.model };
+        if model == check.model && relaxed == operations {
+            return self;
+        }
+        let parameters =
+            Parameters { consistency: parameters.consistency.filter(|_| model == check.model), ..parameters.clone() };
+        let Ok(second_check) = model.check(&parameters, &relaxed, options) else { return self };
+        let second = Self::of(&second_check, &relaxed);
+        let is_legal = second.checker.verdict == Verdict::Valid || second_check.is_empty();
+        if !is_legal && (second.failures.is_empty() || model != check.model) {
+            return self;
+        }
+
+        let remains = |signature: &Signature| second.failures.iter().any(|failure| failure.signature == *signature);
+        // The second check may also choose another witness by chance.
+        let is_gone = |anomaly: &Anomaly| is_legal || has_changed_operation(anomaly, operations, &relaxed);
+        let unacknowledged =
+            signatures::of_anomalies(check, &self, |anomaly| anomaly.may_be_loss() && is_gone(anomaly));
+        for Failure { signature, .. } in &mut self.failures {
+            if unacknowledged.contains(signature) && !remains(signature) {
+                *signature = Signature::new(format!("{LABEL}: {signature}"));
+            }
+        }
+        let acknowledged = signatures::of_anomalies(&second_check, &second, Anomaly::may_be_loss);
+        let hidden = crate::hidden_anomalies::failures_with_indexes(second);
+        self.failures.extend(hidden.into_iter().filter(|failure| acknowledged.contains(&failure.signature)));
+        self.failures = Failure::distinct(self.failures);
+        self
+    }
+}
+
+fn is_unacknowledged_write(operation: &Operation) -> bool {
+    matches!(operation.outcome, Outcome::Info(_)) && !operation.call.only_reads()
+}
+
+fn has_changed_operation(anomaly: &Anomaly, operations: &[Operation], relaxed: &[Operation]) -> bool {
+    let is_in_anomaly = |operation: &Operation| anomaly.operations.iter().any(|it| it.index == operation.invoke_index);
+    operations.iter().zip(relaxed).any(|(real, relaxed)| is_in_anomaly(real) && real != relaxed)
+}
