@@ -50,6 +50,9 @@ pub struct Combination {
     /// Of a regression test: how many of its variations failed when it was saved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reproduced: Option<Rate>,
+    /// Whether `system` is the path of a regression test.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_regression_test: bool,
     /// The number of further runs in other shards.
     pub in_other_shards: u64,
     /// Where the system stands in the file, in bytes from its start.
@@ -150,8 +153,15 @@ impl Combination {
             requested_faults: Vec::new(),
             reproduced: None,
             in_other_shards: 0,
+            is_regression_test: false,
             at,
         }
+    }
+
+    /// The path of its regression test, if it is one.
+    #[must_use]
+    pub fn regression_test(&self) -> Option<&str> {
+        self.is_regression_test.then_some(&self.system)
     }
 
     /// The name of the system, or the path of its file.

@@ -79,7 +79,7 @@ impl CombinationSummary {
         history: &FailureHistory,
         stopped: Option<Stopped>,
     ) -> Self {
-        let known = &plan.known;
+        let known = &plan.known.for_test(combination.regression_test());
         let series = series(combination, records, known, stopped);
         let is_expected = |run: &CampaignRun| run.outcome == RunStatus::Invalid && !is_other_failure(run, combination);
         let outcome = outcome(combination, &series, records.of(combination).any(is_expected));
@@ -111,9 +111,7 @@ impl CombinationSummary {
         // Real runs differ in their timing, so runs that pass don't refute a violation.
         if combination.expect == Expectation::Valid
             && outcome != Outcome::Violation
-            && let Some(earlier) = history
-                .in_version(combination, records.loaded(combination))
-                .find(|past| known.link(&past.signature).is_none())
+            && let Some(earlier) = history.in_version(combination, records.loaded(combination), known).next()
         {
             if !records.loaded(combination).is_incomplete {
                 summary.outcome = Outcome::Violation;
@@ -187,13 +185,13 @@ fn series(
     stopped: Option<Stopped>,
 ) -> SeriesSummary {
     let mut series = records.only_counted(combination);
+    series.set_known(known);
     for run in records.of(combination) {
         match counted_as(run, combination, known) {
             outcome if outcome == run.outcome => series.add(run),
             outcome => series.add(&RunRecord { outcome, ..run.record.clone() }),
         }
     }
-    series.mark_known(known);
     series.require_faults(&combination.requested_faults);
     let left = combination.count.saturating_sub(series.runs.finished());
     series.runs.not_run = match stopped {
@@ -246,7 +244,7 @@ fn further_crash<'a>(run: &'a CampaignRun, combination: &Combination, known: &Kn
     if combination.expect == Expectation::Valid || combination.has_option("bug") {
         return None;
     }
-    run.failures.iter().find(|failure| failure.signature.is_crash() && known.link(&failure.signature).is_none())
+    run.failures.iter().find(|failure| failure.signature.is_crash() && known.link_in(&failure.signature, run).is_none())
 }
 
 /// A crash, or a cluster that never comes back, does not pass as the violation that is expected, unless a bug was planted.

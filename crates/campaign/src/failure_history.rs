@@ -1,7 +1,10 @@
 //! The failures of earlier campaigns: when each was seen first and last.
 
+use std::collections::BTreeSet;
+
 use rashomon_report::{Failure, Signature};
 use rashomon_run::LoadedFiles;
+use rashomon_search::{FaultSets, KnownFindings};
 use serde::{Deserialize, Serialize};
 
 use crate::{CampaignPlan, CampaignRun, Combination, PastCampaign, Records};
@@ -53,6 +56,9 @@ pub struct FailedVersion {
     /// What the runs of the combination have loaded.
     #[serde(default, skip_serializing_if = "LoadedFiles::is_empty")]
     pub loaded: LoadedFiles,
+    /// The fault kinds of the failed runs. They decide whether the failure is known.
+    #[serde(default)]
+    pub fault_sets: FaultSets,
 }
 
 impl FailedVersion {
@@ -127,8 +133,13 @@ impl FailureHistory {
         past.summary = failure.description;
         past.last_seen = occurrence;
         // Further runs load further files, and the fix may be in one of those.
-        past.versions.retain(|known| known.version != run.version || !known.loaded.is_part_of(loaded));
-        past.versions.push(FailedVersion { version: run.version.clone(), loaded: loaded.clone() });
+        let is_replaced =
+            |failed: &mut FailedVersion| failed.version == run.version && failed.loaded.is_part_of(loaded);
+        let mut fault_sets = FaultSets::of_run(run);
+        for replaced in past.versions.extract_if(.., is_replaced) {
+            fault_sets.merge(replaced.fault_sets);
+        }
+        past.versions.push(FailedVersion { version: run.version.clone(), loaded: loaded.clone(), fault_sets });
         past.versions.drain(..past.versions.len().saturating_sub(VERSIONS));
         past.seeds.retain(|seed| *seed != run.seed);
         past.seeds.push(run.seed);
@@ -140,16 +151,22 @@ impl FailureHistory {
         self.failures.iter().filter(move |past| past.combination == combination)
     }
 
-    /// The violations of the combination in the version that is tested now.
+    /// The violations of the combination in the version that is tested now, except for the known ones.
     pub(crate) fn in_version<'a>(
         &'a self,
         combination: &'a Combination,
         loaded: &'a LoadedFiles,
+        known: &'a KnownFindings,
     ) -> impl Iterator<Item = &'a PastFailure> {
         self.of(&combination.id).filter(move |past| match past.versions.as_slice() {
             // Older files have no list.
-            [] => combination.shares_violations_with(&past.last_seen.version),
-            versions => versions.iter().any(|failed| failed.is_tested(combination, loaded)),
+            [] => {
+                combination.shares_violations_with(&past.last_seen.version)
+                    && !past.is_known(known, &FaultSets::default())
+            }
+            versions => versions
+                .iter()
+                .any(|failed| !past.is_known(known, &failed.fault_sets) && failed.is_tested(combination, loaded)),
         })
     }
 
@@ -160,6 +177,12 @@ impl FailureHistory {
 }
 
 impl PastFailure {
+    fn is_known(&self, known: &KnownFindings, FaultSets(sets): &FaultSets) -> bool {
+        let is_known_with = |faults: &BTreeSet<String>| known.link(&self.signature, faults).is_some();
+        // Older files don't list the faults.
+        if sets.is_empty() { is_known_with(&BTreeSet::new()) } else { sets.iter().all(is_known_with) }
+    }
+
     fn is(&self, combination: &str, signature: &Signature) -> bool {
         self.combination == combination && self.signature == *signature
     }

@@ -1,6 +1,7 @@
 //! The findings of all combinations, as one list.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::ops::Deref;
 use std::path::PathBuf;
 
@@ -8,7 +9,7 @@ use rashomon_report::describe::{count, counted};
 use rashomon_search::Finding;
 use serde::{Deserialize, Serialize};
 
-use crate::{CombinationSummary, Expectation, FailureHistory, Occurrence};
+use crate::{CampaignPlan, CombinationSummary, Expectation, FailureHistory, Occurrence};
 
 /// All failures of one system with the same signature.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -20,8 +21,14 @@ pub struct CampaignFinding {
     pub finding: Finding,
     /// The ids of the combinations that have it.
     pub combinations: Vec<String>,
+    /// The path of the regression test that has failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub test: Option<String>,
     /// The number of finished runs of these combinations.
     pub of_runs: u64,
+    /// Whether a `[[known]]` block has its signature, even if that block is for other faults or another test.
+    #[serde(default)]
+    pub has_known_signature: bool,
     /// Whether they expect or allow violations.
     pub is_expected: bool,
     /// The first campaign that found it in the last of these combinations. `None` if that is this campaign.
@@ -40,6 +47,9 @@ pub struct ShrunkRun {
     pub folder: PathBuf,
     /// For people: `2 operations, 1 node, 1 client, 1 fault, 1.20 s`.
     pub size: String,
+    /// The fault kinds that remain.
+    #[serde(default)]
+    pub faults: BTreeSet<String>,
 }
 
 impl CampaignFinding {
@@ -70,11 +80,29 @@ impl CampaignFinding {
     /// The lines of TOML that mark it as known, once they have a link.
     #[must_use]
     pub fn known_block(&self) -> String {
-        format!("[[known]]\nsignature = {}\nlink = \"\"", toml::Value::from(self.signature.as_str()))
+        let block = |faults: &BTreeSet<String>| {
+            let mut lines = vec![format!("signature = {}", toml::Value::from(self.signature.as_str()))];
+            if !faults.is_empty() {
+                lines.push(format!("faults = {}", toml::Value::from(Vec::from_iter(faults.iter().cloned()))));
+            }
+            lines.extend(self.test.as_deref().map(|path| format!("test = {}", toml::Value::from(path))));
+            format!("[[known]]\n{}\nlink = \"\"", lines.join("\n"))
+        };
+        Vec::from_iter(self.needed_faults().into_iter().map(block)).join("\n\n")
+    }
+
+    /// Sets of fault kinds, so that each of its runs has one of them. A set is only empty if a run failed without faults.
+    fn needed_faults(&self) -> Vec<&BTreeSet<String>> {
+        match &self.shrunk {
+            Some(shrunk) if shrunk.faults.is_subset(&self.common_faults) => vec![&shrunk.faults],
+            _ if !self.common_faults.is_empty() => vec![&self.common_faults],
+            // For example, either a kill or a power loss triggers the bug.
+            _ => self.fault_sets.0.iter().collect(),
+        }
     }
 
     fn is_same(&self, other: &Self) -> bool {
-        self.system == other.system && self.signature == other.signature && self.is_expected == other.is_expected
+        self.system == other.system && self.finding.is_same(other) && self.is_expected == other.is_expected
     }
 
     fn merge(&mut self, other: Self) {
@@ -95,12 +123,13 @@ impl Deref for CampaignFinding {
     }
 }
 
-/// The findings of the campaign that began at `started_at`: first those that fail it, the new and the frequent ones before the others.
+/// The findings of a campaign: first those that fail it, the new and the frequent ones before the others.
 pub(crate) fn findings(
     combinations: &[CombinationSummary],
     history: &FailureHistory,
-    started_at: &str,
+    plan: &CampaignPlan,
 ) -> Vec<CampaignFinding> {
+    let started_at = plan.started_at.as_str();
     let mut all: Vec<CampaignFinding> = Vec::new();
     for summary in combinations {
         let combination = &summary.combination;
@@ -110,10 +139,12 @@ pub(crate) fn findings(
                 system: combination.system_name().into(),
                 finding: finding.clone(),
                 combinations: vec![combination.id.clone()],
+                test: combination.regression_test().map(Into::into),
                 of_runs: summary.finished_runs(),
                 is_expected: combination.expect != Expectation::Valid,
                 is_new: first_seen.is_some_and(|first| first.started_at == started_at),
                 seen_since: first_seen.filter(|first| first.started_at != started_at).cloned(),
+                has_known_signature: plan.known.0.iter().any(|known| known.matches(&finding.signature)),
                 shrunk: None,
             };
             match all.iter_mut().find(|other| other.is_same(&found)) {

@@ -148,7 +148,7 @@ impl Summary {
         let count = |outcome| combinations.iter().filter(|combination| combination.outcome == outcome).count();
         // A shard has nothing to run if there are more shards than runs.
         let outcome = combinations.iter().map(|combination| combination.outcome).max().unwrap_or(Outcome::Passed);
-        let findings = findings(&combinations, history, &plan.started_at);
+        let findings = findings(&combinations, history, plan);
         let not_found =
             plan.known.0.iter().filter(|known| !findings.iter().any(|found| known.matches(&found.signature)));
         Self {

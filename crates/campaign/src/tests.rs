@@ -120,15 +120,70 @@ fn the_expected_violation_does_not_hide_a_crash() {
     let summary = Summary::new(&plan, &records, &FailureHistory::default(), None);
     assert_eq!(summary.outcome, Outcome::Error);
     assert_eq!(summary.combinations[0].explanation, "crash: SIGSEGV");
-    plan.known.0.push(KnownFinding { signature: "crash: SIGSEGV".into(), link: "7".into() });
+    plan.known.0.push(KnownFinding { signature: "crash: SIGSEGV".into(), link: "7".into(), ..KnownFinding::default() });
     assert_eq!(Summary::new(&plan, &records, &FailureHistory::default(), None).outcome, Outcome::Passed);
+}
+
+/// Three runs with the same failure, each with these fault kinds.
+fn losses(plan: &CampaignPlan, faults: [&[&str]; 3]) -> Records {
+    let counts = rashomon_report::statistics::FaultCounts { injected: 1, confirmed: 1, failed: 0 };
+    let mut records = Records::default();
+    for (seed, kinds) in (7..).zip(faults) {
+        let mut run = record(plan, seed, RunStatus::Invalid, "");
+        run.record.faults = kinds.iter().map(|kind| (kind.to_string(), counts)).collect();
+        records.add(run);
+    }
+    records
+}
+
+fn accept_offered_blocks(plan: &mut CampaignPlan, records: &Records) {
+    let blocks = Summary::new(plan, records, &FailureHistory::default(), None).findings[0].known_block();
+    plan.known = crate::parse_known(&blocks.replace("link = \"\"", "link = '7'"), "known.toml").unwrap();
+}
+
+#[test]
+fn a_known_finding_is_new_in_a_run_without_its_faults() {
+    let cases: [[&[&str]; 3]; 2] =
+        [[&["power"], &["power", "pause"], &["power"]], [&["power"], &["kill"], &["kill", "pause"]]];
+    for faults in cases {
+        let mut plan = plan(Expectation::Valid);
+        let first = losses(&plan, faults);
+        accept_offered_blocks(&mut plan, &first);
+        let mut history = FailureHistory::default();
+        history.add(&plan, &first);
+        assert_ne!(Summary::new(&plan, &first, &history, None).outcome, Outcome::Violation);
+
+        let second = losses(&plan, [&["power", "clock"], &["pause"], &[]]);
+        let findings = Summary::new(&plan, &second, &history, None).findings;
+        assert_eq!(Vec::from_iter(findings.iter().map(|it| (it.fails(), it.runs))), [(true, 2), (false, 1)]);
+        history.add(&plan, &second);
+        assert_eq!(Summary::new(&plan, &first, &history, None).outcome, Outcome::Violation, "a retry is no fix");
+    }
+}
+
+#[test]
+fn only_a_block_that_names_a_regression_test_silences_it() {
+    let mut plan = plan(Expectation::Valid);
+    let records = losses(&plan, [&[], &[], &[]]);
+    let fails = |plan: &CampaignPlan| {
+        Summary::new(plan, &records, &FailureHistory::default(), None).outcome == Outcome::Violation
+    };
+    accept_offered_blocks(&mut plan, &records);
+    assert!(!fails(&plan));
+    plan.combinations[0].is_regression_test = true;
+    plan.combinations[0].system = "./regressions/lost.toml".into();
+    assert!(fails(&plan));
+    accept_offered_blocks(&mut plan, &records);
+    assert!(!fails(&plan));
+    plan.combinations[0].system = "./regressions/other.toml".into();
+    assert!(fails(&plan));
 }
 
 #[test]
 fn a_known_crash_does_not_hide_the_expected_violation() {
     let failure = |text: &str| rashomon_report::Failure { signature: text.to_owned().into(), description: text.into() };
     let mut plan = plan(Expectation::Invalid);
-    plan.known.0.push(KnownFinding { signature: "crash: SIGSEGV".into(), link: "7".into() });
+    plan.known.0.push(KnownFinding { signature: "crash: SIGSEGV".into(), link: "7".into(), ..KnownFinding::default() });
     let mut records = Records::default();
     for seed in 7..10 {
         records.add(changed(record(&plan, seed, RunStatus::Invalid, ""), |run| {
@@ -143,7 +198,7 @@ fn a_known_crash_does_not_hide_the_expected_violation() {
 fn other_shards_do_not_make_up_for_invalid_responses_beside_a_known_finding() {
     let mut plan = plan(Expectation::Valid);
     plan.combinations[0].in_other_shards = 3;
-    plan.known.0.push(KnownFinding { signature: "crash".into(), link: "7".into() });
+    plan.known.0.push(KnownFinding { signature: "crash".into(), link: "7".into(), ..KnownFinding::default() });
     let mut records = Records::default();
     for seed in 7..10 {
         records.add(changed(record(&plan, seed, RunStatus::Invalid, ""), |run| {
@@ -157,7 +212,7 @@ fn other_shards_do_not_make_up_for_invalid_responses_beside_a_known_finding() {
 #[test]
 fn a_known_crash_is_not_the_expected_violation_either() {
     let mut plan = plan(Expectation::Invalid);
-    plan.known.0.push(KnownFinding { signature: "crash".into(), link: "7".into() });
+    plan.known.0.push(KnownFinding { signature: "crash".into(), link: "7".into(), ..KnownFinding::default() });
     let mut records = Records::default();
     for seed in 7..10 {
         records.add(changed(record(&plan, seed, RunStatus::Invalid, ""), |run| run.kind = Some("crash".into())));

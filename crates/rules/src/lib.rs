@@ -22,6 +22,6 @@ pub use explain::complete_verdict;
 pub use goals::{advice_for_accepted, min_successes};
 pub use run_verdict::{RunVerdict, check_history};
 pub use series::{
-    Finding, KnownFinding, KnownFindings, Occurrences, PropertyCounts, Rank, RunCounts, RunRecord, RunStatus,
-    SeriesSummary,
+    FaultSets, Finding, KnownFinding, KnownFindings, Occurrences, PropertyCounts, Rank, RunCounts, RunRecord,
+    RunStatus, SeriesSummary,
 };

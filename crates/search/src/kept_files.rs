@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use rashomon_plan::TestOptions;
 use rashomon_report::{Signature, Verdict, VerdictFile};
-use rashomon_rules::Rank;
+use rashomon_rules::{KnownFindings, Rank};
 
 /// How many runs keep their files in any case: of each finding, and of the unknown ones.
 const EXAMPLES: usize = 3;
@@ -12,7 +12,8 @@ const EXAMPLES: usize = 3;
 /// The runs that were kept so far.
 #[derive(Default)]
 pub(crate) struct KeptFiles {
-    by_signature: HashMap<Signature, Examples>,
+    /// By signature, and by whether the finding is known.
+    by_finding: HashMap<(Signature, bool), Examples>,
     unknown: usize,
     keeps_thin: bool,
 }
@@ -30,16 +31,19 @@ impl KeptFiles {
     }
 
     /// Adds a run, and returns whether it keeps its files. The first and the smallest run of each finding always do.
-    pub(crate) fn add(&mut self, seed: u64, verdict: &VerdictFile) -> bool {
+    pub(crate) fn add(&mut self, seed: u64, verdict: &VerdictFile, known: &KnownFindings) -> bool {
         if verdict.verdict == Verdict::Unknown && (self.keeps_thin || !verdict.shows_too_little()) {
             self.unknown += 1;
             return self.unknown <= EXAMPLES;
         }
+        let effective = verdict.statistics.faults.iter().filter(|(_, counts)| counts.confirmed > 0);
+        let faults = effective.map(|(kind, _)| kind.clone()).collect();
         let mut is_kept = false;
         for failure in &verdict.failures {
             let rank = Rank::new(&failure.signature, &verdict.failures, verdict.statistics.operations.total, seed);
             let first = Examples { runs: 0, first_seed: seed, smallest: rank };
-            let examples = self.by_signature.entry(failure.signature.clone()).or_insert(first);
+            let is_known = known.link(&failure.signature, &faults).is_some();
+            let examples = self.by_finding.entry((failure.signature.clone(), is_known)).or_insert(first);
             is_kept |= examples.runs < EXAMPLES || seed < examples.first_seed || rank < examples.smallest;
             examples.runs += 1;
             examples.first_seed = examples.first_seed.min(seed);

@@ -36,7 +36,8 @@ pub use comparison::{Comparison, compared_plan, comparison_verdict};
 pub use random_plan::random_plan;
 pub use rashomon_plan::Rate;
 pub use rashomon_rules::{
-    Finding, KnownFinding, KnownFindings, Occurrences, PropertyCounts, RunCounts, RunRecord, RunStatus, SeriesSummary,
+    FaultSets, Finding, KnownFinding, KnownFindings, Occurrences, PropertyCounts, RunCounts, RunRecord, RunStatus,
+    SeriesSummary,
 };
 pub use series::{EndedRun, Limits, Strategy, run_series};
 pub use swarm::{Swarm, SwarmEnd};

@@ -96,9 +96,10 @@ impl Swarm {
         let mut request = RunRequest::saved(Location::Replacing(folder.join(seed.to_string())));
         if Capabilities::of(self.options.environment).repeats_exactly {
             request.earlier_failures = self.summary.findings.iter().map(|finding| finding.signature.clone()).collect();
+            let known = self.known.clone();
             let kept = Arc::clone(&self.kept);
             request.keep = Keep::If(Arc::new(move |verdict| {
-                kept.lock().unwrap_or_else(PoisonError::into_inner).add(seed, verdict)
+                kept.lock().unwrap_or_else(PoisonError::into_inner).add(seed, verdict, &known)
             }));
         }
         request
@@ -106,9 +107,9 @@ impl Swarm {
 
     /// Adds a run, and decides whether the swarm goes on. Returns the record as it should be saved.
     pub fn add(&mut self, mut run: RunRecord) -> RunRecord {
+        self.summary.set_known(&self.known);
         self.summary.remove_settled_goals(&mut run);
         self.summary.add(&run);
-        self.summary.mark_known(&self.known);
         self.consecutive_errors = if run.outcome == RunStatus::Error { self.consecutive_errors + 1 } else { 0 };
         let has_only_errors = self.consecutive_errors == self.summary.runs.finished();
         let max_errors = if has_only_errors { MAX_FIRST_ERRORS } else { MAX_CONSECUTIVE_ERRORS };

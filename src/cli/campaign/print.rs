@@ -143,10 +143,7 @@ fn print_findings(summary: &Summary, folder: &Path) {
         let label = if finding.fails() { format!("finding {}", index + 1) } else { "known".into() };
         if has_details {
             unwrapped_row(&label, finding.signature.as_str());
-            let mut combinations = summary.combinations.iter().map(|summary| &summary.combination);
-            let is_regression_test =
-                combinations.any(|it| it.reproduced.is_some() && finding.combinations.contains(&it.id));
-            print_details(finding, folder, is_regression_test);
+            print_details(finding, folder);
         } else {
             let link = finding.known.as_ref().map_or(String::new(), |link| format!(", {link}"));
             unwrapped_row(&label, &format!("{}  ({}{link})", finding.signature, finding.frequency()));
@@ -160,14 +157,14 @@ fn print_findings(summary: &Summary, folder: &Path) {
     }
 }
 
-fn print_details(finding: &CampaignFinding, folder: &Path, is_regression_test: bool) {
+fn print_details(finding: &CampaignFinding, folder: &Path) {
     let run = &finding.smallest;
     row("", &finding.description);
     row("  found in", &format!("{} of {} ({})", finding.frequency(), finding.system, finding.status()));
     row("  all had", &finding.in_common());
     unwrapped_row("  smallest", &run.command);
     // A regression test need not be shrunk or kept again.
-    if let Some(relative) = run.folder.as_ref().filter(|_| !is_regression_test) {
+    if let Some(relative) = run.folder.as_ref().filter(|_| finding.test.is_none()) {
         let mut arguments = quote(&folder.join(relative).to_string_lossy()).to_string();
         if run.failures.first().is_some_and(|main| main.signature != finding.signature) {
             arguments += &format!(" --signature {}", quote(finding.signature.as_str()));
@@ -180,6 +177,14 @@ fn print_details(finding: &CampaignFinding, folder: &Path, is_regression_test: b
             None => unwrapped_row("", &format!("rashomon shrink {arguments}")),
         }
         unwrapped_row("  keep it", &format!("rashomon keep {arguments}"));
+    }
+    if finding.has_known_signature {
+        let reason = if finding.test.is_some() {
+            "names this test and the faults of these runs"
+        } else {
+            "applies to these runs: compare the faults"
+        };
+        row("  not known", &format!("the signature is listed, but no [[known]] block {reason}"));
     }
     if run.repeats_exactly == Some(false) {
         row("", "NOT exactly reproducible: a second run had another hash");

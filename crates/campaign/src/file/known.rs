@@ -1,12 +1,15 @@
 //! `[[known]]` blocks, in a campaign file or in a file of their own.
 
+use std::collections::BTreeSet;
+use std::path::Path;
+
 use rashomon_search::{KnownFinding, KnownFindings};
 use toml::de::DeTable;
 
-use super::value::{Value, text, unknown_key};
+use super::value::{Value, elements, text, unknown_key};
 use super::{FileError, Problem, blocks};
 
-const KEYS: [&str; 2] = ["signature", "link"];
+const KEYS: [&str; 4] = ["signature", "faults", "test", "link"];
 
 /// Reads the `[[known]]` blocks in the text of the file with this path. It may be a campaign file.
 ///
@@ -46,7 +49,16 @@ pub(super) fn read_blocks(value: &Value<'_>) -> Result<KnownFindings, Problem> {
         if link.trim().is_empty() {
             return Err(Problem::new(at, "this block needs a link: the URL or the name of the ticket for this bug"));
         }
-        known.push(KnownFinding { signature, link });
+        let faults = entries.get("faults").map(|(_, value)| fault_kinds(value)).transpose()?.unwrap_or_default();
+        let test = entries.get("test").map(|(_, value)| text("test", value)).transpose()?;
+        if test.as_ref().is_some_and(|path| Path::new(path).file_name().is_none()) {
+            return Err(Problem::new(at, "test needs the path of a regression test, such as regressions/lost.toml"));
+        }
+        known.push(KnownFinding { signature, faults, test, link });
     }
     Ok(KnownFindings(known))
+}
+
+fn fault_kinds(value: &Value<'_>) -> Result<BTreeSet<String>, Problem> {
+    elements("faults", value)?.into_iter().map(|kind| text("faults", kind)).collect()
 }

@@ -31,7 +31,7 @@ pub(super) fn check_size(combinations: usize, at: usize) -> Result<(), Problem> 
 }
 
 /// The elements of a list, or a single value.
-fn elements<'a, 'i>(name: &str, value: &'a Value<'i>) -> Result<Vec<&'a Value<'i>>, Problem> {
+pub(super) fn elements<'a, 'i>(name: &str, value: &'a Value<'i>) -> Result<Vec<&'a Value<'i>>, Problem> {
     match value.get_ref().as_array() {
         Some(list) if list.is_empty() => {
             Err(Problem::new(value.span().start, format!("{name} is an empty list, so there is nothing to run")))

@@ -100,7 +100,7 @@ impl Files {
         let Some(shard) = plan.shard else {
             self.add_violations(plan, records);
             let mut summary = Summary::new(plan, records, &self.history, stopped);
-            for finding in &mut summary.findings {
+            for finding in summary.findings.iter_mut().filter(|finding| finding.fails()) {
                 let mut shrunk = self.shrunk.iter();
                 let own =
                     shrunk.find(|(system, signature, _)| *system == finding.system && *signature == finding.signature);

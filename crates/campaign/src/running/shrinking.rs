@@ -89,7 +89,8 @@ impl Campaign {
         match shrink(&*backend, &plan, Some(&saved), options, |_| {}) {
             Ok(shrunk) if matches!(shrunk.confirmation, Confirmation::Run(_)) && shrunk.to != shrunk.from => {
                 let name = folder.path().file_name().unwrap_or_default();
-                Ok(Some(ShrunkRun { folder: relative.with_file_name(name), size: shrunk.to.to_string() }))
+                let faults = read_verdict(folder.path())?.statistics.faults.into_keys().collect();
+                Ok(Some(ShrunkRun { folder: relative.with_file_name(name), size: shrunk.to.to_string(), faults }))
             }
             other => {
                 folder.remove()?;

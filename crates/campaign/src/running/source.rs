@@ -77,6 +77,7 @@ impl Source<'_> {
             combination.reproduced = Some(test.reproduced);
             // Its file says more than the name of its system.
             combination.system_name = None;
+            combination.is_regression_test = true;
             if let Self::File { .. } = self {
                 combination.count = combination.count.max(test.runs());
             }

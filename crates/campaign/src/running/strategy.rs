@@ -51,7 +51,7 @@ impl<'a> CampaignStrategy<'a> {
             let seeds = combination.seeds().filter(move |seed| !finished.contains(seed));
             let mut swarm = Swarm::new(campaign.content.options[&combination.id].clone(), seeds);
             swarm.keep_going = campaign.content.keep_going;
-            swarm.known = plan.known.clone();
+            swarm.known = plan.known.for_test(combination.regression_test());
             swarm.folder = Some(files.folder.canonical().join(combination.folder()));
             for run in records.of(combination) {
                 swarm.add(run.record.clone());

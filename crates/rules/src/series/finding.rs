@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rashomon_verdict::{Failure, Signature};
 use serde::{Deserialize, Serialize};
 
-use crate::RunRecord;
+use crate::{KnownFindings, RunRecord};
 
 /// All failures with the same signature. They most likely have the same cause.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -18,12 +18,37 @@ pub struct Finding {
     pub runs: u64,
     /// The kinds of faults that took effect in all of them.
     pub common_faults: BTreeSet<String>,
+    /// The smallest combinations of fault kinds with which it occurred.
+    #[serde(default)]
+    pub fault_sets: FaultSets,
     /// The [settings](RunRecord::settings) that all of them had.
     pub common_settings: BTreeSet<String>,
     /// The run with the fewest operations. Runs whose report is about this failure take precedence.
     pub smallest: RunRecord,
     /// The link with which the user has marked it as known.
     pub known: Option<String>,
+}
+
+/// The fault kinds of several runs, without the sets that include another one.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct FaultSets(pub BTreeSet<BTreeSet<String>>);
+
+impl FaultSets {
+    /// One set, with the kinds that took effect.
+    #[must_use]
+    pub fn of_run(run: &RunRecord) -> Self {
+        Self([run.effective_faults().cloned().collect()].into())
+    }
+
+    /// The result does not depend on the order of the runs.
+    pub fn merge(&mut self, other: Self) {
+        for set in other.0 {
+            if !self.0.iter().any(|smaller| smaller.is_subset(&set)) {
+                self.0.retain(|larger| !set.is_subset(larger));
+                self.0.insert(set);
+            }
+        }
+    }
 }
 
 /// The order in which runs are suited to show a failure. It does not depend on the order in which they end.
@@ -44,19 +69,27 @@ impl Rank {
 }
 
 impl Finding {
-    pub(crate) fn of_run(failure: Failure, run: &RunRecord) -> Self {
+    pub(crate) fn of_run(failure: Failure, run: &RunRecord, known: &KnownFindings) -> Self {
+        let known = known.link_in(&failure.signature, run).map(Into::into);
         Self {
             signature: failure.signature,
             description: failure.description,
             runs: 1,
             common_faults: run.effective_faults().cloned().collect(),
+            fault_sets: FaultSets::of_run(run),
             common_settings: run.settings.clone(),
             smallest: run.clone(),
-            known: None,
+            known,
         }
     }
 
-    /// Adds the runs of another finding with the same signature.
+    /// A signature can be known in the runs with some fault, and new in the others. Those are two findings.
+    #[must_use]
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.signature == other.signature && self.known == other.known
+    }
+
+    /// Adds other runs with the [same](Self::is_same) finding.
     pub fn merge(&mut self, other: Self) {
         self.runs += other.runs;
         self.common_faults.retain(|kind| other.common_faults.contains(kind));
@@ -65,6 +98,7 @@ impl Finding {
             self.description = other.description;
             self.smallest = other.smallest;
         }
+        self.fault_sets.merge(other.fault_sets);
     }
 
     fn rank(&self) -> Rank {

@@ -16,7 +16,7 @@ use rashomon_verdict::statistics::{FaultCounts, OutcomeCounts};
 use rashomon_verdict::{Goal, GoalId, LostWrites, Required, Untrusted, Verdict};
 use serde::{Deserialize, Serialize};
 
-pub use finding::{Finding, Rank};
+pub use finding::{FaultSets, Finding, Rank};
 use goals::GoalTotals;
 pub use known::{KnownFinding, KnownFindings};
 pub use occurrences::Occurrences;
@@ -145,13 +145,14 @@ impl SeriesSummary {
         self.runs.invalid += 1;
         self.has_uncounted_losses |= run.lost_writes.is_none();
         for failure in run.violations() {
-            let finding = Finding::of_run(failure, run);
-            match self.findings.iter_mut().find(|other| other.signature == finding.signature) {
+            let finding = Finding::of_run(failure, run, &self.known);
+            match self.findings.iter_mut().find(|other| other.is_same(&finding)) {
                 Some(same) => same.merge(finding),
                 None => self.findings.push(finding),
             }
         }
-        self.findings.sort_by(|a, b| (Reverse(a.runs), &a.signature).cmp(&(Reverse(b.runs), &b.signature)));
+        self.findings
+            .sort_by(|a, b| (Reverse(a.runs), &a.signature, &a.known).cmp(&(Reverse(b.runs), &b.signature, &b.known)));
     }
 
     fn add_activity(&mut self, run: &RunRecord) {
@@ -177,12 +178,9 @@ impl SeriesSummary {
         }
     }
 
-    /// Sets the links of the findings that are known. They then don't make the series invalid.
-    pub fn mark_known(&mut self, known: &KnownFindings) {
+    /// Sets the findings that don't make the series invalid. Call it before adding an invalid run.
+    pub fn set_known(&mut self, known: &KnownFindings) {
         self.known.clone_from(known);
-        for finding in &mut self.findings {
-            finding.known = known.link(&finding.signature).map(Into::into);
-        }
     }
 
     /// Invalid if there is a finding that is not known. Otherwise unknown if there is a [reason](Self::unknown_reason) for that.
@@ -226,7 +224,7 @@ impl SeriesSummary {
     /// A known finding can also name an assertion that is never met.
     fn is_set_aside(&self, goal: &Goal) -> bool {
         let GoalId::Property(property) = &goal.id else { return false };
-        property.kind.is_for_series() && self.known.link(&property.signature()).is_some()
+        property.kind.is_for_series() && self.known.link(&property.signature(), &[].into()).is_some()
     }
 
     fn explain_missed(&self, goal: &Goal) -> String {

@@ -21,8 +21,12 @@ fn with_faults(mut run: RunRecord, kind: &str, confirmed: u64, injected: u64) ->
 
 fn sum<'a>(runs: impl IntoIterator<Item = &'a RunRecord>) -> SeriesSummary {
     let mut summary = SeriesSummary::default();
+    summary.set_known(&KnownFindings(vec![KnownFinding {
+        signature: "crash: known*".into(),
+        link: "7".into(),
+        ..KnownFinding::default()
+    }]));
     runs.into_iter().for_each(|run| summary.add(run));
-    summary.mark_known(&KnownFindings(vec![KnownFinding { signature: "crash: known*".into(), link: "7".into() }]));
     summary
 }
 
