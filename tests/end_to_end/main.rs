@@ -15,6 +15,7 @@ mod clock_start;
 mod comparison;
 mod compose;
 mod consul;
+mod crashes;
 mod custom;
 mod descriptions;
 mod documentation;

@@ -1,6 +1,6 @@
 //! The code that one run or many have reached.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -20,6 +20,9 @@ pub struct Coverage {
     pub files: BTreeMap<BuildId, FileCoverage>,
     /// A hash of each kind of line in the logs. It is all that is known about the code in an interpreter or a JIT.
     pub log_kinds: IndexSet,
+    /// The programs of servers whose code can't be measured, such as `python3`.
+    #[serde(default)]
+    pub unmeasured: BTreeSet<String>,
 }
 
 /// The coverage of one program or library.
@@ -29,7 +32,7 @@ pub struct FileCoverage {
     pub name: String,
     /// The number of its basic blocks.
     pub blocks: usize,
-    /// Whether it is part of a server, and not of a shell or another tool.
+    /// Whether it is part of a server, and not of a dependency, a shell or another tool.
     pub is_server: bool,
     /// Indexes of [`CodeMap::blocks`](crate::CodeMap::blocks).
     pub reached: IndexSet,
@@ -39,7 +42,7 @@ impl Coverage {
     /// Whether nothing was measured.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.files.is_empty() && self.log_kinds.0.is_empty()
+        self.files.is_empty() && self.log_kinds.0.is_empty() && self.unmeasured.is_empty()
     }
 
     /// Adds what other runs have reached.
@@ -50,6 +53,7 @@ impl Coverage {
             sum.reached.0.extend(&file.reached.0);
         }
         self.log_kinds.0.extend(&other.log_kinds.0);
+        self.unmeasured.extend(other.unmeasured.iter().cloned());
     }
 
     /// Removes what earlier runs have reached.
@@ -60,6 +64,7 @@ impl Coverage {
             !file.reached.0.is_empty() || (file.is_server && !earlier.is_server)
         });
         self.log_kinds.0.retain(|kind| !earlier.log_kinds.0.contains(kind));
+        self.unmeasured.retain(|name| !earlier.unmeasured.contains(name));
     }
 
     /// Adds the kinds of the lines in a log.

@@ -107,6 +107,11 @@ impl<'a> Section<'a> {
         self.offset + (address - self.addresses.start)
     }
 
+    /// Also right for other sections of the same segment.
+    pub(crate) fn address_of(&self, offset: u64) -> u64 {
+        offset.wrapping_sub(self.offset).wrapping_add(self.addresses.start)
+    }
+
     pub(crate) fn read(&self, part: Range<u64>) -> Option<Vec<u8>> {
         if part.is_empty() || part.start < self.addresses.start || part.end > self.addresses.end {
             return None;

@@ -51,7 +51,7 @@ pub(crate) fn unwind_ranges(frames: &Section<'_>) -> Option<BTreeMap<u64, u64>> 
     Some(ranges)
 }
 
-fn demangle(symbol: &str) -> String {
+pub(crate) fn demangle(symbol: &str) -> String {
     if let Ok(name) = rustc_demangle::try_demangle(symbol) {
         return format!("{name:#}");
     }

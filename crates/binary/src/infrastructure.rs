@@ -17,6 +17,13 @@ const NAMESPACES: &str = "__gnu_cxx absl addr2line alloc axum boost bytes clap_b
     serde_json std tcmalloc tokio tonic tracing_core tracing_subscriber";
 /// Of functions in C.
 const PREFIXES: &str = "__ _IO_ _dl_ je_ mi_";
+/// The libraries on the way from a bug to its signal.
+const C_RUNTIME: &str = "c gcc_s jemalloc ld pthread stdc tcmalloc";
+/// The names of their functions, for static programs.
+const C_RUNTIME_PREFIXES: &str = "_IO_ __GI_ __assert __chk __clone __cxa __cxx __fortify __free __libc __malloc __mem __pthread \
+    __restore __rust __stack_chk __str";
+const C_RUNTIME_FUNCTIONS: &str = "_int_free _int_malloc _start abort cfree clone clone3 free gsignal malloc malloc_printerr \
+    pthread_kill raise start_thread";
 const GO_STANDARD: &str = "archive bufio bytes cmp compress container context crypto database debug embed encoding errors expvar \
     flag fmt go hash html image internal io iter log maps math mime net os path reflect regexp runtime slices sort strconv strings \
     sync syscall testing text time type unicode unique vendor weak";
@@ -43,6 +50,21 @@ pub fn is_infrastructure_file(path: &str) -> bool {
     let name = file_name(path);
     let is_listed = name.contains(".so") && lists(LIBRARIES, stem(name.strip_prefix("lib").unwrap_or(name)));
     is_listed || is_language_runtime(path) || FOLDERS.split_whitespace().any(|folder| path.contains(folder))
+}
+
+/// Whether the file with this name is the standard library of C or C++, or an allocator.
+#[must_use]
+pub fn is_c_runtime_file(name: &str) -> bool {
+    name.contains(".so") && lists(C_RUNTIME, stem(name.strip_prefix("lib").unwrap_or(name)))
+}
+
+/// Whether a function on the stack of a crash says something about the bug.
+#[must_use]
+pub fn is_own_function(name: &str) -> bool {
+    // Some programs, such as WiredTiger, begin their own names with underscores.
+    let is_reserved = C_RUNTIME_PREFIXES.split_whitespace().any(|prefix| name.starts_with(prefix));
+    let is_in_library_namespace = name.contains("::") && is_infrastructure_function(name);
+    !is_reserved && !is_in_library_namespace && !lists(C_RUNTIME_FUNCTIONS, name)
 }
 
 /// For C, C++ and Rust.

@@ -20,15 +20,19 @@ mod go_table;
 mod index_set;
 mod infrastructure;
 mod locks;
+mod source_names;
 mod unreached;
+mod unwind;
 
 pub use cache::{BuildId, CodeCache};
 pub use code_map::{CodeMap, Site, UnreadableCode};
 pub use coverage::{Coverage, FileCoverage, log_line_kind};
 pub use cpuid::{CPUID, find_cpuid};
 pub use index_set::IndexSet;
-pub use infrastructure::{is_infrastructure_file, is_language_runtime};
+pub use infrastructure::{is_c_runtime_file, is_infrastructure_file, is_language_runtime, is_own_function};
+pub use source_names::source_names;
 pub use unreached::UnreachedPart;
+pub use unwind::{Caller, FrameRegisters, UnwindTable};
 
 /// The mode of the processor, for the decoder.
 pub const BITNESS: u32 = 64;

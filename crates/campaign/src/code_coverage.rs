@@ -31,6 +31,9 @@ pub(crate) struct CoverageOverTime {
 pub struct CodeSummary {
     /// The programs and libraries of the servers, the one with the most reached blocks first.
     pub files: Vec<FileSummary>,
+    /// The programs of servers whose code can't be measured, such as `python3`. `files` may then only be what they use.
+    #[serde(default)]
+    pub unmeasured: Vec<String>,
     /// The number of different kinds of lines in their logs.
     pub log_kinds: usize,
     /// The largest first. Empty if the programs have no names of functions, or never ran on this machine.
@@ -71,7 +74,8 @@ impl CoverageOverTime {
             }
             files.sort_by_key(|file| std::cmp::Reverse(file.reached));
             let unreached = self.sum.unreached_parts(&code_cache(), MAX_LISTED_PARTS);
-            CodeSummary { files, log_kinds: self.sum.log_kinds.0.len(), unreached }
+            let unmeasured = self.sum.unmeasured.iter().map(|name| printable(name)).collect();
+            CodeSummary { files, unmeasured, log_kinds: self.sum.log_kinds.0.len(), unreached }
         })
     }
 
@@ -89,30 +93,47 @@ impl CoverageOverTime {
             let reached = if has_blocks { sum.reached_blocks() } else { sum.log_kinds.0.len() };
             values.push(Some(reached as u64));
         }
-        let name = if has_blocks { "Basic blocks that have run" } else { "Kinds of log lines so far" };
-        Curve {
-            name: name.into(),
-            unit: Unit::Count,
-            step_ns: (end_seconds * 1e9) as u64 / u64::from(CURVE_STEPS),
-            values,
-        }
+        let name = if has_blocks {
+            format!("Basic blocks that have run in {}", self.summary().file_names())
+        } else {
+            "Kinds of log lines so far".into()
+        };
+        Curve { name, unit: Unit::Count, step_ns: (end_seconds * 1e9) as u64 / u64::from(CURVE_STEPS), values }
     }
 }
 
 impl CodeSummary {
+    /// Whether the blocks are those of all servers under test. Only then does a flat curve say something about the search.
+    pub(crate) fn is_complete(&self) -> bool {
+        !self.files.is_empty() && self.unmeasured.is_empty()
+    }
+
+    pub(crate) fn file_names(&self) -> String {
+        let names = Vec::from_iter(self.files.iter().take(MAX_NAMED_FILES).map(|file| file.name.as_str())).join(", ");
+        if self.files.len() > MAX_NAMED_FILES { names + " and others" } else { names }
+    }
+
     /// `15,460 of 59,004 blocks of etcd; 179 kinds of log lines`.
     pub(crate) fn reached(&self) -> String {
         let describe = |file: &FileSummary| {
             format!("{} of {} blocks of {}", count(file.reached as u64), count(file.blocks as u64), file.name)
         };
         let mut parts = Vec::from_iter(self.files.iter().take(MAX_NAMED_FILES).map(describe));
+        if !self.unmeasured.is_empty() {
+            parts.insert(0, format!("not measured for the code that runs in {}", self.unmeasured.join(", ")));
+        }
         parts.push(format!("{} of log lines", counted(self.log_kinds, "kind")));
         parts.join("; ")
     }
 
     pub(crate) fn unreached(&self) -> Option<String> {
         let words = Vec::from_iter(self.unreached.iter().take(MAX_NAMED_PARTS).map(|part| part.word.as_str()));
-        (!words.is_empty())
-            .then(|| format!("functions with these words in their names, unless inlined: {}", words.join(", ")))
+        (!words.is_empty()).then(|| {
+            format!(
+                "functions of {} with these words in their names, unless inlined: {}",
+                self.file_names(),
+                words.join(", ")
+            )
+        })
     }
 }

@@ -7,7 +7,7 @@ use std::process::Command;
 use crate::OWN_SECRETS;
 
 /// What programs need to start: the user, the locale, and where runtimes find their files.
-const BASIC_VARIABLES: [&str; 22] = [
+const BASIC_VARIABLES: [&str; 23] = [
     "PATH",
     "HOME",
     "USER",
@@ -28,9 +28,13 @@ const BASIC_VARIABLES: [&str; 22] = [
     "CARGO_HOME",
     "RUSTUP_HOME",
     "RUST_BACKTRACE",
+    "RUST_LIB_BACKTRACE",
     "RUST_LOG",
     "LLVM_PROFILE_FILE",
 ];
+
+/// Defaults for servers. The signature of a Rust panic needs its stack, but capturing one for each ordinary error would be slow.
+pub const BACKTRACE_VARIABLES: [(&str, &str); 2] = [("RUST_BACKTRACE", "1"), ("RUST_LIB_BACKTRACE", "0")];
 
 /// What a shell or a terminal sets by itself. These differ between two commands of one user, and could change a run in virtual time.
 const SESSION_VARIABLES: [&str; 8] = ["_", "PWD", "OLDPWD", "SHLVL", "COLUMNS", "LINES", "WINDOWID", "GPG_TTY"];

@@ -26,7 +26,9 @@ mod run;
 mod secrets;
 mod tested_variables;
 
-pub use environment::{clean_environment, inherited_variables, named_variables, remove_own_secrets};
+pub use environment::{
+    BACKTRACE_VARIABLES, clean_environment, inherited_variables, named_variables, remove_own_secrets,
+};
 pub use guard::Guard;
 pub use limited::{LimitError, with_limits};
 pub use namespace::Namespace;

@@ -3,7 +3,7 @@
 use crate::error_line::{is_exit_notice, last_error, message_of};
 use crate::exit::Exit;
 use crate::normalize::{clean_line, clean_lines};
-use crate::trace::{Trace, find_traces};
+use crate::trace::{Trace, find_traces, native_location};
 
 const MAX_REPORT_LINES: usize = 100;
 /// The init of a node with several processes logs such a line after the last output of the one that has ended.
@@ -16,6 +16,8 @@ pub struct Crash {
     pub cause: String,
     /// Whether the cause is from a stack trace or a failed assertion.
     pub has_trace: bool,
+    /// Whether the cause ends with the names of functions.
+    has_frames: bool,
     /// The lines of the log from the beginning of this crash on.
     report: Vec<String>,
 }
@@ -28,7 +30,12 @@ impl Crash {
         let traces = find_traces(&lines);
         let report_from = |start: usize| lines[start..].iter().take(MAX_REPORT_LINES).cloned().collect();
         if let Some(trace) = fatal_trace(&traces, &lines, exit) {
-            return Self { cause: trace.to_string(), has_trace: true, report: report_from(trace.lines.start) };
+            return Self {
+                cause: trace.to_string(),
+                has_trace: true,
+                has_frames: trace.has_frames(),
+                report: report_from(trace.lines.start),
+            };
         }
         // The process has survived all traces, so only later lines can explain its end.
         let start = traces.last().map_or(0, |trace| trace.lines.end);
@@ -37,13 +44,23 @@ impl Crash {
             Some(index) => format!("{exit}: {}", message_of(&lines[index])),
             None => exit.to_string(),
         };
-        Self { cause, has_trace: false, report: error_line.map(report_from).unwrap_or_default() }
+        Self { cause, has_trace: false, has_frames: false, report: error_line.map(report_from).unwrap_or_default() }
+    }
+
+    /// Adds the functions that a tracer has found on the stack, the innermost first, unless the log has named some.
+    #[must_use]
+    pub fn with_native_frames(mut self, functions: &[String]) -> Self {
+        if !self.has_frames && !functions.is_empty() {
+            self.cause = format!("{} at {}", self.cause, clean_line(&native_location(functions)));
+            self.has_frames = true;
+        }
+        self
     }
 
     /// The cause without the names of functions, which say nothing about the kind of error: `AssertionError: full`.
     #[must_use]
     pub fn error(&self) -> &str {
-        let with_frames = self.cause.rsplit_once(" at ").filter(|_| self.has_trace);
+        let with_frames = self.cause.rsplit_once(" at ").filter(|_| self.has_frames);
         with_frames.map_or(&self.cause, |(error, _)| error)
     }
 

@@ -70,7 +70,7 @@ impl Severity {
     }
 }
 
-fn is_routine(line: &str) -> bool {
+pub(crate) fn is_routine(line: &str) -> bool {
     ROUTINE.is_match(line) && !ERROR_LEVEL.is_match(line)
 }
 

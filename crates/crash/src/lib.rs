@@ -24,3 +24,4 @@ pub use forking_server::last_exception_of_forking_server;
 pub use io_error::{mentions_closed_connection, mentions_io_error, mentions_timeout};
 pub use logged_error::{LoggedError, is_programming_error, is_tolerable_thread_exit};
 pub use normalize::normalize;
+pub use trace::lines_without_backtraces;

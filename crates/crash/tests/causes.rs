@@ -8,7 +8,7 @@ use rashomon_crash::{Crash, Exit, LoggedError, normalize};
 const ABORT: Exit = Signal(6);
 const SEGFAULT: Exit = Signal(11);
 const GO_INDEX: &str = "panic: runtime error: index out of range [_] with length _ at main.Store.add < main.handle";
-const RUST_INDEX: &str = "panic: index out of bounds: the len is _ but the index is _ at kv.rs";
+const RUST_INDEX: &str = "panic: index out of bounds: the len is _ but the index is _ at kv.rs:1";
 
 const CRASHES: &[(&str, Exit, &str)] = &[
     ("python-assert", Code(1), "AssertionError: the index is full at answer < serve"),
@@ -31,6 +31,8 @@ const CRASHES: &[(&str, Exit, &str)] = &[
     ),
     ("go-fatal", Code(2), "fatal error: sync: unlock of unlocked mutex at main.Store.add < main.handle"),
     ("go-log-fatal", Code(1), "exit status 1: the journal of _ is closed"),
+    ("go-error", Code(1), "open the store: the manifest has a wrong checksum at main.readTables < main.open"),
+    ("go-wrapped-error", Code(1), "open the store: table _: unexpected EOF at main.readTables < main.open"),
     ("go-log-panic", Code(2), "panic: key _ has the values [_] at main.Store.add < main.handle"),
     ("rust-panic", Code(101), RUST_INDEX),
     ("rust-join", Code(101), RUST_INDEX),

@@ -429,6 +429,9 @@ pub trait Definition {
     /// What the user should know before a run, such as ignored keys, as one line each.
     fn notices(&self) -> Vec<String>;
 
+    /// Whether the node runs something that the application only uses, such as its database.
+    fn is_dependency(&self, plan: &Plan, node: NodeId) -> bool;
+
     /// If this node may not be a server, but a job that exits by design: how to declare that.
     fn job_hint(&self, plan: &Plan, node: NodeId) -> Option<String>;
 

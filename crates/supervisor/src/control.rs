@@ -22,7 +22,7 @@ const MAX_RESPONSE_BYTES: usize = 1 << 16;
 
 /// A host: addresses, a clock, and the processes in one network namespace.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-pub struct HostId(pub(crate) u16);
+pub struct HostId(pub u16);
 
 impl HostId {
     /// The host of the first process.
@@ -106,6 +106,8 @@ pub struct Exit {
     pub origin: Origin,
     /// The time since it was created or last loaded a program.
     pub age: Duration,
+    /// If a signal such as SIGSEGV explains its end: its own functions on the stack at that time, the innermost first.
+    pub crash_frames: Vec<String>,
 }
 
 /// The requests that a process and its descendants have sent.

@@ -34,7 +34,7 @@ mod trace;
 mod wall_clock;
 
 pub use control::{Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, Responses, Traffic};
-pub use engine::supervise;
+pub use engine::{CrashSite, supervise};
 pub use isolation::{Core, PrivateFiles};
 pub use machine::Machine;
 pub use node_files::{NodeFiles, NodeMounts};

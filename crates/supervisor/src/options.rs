@@ -6,7 +6,7 @@ use rashomon_binary::{CodeCache, Coverage};
 use rashomon_core::{KernelBehavior, KernelBehaviors, Rng, Time};
 use serde::{Deserialize, Serialize};
 
-use crate::CodeSite;
+use crate::{CodeSite, HostId};
 
 /// With more than two, runtimes wake more threads and spin, which makes a run several times as expensive.
 const CORE_COUNTS: [u32; 8] = [2, 2, 2, 2, 2, 2, 2, 4];
@@ -41,6 +41,8 @@ pub struct Options {
     pub stops_at_all_calls: bool,
     /// If set, the run measures which [further blocks](crate::Report::coverage) it reaches.
     pub coverage: Option<Coverage>,
+    /// The hosts whose servers don't count for coverage, such as the database of an application.
+    pub dependencies: Vec<HostId>,
     /// Where the results of disassembling are kept.
     pub code_cache: CodeCache,
 }
@@ -66,6 +68,7 @@ impl Options {
             holds_in_code: false,
             stops_at_all_calls: false,
             coverage: None,
+            dependencies: Vec::new(),
             code_cache: CodeCache::default(),
         }
     }

@@ -74,6 +74,28 @@ fn a_swarm_lists_the_code_that_never_ran() {
 }
 
 #[test]
+fn the_coverage_of_a_database_is_not_that_of_its_application() {
+    if !cfg!(target_arch = "x86_64") || !has(&["python3"]) || !can_install("redis") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let description = folder.path().join("shop.toml");
+    let fields = "name = 'shop'\nport = 8000\nprotocol = 'http'\nworkloads = ['set']
+        http = { read = 'GET /{{ key }}', add = 'POST /{{ key }}' }
+        role = [{ name = 'cache', system = 'redis' }, { name = 'api', nodes = 1 }]
+        process = [{ role = 'api', command = ['python3', '-m', 'http.server'] }]";
+    fs::write(&description, fields).unwrap();
+    let swarm =
+        Run::in_virtual_time(&format!("{} --nemesis none --time-limit 1s --rate 10 --count 2", description.display()));
+    let page = fs::read_to_string(swarm.output.stdout.lines().find_map(|line| line.strip_prefix("report   ")).unwrap())
+        .unwrap();
+    for text in [&swarm.output.stdout, &page] {
+        assert!(text.contains("not measured for the code that runs in python"), "{}", swarm.output);
+        assert!(!text.contains("blocks of redis") && !text.contains("more runs add little"));
+    }
+}
+
+#[test]
 fn a_server_that_notices_breakpoints_runs_without_them_but_a_real_crash_counts() {
     let Some(server) = Server::build(&[]) else { return };
     for defect in ["checks-code", "checks-code-later"] {

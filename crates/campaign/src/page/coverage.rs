@@ -34,10 +34,14 @@ impl Page<'_> {
         let unreached = &coverage.summary().unreached;
         html! {
             (curve_figure(&coverage.curve(self.records.elapsed_seconds())))
-            p.note { "The top of the chart is what has run so far, not the whole program. If the curve has long been flat, more runs add little. Add workloads, safe settings or maintenance commands instead." }
+            @if coverage.summary().is_complete() {
+                p.note { "The top of the chart is what has run so far, not the whole program. If the curve has long been flat, more runs add little. Add workloads, safe settings or maintenance commands instead." }
+            } @else {
+                p.note { "The code of at least one server was not measured, so this curve does not show how well it was tested." }
+            }
             @if !unreached.is_empty() {
                 details {
-                    summary { "The largest parts that never ran, unless the compiler has inlined them" }
+                    summary { "The largest parts of " (coverage.summary().file_names()) " that never ran, unless the compiler has inlined them" }
                     div.scroll tabindex="0" {
                         table {
                             thead { tr { th { "Word in their names" } th { "Functions" } th { "Blocks" } th { "Largest function" } } }

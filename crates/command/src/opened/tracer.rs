@@ -40,6 +40,8 @@ pub enum TraceEvent {
     Accesses(FileAccess),
     /// It has created this process; `None` if it was killed meanwhile.
     Forked(Option<Pid>),
+    /// It is about to get this signal.
+    Signaled(c_int),
     /// It has ended with this status of waitpid(2).
     Exited(c_int),
 }
@@ -106,7 +108,10 @@ impl Tracer {
             }
             let signal = libc::WSTOPSIG(status);
             let (request, signal) = match status >> 16 {
-                0 => (libc::PTRACE_CONT, signal),
+                0 => {
+                    report(process, TraceEvent::Signaled(signal));
+                    (libc::PTRACE_CONT, signal)
+                }
                 // A pause: the thread stays stopped until SIGCONT.
                 libc::PTRACE_EVENT_STOP if signal != libc::SIGTRAP => (libc::PTRACE_LISTEN, 0),
                 libc::PTRACE_EVENT_EXEC => {

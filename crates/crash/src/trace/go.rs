@@ -103,8 +103,13 @@ fn stack(lines: &[String], start: usize) -> (Vec<Frame>, usize) {
 /// Parses `example.com/kv/store.(*Log).Append(0xc000012345)`.
 fn frame(call: &str) -> Option<Frame> {
     let (path, _arguments) = call.strip_suffix(')')?.rsplit_once('(')?;
+    Some(frame_of_path(path))
+}
+
+/// The same without the arguments.
+pub(super) fn frame_of_path(path: &str) -> Frame {
     let package = before(before(path, "/"), ".");
     let function = after_last(path, "/").replace("[...]", "").replace(['(', '*', ')'], "");
     let is_logger = starts_with_any(path, &LOGGERS) || function.ends_with(".Panicf");
-    Some(Frame { function, is_library: is_logger || STANDARD_PACKAGES.contains(&package) })
+    Frame { function, is_library: is_logger || STANDARD_PACKAGES.contains(&package) }
 }

@@ -3,6 +3,7 @@
 mod assertion;
 mod exception;
 mod go;
+mod go_error;
 mod python;
 mod rust;
 mod sanitizer;
@@ -10,11 +11,15 @@ mod sanitizer;
 use std::fmt;
 use std::ops::Range;
 
+pub use rust::lines_without_backtraces;
+
 use crate::exit::Exit;
 use crate::normalize::{normalize, truncated};
 
 /// One frame would merge all callers of a helper such as `must`. More than two would split a bug by the paths that lead to it.
 const MAX_FRAMES: usize = 2;
+/// In a stripped static program, the first frames may all be those of `abort`.
+const MAX_UNNAMED_FRAMES: usize = 6;
 const MAX_NAME_CHARS: usize = 60;
 /// The maximum number of lines between a message and its first frame.
 const MAX_HEADER_LINES: usize = 30;
@@ -22,7 +27,7 @@ const MAX_HEADER_LINES: usize = 30;
 /// Returns the trace that it recognizes by the line with this index. The trace includes that line.
 type Parser = fn(&[String], usize) -> Option<Trace>;
 
-const PARSERS: [Parser; 9] = [
+const PARSERS: [Parser; 10] = [
     go::parse_panic,
     go::parse_recovered,
     go::parse_race,
@@ -32,6 +37,7 @@ const PARSERS: [Parser; 9] = [
     exception::parse,
     sanitizer::parse,
     assertion::parse,
+    go_error::parse,
 ];
 
 pub(crate) struct Trace {
@@ -97,6 +103,10 @@ impl Trace {
         }
     }
 
+    pub(crate) fn has_frames(&self) -> bool {
+        !self.frames.is_empty()
+    }
+
     /// The innermost functions of the program itself, or else of its libraries.
     fn top_functions(&self) -> Vec<&str> {
         let has_own_frames = self.frames.iter().any(|frame| !frame.is_library);
@@ -120,11 +130,20 @@ impl fmt::Display for Trace {
         if !self.message.is_empty() {
             write!(f, ": {}", normalize(&self.message))?;
         }
-        if !self.frames.is_empty() {
+        if self.has_frames() {
             write!(f, " at {}", self.top_functions().join(" < "))?;
         }
         Ok(())
     }
+}
+
+/// The top of a native stack: `rotate_log < serve`. A function without a name is like `server+0x11a9`.
+pub(crate) fn native_location(functions: &[String]) -> String {
+    let mut functions = Vec::from_iter(functions.iter().map(|function| truncated(function, MAX_NAME_CHARS)));
+    functions.dedup();
+    let is_stripped = functions.iter().take(MAX_FRAMES).all(|function| function.contains("+0x"));
+    functions.truncate(if is_stripped { MAX_UNNAMED_FRAMES } else { MAX_FRAMES });
+    functions.join(" < ")
 }
 
 fn is_exception_type(word: &str) -> bool {

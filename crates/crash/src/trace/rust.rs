@@ -3,6 +3,7 @@
 use super::{Fatality, Frame, Trace, after_last, before, end_of_block, find_nearby, is_indented, starts_with_any};
 use crate::exit::Exit;
 
+const BACKTRACE_HEADER: &str = "stack backtrace:";
 const EXITS: &[Exit] = &[Exit::Code(101), Exit::ABORT];
 const LIBRARIES: [&str; 6] = ["std::", "core::", "alloc::", "tokio::", "rust_begin_unwind", "__"];
 /// Parts of the messages of panics that an earlier panic has caused.
@@ -18,19 +19,35 @@ const CONSEQUENCES: [&str; 6] = [
 pub(super) fn parse(lines: &[String], start: usize) -> Option<Trace> {
     let location = panic_location(&lines[start])?;
     let message = lines.get(start + 1)?;
-    let next = find_nearby(lines, start, |line| line == "stack backtrace:" || panic_location(line).is_some());
+    let next = find_nearby(lines, start, |line| line == BACKTRACE_HEADER || panic_location(line).is_some());
     let backtrace = next.filter(|index| panic_location(&lines[*index]).is_none());
     let body = backtrace.unwrap_or(start + 1) + 1;
-    let end = end_of_block(lines, body, |line| is_indented(line) || line.starts_with("note: "));
+    let end = end_of_block(lines, body, continues_panic);
     let mut frames: Vec<Frame> = lines[body..end].iter().filter_map(|line| frame(line)).collect();
     if frames.iter().all(|frame| frame.is_library) {
-        let file = before(after_last(location, "/"), ":");
-        frames = vec![Frame::new(file, &[])];
+        // In a stripped program, only the line separates two calls of `unwrap` in one file.
+        let file_and_line = Vec::from_iter(after_last(location, "/").split(':').take(2)).join(":");
+        frames = vec![Frame::new(&file_and_line, &[])];
     }
     let mut trace =
         Trace::new(start..end, &format!("panic: {}", message.replace('`', "")), frames, Fatality::With(EXITS));
     trace.is_consequence = CONSEQUENCES.iter().any(|text| message.contains(text));
     Some(trace)
+}
+
+/// The lines of a log without Rust backtraces, which would push the message of a panic out of a short excerpt.
+#[must_use]
+pub fn lines_without_backtraces(log: &str) -> Vec<&str> {
+    let mut is_in_backtrace = false;
+    let is_kept = |line: &&str| {
+        is_in_backtrace = *line == BACKTRACE_HEADER || (is_in_backtrace && continues_panic(line));
+        !is_in_backtrace
+    };
+    log.lines().filter(is_kept).collect()
+}
+
+fn continues_panic(line: &str) -> bool {
+    is_indented(line) || line.starts_with("note: ")
 }
 
 /// Parses `thread 'main' panicked at src/main.rs:4:5:`.

@@ -31,6 +31,12 @@ impl DescribedSystem {
         self.services().find(|service| service.role == role.name && !service.is_job)
     }
 
+    /// Whether the node runs a published image, next to services that the user builds.
+    pub(super) fn is_third_party_service(&self, plan: &Plan, node: NodeId) -> bool {
+        let has_application = self.services().any(|service| service.is_built && !service.is_job);
+        has_application && self.service_of(plan, node).is_some_and(|service| !service.is_built)
+    }
+
     /// For each service that is a node but may be a job: how to declare that.
     pub fn job_hints(&self) -> impl Iterator<Item = String> {
         self.services().filter_map(|service| self.job_hint_for(service))

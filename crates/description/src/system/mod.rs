@@ -394,6 +394,12 @@ impl Definition for DescribedSystem {
         self.description.compose_summary()
     }
 
+    fn is_dependency(&self, plan: &Plan, node: NodeId) -> bool {
+        let is_built_in = self.role_of(plan, node).is_some_and(|role| role.system.is_some());
+        let has_application = self.description.roles.iter().any(|role| role.system.is_none());
+        (is_built_in && has_application) || self.is_third_party_service(plan, node)
+    }
+
     fn job_hint(&self, plan: &Plan, node: NodeId) -> Option<String> {
         self.job_hint_for(self.service_of(plan, node)?)
     }

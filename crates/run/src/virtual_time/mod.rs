@@ -30,7 +30,7 @@ use rashomon_binary::{CodeCache, Coverage};
 use rashomon_command::{OpenedFiles, OpenedPath, observe_children};
 use rashomon_core::{HoldSites, NodeId, Time};
 use rashomon_plan::{ClockStart, Plan};
-use rashomon_supervisor::{Branch, Ending, HeldThread, Options, Report, RunHash, Trace};
+use rashomon_supervisor::{Branch, Ending, HeldThread, HostId, Options, Report, RunHash, Trace};
 
 use crate::phases::{ObservedRun, UncheckedRun};
 use crate::process::{ChildRuns, command_with_input};
@@ -199,8 +199,18 @@ fn remove_run_files(folder: &RunFolder) {
     let _ = no_links::remove_file(&folder.path().join(holds::HOLDS_FILE));
 }
 
+/// The coverage of a dependency says nothing about how well the application was tested.
+fn is_dependency(plan: &Plan, node: NodeId) -> bool {
+    plan.system.abilities().definition.is_some_and(|definition| definition.is_dependency(plan, node))
+}
+
+/// The sandbox creates the hosts of the nodes first, so they have the same numbers.
+fn hosts_of_dependencies(plan: &Plan) -> Vec<HostId> {
+    NodeId::all(plan.nodes).filter(|node| is_dependency(plan, *node)).map(|node| HostId(node.0)).collect()
+}
+
 fn add_logs(coverage: &mut Coverage, plan: &Plan, folder: &RunFolder) {
-    for node in NodeId::all(plan.nodes) {
+    for node in NodeId::all(plan.nodes).filter(|node| !is_dependency(plan, *node)) {
         let mut log = Vec::new();
         let file = no_links::open_file(&folder.nodes().join(node.to_string()).join("node.log"));
         if file.and_then(|file| file.take(MAX_LOG_BYTES).read_to_end(&mut log)).is_ok() {
@@ -251,6 +261,7 @@ fn supervisor_command(children: &ChildRuns, plan: &Plan, options: &RunOptions, f
             holds_in_code: !options.skips_holds_in_code && hold_sites.iter().any(|sites| sites.are_in_code()),
             stops_at_all_calls: hold_sites.contains(&HoldSites::Call),
             coverage: options.coverage.as_deref().cloned(),
+            dependencies: hosts_of_dependencies(plan),
             ..Options::new(plan.seed)
         },
         has_images: !plan.images().is_empty(),

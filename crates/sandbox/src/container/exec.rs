@@ -85,7 +85,13 @@ impl Container {
         let _ = fchown(io::stdout(), Some(self.user.owner.user), None);
         self.user.switch_to().map_err(SandboxError::io(format!("become the user {}", self.user.owner.user)))?;
         let (program, args) = argv.split_first().map_or(("", argv), |(program, args)| (program, args));
-        let error = Command::new(program).args(args).env_clear().envs(&self.environment).envs(environment).exec();
+        let error = Command::new(program)
+            .args(args)
+            .env_clear()
+            .envs(rashomon_command::BACKTRACE_VARIABLES)
+            .envs(&self.environment)
+            .envs(environment)
+            .exec();
         Err(SandboxError::NotRunnable { program: program.into(), error: self.explain(program, error) })
     }
 

@@ -161,7 +161,7 @@ impl Shared {
             self.lock().server_failed_at = Some(Instant::now());
         }
         let facts = ExitFacts { has_served, replacement, ..self.facts_of_process(exit) };
-        self.excuse_or_report(&facts, (!is_first).then_some(exit.name.as_str()), status);
+        self.excuse_or_report(&facts, (!is_first).then_some(exit.name.as_str()), status, &exit.crash_frames);
         if is_restarted {
             let description = format!("process {} was restarted, as `restart` says", exit.name);
             self.excuses.record(NodeEventKind::Restart, self.node, &description);
@@ -184,7 +184,7 @@ impl Shared {
 
     /// All processes have ended, and none of them explains that.
     pub(super) fn check_end(&self, first_status: ExitStatus) {
-        self.excuse_or_report(&self.facts_of_node(first_status), None, first_status);
+        self.excuse_or_report(&self.facts_of_node(first_status), None, first_status, &[]);
     }
 
     /// Without a tracer, only the log shows that our init has restarted a process, and not when.
@@ -301,14 +301,14 @@ impl Shared {
         self.disk.get().map_or(0, NodeDisk::affected_requests)
     }
 
-    fn excuse_or_report(&self, facts: &ExitFacts, process: Option<&str>, status: ExitStatus) {
+    fn excuse_or_report(&self, facts: &ExitFacts, process: Option<&str>, status: ExitStatus, frames: &[String]) {
         let excuse = self.excuses.find(facts);
         // Otherwise two processes that keep exiting would excuse each other.
         if excuse.is_none() || facts.replacement.is_none() {
             self.excuses.set(self.node, Cause::Exited, true);
             self.excuses.set(self.node, Cause::Exited, false);
         }
-        let Some(excuse) = excuse else { return self.report(process, status) };
+        let Some(excuse) = excuse else { return self.report(process, status, frames) };
 
         // A new process would find the same damaged file.
         let needs_restart = facts.replacement.is_none() || excuse.cause == Cause::DamagedFile;
@@ -344,13 +344,13 @@ impl Shared {
         end.split_off(end.rfind(&mark).unwrap_or(0))
     }
 
-    fn report(&self, process: Option<&str>, status: ExitStatus) {
+    fn report(&self, process: Option<&str>, status: ExitStatus, frames: &[String]) {
         let is_machine_full = self.space.was_just_full(&self.writable_folders());
         self.lock().server_failed_at = Some(Instant::now());
         let incarnation = self.lock().number;
         let log = self.log_path();
         let last_lines = last_lines(&log);
-        let crash = self.logged_crash(status);
+        let crash = self.logged_crash(status).with_native_frames(frames);
         let process = process.map(Into::into);
         let exit =
             UnexpectedExit { node: self.node, incarnation, process, status, crash, log, last_lines, is_machine_full };

@@ -11,6 +11,7 @@ use nix::unistd::Pid;
 use rashomon_command::Tracer;
 use rashomon_supervisor::Exit;
 
+use super::exit::exit_code;
 use super::process_table::ThreadStatus;
 use super::tracer::{Event, report_events};
 use super::{NodeCommand, NodeDisk, Shared};
@@ -41,6 +42,7 @@ impl Shared {
         };
         let mut first_status = ExitStatus::default();
         let mut is_handled = false;
+        let mut last_crash = None;
         std::thread::scope(|scope| {
             let (_running, ended) = channel::<()>();
             let (_watching_space, space_ended) = channel::<()>();
@@ -64,6 +66,7 @@ impl Shared {
                     if !self.is_exit_expected.load(Ordering::SeqCst) {
                         listeners.complete(&mut exit);
                     }
+                    share_crash_frames(&mut exit, &mut last_crash);
                     is_handled |= self.check_exit(&exit, tracer.first, command);
                 }
             });
@@ -79,6 +82,21 @@ impl Shared {
             self.check_end(first_status);
         }
         first_status
+    }
+}
+
+/// A wrapper such as a shell passes on the signal of its child. That is one crash, so both get the frames of the child.
+fn share_crash_frames(exit: &mut Exit, last_crash: &mut Option<Exit>) {
+    let code = |exit: &Exit| exit_code(ExitStatus::from_raw(exit.status));
+    // A server that forks may crash by itself, long after one of its children.
+    let may_be_wrapper = !exit.has_accepted || exit.crash_frames.is_empty();
+    if let Some(child) =
+        last_crash.take_if(|child| may_be_wrapper && child.parent == exit.process && code(child) == code(exit))
+    {
+        exit.crash_frames = child.crash_frames;
+    }
+    if !exit.crash_frames.is_empty() {
+        *last_crash = Some(exit.clone());
     }
 }
 

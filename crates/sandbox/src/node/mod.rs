@@ -344,6 +344,8 @@ impl Shared {
         if command.inherits_environment {
             process.envs(rashomon_command::inherited_variables());
         }
+        // Signatures must not depend on the shell of the user. Only the description can change these.
+        process.envs(rashomon_command::BACKTRACE_VARIABLES);
         process.envs(command.env.iter().map(|(name, value)| (name, value)));
         Ok(process)
     }
@@ -422,7 +424,7 @@ pub fn last_lines(log: &Path) -> Vec<String> {
 fn read_last_lines(path: &Path, count: usize) -> Vec<String> {
     const ENOUGH_BYTES: u64 = 16 * 1024;
     let text = read_end(path, ENOUGH_BYTES);
-    let lines: Vec<&str> = text.lines().collect();
+    let lines = rashomon_crash::lines_without_backtraces(&text);
     lines[lines.len().saturating_sub(count)..].iter().map(ToString::to_string).collect()
 }
 

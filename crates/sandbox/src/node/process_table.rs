@@ -5,7 +5,7 @@ use std::fs;
 use std::time::Instant;
 
 use nix::unistd::Pid;
-use rashomon_supervisor::{Exit, Origin};
+use rashomon_supervisor::{CrashSite, Exit, Origin};
 
 #[derive(Default)]
 pub(super) struct ProcessTable {
@@ -19,6 +19,7 @@ struct Process {
     started_at: Instant,
     has_accepted: bool,
     origin: Origin,
+    crash_site: CrashSite,
 }
 
 /// Fields of `/proc/THREAD/status`.
@@ -50,7 +51,10 @@ impl ProcessTable {
         if status.process == thread {
             let parent = self.processes.get(&status.parent);
             let origin = parent.map(|parent| parent.origin.of_child(parent.has_accepted)).unwrap_or_default();
-            self.processes.insert(thread, Process { started_at: Instant::now(), has_accepted: false, origin });
+            self.processes.insert(
+                thread,
+                Process { started_at: Instant::now(), has_accepted: false, origin, crash_site: CrashSite::default() },
+            );
         }
     }
 
@@ -68,12 +72,20 @@ impl ProcessTable {
         }
     }
 
+    pub(super) fn note_signal(&mut self, thread: Pid, signal: i32) {
+        if let Some(process) = self.threads.get(&thread).and_then(|id| self.processes.get_mut(id)) {
+            process.crash_site.note_signal(thread, signal);
+        }
+    }
+
     /// Removes a thread that has ended with this status of waitpid(2). Returns an exit if that is the end of its process.
     pub(super) fn remove(&mut self, thread: Pid, status: i32, identity: Option<ThreadStatus>) -> Option<Exit> {
         self.threads.remove(&thread);
-        let Process { started_at, has_accepted, origin } = self.processes.remove(&thread)?;
+        let Process { started_at, has_accepted, origin, crash_site } = self.processes.remove(&thread)?;
         let age = started_at.elapsed();
-        let mut exit = Exit { process: thread.as_raw(), status, has_accepted, origin, age, ..Exit::default() };
+        let crash_frames = crash_site.frames(status);
+        let mut exit =
+            Exit { process: thread.as_raw(), status, has_accepted, origin, age, crash_frames, ..Exit::default() };
         if let Some(ThreadStatus { name, parent, .. }) = identity {
             exit.name = name;
             exit.parent = parent.as_raw();

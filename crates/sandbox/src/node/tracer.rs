@@ -80,6 +80,7 @@ pub(super) fn report_events(tracer: &Tracer, mut report: impl FnMut(Event)) {
         TraceEvent::Calls(number, _) if SYNC_CALLS.contains(&number) => report(Event::SyncsAll),
         TraceEvent::Calls(number, _) if ACCEPT_CALLS.contains(&number) => table.note_accept(thread),
         TraceEvent::Calls(..) => {}
+        TraceEvent::Signaled(signal) => table.note_signal(thread, signal),
         TraceEvent::Accesses(access) => report(Event::Accesses(access)),
     });
 }

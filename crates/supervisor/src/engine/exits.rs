@@ -116,6 +116,7 @@ impl Supervisor {
             accepting_parent: accepting_parent.map(|parent| parent.name.clone()),
             has_accepted: process.has_accepted,
             origin: process.origin,
+            crash_frames: process.crash_site.frames(status),
             age: Duration::from_micros(self.clock.now().micros_since(process.started_at)),
         };
         self.exits.entry(process.ancestor).or_default().push_back(exit);

@@ -28,6 +28,8 @@ mod stops;
 mod threads;
 mod watchdog;
 
+pub use code::CrashSite;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::process::Command;

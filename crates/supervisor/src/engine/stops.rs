@@ -175,7 +175,12 @@ impl Supervisor {
                 // Without job control, these would stop the process forever. SIGSTOP of other processes never gets
                 // here.
                 Stop::Signal(libc::SIGSTOP | libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU) => {}
-                Stop::Signal(signal) => pending_signal = Some(signal),
+                Stop::Signal(signal) => {
+                    if let Some(process) = self.processes.get_mut(&process) {
+                        process.crash_site.note_signal(id, signal);
+                    }
+                    pending_signal = Some(signal);
+                }
                 Stop::CallBoundary => {}
             }
         }

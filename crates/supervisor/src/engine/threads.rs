@@ -12,7 +12,7 @@ use rashomon_core::Time;
 
 use super::Supervisor;
 use super::calls::{Call, CoreSet, Wait, errno_of};
-use super::code::{LoadedCode, ProcessTraps};
+use super::code::{CrashSite, LoadedCode, ProcessTraps};
 use super::spin::SpinState;
 use super::stops::Watch;
 use crate::sys::Tracee;
@@ -46,6 +46,7 @@ pub(super) struct Process {
     pub(super) is_server: bool,
     /// Its code that can have probes.
     pub(super) code: Rc<Vec<LoadedCode>>,
+    pub(super) crash_site: CrashSite,
 }
 
 pub(super) struct Thread {
@@ -99,6 +100,7 @@ impl Process {
             traps: ProcessTraps::default(),
             is_server: false,
             code: Rc::default(),
+            crash_site: CrashSite::default(),
         })
     }
 }

@@ -28,7 +28,7 @@ pub(crate) struct Registers {
     r14: u64,
     r13: u64,
     r12: u64,
-    rbp: u64,
+    pub(crate) rbp: u64,
     pub(crate) rbx: u64,
     r11: u64,
     r10: u64,

@@ -44,7 +44,8 @@ impl Definition {
     /// An image that a project builds may have any name, so its port must confirm it.
     fn named_product(&self) -> Option<&'static Product> {
         let image = self.image_words();
-        let has_image = |product: &&Product| !self.is_built && image.iter().any(|word| has_word(product.words, word));
+        let has_image =
+            |product: &&Product| !self.service.is_built && image.iter().any(|word| has_word(product.words, word));
         let has_port = |product: &&Product| self.ports.is_empty() || self.ports.contains(&product.port);
         let by_image = PRODUCTS.iter().find(has_image);
         by_image.or_else(|| PRODUCTS.iter().filter(has_port).find(|product| self.is_named(product.words)))
@@ -187,7 +188,7 @@ impl ComposeFile {
                 let product = PRODUCTS.iter().find(|product| product.port == *port && !COMMON_PORTS.contains(port));
                 let protocol = product.map(|product| product.protocol).or(HTTP_PORTS.contains(port).then_some("http"));
                 // The only port of another project's image may be that of its console.
-                let is_known = first.is_built || first.is_named(PROXY_WORDS) || product.is_some();
+                let is_known = first.service.is_built || first.is_named(PROXY_WORDS) || product.is_some();
                 let is_certain = is_main && listed.len() == 1 && is_known && !CONSOLE_PORTS.contains(port);
                 targets.extend(target(&ports, &servers, protocol, is_certain));
             }
@@ -246,8 +247,8 @@ fn is_behind(group: &[&Definition], user: &[&Definition]) -> bool {
     match group[0].named_product().or_else(by_port) {
         Some(product) if user[0].named_product().is_some() => COORDINATOR_PORTS.contains(&product.port),
         // An application beside a cluster may only be a demo.
-        Some(_) => user[0].is_built && group.len() == 1,
-        None => group[0].is_built && user[0].is_named(PROXY_WORDS),
+        Some(_) => user[0].service.is_built && group.len() == 1,
+        None => group[0].service.is_built && user[0].is_named(PROXY_WORDS),
     }
 }
 

@@ -93,6 +93,8 @@ pub(crate) struct Service {
     pub(crate) process: usize,
     /// Whether it runs once and exits.
     pub(crate) is_job: bool,
+    /// Whether the user builds its image.
+    pub(crate) is_built: bool,
     /// The fixed address of its only node.
     pub(crate) address: Option<Ipv4Addr>,
     /// Names that only resolve in its containers.

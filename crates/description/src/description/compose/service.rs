@@ -34,8 +34,6 @@ pub(super) struct Definition {
     pub(super) unsupported: Vec<Unsupported>,
     /// Its `image` with the default values of variables; empty if it only has `build`.
     pub(super) image_name: String,
-    /// Whether the project builds its image.
-    pub(super) is_built: bool,
     /// The configs whose content is in the compose file.
     pub(super) files: Vec<File>,
 }
@@ -95,14 +93,13 @@ impl Project<'_> {
             is_job: entry.get("deploy").get("mode").string().is_some_and(|mode| mode.ends_with("-job")),
             groups: entry.get("group_add").strings(),
             has_open_input: [entry.get("stdin_open"), entry.get("tty")].iter().any(Entry::is_true),
+            is_built: !entry.get("build").value.is_null() || process.image.as_deref().is_some_and(is_host_path),
             ..Service::default()
         };
         let ports = ports.iter().filter_map(port).collect();
-        let is_built = !entry.get("build").value.is_null() || process.image.as_deref().is_some_and(is_host_path);
         let image_name =
             entry.get("image").text().map(|text| entry.document.variables.borrow().preview(&text)).unwrap_or_default();
-        let mut definition =
-            Definition { service, process, replicas, ports, image_name, is_built, ..Definition::default() };
+        let mut definition = Definition { service, process, replicas, ports, image_name, ..Definition::default() };
         definition.service.names.iter().for_each(|name| check_name(name, entry));
         self.add_networks(entry, &mut definition);
         self.add_volumes(entry, &mut definition);

@@ -63,7 +63,7 @@ impl Definition {
     /// Whether it gets no file of the project, which could configure it.
     pub(super) fn has_default_configuration(&self) -> bool {
         let has_host_path = self.mounts.iter().any(|mount| mount.is_in(Path::new("/")));
-        !self.is_built && !has_host_path && self.process.volumes.is_empty()
+        !self.service.is_built && !has_host_path && self.process.volumes.is_empty()
     }
 
     fn uses(&self, volume: &Path) -> bool {

@@ -1,12 +1,15 @@
 //! The machine code of unmodified programs: where it comes from, [`traps`] and [`probes`] in it, and [`stepping`] through it.
 
+mod crash_site;
 mod loading;
 mod mappings;
 mod probes;
 mod programs;
+mod stack;
 mod stepping;
 mod traps;
 
+pub use crash_site::CrashSite;
 pub(super) use loading::{CODE_PROTECTION, LIBRARY_FLAGS, maps_code};
 pub(super) use mappings::site_at;
 pub(super) use programs::{FileIndex, FileSite, LoadedCode, Programs};

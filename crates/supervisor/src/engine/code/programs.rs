@@ -29,6 +29,8 @@ pub(in crate::engine) struct Programs {
     pub(in crate::engine) server_names: BTreeSet<String>,
     /// See [`Report::unreadable_code`](crate::Report::unreadable_code).
     pub(in crate::engine) unreadable: BTreeSet<String>,
+    /// See [`Coverage::unmeasured`].
+    unmeasured: BTreeSet<String>,
     /// See [`Report::has_probes`](crate::Report::has_probes).
     pub(in crate::engine) has_probes: bool,
 }
@@ -96,7 +98,7 @@ impl Programs {
             is_server: file.is_server,
             reached: file.first_reached_in_run.clone(),
         };
-        let mut sum = Coverage::default();
+        let mut sum = Coverage { unmeasured: self.unmeasured.clone(), ..Coverage::default() };
         // One build may have several names.
         for file in &self.files {
             sum.add(&Coverage { files: [(file.id.clone(), of_file(file))].into(), ..Coverage::default() });
@@ -108,15 +110,20 @@ impl Programs {
 impl Supervisor {
     /// Only servers are held in their code, and only their coverage is shown. Shells and other tools open no port.
     pub(in crate::engine) fn note_server(&mut self, id: Pid) {
+        let is_dependency = self.is_dependency(id);
         let Some(process) = self.processes.get_mut(&id).filter(|process| !process.is_server) else { return };
         process.is_server = true;
         for code in process.code.iter() {
-            self.programs.files[code.file.0].is_server = true;
+            self.programs.files[code.file.0].is_server |= !is_dependency;
         }
         if self.threads.get(&id).is_some_and(|thread| thread.host != HostId::FIRST) {
             self.programs.server_names.insert(process.name.clone());
         }
         self.note_code(id, &(0..u64::MAX));
+    }
+
+    fn is_dependency(&self, id: Pid) -> bool {
+        self.threads.get(&id).is_some_and(|thread| self.options.dependencies.contains(&thread.host))
     }
 
     /// Sets the probes in the code that a process has at these addresses.
@@ -134,6 +141,7 @@ impl Supervisor {
         if !is_measured && !allows_holds {
             return;
         }
+        let is_under_test = is_server && is_measured && !self.is_dependency(id);
         for mapping in CodeMapping::all_of(id).into_iter().filter(|mapping| mapping.overlaps(addresses)) {
             let is_library = mapping.path != program;
             let path = mapping.path.to_string_lossy();
@@ -142,11 +150,14 @@ impl Supervisor {
             }
             match self.program_file(id, &mapping) {
                 Ok(file) => {
-                    self.programs.files[file.0].is_server |= is_server && is_measured;
+                    self.programs.files[file.0].is_server |= is_under_test;
                     self.add_code(id, LoadedCode { mapping, file, is_library, allows_holds }, is_measured);
                 }
                 Err(reason) if is_server => {
-                    _ = self.programs.unreadable.insert(format!("{} {reason}", mapping.file_name()))
+                    self.programs.unreadable.insert(format!("{} {reason}", mapping.file_name()));
+                    if is_under_test && !is_library {
+                        self.programs.unmeasured.insert(mapping.file_name());
+                    }
                 }
                 Err(_) => {}
             }

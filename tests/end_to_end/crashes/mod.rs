@@ -1,0 +1,95 @@
+//! The signatures of native programs that crash.
+#![cfg(target_arch = "x86_64")]
+
+use std::fs;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::rashomon::{Run, can_build_sandboxes, has};
+
+const PANIC: &str = r#"
+use std::io::{Read, Write};
+fn rotate_log() { panic!("the log is full") }
+fn main() {
+    let listener = std::net::TcpListener::bind("0.0.0.0:8000").unwrap();
+    for mut connection in listener.incoming().flatten() {
+        let mut request = [0; 1024];
+        let _ = connection.read(&mut request);
+        if request.starts_with(b"POST") { rotate_log() }
+        let _ = connection.write(b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\n[]");
+    }
+}
+"#;
+
+struct Program(TempDir);
+
+impl Program {
+    fn build(command: &str) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("crash.c"), include_str!("crash.c")).unwrap();
+        fs::write(folder.path().join("crash.rs"), PANIC).unwrap();
+        assert!(Command::new("sh").args(["-c", command]).current_dir(&folder).status().unwrap().success());
+        Self(folder)
+    }
+
+    /// The signatures of all crashes in one run. A shell wraps the program, and passes on its exit status.
+    fn crashes(&self, bug: &str, options: &str) -> Vec<String> {
+        let description = self.0.path().join("crash.toml");
+        let fields = format!(
+            r#"
+            name = "crash"
+            nodes = 1
+            port = 8000
+            ready_s = 3
+            command = ["sh", "-c", "$0 {bug}; exit $?", "./crash"]
+            protocol = "http"
+            workloads = ["set"]
+            http = {{ read = "GET /{{{{ key }}}}", add = "POST /{{{{ key }}}}" }}
+            "#
+        );
+        fs::write(&description, fields).unwrap();
+        let run = Run::of(&format!("{} --nemesis none --time-limit 1s --seed 1 {options}", description.display()));
+        run.output.expect_code(1);
+        let verdict = run.verdict();
+        let signatures = verdict["failures"].as_array().unwrap().iter().map(|it| it["signature"].as_str().unwrap());
+        signatures.filter_map(|signature| signature.strip_prefix("crash: ")).map(Into::into).collect()
+    }
+}
+
+#[test]
+fn a_silent_crash_has_the_top_frames_of_the_program() {
+    if !has(&["cc"]) {
+        return;
+    }
+    for flags in ["-O0", "-O2 -g"] {
+        let program = Program::build(&format!("cc -pthread {flags} -o crash crash.c"));
+        for (bug, expected) in [
+            ("write", "SIGSEGV at rotate_log < serve"),
+            ("library", "SIGSEGV at render_list < serve"),
+            ("call", "SIGSEGV at call_hook < serve"),
+            ("abort", "SIGABRT at give_up < serve"),
+            ("handler", "SIGABRT at rotate_log < serve"),
+        ] {
+            assert_eq!(program.crashes(bug, "--simulate"), [expected], "{flags}");
+        }
+    }
+}
+
+#[test]
+fn crashes_of_a_stripped_program_differ_and_are_the_same_in_real_time() {
+    if !has(&["cc"]) || !can_build_sandboxes() {
+        return;
+    }
+    let program = Program::build("cc -pthread -O2 -s -o crash crash.c");
+    let crashes = program.crashes("write", "--simulate");
+    assert!(crashes[0].starts_with("SIGSEGV at crash+0x"), "{crashes:?}");
+    assert_ne!(program.crashes("library", "--simulate"), crashes);
+    assert_eq!(program.crashes("write", ""), crashes);
+}
+
+#[test]
+fn a_rust_panic_has_frames_by_default() {
+    let crashes = Program::build("rustc crash.rs").crashes("", "--simulate");
+    assert_eq!(crashes, ["panic: the log is full at crash::rotate_log < crash::main"]);
+}
