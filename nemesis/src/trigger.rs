@@ -45,11 +45,16 @@ pub enum Event {
     /// The node has just sent bytes to a client.
     AfterResponse,
     /// One thread of the node is held, and has been for some time: `hold:lock`, or with its seed `hold:lock#7`.
+    /// Shrinking appends `@FUNCTION+PLACE`.
     Hold {
         /// The kind of place.
         sites: HoldSites,
         /// It chooses the place and the duration. In a schedule, each fault has its own.
         seed: Option<u32>,
+        /// See [`HoldOptions::place`].
+        place: Option<u32>,
+        /// See [`HoldOptions::function`].
+        function: Option<u32>,
     },
 }
 
@@ -61,6 +66,18 @@ pub enum Event {
 pub struct UnknownEvent(String);
 
 impl Event {
+    /// A hold at any place of this kind.
+    #[must_use]
+    pub fn any_hold(sites: HoldSites) -> Self {
+        Self::Hold { sites, seed: None, place: None, function: None }
+    }
+
+    /// The reverse of [`Self::hold_options`]. The duration follows from the seed.
+    #[must_use]
+    pub fn of_hold(HoldOptions { sites, seed, place, function, .. }: HoldOptions) -> Self {
+        Self::Hold { sites, seed: Some(seed), place, function }
+    }
+
     /// Whether only the supervisor of a run in virtual time sees it.
     #[must_use]
     pub fn needs_virtual_time(&self) -> bool {
@@ -71,7 +88,9 @@ impl Event {
     #[must_use]
     pub fn with_choices(&self, rng: &mut Rng) -> Self {
         match *self {
-            Self::Hold { sites, seed: None } => Self::Hold { sites, seed: Some(rng.next_u64() as u32) },
+            Self::Hold { sites, seed: None, place, function } => {
+                Self::Hold { sites, seed: Some(rng.next_u64() as u32), place, function }
+            }
             _ => self.clone(),
         }
     }
@@ -79,16 +98,17 @@ impl Event {
     /// `None` if it is no hold.
     #[must_use]
     pub fn hold_options(&self) -> Option<HoldOptions> {
-        let Self::Hold { sites, seed } = *self else { return None };
+        let Self::Hold { sites, seed, place, function } = *self else { return None };
         let seed = seed.unwrap_or_default();
         let durations = if sites == HoldSites::File { FILE_HOLD_DURATIONS_US } else { HOLD_DURATIONS_US };
-        Some(HoldOptions { sites, max_us: Rng::from_seed(seed.into()).pick(&durations), seed, place: None })
+        Some(HoldOptions { sites, max_us: Rng::from_seed(seed.into()).pick(&durations), seed, place, function })
     }
 
     fn parse_hold(text: &str) -> Option<Self> {
-        let mut parts = text.strip_prefix("hold:")?.splitn(2, '#');
-        let sites = HoldSites::named(parts.next()?)?;
-        Some(Self::Hold { sites, seed: parts.next().map(str::parse).transpose().ok()? })
+        let (text, place) = split_number(text.strip_prefix("hold:")?, '+')?;
+        let (text, function) = split_number(text, '@')?;
+        let (text, seed) = split_number(text, '#')?;
+        Some(Self::Hold { sites: HoldSites::named(text)?, seed, place, function })
     }
 
     /// Completes "when n2 ...".
@@ -103,6 +123,14 @@ impl Event {
             Self::AfterResponse => "had just responded to a client".into(),
             Self::Hold { .. } => "had a thread held".into(),
         }
+    }
+}
+
+/// Splits off the number after `mark`, if the text has that mark. `None` if something else follows it.
+fn split_number(text: &str, mark: char) -> Option<(&str, Option<u32>)> {
+    match text.split_once(mark) {
+        Some((rest, number)) => Some((rest, Some(number.parse().ok()?))),
+        None => Some((text, None)),
     }
 }
 
@@ -133,8 +161,15 @@ impl fmt::Display for Event {
             Self::AfterSync => f.write_str("after-sync"),
             Self::AfterBurst => f.write_str("after-burst"),
             Self::AfterResponse => f.write_str("after-response"),
-            Self::Hold { sites, seed: None } => write!(f, "hold:{}", sites.name()),
-            Self::Hold { sites, seed: Some(seed) } => write!(f, "hold:{}#{seed}", sites.name()),
+            Self::Hold { sites, seed, place, function } => {
+                write!(f, "hold:{}", sites.name())?;
+                for (mark, number) in [('#', seed), ('@', function), ('+', place)] {
+                    if let Some(number) = number {
+                        write!(f, "{mark}{number}")?;
+                    }
+                }
+                Ok(())
+            }
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The instructions of a file that can get a breakpoint.
 
 use std::fs::File;
+use std::ops::Range;
 
 use iced_x86::Instruction;
 use serde::{Deserialize, Serialize};
@@ -98,6 +99,13 @@ impl CodeMap {
         let find =
             |sites: &[Site]| sites.binary_search_by_key(&offset, |site| site.offset).ok().map(|index| sites[index]);
         find(&self.blocks).or_else(|| find(&self.locks))
+    }
+
+    /// The name of each function, with the offsets up to the next function. Several functions may have the same name.
+    pub fn function_ranges(&self) -> impl Iterator<Item = (&str, Range<u64>)> {
+        let starts = self.functions.iter().map(|entry| entry.offset);
+        let ends = starts.clone().skip(1).chain([u64::MAX]);
+        self.names.iter().map(String::as_str).zip(starts.zip(ends).map(|(start, end)| start..end))
     }
 
     /// The name of the function that has this site, if the file has names.

@@ -33,9 +33,12 @@ pub struct HoldOptions {
     pub max_us: u32,
     /// It chooses the places.
     pub seed: u32,
-    /// The only place, once shrinking has found it: an offset in the code, or a number for a system call.
+    /// The only place, once shrinking has found it: its index in `function`, or else a code offset or a hash of a system call.
     #[serde(default)]
     pub place: Option<u32>,
+    /// Limits the places to the function whose name has this hash. Unlike an offset, a name survives a rebuild.
+    #[serde(default)]
+    pub function: Option<u32>,
 }
 
 impl HoldSites {

@@ -61,7 +61,7 @@ pub struct HeldThread {
     pub to: Time,
     /// `in wal.Save (etcd+0x5f1c20)`, or `before rename of dump.rdb`.
     pub place: String,
-    /// The options that always hold there; `None` at the clock, and for a hold that a fault has waited for.
+    /// The options that always hold there; `None` at the clock. They have the seed of the fault that caused the hold.
     pub again: Option<HoldOptions>,
 }
 

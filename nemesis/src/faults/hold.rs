@@ -50,10 +50,9 @@ pub struct Hold {
 impl Hold {
     /// With a random duration, and random places of this kind.
     pub fn random(nodes: NodeSelector, sites: HoldSites, rng: &mut Rng) -> Self {
-        Self {
-            nodes,
-            options: HoldOptions { sites, max_us: rng.pick(&DURATIONS_US), seed: rng.next_u64() as u32, place: None },
-        }
+        let max_us = rng.pick(&DURATIONS_US);
+        let seed = rng.next_u64() as u32;
+        Self { nodes, options: HoldOptions { sites, max_us, seed, place: None, function: None } }
     }
 }
 

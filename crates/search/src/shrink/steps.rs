@@ -21,6 +21,7 @@ const STEPS: &[(&[Method], Step)] = &[
     (GUIDED, witness::only_a_trail),
     (GUIDED, leave_out::all_faults),
     (GUIDED, holds::one_place),
+    (GUIDED, holds::awaited_places),
     // A shorter run makes all later steps cheaper.
     (GUIDED, witness::earlier_end),
     (GUIDED, leave_out::kernel_behaviors),
@@ -42,6 +43,8 @@ const STEPS: &[(&[Method], Step)] = &[
     (EXHAUSTIVE, leave_out::final_reads),
     (EXHAUSTIVE, leave_out::clients),
     (ALL, leave_out::faults),
+    // With fewer faults, a second attempt may succeed.
+    (GUIDED, holds::awaited_places),
     (STATISTICAL, times::earlier_faults),
     (GUIDED, times::shorten_gaps),
     // Single operations.

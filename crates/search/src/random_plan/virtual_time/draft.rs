@@ -143,7 +143,7 @@ impl Draft {
         at_ms: u64,
         duration_ms: u64,
     ) -> u64 {
-        let event = Event::Hold { sites: HoldSites::File, seed: None };
+        let event = Event::any_hold(HoldSites::File);
         let when = self.allowed.contains(&FaultKind::Hold).then_some(event);
         self.add_waiting(name, targets, at_ms, duration_ms, when)
     }

@@ -56,7 +56,7 @@ pub(super) fn add_holds_at_crashes(plan: &mut Plan, shape: Option<Shape>, rng: &
     let sites = if plan.layout().servers == 1 { SITES_AT_CRASHES_OF_ONE_NODE } else { SITES_AT_CRASHES_IN_CLUSTERS };
     for entry in &mut plan.schedule.entries {
         if matches!(entry.fault.kind(), FaultKind::Kill | FaultKind::Power) && entry.when.is_none() {
-            let event = Event::Hold { sites: rng.pick(sites), seed: None }.with_choices(rng);
+            let event = Event::any_hold(rng.pick(sites)).with_choices(rng);
             entry.when =
                 Some(Trigger { event, hits_source: false, is_cancelled: false, timeout_ms: Some(MAX_WAIT_MS) });
         }

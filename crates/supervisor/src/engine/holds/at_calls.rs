@@ -67,7 +67,7 @@ impl Supervisor {
                 None => format!("before the system call {}", call_name(call.number)),
             };
             let sites = if search.sites.are_in_code() { HoldSites::Call } else { search.sites };
-            self.hold(call.thread, place, sites, candidate.unwrap_or_default());
+            self.hold(call.thread, place, sites, None, candidate.unwrap_or_default());
         }
         is_held
     }

@@ -1,15 +1,16 @@
 //! Candidates for a hold in the machine code of servers. Each one has a probe in every server process of its host.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use nix::unistd::Pid;
 use rashomon_binary::{CodeMap, Site};
 use rashomon_core::HoldSites;
 
 use super::{Holds, Search, State};
-use crate::HostId;
 use crate::engine::Supervisor;
 use crate::engine::code::{FileIndex, FileSite};
+use crate::{HostId, RunHash};
 
 /// If thousands of candidates are not reached, the server runs little code that we can see.
 const MAX_ROUNDS: u32 = 11;
@@ -24,6 +25,22 @@ impl Holds {
 }
 
 impl Search {
+    /// `functions` has the sites of each function with the requested name.
+    fn choose_sites(
+        &mut self,
+        files: &[(FileIndex, &[Site])],
+        functions: &[(FileIndex, &[Site])],
+    ) -> BTreeMap<FileSite, u8> {
+        let chosen = match (self.only_function, self.only_place) {
+            (None, None) => return self.random_sites(files),
+            (None, Some(offset)) => sites_at(offset, files),
+            (Some(_), None) => self.random_sites(functions),
+            (Some(_), Some(index)) => sites_with_index(index, functions),
+        };
+        // A rebuild may have removed the place, but not the race.
+        if chosen.is_empty() && self.rounds <= MAX_ROUNDS { self.random_sites(files) } else { chosen }
+    }
+
     fn random_sites(&mut self, files: &[(FileIndex, &[Site])]) -> BTreeMap<FileSite, u8> {
         let total = files.iter().map(|(_, sites)| sites.len()).sum();
         let mut chosen = BTreeMap::new();
@@ -45,7 +62,8 @@ impl Supervisor {
     pub(super) fn add_code_candidates(&mut self, host: HostId) {
         let mut servers = self.processes_on(host);
         servers.retain(|id| self.processes[id].is_server);
-        let Some(search) = self.hosts[usize::from(host.0)].holds.search() else { return };
+        let holds = &mut self.hosts[usize::from(host.0)].holds;
+        let State::Searching(search) = &mut holds.state else { return };
         if !self.options.holds_in_code || (search.rounds > MAX_ROUNDS && search.only_place.is_none()) {
             return;
         }
@@ -56,10 +74,15 @@ impl Supervisor {
                 files.push((code.file, sites_of(&self.programs.file(code.file).map, search.sites)));
             }
         }
-        let added = match search.only_place {
-            Some(offset) => sites_at(offset, &files),
-            None => search.random_sites(&files),
-        };
+        let mut functions = Vec::new();
+        if let Some(hash) = search.only_function {
+            for (file, sites) in &files {
+                let find = || ranges_of_function(&self.programs.file(*file).map, hash);
+                let ranges = holds.function_ranges.entry((*file, hash)).or_insert_with(find);
+                functions.extend(ranges.iter().map(|range| (*file, sites_in(sites, range))));
+            }
+        }
+        let added = search.choose_sites(&files, &functions);
         let sites = Vec::from_iter(added.keys().copied());
         self.host_mut(host).holds.code_candidates.extend(added);
         for id in servers {
@@ -89,9 +112,41 @@ impl Supervisor {
             holds.code_candidates.insert(site, passing_hits - 1);
             return false;
         }
-        self.hold(id, self.programs.describe(site), sites, site.1.offset as u32);
+        let (function, number) = locate(&self.programs.file(site.0).map, sites, site.1);
+        self.hold(id, self.programs.describe(site), sites, function, number);
         true
     }
+}
+
+/// The hash of the function's name and the index of the site in it. Without a name, only the offset of the site.
+fn locate(map: &CodeMap, kind: HoldSites, site: Site) -> (Option<u32>, u32) {
+    let started = &map.functions[..map.functions.partition_point(|entry| entry.offset <= site.offset)];
+    let Some((name, entry)) = map.function_name(site).zip(started.last()) else { return (None, site.offset as u32) };
+    let earlier = sites_in(sites_of(map, kind), &(entry.offset..site.offset));
+    (Some(name_hash(name)), earlier.len() as u32)
+}
+
+/// Regression tests store it, so it must not change.
+fn name_hash(name: &str) -> u32 {
+    RunHash(0).with(name.as_bytes()).0 as u32
+}
+
+fn ranges_of_function(map: &CodeMap, hash: u32) -> Vec<Range<u64>> {
+    map.function_ranges().filter(|(name, _)| name_hash(name) == hash).map(|(_, range)| range).collect()
+}
+
+fn sites_in<'a>(sites: &'a [Site], offsets: &Range<u64>) -> &'a [Site] {
+    let index = |offset| sites.partition_point(|site| site.offset < offset);
+    sites.get(index(offsets.start)..index(offsets.end)).unwrap_or_default()
+}
+
+/// If an edit has shortened a function, its last site is the nearest one.
+fn sites_with_index(index: u32, functions: &[(FileIndex, &[Site])]) -> BTreeMap<FileSite, u8> {
+    let find = |(file, sites): &(FileIndex, &[Site])| {
+        let site = sites.get(index as usize).or(sites.last())?;
+        Some(((*file, *site), 0))
+    };
+    functions.iter().filter_map(find).collect()
 }
 
 fn sites_at(offset: u32, files: &[(FileIndex, &[Site])]) -> BTreeMap<FileSite, u8> {

@@ -8,6 +8,7 @@ mod at_calls;
 mod in_code;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use nix::unistd::Pid;
@@ -15,7 +16,7 @@ use rashomon_core::{HoldOptions, HoldSites, Rng, Time};
 
 use super::Supervisor;
 use super::clock::after;
-use super::code::FileSite;
+use super::code::{FileIndex, FileSite};
 use super::host::BREAKPOINT_PAUSE;
 use crate::{HeldThread, HostId};
 pub(super) use at_calls::CallKind;
@@ -44,6 +45,8 @@ pub(super) struct Holds {
     /// Each with the number of hits that still pass. Those that no thread has reached stay for the next search. Otherwise code that
     /// runs rarely, such as an election, would hardly ever have one.
     code_candidates: BTreeMap<FileSite, u8>,
+    /// By file and [name hash](HoldOptions::function). Looking through all names in each round would be slow.
+    function_ranges: BTreeMap<(FileIndex, u32), Vec<Range<u64>>>,
     skipped_rounds: u32,
     /// Of the repeated ones, since the start of the run.
     pub(super) count: u64,
@@ -76,6 +79,8 @@ struct Search {
     sites: HoldSites,
     /// See [`HoldOptions::place`].
     only_place: Option<u32>,
+    /// See [`HoldOptions::function`].
+    only_function: Option<u32>,
     duration: Duration,
     seed: u64,
     rng: Rng,
@@ -99,6 +104,7 @@ impl Source {
         Search {
             sites: self.options.sites,
             only_place: self.options.place,
+            only_function: self.options.function,
             duration: Duration::from_micros(self.seeds.between(max_us / 2, max_us)),
             seed,
             rng: Rng::from_seed(seed),
@@ -172,9 +178,9 @@ impl Supervisor {
         }
     }
 
-    /// Ends the search of its host with this thread, which the caller must leave stopped. `sites` and `number`
+    /// Ends the search of its host with this thread, which the caller must leave stopped. `sites`, `function` and `number`
     /// identify the place.
-    fn hold(&mut self, id: Pid, place: String, sites: HoldSites, number: u32) {
+    fn hold(&mut self, id: Pid, place: String, sites: HoldSites, function: Option<u32>, number: u32) {
         let host = self.threads[&id].host;
         let now = self.clock.now();
         let holds = &mut self.host_mut(host).holds;
@@ -189,8 +195,8 @@ impl Supervisor {
         holds.count += u64::from(holds.awaited.is_none());
         // The fault needs some time to hit.
         let runs_at = if holds.awaited.is_some() { after(until, BREAKPOINT_PAUSE) } else { until };
-        let repeated = holds.repeated.as_ref().filter(|_| holds.awaited.is_none() && sites != HoldSites::Clock);
-        let again = repeated.map(|source| HoldOptions { sites, place: Some(number), ..source.options });
+        let source = holds.awaited.as_ref().or(holds.repeated.as_ref()).filter(|_| sites != HoldSites::Clock);
+        let again = source.map(|source| HoldOptions { sites, function, place: Some(number), ..source.options });
         self.schedule(id, runs_at);
         if self.held_threads.len() < MAX_LISTED_HOLDS {
             let host = self.host_name(host).into();
