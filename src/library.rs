@@ -38,10 +38,10 @@ pub fn run(options: &TestOptions, seed: u64, out: &Path) -> Result<VerdictFile> 
 /// # Errors
 /// A variation is invalid, the result is unknown, the file does not fit its system, or those of [`backend`].
 pub fn run_regression_test(file: &str, out: &Path) -> Result<String> {
-    let options = RunArgs::default().test_options(file, RegressionTest::FIRST_SEED, &systems::BuiltInSystems)?;
+    let options = RunArgs::default().test_options(file, RegressionTest::DEFAULT_SEED, &systems::BuiltInSystems)?;
     let test = options.regression_test.clone().with_context(|| format!("{file} is not a regression test"))?;
     let backend = backend(&options)?;
-    let mut swarm = Swarm::new(options, (RegressionTest::FIRST_SEED..).take(test.runs() as usize));
+    let mut swarm = Swarm::new(options, (test.first_seed()..).take(test.runs() as usize));
     swarm.folder = Some(RunFolder::of_tries(out, &test.plan)?.path().into());
     run_series(&*backend, &mut swarm, &Limits::default());
 
@@ -52,7 +52,7 @@ pub fn run_regression_test(file: &str, out: &Path) -> Result<String> {
     }
     match summary.unknown_reason() {
         Some(reason) => bail!("the result of {file} is unknown: {reason}"),
-        None => Ok(test.reproduced.describe_pass(summary.runs.valid)),
+        None => Ok(test.measured_rate().describe_pass(summary.runs.valid)),
     }
 }
 

@@ -35,8 +35,8 @@ Examples:
   rashomon keep results/latest regressions/lost-order.toml
   rashomon test regressions/lost-order.toml                  invalid until the bug is fixed
 
-Run it before you fix the bug. It shrinks the run, and measures how often variations of it fail. The test then makes so many \
-variations that it misses the bug with a probability of at most 1%. It uses the description and the code of the checkout that it is in.";
+Run it before you fix the bug. It shrinks the run, and measures how often variations of it fail. The test runs the original plan and \
+variations of the shrunk one. If the time ends, the best plan so far is saved. A test uses the description and the code of the checkout that it is in.";
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
@@ -57,8 +57,13 @@ pub(crate) fn run(args: &KeepArgs) -> Result<ExitCode, Failure> {
         check_new_file(path).map_err(Failure::Input)?;
     }
     args.variation.confirm_current_description(&file)?;
-    let (backend, _) = prepared_backend(&file.plan).map_err(Failure::Internal)?;
-    args.variation.in_new_folder("variations", |options| {
+    let unshrunk = plan_before_shrinking(&file);
+    if let Some(plan) = &unshrunk {
+        args.variation.confirm(plan)?;
+    }
+    let original = unshrunk.as_ref().unwrap_or(&file.plan);
+    let (backend, _) = prepared_backend(original).map_err(Failure::Internal)?;
+    let has_failed = args.variation.in_new_folder("variations", |options| {
         let signature = options.target(&saved)?;
         let failure =
             saved.failures.iter().find(|failure| failure.signature == signature).context("finding the failure")?;
@@ -74,16 +79,23 @@ pub(crate) fn run(args: &KeepArgs) -> Result<ExitCode, Failure> {
             backend: &*backend,
             systems: &BuiltInSystems,
             failure,
+            original,
             path: &path,
             options,
             on_event: &print_progress,
         };
-        let kept = keeper.keep(&file.plan, &shrunk)?;
+        let kept = keeper.keep(&shrunk)?;
         write_new_file(&path, &kept.text)?;
         print_result(&kept, &signature);
         options.folder.remove()?;
-        Ok(ExitCode::SUCCESS)
-    })
+        Ok(kept.has_failed)
+    })?;
+    if !has_failed {
+        return Err(Failure::OutOfBudget(anyhow!(
+            "the test was saved, but none of its runs has failed. If the bug is fixed, check out the code that has it; otherwise use a longer --time-budget"
+        )));
+    }
+    Ok(ExitCode::SUCCESS)
 }
 
 fn check_new_file(path: &Path) -> anyhow::Result<()> {
@@ -112,7 +124,7 @@ fn smallest_plan(
     signature: &Signature,
     budget: Duration,
 ) -> Plan {
-    if is_result_of_shrinking(file) {
+    if folder_before_shrinking(file).is_some() {
         errln!("step 1 of 3: the run has been shrunk before");
         return file.plan.clone();
     }
@@ -140,10 +152,22 @@ fn smallest_plan(
     })
 }
 
-fn is_result_of_shrinking(file: &PlanFile) -> bool {
-    let plan_path = file.beside("plan.json");
-    let name = plan_path.parent().and_then(Path::file_stem).and_then(|name| name.to_str());
-    name.is_some_and(|name| name.ends_with(SHRUNK_SUFFIX))
+/// `None` if the run is not a result of shrinking.
+fn folder_before_shrinking(file: &PlanFile) -> Option<PathBuf> {
+    let plan_path = file.beside("plan.json").canonicalize().ok()?;
+    let folder = plan_path.parent()?;
+    let name = folder.file_stem()?.to_str()?;
+    let (original, _) = name.split_once(&format!("-{SHRUNK_SUFFIX}"))?;
+    Some(folder.with_file_name(original))
+}
+
+/// The plan from which this one was shrunk, if its folder still exists.
+fn plan_before_shrinking(file: &PlanFile) -> Option<Plan> {
+    let plan = PlanFile::read(&folder_before_shrinking(file)?, &BuiltInSystems).ok()?.plan;
+    let shrunk = &file.plan;
+    let is_related =
+        plan.system == shrunk.system && plan.workload == shrunk.workload && plan.environment == shrunk.environment;
+    is_related.then_some(plan)
 }
 
 /// The newest result of `rashomon shrink` or `keep`, or of the series that has found the failure. `run` may be the folder or the plan.
@@ -170,6 +194,7 @@ fn print_progress(event: KeepEvent<'_>) {
             format!("step 3 of 3: measuring how often it fails, until {failures} failures")
         }
         KeepEvent::Ran(size, rate) => format!("{} of {} variations failed with {size}", rate.failed, rate.runs),
+        KeepEvent::Error(error) => format!("a variation has no verdict: {}", error.reason),
     };
     errln!("{}", printable(&line));
 }
@@ -179,5 +204,12 @@ fn print_result(Kept { test, size, .. }: &Kept, signature: &Signature) {
     outln!("kept        {signature}");
     outln!("  plan      {}", printable(&size.to_string()));
     outln!("  failed    in {failed} of {runs} variations, so the test makes {}", counted(test.runs() as usize, "run"));
+    if test.is_reliable() {
+        outln!("  chance    at least 99% that the test finds the failure in this version of the code");
+    } else {
+        outln!(
+            "  chance    not known, because too few variations failed; a longer --time-budget may give a better test"
+        );
+    }
     outln!("run it      rashomon test {}", quote(&test.argument));
 }

@@ -6,7 +6,6 @@ use std::time::Duration;
 use anyhow::anyhow;
 use clap::Args;
 use rashomon_campaign::{Source, SwarmSource, random_seed};
-use rashomon_plan::RegressionTest;
 use rashomon_run::Capabilities;
 use rashomon_run::args::{Length, RunArgs};
 use rashomon_search::random_plan;
@@ -82,7 +81,7 @@ pub(crate) fn run(args: &TestArgs) -> Result<ExitCode, Failure> {
     }
     let duration = args.duration.map(|Length(ms)| Duration::from_millis(ms));
     let count = if duration.is_some() { args.count } else { args.count.or(variations).or(Some(1)) };
-    let first_seed = args.seed.or(variations.map(|_| RegressionTest::FIRST_SEED));
+    let first_seed = args.seed.or(options.regression_test.as_ref().map(|test| test.first_seed()));
     let swarm = SwarmSource { options, count, duration, keep_going: args.run.keep_going };
     campaign::run_source(
         &Source::Swarm(&swarm),

@@ -55,6 +55,11 @@ impl VariationArgs {
         Ok(file)
     }
 
+    /// Lets the user agree to the commands of a further plan.
+    pub(super) fn confirm(&self, plan: &Plan) -> Result<(), Failure> {
+        confirm_plan(plan, self.allow_commands)
+    }
+
     /// Lets the user agree to the commands of the description in the checkout, if it has changed since the run.
     pub(super) fn confirm_current_description(&self, file: &PlanFile) -> Result<(), Failure> {
         match file.current_system(&crate::BuiltInSystems) {
@@ -88,9 +93,7 @@ impl VariationArgs {
             // Its files are gone.
             VariationError::Run(error) => Failure::Internal(anyhow::Error::msg(error.reason)),
             VariationError::Other(error) => Failure::Internal(error),
-            VariationError::NotReproduced(_) | VariationError::NotInVariations(_) | VariationError::TooFewFailures => {
-                Failure::OutOfBudget(error.into())
-            }
+            VariationError::NotReproduced(_) => Failure::OutOfBudget(error.into()),
             VariationError::NotInvalid(_) | VariationError::Signature { .. } | VariationError::CannotBranch => {
                 Failure::Input(error.into())
             }

@@ -27,6 +27,7 @@ mod false_alarms;
 mod faults;
 mod files;
 mod generated_pages;
+mod half_fixes;
 mod hdfs;
 mod histories;
 mod holds;

@@ -29,7 +29,7 @@ fn a_kept_failure_tests_the_checkout_that_it_is_in() {
     run_in(first, &keep).expect_printed(0, &["so the test makes"]);
     run_in(first, &keep).expect_error(254, &["exists"]);
     let saved = fs::read_to_string(first.join(TEST)).unwrap();
-    assert!(saved.lines().count() < 40 && !saved.contains(first.to_str().unwrap()), "{saved}");
+    assert!(saved.lines().count() < 60 && !saved.contains(first.to_str().unwrap()), "{saved}");
     assert_eq!(saved.matches(r#""f":"place""#).count(), 1, "{saved}");
 
     let second = tempfile::tempdir().unwrap();
@@ -41,8 +41,8 @@ fn a_kept_failure_tests_the_checkout_that_it_is_in() {
     // The first checkout gets the fix, and the second one only a slower start.
     replace_in(&first.join("shop.py"), "RESENDS = False", "RESENDS = True");
     replace_in(&second.join("shop.py"), "print(BANNER,", "time.sleep(0.3); print(BANNER,");
-    let test = format!("test {TEST} --threads 1");
-    run_in(first, &test).expect_printed(0, &["did not come back", "the chance to miss it is at most 0."]);
+    let test = format!("test {TEST} --threads 1 --count 6");
+    run_in(first, &test).expect_printed(0, &["did not come back", "When the test was saved"]);
     run_in(second, &test)
         .expect_printed(1, &["was not charged", &format!("rashomon test {TEST} --clock-start"), "--count 1 --seed"]);
 
@@ -122,7 +122,7 @@ fn a_write_between_two_faults_must_be_handled_in_time() {
     let original = fs::read(&server).unwrap();
     let reject = |condition| format!("if {condition}: return self.send_error(409)\n        os.write(");
     for (old, new, exit_code) in [
-        ("\nrecover()", "\nimport time; time.sleep(3); recover()".into(), 2),
+        ("\nrecover()", "\nimport time; time.sleep(9); recover()".into(), 2),
         ("os.write(", reject("element > 900"), 2),
         // A fix may reject one of the writes.
         ("os.write(", reject("element == 902"), 0),
@@ -240,13 +240,13 @@ fn a_test_with_random_operations_and_a_short_fault_passes_after_the_fix() {
 }
 
 #[test]
-fn a_failure_that_is_fixed_already_is_not_kept() {
+fn a_failure_that_is_fixed_already_is_kept_with_an_error() {
     let Some(shop) = Shop::with_faults(&["partition"], "") else { return };
     let project = shop.project.path();
     replace_in(&project.join("shop.py"), "RESENDS = False", "RESENDS = True");
     let keep = format!("keep {} {TEST} --allow-commands --threads 1 --time-budget 5s", shop.run.folder().display());
-    run_in(project, &keep).expect_error(2, &["use a longer --time-budget"]);
-    assert!(!project.join(TEST).exists());
+    run_in(project, &keep).expect_error(2, &["none of its runs has failed"]);
+    assert!(project.join(TEST).exists());
 }
 
 #[test]
@@ -257,8 +257,10 @@ fn a_kept_failure_of_the_simulation_runs_from_rust() {
         "test raft --simulate --bug RR-02 --workload register --time-limit 2s --clients 3 --seed 1 --count 2000";
     run_in(project, search).expect_code(1);
     let keep = |file: &str| run_in(project, &format!("keep results/latest {file} --time-budget 1h"));
-    let hurried = run_in(project, "keep results/latest --time-budget 1ms");
-    hurried.expect_error(2, &["shrinking ended early", "the time ended before"]);
+    let hurried = run_in(project, "keep results/latest hurried.toml --time-budget 1ms");
+    hurried.expect_error(0, &["shrinking ended early"]);
+    hurried.expect_printed(0, &["too few variations failed"]);
+    run_in(project, "test hurried.toml").expect_code(1);
     keep("first.toml")
         .expect_error(0, &["step 1 of 3: shrinking an earlier result further", "step 2 of 3", "step 3 of 3"]);
     keep("stale.toml").expect_error(0, &["step 1 of 3: the run has been shrunk before"]);

@@ -121,7 +121,12 @@ fn each_random_plan_can_be_saved_as_a_regression_test() {
         let options = TestOptions::new(rashomon::find_system(system).unwrap()).simulated();
         for seed in 0..30 {
             let plan = random_plan(&options, seed).unwrap();
-            let kept = KeptFailure { failure: &failure, plan: &plan, reproduced: Rate { failed: 1, runs: 2 } };
+            let kept = KeptFailure {
+                failure: &failure,
+                plan: &plan,
+                original: &plan,
+                reproduced: Rate { failed: 1, runs: 2 },
+            };
             let text = kept.to_toml(folder.path()).unwrap();
             let test = parse(path.to_str().unwrap(), &text, &Overrides::default(), &rashomon::BuiltInSystems);
             let read = test.unwrap_or_else(|error| panic!("{error:#}\n{text}")).plan;
@@ -139,6 +144,6 @@ fn a_plan_of_a_built_in_system_can_not_make_a_test_name_a_file() {
     let system = rashomon_run::Systems::restore(&rashomon::BuiltInSystems, &saved).unwrap();
     let plan = TestOptions::new(system).plan(1).unwrap();
     let failure = Failure { signature: Signature::new("crash"), description: String::new() };
-    let kept = KeptFailure { failure: &failure, plan: &plan, reproduced: Rate::default() };
+    let kept = KeptFailure { failure: &failure, plan: &plan, original: &plan, reproduced: Rate::default() };
     assert!(kept.to_toml(Path::new(".")).unwrap().contains("system = \"redis\""));
 }

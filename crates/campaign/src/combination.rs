@@ -47,7 +47,7 @@ pub struct Combination {
     /// The kinds of faults that the options name. Each must take effect in some run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub requested_faults: Vec<String>,
-    /// Of a regression test: how many of its variations failed when it was saved.
+    /// Of a regression test: how many of its variations failed when it was saved. 0 of 0 if its plan was edited since.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reproduced: Option<Rate>,
     /// Whether `system` is the path of a regression test.

@@ -68,7 +68,7 @@ pub use rashomon_check_result::{Check, CheckResult, Streamed, Violation};
 pub use rashomon_command::quote;
 pub use rashomon_core::Environment;
 pub use rate::Rate;
-pub use regression_test::RegressionTest;
+pub use regression_test::{RegressionTest, VariationKind};
 pub use rules::{Invariant, InvariantProbe, KeyUse, Rules};
 pub use script::{FinalRead, Script, ScriptedClient, ScriptedOperation};
 pub use settings::{Setting, SettingError, SettingKind, Settings};

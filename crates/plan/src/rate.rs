@@ -54,16 +54,17 @@ impl Rate {
         (1.0 - min_rate).powf(runs as f64)
     }
 
-    /// A sentence about what a pass of a regression test with this rate is worth.
+    /// Describes a pass of a regression test with this [measured rate](crate::RegressionTest::measured_rate). It states no
+    /// probability, because the rate belongs to the old code, and an incomplete fix makes a failure rarer.
     #[must_use]
     pub fn describe_pass(self, valid_runs: u64) -> String {
-        let percent = (self.miss_probability(valid_runs) * 1000.0).ceil().max(1.0) / 10.0;
-        format!(
-            "the failure did not come back in {}. It came back in {} of {} when the test was saved, so with that plan the chance to miss it is at most {percent}%",
-            counted(valid_runs as usize, "valid variation"),
-            self.failed,
-            self.runs
-        )
+        let measurement = match self {
+            Self { runs: 0, .. } => {
+                "This plan was edited or never measured, so check that it fails without the fix".into()
+            }
+            Self { failed, runs } => format!("When the test was saved, {failed} of {runs} variations failed"),
+        };
+        format!("the failure did not come back in {}. {measurement}", counted(valid_runs as usize, "valid variation"))
     }
 }
 

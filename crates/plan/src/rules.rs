@@ -19,6 +19,11 @@ pub trait Rules {
     /// The names of the invariants of all kinds.
     fn invariant_names(&self, plan: &Plan) -> Vec<String>;
 
+    /// Whether the invariant with this name is also checked while clients run.
+    fn is_periodic(&self, _invariant: &str) -> bool {
+        false
+    }
+
     /// The results of the invariants that only need the history.
     fn check_operations(&self, plan: &Plan, operations: &[Operation]) -> Vec<CheckResult>;
 

@@ -17,6 +17,9 @@ pub struct Script {
     /// the time limit. Otherwise a regression test would pass as soon as its server restarts more slowly.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sends_all: bool,
+    /// Whether each write has enough time before the next fault. If one is not handled even then, a regression test shows nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_long_gaps: bool,
 }
 
 /// A client of a script.
@@ -75,6 +78,7 @@ mod tests {
                 FinalRead { node: 3, call: Call::Txn { ops: vec![read("r1")] } },
             ],
             sends_all: false,
+            has_long_gaps: false,
         };
         let text = serde_json::to_string(&script).unwrap();
         for part in [

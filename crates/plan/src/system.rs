@@ -68,6 +68,8 @@ pub struct SystemInfo<'a> {
     pub ready_deadline: Duration,
     /// Texts that a node must never write to its log, such as `panic:`.
     pub fail_on_log: &'a [String],
+    /// Whether all processes of a node are traced to notice crashes. True by default.
+    pub is_traced: bool,
     /// Whether the clients may have bugs, because only the user has tested them. Then a run starts with a trial call,
     /// and needs successful writes to be valid. True by default.
     pub has_custom_clients: bool,
@@ -95,6 +97,7 @@ impl Default for SystemInfo<'_> {
             version: None,
             ready_deadline: Duration::from_secs(15),
             fail_on_log: &[],
+            is_traced: true,
             has_custom_clients: true,
             optional_calls: &["cas", "keep-alive"],
             unsupported_calls: &[],

@@ -1,20 +1,21 @@
 //! Turns a failure into a regression test: chooses a plan whose variations bring it back, and measures how often they do.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
-use rashomon_plan::{FinalRead, Plan, Rate, RegressionTest};
+use anyhow::{Context, Result};
+use rashomon_plan::{FinalRead, Plan, Rate, RegressionTest, VariationKind};
 use rashomon_report::{Failure, KnownKind, Verdict, VerdictFile};
 use rashomon_run::regression_file::{KeptFailure, Overrides, parse};
-use rashomon_run::{Backend, Systems};
+use rashomon_run::{Backend, RunError, RunOutcome, Systems};
 
-use crate::random_plan::variation;
+use crate::random_plan::{variation, with_load_of};
 use crate::sequence::{break_if, run_sequence};
 use crate::shrink::{Size, moved};
 use crate::variation::{has_failure, is_over};
-use crate::{Limits, VariationError, VariationOptions};
+use crate::{Limits, VariationOptions};
 
 /// The variations that each plan gets at a time, while they are compared.
 const TRIAL_RUNS: u64 = 4;
@@ -26,15 +27,13 @@ const HEAD_START_PART: u32 = 4;
 /// A small plan must also fail if it begins this much later. Otherwise it relies on the first tick of a timer, which any edit may move.
 const TRIAL_DELAY_MS: u64 = 300;
 /// The rate is measured with other seeds, because the plan was chosen for its luck with these.
-const FIRST_TRIAL_SEED: u64 = 1_000_000;
+const TRIAL_SEED_OFFSET: u64 = 1_000_000;
 /// The measurement ends after so many failures. With more, a test would need only slightly fewer runs.
 const WANTED_FAILURES: u64 = 8;
-/// Fewer failures say too little about the rate.
-const MIN_FAILURES: u64 = 3;
-/// The shortest time in which a generator sends enough requests.
-const MIN_GENERATED_MS: u64 = 2_000;
-/// How much longer a restart may take after an edit.
-const SPARE_RESTART_MS: u64 = 3_000;
+/// A plan is given up if this many of its first variations have no verdict.
+const MAX_FIRST_ERRORS: u64 = 4;
+/// The comparison may take this share of the time, so that some is left for the measurement.
+const CHOICE_SHARE: f64 = 0.7;
 
 /// A failure that should become a test.
 pub struct Keeper<'a> {
@@ -44,6 +43,8 @@ pub struct Keeper<'a> {
     pub systems: &'a dyn Systems,
     /// The failure that must come back.
     pub failure: &'a Failure,
+    /// The plan in which the failure was found.
+    pub original: &'a Plan,
     /// The path that the file will have. Its folder must exist.
     pub path: &'a Path,
     /// The folder for the runs, and the limits.
@@ -60,6 +61,8 @@ pub enum KeepEvent<'a> {
     Measuring(u64),
     /// A variation of a plan of this size has ended, and this is the rate of that plan so far.
     Ran(&'a Size, Rate),
+    /// A variation has ended without a verdict.
+    Error(&'a RunError),
 }
 
 /// A test that is ready to be saved.
@@ -70,6 +73,8 @@ pub struct Kept {
     pub test: RegressionTest,
     /// The size of its plan.
     pub size: Size,
+    /// Whether any run of the test had the failure.
+    pub has_failed: bool,
 }
 
 /// A plan that may become the test.
@@ -77,51 +82,68 @@ struct Candidate {
     /// It is written to the file.
     saved: Plan,
     /// It is read from there, and has the current description.
-    loaded: Plan,
+    loaded: RegressionTest,
     rate: Rate,
+    /// How many runs of `rate` had no verdict.
+    errors: u64,
+}
+
+impl Candidate {
+    fn cannot_run(&self) -> bool {
+        self.errors >= MAX_FIRST_ERRORS && self.errors == self.rate.runs
+    }
 }
 
 impl Keeper<'_> {
-    /// Chooses the smallest plan that fails reliably: the `shrunk` one with more time or as it is, its faults with random operations, or the `original`.
+    /// Chooses the smallest plan that fails reliably: the `shrunk` one, its faults with random operations, or the original.
+    /// If the time ends or the user stops it, the result has the best plan so far.
     ///
     /// # Errors
-    /// The plans don't fit the current description, or the failure came back too rarely.
-    pub fn keep(&self, original: &Plan, shrunk: &Plan) -> Result<Kept, VariationError> {
-        let deadline = Instant::now() + self.options.budget(self.backend.capabilities());
-        let limits = Limits { threads: self.options.threads, deadline: Some(deadline) };
-        let exact = with_final_reads(shrunk);
-        let mut plans = vec![with_spare_time(&exact), exact, with_load_of(original, shrunk), original.clone()];
+    /// The plans don't fit the current description.
+    pub fn keep(&self, shrunk: &Plan) -> Result<Kept> {
+        let start = Instant::now();
+        let budget = self.options.budget(self.backend.capabilities());
+        let limits = |time| Limits { threads: self.options.threads, deadline: Some(start + time) };
+        let mut candidates = self.candidates(shrunk)?;
+        (self.on_event)(KeepEvent::Choosing);
+        self.compare(&mut candidates, &limits(budget.mul_f64(CHOICE_SHARE)));
+        // Among equals this is the first one, which is the smallest.
+        let best = candidates.into_iter().min_by_key(|it| (Reverse(it.rate.failed), it.cannot_run()));
+        let best = best.context("choosing a plan")?;
+        let has_failed_in_trial = best.rate.failed > 0;
+
+        (self.on_event)(KeepEvent::Measuring(WANTED_FAILURES));
+        let mut chosen = Candidate { rate: Rate::default(), errors: 0, ..best };
+        let seeds = chosen.loaded.first_measured_seed()..;
+        self.run_variations(&mut chosen, seeds, 0, &limits(budget), WANTED_FAILURES);
+        let (text, test) = self.test_of(&chosen.saved, chosen.rate)?;
+        let has_failed = has_failed_in_trial || chosen.rate.failed > 0 || self.original_run_fails(&test);
+        Ok(Kept { text, size: Size::of(&test.plan, None), test, has_failed })
+    }
+
+    /// The smallest one first.
+    fn candidates(&self, shrunk: &Plan) -> Result<Vec<Candidate>> {
+        let mut plans = vec![with_final_reads(shrunk), with_load_of(self.original, shrunk), self.original.clone()];
         plans.iter_mut().for_each(|plan| plan.command = None);
         plans.dedup();
         let mut candidates = Vec::new();
         for saved in plans {
-            let loaded = self.test_of(&saved, Rate { failed: 1, runs: 1 })?.test.plan;
-            candidates.push(Candidate { saved, loaded, rate: Rate::default() });
+            let (_, loaded) = self.test_of(&saved, Rate::default())?;
+            candidates.push(Candidate { saved, loaded, rate: Rate::default(), errors: 0 });
         }
-        self.fail_if_stopped()?;
-        (self.on_event)(KeepEvent::Choosing);
-        let mut chosen = self.choose(candidates, &limits)?;
-
-        (self.on_event)(KeepEvent::Measuring(WANTED_FAILURES));
-        chosen.rate = Rate::default();
-        let is_enough = |rate: Rate| rate.failed >= WANTED_FAILURES;
-        self.run_variations(&mut chosen, RegressionTest::FIRST_SEED.., 0, &limits, is_enough)?;
-        if chosen.rate.failed < MIN_FAILURES {
-            return Err(VariationError::TooFewFailures);
-        }
-        Ok(self.test_of(&chosen.saved, chosen.rate)?)
+        Ok(candidates)
     }
 
-    /// Measurements use the plan that the file gives, since that lacks some details of the run.
-    fn test_of(&self, plan: &Plan, reproduced: Rate) -> Result<Kept> {
+    /// The text of the file, and what reading it gives. Measurements use the latter, since the file lacks some details of the run.
+    fn test_of(&self, plan: &Plan, reproduced: Rate) -> Result<(String, RegressionTest)> {
         let folder = self.path.parent().filter(|folder| *folder != Path::new("")).unwrap_or(Path::new("."));
-        let text = KeptFailure { failure: self.failure, plan, reproduced }.to_toml(folder)?;
+        let text = KeptFailure { failure: self.failure, plan, original: self.original, reproduced }.to_toml(folder)?;
         let test = parse(&self.path.to_string_lossy(), &text, &Overrides::default(), self.systems)?;
-        Ok(Kept { text, size: Size::of(&test.plan, None), test })
+        Ok((text, test))
     }
 
-    /// The candidates take turns, the smallest one first.
-    fn choose(&self, mut candidates: Vec<Candidate>, limits: &Limits) -> Result<Candidate, VariationError> {
+    /// The candidates take turns until one has failed often enough.
+    fn compare(&self, candidates: &mut [Candidate], limits: &Limits) {
         let start = Instant::now();
         let head_start = self.options.budget(self.backend.capabilities()) / HEAD_START_PART;
         for index in (0..candidates.len()).cycle() {
@@ -131,59 +153,52 @@ impl Keeper<'_> {
                 continue;
             }
             let candidate = &mut candidates[index];
-            let first = FIRST_TRIAL_SEED + candidate.rate.runs;
-            let is_enough = |rate: Rate| rate.failed >= TRIAL_FAILURES;
+            let first = candidate.loaded.first_seed() + TRIAL_SEED_OFFSET + candidate.rate.runs;
             let delay_ms = if is_last { 0 } else { TRIAL_DELAY_MS };
-            self.run_variations(candidate, first..first + TRIAL_RUNS, delay_ms, limits, is_enough)?;
-            if is_enough(candidate.rate) {
-                return Ok(candidates.swap_remove(index));
-            }
-            if is_over(self.backend, limits, Duration::ZERO) {
-                break;
+            self.run_variations(candidate, first..first + TRIAL_RUNS, delay_ms, limits, TRIAL_FAILURES);
+            let is_decided = candidate.rate.failed >= TRIAL_FAILURES || candidates.iter().all(Candidate::cannot_run);
+            if is_decided || is_over(self.backend, limits, Duration::ZERO) {
+                return;
             }
         }
-        let has_failed = candidates.iter().any(|candidate| candidate.rate.failed > 0);
-        let runs = candidates.iter().map(|candidate| candidate.rate.runs).sum();
-        Err(if has_failed || runs == 0 {
-            VariationError::TooFewFailures
-        } else {
-            VariationError::NotInVariations(runs)
-        })
     }
 
-    /// Adds runs to the rate of the candidate. Fails if none of its first runs has a verdict.
+    /// Adds runs to the rate of the candidate, until it has this many failures.
     fn run_variations(
         &self,
         candidate: &mut Candidate,
         seeds: impl Iterator<Item = u64> + Send,
         delay_ms: u64,
         limits: &Limits,
-        is_enough: impl Fn(Rate) -> bool + Sync,
-    ) -> Result<()> {
-        let Candidate { loaded: plan, rate, .. } = candidate;
-        let size = Size::of(plan, None);
-        let delayed = moved(plan, |ms| ms + delay_ms);
-        let runs = seeds.map(|seed| (variation(&delayed, seed), self.options.request(seed)));
-        let mut errors = Vec::new();
+        failures: u64,
+    ) {
+        let test = &candidate.loaded;
+        let size = Size::of(&test.plan, None);
+        let delayed = RegressionTest { plan: moved(&test.plan, |ms| ms + delay_ms), ..test.clone() };
+        let runs = seeds.map(|seed| (variation(&delayed, VariationKind::SavedGaps, seed), self.options.request(seed)));
         run_sequence(self.backend, runs, limits, |ended| {
-            match ended.outcome.into_result() {
-                Ok(run) => rate.add(self.is_reproduced(&ended.plan, &run.verdict)),
-                Err(error) => {
-                    rate.add(false);
-                    errors.push(error);
+            match &ended.outcome {
+                RunOutcome::Finished(run) => candidate.rate.add(self.is_reproduced(&ended.plan, &run.verdict)),
+                RunOutcome::Error(error) => {
+                    (self.on_event)(KeepEvent::Error(error));
+                    candidate.rate.add(false);
+                    candidate.errors += 1;
                 }
+                RunOutcome::Interrupted => return ControlFlow::Break(()),
             }
-            (self.on_event)(KeepEvent::Ran(&size, *rate));
-            break_if(is_enough(*rate))
+            (self.on_event)(KeepEvent::Ran(&size, candidate.rate));
+            break_if(candidate.rate.failed >= failures || candidate.cannot_run())
         });
-        self.fail_if_stopped()?;
-        let has_only_errors = errors.len() as u64 == rate.runs;
-        errors.pop().filter(|_| has_only_errors).map_or(Ok(()), Err).context("running variations of the failure")
     }
 
-    fn fail_if_stopped(&self) -> Result<()> {
-        ensure!(!self.backend.is_stopped(), "it was stopped, and no test was saved");
-        Ok(())
+    /// This run is made even if the time is over, because it distinguishes a rare failure from one that is already fixed.
+    fn original_run_fails(&self, test: &RegressionTest) -> bool {
+        if self.backend.is_stopped() {
+            return false;
+        }
+        let seed = test.first_seed();
+        let outcome = self.backend.run(&variation(test, VariationKind::OriginalRun, seed), &self.options.request(seed));
+        outcome.checked().is_some_and(|run| has_failure(&run.verdict, &self.failure.signature))
     }
 
     /// If too few operations succeed, or no fault takes effect, the run would still be unknown after the fix.
@@ -199,27 +214,6 @@ impl Keeper<'_> {
     }
 }
 
-/// Gives the writes of a script more time before the next fault, so that the test still works if the server gets slower.
-fn with_spare_time(plan: &Plan) -> Plan {
-    let Some(script) = &plan.script else { return plan.clone() };
-    let faults = &plan.schedule.entries;
-    let mut delays_ms = BTreeMap::new();
-    for write in script.operations.iter().filter(|operation| operation.call.is_write()) {
-        let due_ms = write.at_us / 1000;
-        let (earlier, later): (Vec<_>, Vec<_>) = faults.iter().partition(|fault| fault.at_ms <= due_ms);
-        let Some(next_ms) = later.iter().map(|fault| fault.at_ms).min() else { continue };
-        if earlier.iter().all(|fault| fault.end_ms() <= due_ms) {
-            let restart_ms = if earlier.is_empty() { 0 } else { SPARE_RESTART_MS };
-            delays_ms.insert(next_ms, plan.operation_deadline_ms + restart_ms);
-        }
-    }
-    let mut plan = moved(plan, |ms| ms + delays_ms.range(..=ms).map(|(_, delay_ms)| delay_ms).sum::<u64>());
-    for client in plan.script.iter_mut().flat_map(|script| &mut script.clients) {
-        client.timeout_ms = client.timeout_ms.max(plan.operation_deadline_ms);
-    }
-    plan
-}
-
 /// Adds each read of a script to its final reads. After an edit, a node may still be loading when the read is due, but final reads
 /// are repeated until they succeed.
 fn with_final_reads(plan: &Plan) -> Plan {
@@ -233,17 +227,4 @@ fn with_final_reads(plan: &Plan) -> Plan {
         }
     }
     plan
-}
-
-/// The few operations of a shrunk plan may only meet a short window with one seed. Many random ones meet it with most seeds.
-fn with_load_of(original: &Plan, shrunk: &Plan) -> Plan {
-    Plan {
-        script: None,
-        clients: original.clients.max(1),
-        rate: original.rate,
-        burst: original.burst,
-        lockstep: original.lockstep,
-        time_limit_ms: shrunk.time_limit_ms.max(MIN_GENERATED_MS),
-        ..shrunk.clone()
-    }
 }

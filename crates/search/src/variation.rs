@@ -45,14 +45,6 @@ pub enum VariationError {
         "the failure did not come back in {0} runs, so nothing can be compared with it: use a longer --time-budget"
     )]
     NotReproduced(u64),
-    /// None of this many variations had the failure.
-    #[error(
-        "the failure came back in 0 of {0} variations. If the bug is fixed, check out the code that has it; otherwise use a longer --time-budget"
-    )]
-    NotInVariations(u64),
-    /// Too few variations had the failure to know how many a test needs.
-    #[error("the time ended before enough variations had failed for a test: use a longer --time-budget")]
-    TooFewFailures,
     /// The runs of the backend can't branch.
     #[error("the run was not in virtual time: test a described system with --simulate")]
     CannotBranch,

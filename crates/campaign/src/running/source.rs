@@ -74,12 +74,14 @@ impl Source<'_> {
             let options = &content.options[&combination.id];
             combination.requested_faults = options.required_faults();
             let Some(test) = &options.regression_test else { continue };
-            combination.reproduced = Some(test.reproduced);
+            combination.reproduced = Some(test.measured_rate());
             // Its file says more than the name of its system.
             combination.system_name = None;
             combination.is_regression_test = true;
             if let Self::File { .. } = self {
                 combination.count = combination.count.max(test.runs());
+                // Only the test's own seed repeats the run in which its failure was found.
+                combination.first_seed = test.original_seed.unwrap_or(combination.first_seed);
             }
         }
         Ok(content)

@@ -221,6 +221,7 @@ impl System for DescribedSystem {
             version: None,
             ready_deadline: Duration::from_secs(*ready_s),
             fail_on_log,
+            is_traced: self.description.trace,
             has_custom_clients,
             optional_calls: if *protocol == Protocol::Process { &["cas", "keep-alive", "subscribe"] } else { &[] },
             unsupported_calls: match described {

@@ -29,6 +29,10 @@ impl Rules for DescribedSystem {
         self.description.invariants_of(plan.workload.name()).map(|rule| rule.name.clone()).collect()
     }
 
+    fn is_periodic(&self, invariant: &str) -> bool {
+        self.description.invariants.iter().any(|rule| rule.name == invariant && rule.every.is_some())
+    }
+
     fn check_operations(&self, plan: &Plan, operations: &[Operation]) -> Vec<CheckResult> {
         let mut results = self.description.check_conditions(plan.workload.name(), operations);
         if let Some(script) = &plan.script {

@@ -27,7 +27,7 @@ pub(super) fn kept_check(run: &FinishedRun) -> Option<Goal> {
 
 /// A script may only have one write. If the server has become so slow that the fault comes first, nothing can be lost.
 pub(super) fn timely_writes(run: &FinishedRun, faults: &[FaultInterval]) -> Option<Goal> {
-    let script = run.plan.script.as_ref().filter(|script| script.sends_all)?;
+    let script = run.plan.script.as_ref().filter(|script| script.has_long_gaps)?;
     let writes = Vec::from_iter(script.operations.iter().filter(|operation| operation.call.is_write()));
     let succeeded = |write: &&ScriptedOperation| attempts(run, write).any(|it| matches!(it.outcome, Outcome::Ok(_)));
     // A fix may reject a write. If the server rejects all of them, it may still be starting.

@@ -2,6 +2,7 @@
 //!
 //! It has a plan without its system. The system is named by a relative path, so each checkout tests its own description and code.
 
+mod checks;
 mod read;
 mod write;
 
@@ -15,6 +16,8 @@ pub use write::{KeptFailure, default_path};
 
 /// TOML has no `null`, which calls may contain. So each item of these lists of a script is a text with JSON.
 const CALL_LISTS: [&str; 2] = ["operations", "final_reads"];
+/// The largest integer of TOML.
+const MAX_SEED: u64 = i64::MAX.unsigned_abs();
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -24,13 +27,28 @@ struct RegressionFile {
     signature: String,
     /// As on the command line. A path is relative to the file.
     system: String,
+    /// The seed with which the failure was found.
+    seed: Option<u64>,
     reproduced: Rate,
-    /// Those of [`checks`] that may have found the failure.
+    /// The [`checksum`] of the plan for which `reproduced` was measured.
+    measured_plan: Option<String>,
+    /// The checks that may have found the failure.
     checks: Vec<String>,
     /// See [`roles`].
     #[serde(default)]
     roles: BTreeMap<String, String>,
-    plan: serde_json::Map<String, serde_json::Value>,
+    plan: PlanFields,
+    /// The plan before it was shrunk.
+    original: Option<PlanFields>,
+}
+
+type PlanFields = serde_json::Map<String, serde_json::Value>;
+
+/// It does not depend on comments or on the layout of the file.
+fn checksum(plan: &PlanFields) -> String {
+    let mut plan = serde_json::Value::Object(plan.clone());
+    plan.sort_all_objects();
+    format!("{:08x}", crc32fast::hash(plan.to_string().as_bytes()))
 }
 
 /// The role of each node that has one. Faults name nodes by their numbers, so they would hit other servers after a change.
@@ -40,35 +58,6 @@ fn roles(plan: &Plan) -> BTreeMap<String, String> {
         roles.extend(nodes.iter().map(|node| (node.to_string(), role.clone())));
     }
     roles
-}
-
-/// The checks that a description can add or remove. Without the one that has found the failure, the test would always pass.
-enum Check {
-    Model(&'static str),
-    Invariant(String),
-    Log(String),
-    /// Models and invariants select operations by their names.
-    Operation(String),
-}
-
-fn checks(plan: &Plan) -> Vec<Check> {
-    let models = plan.workload.all_checks(&plan.guarantees());
-    let mut checks = Vec::from_iter(models.iter().map(|check| Check::Model(check.model().name())));
-    checks.extend(plan.invariant_names().into_iter().map(Check::Invariant));
-    checks.extend(plan.system.info().fail_on_log.iter().cloned().map(Check::Log));
-    checks.extend(plan.workload.operation_signatures().into_iter().map(Check::Operation));
-    checks
-}
-
-impl Check {
-    fn name(&self) -> String {
-        match self {
-            Self::Model(name) => format!("model {name}"),
-            Self::Invariant(name) => format!("invariant {name}"),
-            Self::Log(text) => format!("fail_on_log {text}"),
-            Self::Operation(signature) => format!("operation {signature}"),
-        }
-    }
 }
 
 /// Whether an argument names a description of the user, and no built-in system.

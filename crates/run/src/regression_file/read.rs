@@ -8,9 +8,9 @@ use anyhow::{Context, Result, bail, ensure};
 use rashomon_plan::{
     ClockStart, Environment, PLAN_VERSION, Plan, RegressionTest, SavedPlan, Settings, SystemRef, split_version,
 };
-use serde_json::{Map, Value};
+use serde_json::Value;
 
-use super::{CALL_LISTS, Check, RegressionFile, checks, is_path, roles};
+use super::{CALL_LISTS, MAX_SEED, PlanFields, RegressionFile, checks, checksum, is_path, roles};
 use crate::{Systems, plan_file};
 
 /// Larger files are not read.
@@ -63,15 +63,25 @@ pub fn parse(argument: &str, text: &str, overrides: &Overrides, systems: &dyn Sy
     let reading = || format!("reading the regression test {path}");
     let file: RegressionFile = toml::from_str(text).with_context(reading)?;
     let reproduced = file.reproduced;
-    ensure!((1..=reproduced.runs).contains(&reproduced.failed), "{path}: reproduced.failed must be from 1 to its runs");
-    let mut saved = saved_plan(file.plan.clone(), folder).with_context(reading)?;
-    saved.kept_failure = Some(file.signature.clone());
+    ensure!(reproduced.failed <= reproduced.runs, "{path}: reproduced.failed must be at most its runs");
+    ensure!(file.seed <= Some(MAX_SEED), "{path}: seed must be at most {MAX_SEED}");
     let system = find_system(&file.system, version, folder, systems).with_context(reading)?;
 
-    let name = system.argument().to_owned();
-    let plan = with_system(saved, system, overrides).and_then(|plan| check_fit(&file, &plan).map(|()| plan));
-    let plan = plan.with_context(|| format!("the regression test {path} does not fit {name}; update the test"))?;
-    Ok(RegressionTest { argument: argument.into(), plan, reproduced })
+    let misfit = || format!("the regression test {path} does not fit {}; update the test", system.argument());
+    let load = |fields: &PlanFields| -> Result<Plan> {
+        let mut saved = saved_plan(fields.clone(), folder).with_context(reading)?;
+        saved.kept_failure = Some(file.signature.clone());
+        let plan = with_system(saved, system.clone(), overrides).with_context(misfit)?;
+        check_faults_and_operations(&plan).with_context(misfit)?;
+        Ok(plan)
+    };
+    let plan = load(&file.plan)?;
+    check_fit(&file, &plan).with_context(misfit)?;
+    let original = file.original.as_ref().map(load).transpose().context("in the table [original]")?;
+    let has_one_environment = original.as_ref().is_none_or(|original| original.environment == plan.environment);
+    ensure!(has_one_environment, "{path}: [plan] and [original] must have the same environment");
+    let is_measured = file.measured_plan == Some(checksum(&file.plan));
+    Ok(RegressionTest { argument: argument.into(), plan, original, original_seed: file.seed, reproduced, is_measured })
 }
 
 fn find_system(named: &str, version: Option<&str>, folder: &Path, systems: &dyn Systems) -> Result<SystemRef> {
@@ -84,7 +94,7 @@ fn find_system(named: &str, version: Option<&str>, folder: &Path, systems: &dyn 
 }
 
 /// Adds the fields that the file leaves out, and resolves its paths.
-fn saved_plan(mut fields: Map<String, Value>, folder: &Path) -> Result<SavedPlan> {
+fn saved_plan(mut fields: PlanFields, folder: &Path) -> Result<SavedPlan> {
     for list in CALL_LISTS {
         let calls = fields.get_mut("script").and_then(|script| script.get_mut(list)?.as_array_mut());
         for call in calls.into_iter().flatten() {
@@ -96,7 +106,7 @@ fn saved_plan(mut fields: Map<String, Value>, folder: &Path) -> Result<SavedPlan
         ("plan_version", PLAN_VERSION.into()),
         ("rashomon_version", env!("CARGO_PKG_VERSION").into()),
         ("system", Value::Null),
-        ("seed", RegressionTest::FIRST_SEED.into()),
+        ("seed", RegressionTest::DEFAULT_SEED.into()),
         ("nemesis", Value::Array(Vec::new())),
     ];
     for (key, value) in implied {
@@ -144,10 +154,10 @@ fn check_fit(file: &RegressionFile, plan: &Plan) -> Result<()> {
     if roles != file.roles {
         bail!("its nodes had the roles {:?}, and now have {roles:?}", file.roles);
     }
-    let checks = Vec::from_iter(checks(plan).iter().map(Check::name));
-    if let Some(missing) = file.checks.iter().find(|check| !checks.contains(check)) {
-        bail!("it needs the check {missing:?}, and the system has {checks:?}");
-    }
+    checks::require(&file.checks, plan)
+}
+
+fn check_faults_and_operations(plan: &Plan) -> Result<()> {
     for kind in plan.schedule.kinds() {
         let possible = plan.system.abilities().configuration.faults(plan.workload, plan.environment);
         ensure!(possible.contains(&kind), "the system does not allow the fault {kind}");

@@ -9,7 +9,7 @@ use rashomon_report::{Failure, Signature, printable};
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use super::{CALL_LISTS, Check, checks, roles};
+use super::{CALL_LISTS, MAX_SEED, PlanFields, RegressionFile, checks, checksum, roles};
 use crate::moved_project::description_file;
 
 const DEFAULT_FOLDER: &str = "regressions";
@@ -35,7 +35,9 @@ pub struct KeptFailure<'a> {
     pub failure: &'a Failure,
     /// The plan to vary.
     pub plan: &'a Plan,
-    /// How many of its variations have the failure.
+    /// The plan in which the failure was found.
+    pub original: &'a Plan,
+    /// How many variations of `plan` have the failure.
     pub reproduced: Rate,
 }
 
@@ -69,27 +71,22 @@ impl KeptFailure<'_> {
         writeln!(text, "# {}", printable(&self.failure.description))?;
         add_key(&mut text, "regression", self.failure.signature.as_str())?;
         add_key(&mut text, "system", self.system(&folder))?;
+        add_key(&mut text, "seed", self.original.seed.min(MAX_SEED))?;
         add_key(&mut text, "reproduced", self.reproduced)?;
-        add_key(&mut text, "checks", self.checks())?;
+        add_key(&mut text, "checks", checks::needed_for(&self.failure.signature, self.plan))?;
         add_key(&mut text, "roles", roles(self.plan))?;
 
-        let mut plan = self.plan_fields(&folder)?;
-        let schedule = plan.remove("schedule").unwrap_or_default();
-        let script = plan.remove("script");
-        text += "\n[plan]\n";
-        for (key, value) in plan {
-            add_key(&mut text, &key, value)?;
+        let plan = plan_fields(self.plan, &folder)?;
+        let original = plan_fields(self.original, &folder)?;
+        let mut tables = plan_table("plan", plan.clone())?;
+        if original != plan {
+            tables += "\n# The plan in which the failure was found. It may still fail after an incomplete fix.";
+            tables += &plan_table("original", original)?;
         }
-        add_list(&mut text, "schedule", schedule.as_array().into_iter().flatten().cloned())?;
-        if let Some(script) = script {
-            let items = |key: &str| script[key].as_array().into_iter().flatten().cloned();
-            text += "\n[plan.script]\n";
-            add_list(&mut text, "clients", items("clients"))?;
-            for list in CALL_LISTS {
-                add_list(&mut text, list, items(list).map(|call| call.to_string().into()))?;
-            }
-        }
-        Ok(text)
+        // The checksum is that of the plan as a reader gets it.
+        let file: RegressionFile = toml::from_str(&format!("{text}{tables}"))?;
+        add_key(&mut text, "measured_plan", checksum(&file.plan))?;
+        Ok(text + &tables)
     }
 
     fn system(&self, folder: &Path) -> String {
@@ -100,44 +97,50 @@ impl KeptFailure<'_> {
         let name = description_file(&system.saved()).map_or(name.into(), |file| relative(&file, folder));
         version.map_or(name.clone(), |version| format!("{name}@{version}"))
     }
+}
 
-    /// A signature does not name its model, or the text in a log that has made a line an error.
-    fn checks(&self) -> Vec<String> {
-        let signature = &self.failure.signature;
-        let may_have_failed = |check: &&Check| match check {
-            Check::Model(_) => true,
-            // A script has its operations itself.
-            Check::Operation(_) => self.plan.script.is_none(),
-            Check::Invariant(_) => check.name() == signature.as_str(),
-            Check::Log(_) => signature.is_crash() || signature.as_str().starts_with("log:"),
-        };
-        checks(self.plan).iter().filter(may_have_failed).map(Check::name).collect()
+fn plan_table(name: &str, mut plan: PlanFields) -> Result<String> {
+    let schedule = plan.remove("schedule").unwrap_or_default();
+    let script = plan.remove("script");
+    let mut text = format!("\n[{name}]\n");
+    for (key, value) in plan {
+        add_key(&mut text, &key, value)?;
     }
+    add_list(&mut text, "schedule", schedule.as_array().into_iter().flatten().cloned())?;
+    if let Some(script) = script {
+        let items = |key: &str| script[key].as_array().into_iter().flatten().cloned();
+        writeln!(text, "\n[{name}.script]")?;
+        add_list(&mut text, "clients", items("clients"))?;
+        for list in CALL_LISTS {
+            add_list(&mut text, list, items(list).map(|call| call.to_string().into()))?;
+        }
+    }
+    Ok(text)
+}
 
-    fn plan_fields(&self, folder: &Path) -> Result<Map<String, Value>> {
-        let mut plan = self.plan.clone();
-        if plan.hosts.is_some() {
-            bail!("a run on --hosts can't be kept as a test; keep a run whose servers Rashomon has started");
-        }
-        // A fix may change a default.
-        plan.settings = self.plan.changed_settings().into_iter().map(|(name, value)| (name, value.into())).collect();
-        let is_local_path = |value: &str| value.starts_with('/') && Path::new(value).exists();
-        if let Some((name, path)) = plan.settings.iter().find(|(_, value)| is_local_path(value)) {
-            bail!(
-                "the setting {name} is the absolute path {path}; make it relative to the description, and find the failure again"
-            );
-        }
-        for program in plan.programs.values_mut() {
-            *program = relative(program, folder).into();
-        }
-        if let Some((name, program)) = plan.faults.upgrade_to.as_ref().and_then(|target| target.split_once('=')) {
-            plan.faults.upgrade_to = Some(format!("{name}={}", relative(Path::new(program), folder)));
-        }
-        plan.faults.schedule_file = None;
-        let Value::Object(mut fields) = serde_json::to_value(&plan)? else { bail!("a plan is not a table") };
-        fields.retain(|key, _| !OMITTED.contains(&key.as_str()));
-        Ok(fields)
+fn plan_fields(plan: &Plan, folder: &Path) -> Result<PlanFields> {
+    let mut plan = plan.clone();
+    if plan.hosts.is_some() {
+        bail!("a run on --hosts can't be kept as a test; keep a run whose servers Rashomon has started");
     }
+    // A fix may change a default.
+    plan.settings = plan.changed_settings().into_iter().map(|(name, value)| (name, value.into())).collect();
+    let is_local_path = |value: &str| value.starts_with('/') && Path::new(value).exists();
+    if let Some((name, path)) = plan.settings.iter().find(|(_, value)| is_local_path(value)) {
+        bail!(
+            "the setting {name} is the absolute path {path}; make it relative to the description, and find the failure again"
+        );
+    }
+    for program in plan.programs.values_mut() {
+        *program = relative(program, folder).into();
+    }
+    if let Some((name, program)) = plan.faults.upgrade_to.as_ref().and_then(|target| target.split_once('=')) {
+        plan.faults.upgrade_to = Some(format!("{name}={}", relative(Path::new(program), folder)));
+    }
+    plan.faults.schedule_file = None;
+    let Value::Object(mut fields) = serde_json::to_value(&plan)? else { bail!("a plan is not a table") };
+    fields.retain(|key, _| !OMITTED.contains(&key.as_str()));
+    Ok(fields)
 }
 
 /// It begins with a dot, so it is never mistaken for a name.

@@ -24,7 +24,7 @@ use hardware::{
 };
 use load::{Size, random_clients, random_deadline, random_traffic};
 use tuning::random_tuning;
-pub(crate) use variation::variation;
+pub(crate) use variation::{variation, with_load_of};
 
 /// Chooses the plan of a seed. The same seed and options give the same plan. An option that the user sets changes only the
 /// random values that conflict with it.
@@ -39,7 +39,8 @@ pub fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
     options.check()?;
     if let Some(test) = &options.regression_test {
         let clock_start = options.clock_start.or(test.plan.clock_start);
-        return Ok(Plan { command: Some(options.command(seed)), clock_start, ..variation(&test.plan, seed) });
+        let varied = variation(test, test.variation_kind(seed), seed);
+        return Ok(Plan { command: Some(options.command(seed)), clock_start, ..varied });
     }
     match options.environment {
         Environment::Simulation => simulation_plan(options, seed),

@@ -260,6 +260,7 @@ mod tests {
             operations: calls.iter().map(|&(client, at_ms)| call(client, at_ms)).collect(),
             final_reads: readers.iter().map(|&node| FinalRead { node, call: Call::Read { key: "a".into() } }).collect(),
             sends_all: false,
+            has_long_gaps: false,
         };
         Plan { clients: client_nodes.len() as u16, script: Some(script), ..options.plan(1).unwrap() }
     }

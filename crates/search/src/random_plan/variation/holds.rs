@@ -1,0 +1,41 @@
+//! Varies the holds of a regression test. Most stay at their place, but an edit may have moved the race.
+
+use rashomon_core::{HoldOptions, Rng};
+use rashomon_nemesis::{Event, Fault};
+use rashomon_plan::{Plan, VariationKind};
+
+/// An edit that adds or removes a branch or a lock moves the later places of its function by about this many.
+const MAX_INDEX_SHIFT: u32 = 2;
+
+pub(super) fn vary(plan: &mut Plan, kind: VariationKind, rng: &mut Rng) {
+    for entry in &mut plan.schedule.entries {
+        if let Fault::Hold(hold) = &mut entry.fault {
+            hold.options = varied(hold.options, kind, rng);
+        }
+        if let Some(trigger) = &mut entry.when
+            && let Some(options) = trigger.event.hold_options()
+        {
+            trigger.event = Event::of_hold(varied(options, kind, rng));
+        }
+    }
+}
+
+fn varied(saved: HoldOptions, kind: VariationKind, rng: &mut Rng) -> HoldOptions {
+    let options = HoldOptions { seed: rng.next_u64() as u32, ..saved };
+    match kind {
+        VariationKind::OriginalRun => saved,
+        VariationKind::SavedGaps | VariationKind::LongGaps => options,
+        VariationKind::ShortGaps | VariationKind::NoGaps => HoldOptions { place: nearby_place(saved, rng), ..options },
+        // Many requests can try all places of the function.
+        VariationKind::FullLoad => HoldOptions { place: None, ..options },
+        VariationKind::Original => HoldOptions { place: None, function: None, ..options },
+    }
+}
+
+/// `None`, which means any place, if the saved one is not in a function and so has no neighbors.
+fn nearby_place(saved: HoldOptions, rng: &mut Rng) -> Option<u32> {
+    let index = saved.function.and(saved.place)?;
+    let min = index.saturating_sub(MAX_INDEX_SHIFT);
+    let max = index.saturating_add(MAX_INDEX_SHIFT);
+    Some(rng.between(min.into(), max.into()) as u32)
+}

@@ -1,0 +1,81 @@
+//! The runs of a regression test. They differ in all that an edit of the server may change.
+
+mod gaps;
+mod holds;
+
+use rashomon_core::Rng;
+use rashomon_nemesis::FaultKind;
+use rashomon_plan::{Plan, RegressionTest, VariationKind};
+
+use crate::shrink::moved;
+
+/// The possible limits for the delay of the whole plan. It changes the phase of the server's timers, as a slower start would.
+const MAX_START_DELAYS_MS: [u64; 3] = [100, 1_000, 1_000];
+/// The same for the delay between the faults and the operations, as after an edit that adds or removes a message.
+const MAX_SHIFTS_MS: [u64; 4] = [0, 0, 10, 100];
+/// The shortest time in which a generator sends enough requests.
+const MIN_GENERATED_MS: u64 = 2_000;
+
+/// One run of the test. Each seed has other latencies and another order of threads.
+pub(crate) fn variation(test: &RegressionTest, kind: VariationKind, seed: u64) -> Plan {
+    let rng = &mut Rng::stream(seed, "variation");
+    let plan = &test.plan;
+    let original = test.original.as_ref().unwrap_or(plan);
+    let mut varied = match kind {
+        VariationKind::OriginalRun => original.clone(),
+        VariationKind::Original => shifted(original, rng),
+        VariationKind::SavedGaps => shifted(plan, rng),
+        VariationKind::LongGaps => gaps::lengthened(&shifted_together(plan, rng)),
+        VariationKind::ShortGaps => shifted_together(&gaps::shortened(plan, rng), rng),
+        VariationKind::NoGaps => shifted_together(&gaps::closed(plan), rng),
+        VariationKind::FullLoad => shifted(&with_load_of(original, plan), rng),
+    };
+    holds::vary(&mut varied, kind, rng);
+    varied.seed = seed;
+    varied.is_shrunk = true;
+    if let Some(script) = &mut varied.script {
+        script.sends_all = true;
+    }
+    varied
+}
+
+/// The few operations of a shrunk plan may only meet a short window with one seed. Many random ones meet it with most seeds.
+pub(crate) fn with_load_of(original: &Plan, shrunk: &Plan) -> Plan {
+    let mut plan = Plan {
+        script: None,
+        clients: original.clients.max(1),
+        rate: original.rate,
+        burst: original.burst,
+        lockstep: original.lockstep,
+        time_limit_ms: shrunk.time_limit_ms.max(MIN_GENERATED_MS),
+        ..shrunk.clone()
+    };
+    for entry in &mut plan.schedule.entries {
+        if entry.fault.kind() == FaultKind::Hold && entry.end_ms() >= shrunk.time_limit_ms {
+            entry.duration_ms = entry.duration_ms.max(plan.time_limit_ms.saturating_sub(entry.at_ms));
+        }
+    }
+    plan
+}
+
+fn random_delay_ms(limits: &[u64], rng: &mut Rng) -> u64 {
+    let max = rng.pick(limits);
+    rng.between(0, max)
+}
+
+/// Delays the whole plan, and keeps its gaps.
+fn shifted_together(plan: &Plan, rng: &mut Rng) -> Plan {
+    let start_ms = random_delay_ms(&MAX_START_DELAYS_MS, rng);
+    moved(plan, |ms| ms.saturating_add(start_ms))
+}
+
+/// Delays the operations and the faults by slightly different times.
+fn shifted(plan: &Plan, rng: &mut Rng) -> Plan {
+    let plan = &shifted_together(plan, rng);
+    let operations_ms = random_delay_ms(&MAX_SHIFTS_MS, rng);
+    let faults_ms = random_delay_ms(&MAX_SHIFTS_MS, rng);
+    let mut varied = moved(plan, |ms| ms.saturating_add(operations_ms));
+    varied.schedule = moved(plan, |ms| ms.saturating_add(faults_ms)).schedule;
+    varied.time_limit_ms = plan.time_limit_ms.saturating_add(operations_ms.max(faults_ms));
+    varied
+}

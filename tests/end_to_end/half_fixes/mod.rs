@@ -1,0 +1,104 @@
+//! A regression test fails after a half fix, and passes after the full fix.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::rashomon::{CommandOutput, Finish, can_install, has, has_fuse, rashomon, split};
+
+const SEARCH: &str = "--simulate --kernel-behavior none --time-limit 2s --clients 3 --seed 1 --count 60";
+
+struct Project(TempDir);
+
+impl Project {
+    fn new() -> Option<Self> {
+        if !cfg!(target_arch = "x86_64") || !has(&["cc"]) || !has_fuse() {
+            return None;
+        }
+        let project = Self(tempfile::tempdir().unwrap());
+        project.write("server.c", include_str!("server.c"));
+        project.write("server.toml", include_str!("server.toml"));
+        Some(project)
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        fs::write(self.0.path().join(name), text).unwrap();
+    }
+
+    fn build(&self, flags: &str) {
+        let mut compiler = Command::new("cc");
+        compiler.args(["-pthread", "server.c", "-o", "server"]).args(split(flags)).current_dir(&self.0);
+        compiler.finish().expect_code(0);
+    }
+
+    fn run(&self, arguments: &str) -> CommandOutput {
+        rashomon(&split(arguments)).args(["--threads", "1"]).current_dir(&self.0).finish()
+    }
+
+    /// Finds a failure, and returns the text of its test.
+    fn keep(&self, system: &str, options: &str) -> String {
+        self.run(&format!("test {system} {SEARCH} {options}")).expect_code(1);
+        self.run("keep results/latest kept.toml --allow-commands --time-budget 1h").expect_printed(0, &["99%"]);
+        fs::read_to_string(self.0.path().join("kept.toml")).unwrap()
+    }
+
+    fn expect_only_full_fix_to_pass(&self, bug: &str) {
+        self.build(&format!("-D{bug}=HALF_FIX"));
+        self.run("test kept.toml").expect_code(1);
+        self.build(&format!("-D{bug}=FULL_FIX"));
+        let passed = self.run("test kept.toml");
+        passed.expect_printed(0, &["When the test was saved"]);
+        assert!(!passed.stdout.contains("chance"), "{passed}");
+    }
+}
+
+#[test]
+fn a_sync_just_after_the_response_is_no_fix() {
+    let Some(project) = Project::new() else { return };
+    project.build("-DSYNC=BUG");
+    let kept = project.keep("./server.toml", "--nemesis power:unsynced --rate 20");
+    assert!(kept.contains("[original]"), "{kept}");
+    project.expect_only_full_fix_to_pass("SYNC");
+
+    project.write("kept.toml", &kept.replace("time_limit_ms = ", "time_limit_ms = 1"));
+    project.run("test kept.toml --count 2").expect_printed(0, &["This plan was edited"]);
+    project.write("server.toml", &format!("consistency = 'sequential'\n{}", include_str!("server.toml")));
+    project.run("test kept.toml").expect_error(254, &["needs the check"]);
+}
+
+#[test]
+fn a_lock_that_is_released_too_early_is_no_fix() {
+    let Some(project) = Project::new() else { return };
+    project.build("-DLOCKING=BUG");
+    let kept = project.keep("./server.toml", "--nemesis hold:lock=60ms --fault-duration 1s --fault-gap 10ms --rate 60");
+    assert!(kept.contains("function = "), "{kept}");
+
+    // This moves all code. The seed selects the run after the original one, which has the saved hold.
+    project.build("-DLOCKING=BUG -fpatchable-function-entry=100");
+    let seed: u64 = kept.lines().find_map(|line| line.strip_prefix("seed = ")).unwrap().parse().unwrap();
+    project.run(&format!("test kept.toml --count 1 --seed {}", seed + 1)).expect_code(1);
+    let holds = fs::read_to_string(project.0.path().join("results/latest/holds.log")).unwrap();
+    let places = BTreeSet::from_iter(holds.lines().filter_map(|hold| Some(hold.split_once(" in ")?.1)));
+    assert_eq!(places.len(), 1, "{holds}");
+    project.expect_only_full_fix_to_pass("LOCKING");
+}
+
+#[test]
+fn an_unlink_before_the_rename_is_no_fix() {
+    let Some(project) = Project::new() else { return };
+    project.build("-DREWRITE=BUG");
+    let faults = "--nemesis kill --fault-when hold:file --fault-duration 10ms --fault-gap 300ms --rate 30";
+    let kept = project.keep("./server.toml", faults);
+    assert!(kept.lines().any(|line| line.contains("hold:file#") && line.contains('+')), "{kept}");
+    project.expect_only_full_fix_to_pass("REWRITE");
+}
+
+#[test]
+fn a_sync_every_second_is_no_fix_for_redis() {
+    let Some(project) = Project::new().filter(|_| can_install("redis")) else { return };
+    project.keep("redis", "--workload set --set appendfsync=no --nemesis power:unsynced --rate 20");
+    project.run("test kept.toml --set appendfsync=everysec").expect_code(1);
+    project.run("test kept.toml --set appendfsync=always").expect_code(0);
+}
