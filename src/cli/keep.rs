@@ -12,7 +12,7 @@ use rashomon_campaign::elapsed;
 use rashomon_command::masked;
 use rashomon_plan::{Plan, Rate, quote};
 use rashomon_report::describe::counted;
-use rashomon_report::{Signature, VerdictFile, printable, printable_lines};
+use rashomon_report::{PropertyKind, Signature, VerdictFile, printable, printable_lines};
 use rashomon_run::plan_file::PlanFile;
 use rashomon_run::regression_file::default_path;
 use rashomon_run::results::RunFolder;
@@ -75,6 +75,9 @@ pub(crate) fn run(args: &KeepArgs) -> Result<ExitCode, Failure> {
         let budget = options.budget(backend.capabilities());
         let shrunk = smallest_plan(args, &*backend, &file, &signature, budget / SHRINK_PART);
         let options = VariationOptions { budget: Some(budget.saturating_sub(start.elapsed())), ..options };
+        let kept_test = failed_test(&saved, &signature);
+        let original = &Plan { kept_test: kept_test.clone(), ..original.clone() };
+        let shrunk = Plan { kept_test, ..shrunk };
         let keeper = Keeper {
             backend: &*backend,
             systems: &BuiltInSystems,
@@ -96,6 +99,14 @@ pub(crate) fn run(args: &KeepArgs) -> Result<ExitCode, Failure> {
         )));
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// See [`Plan::kept_test`]. `None` if no test command had the failure.
+fn failed_test(verdict: &VerdictFile, signature: &Signature) -> Option<String> {
+    let properties = verdict.properties.iter().map(|result| &result.property);
+    let tests = properties.filter(|it| it.kind == PropertyKind::Test && signature.is_case_of(&it.signature()));
+    // The name of a single test begins with that of its command.
+    tests.map(|test| test.name.clone()).max_by_key(String::len)
 }
 
 fn check_new_file(path: &Path) -> anyhow::Result<()> {

@@ -12,6 +12,12 @@ const MAX_SIGNATURES: usize = 10;
 const MAX_CALL_CHARS: usize = 200;
 
 impl CheckResult {
+    /// The name of the operation, if the signature is that of a failed assertion in a client program.
+    #[must_use]
+    pub fn operation_of_assertion(signature: &Signature) -> Option<&str> {
+        signature.as_str().strip_prefix(&format!("{NAME} in "))?.split(':').next()
+    }
+
     /// One anomaly for each assertion that has failed, with the first operation in which it did. `None` if there is none.
     #[must_use]
     pub fn of_failed_assertions(operations: &[Operation]) -> Option<Self> {

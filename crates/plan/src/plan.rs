@@ -107,6 +107,9 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     /// In a regression test: the signature of the failure that was kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kept_failure: Option<String>,
+    /// In a regression test: the test command that had the failure, followed by the single test if its report lists tests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept_test: Option<String>,
     /// The command that creates this plan again, if it does not follow from the other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub command: Option<String>,
@@ -156,6 +159,7 @@ impl SavedPlan {
             read_timeout_ms: self.read_timeout_ms,
             is_shrunk: self.is_shrunk,
             kept_failure: self.kept_failure,
+            kept_test: self.kept_test,
             command,
         })
     }

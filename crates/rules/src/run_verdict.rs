@@ -150,6 +150,7 @@ impl RunVerdict {
         goals.push(complete_run(run, &checks, &mut trust_problems));
         goals.extend(goals::of_checks(run, &checks));
         goals.extend(goals::of_properties(&properties));
+        goals.extend(goals::kept_check(run, &properties));
         goals.sort_by(|one, other| one.id.cmp(&other.id));
         let can_pass = trust_problems.is_empty() && !goals.iter().any(Goal::prevents_pass);
         let best = if can_pass { Verdict::Valid } else { Verdict::Unknown };

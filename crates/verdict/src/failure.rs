@@ -42,6 +42,12 @@ impl Signature {
         Self(printable(&words.join(" ")).to_string())
     }
 
+    /// Whether it equals `general`, or adds details to it: `invariant paid: late` is a case of `invariant paid`.
+    #[must_use]
+    pub fn is_case_of(&self, general: &Self) -> bool {
+        self.0.strip_prefix(&general.0).is_some_and(|rest| rest.is_empty() || rest.starts_with(": "))
+    }
+
     /// Whether a server has crashed.
     #[must_use]
     pub fn is_crash(&self) -> bool {

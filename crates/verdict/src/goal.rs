@@ -222,7 +222,7 @@ impl GoalId {
         match self {
             // A cluster that is down most of the time shows nothing.
             Self::Successes => 5,
-            Self::TimelyWrites | Self::KeptCheck | Self::ResolvedTimeouts => 50,
+            Self::TimelyWrites | Self::ResolvedTimeouts => 50,
             _ => 0,
         }
     }

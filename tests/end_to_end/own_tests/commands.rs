@@ -157,3 +157,23 @@ fn a_shared_volume_is_listed_as_not_tested() {
     project.test_with_image("--nemesis none").output.expect_printed(0, &["shared volumes such as spool"]);
     project.test_with_image("--nemesis power").output.expect_error(254, &["power"]);
 }
+
+#[test]
+fn a_kept_failure_needs_its_single_test() {
+    let Some(project) = Project::new("", FOLDER) else { return };
+    project.script("tests/main/serial_driver_load", "tested");
+    let suite = |last: &str| {
+        project.script("tests/main/finally_suite", &format!("tested; echo 1..2; echo ok 1 - other; {last}"))
+    };
+    suite("echo not ok 2 - refund; exit 1");
+    let run = project.test_without_faults();
+    let keep = format!("keep {} kept.toml --allow-commands --threads 1 --time-budget 1ms", run.folder().display());
+    project.run(&keep).expect_code(0);
+    let test = "test kept.toml --threads 1 --count 2";
+    for last in ["echo ok 2 - new", "echo 'ok 2 - refund # SKIP'"] {
+        suite(last);
+        project.run(test).expect_printed(2, &["the check that found the kept failure did not run"]);
+    }
+    suite("echo ok 2 - refund");
+    project.run(test).expect_code(0);
+}

@@ -231,6 +231,7 @@ impl TestOptions {
             long_run: self.long_run,
             is_shrunk: false,
             kept_failure: None,
+            kept_test: None,
             command: None,
         };
         check::check_plan(self.with_schedule(plan, &sizes, vary)?)

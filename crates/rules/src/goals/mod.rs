@@ -15,6 +15,7 @@ use rashomon_verdict::{Goal, Required};
 pub(crate) use checks::{of_checks, of_properties};
 pub(crate) use faults::ineffective_faults;
 pub(crate) use not_tested::not_tested;
+pub(crate) use regression::kept_check;
 pub use requests::{advice_for_accepted, min_successes};
 
 /// The goals for what the clients and the faults have done.
@@ -34,7 +35,6 @@ pub(crate) fn of_activity(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Go
     goals.extend(faults::of_effects(run, faults));
     goals.extend(requests::of_groups(run));
     goals.extend(regression::timely_writes(run, faults));
-    goals.extend(regression::kept_check(run));
     goals.extend(crate::liveness::goals(run));
     goals.extend(gaps::goals(run, faults));
     if let Some(rules) = plan.system.abilities().rules {

@@ -1,28 +1,45 @@
 //! A regression test must still reach the situation in which its failure was found.
 
 use rashomon_core::Time;
-use rashomon_history::{Operation, Outcome, shortened};
-use rashomon_plan::{FinishedRun, ScriptedOperation};
+use rashomon_history::{ErrorCode, Operation, Outcome, shortened};
+use rashomon_plan::{CheckResult, FinishedRun, ScriptedOperation};
 use rashomon_verdict::statistics::FaultInterval;
-use rashomon_verdict::{Goal, GoalId, PropertyKind, Required};
+use rashomon_verdict::{Goal, GoalId, PropertyKind, PropertyResult, Required, Signature};
 
 use crate::trust::MAX_CALL_CHARS;
 
-/// A regression test would pass if its command was removed, or if its server was built without assertions.
-pub(super) fn kept_check(run: &FinishedRun) -> Option<Goal> {
-    let signature = run.plan.kept_failure.as_ref()?;
-    let has_kind = |kind: PropertyKind| signature.starts_with(&format!("{kind}: "));
-    let is_checked = if has_kind(PropertyKind::Unreachable) {
-        run.observed.programs.has_sdk
+/// A regression test would pass if its test was removed, or if its server was built without assertions.
+///
+/// `None` if the check needs no goal of its own: reading the test file ensures that its models and `fail_on_log` still apply.
+pub(crate) fn kept_check(run: &FinishedRun, properties: &[PropertyResult]) -> Option<Goal> {
+    let plan = &run.plan;
+    let signature = Signature::new(plan.kept_failure.as_ref()?);
+    let is_case_of = |general: String| signature.is_case_of(&Signature::new(general));
+    let has_kind = |kind: PropertyKind| is_case_of(kind.to_string());
+    let mut checked = properties.iter().filter(|result| result.held.is_some()).map(|result| &result.property);
+    let invariant = plan.invariant_names().into_iter().find(|name| is_case_of(format!("invariant {name}")));
+
+    let is_checked = if let Some(name) = &plan.kept_test {
+        checked.any(|property| property.kind == PropertyKind::Test && property.name == *name)
+    } else if let Some(name) = invariant {
+        checked.any(|property| property.kind == PropertyKind::Invariant && property.name == name)
     } else if has_kind(PropertyKind::Always) || has_kind(PropertyKind::Test) {
-        // The signature of a command may go on with the name of a test.
-        let with_separator = format!("{signature}: ");
-        let mut checked = run.observed.programs.properties.iter().filter(|result| result.held.is_some());
-        checked.any(|result| with_separator.starts_with(&format!("{}: ", result.property.signature())))
+        checked.any(|property| signature.is_case_of(&property.signature()))
+    } else if has_kind(PropertyKind::Unreachable) {
+        run.observed.programs.has_sdk
+    } else if let Some(f) = CheckResult::operation_of_assertion(&signature) {
+        run.sample().iter().any(|operation| operation.call.f() == f && has_run_assertions(operation))
+    } else if signature.is_crash() && plan.system.info().is_traced {
+        // This machine may forbid tracing.
+        !run.observed.is_untraced
     } else {
         return None;
     };
-    Some(Goal::of_run(GoalId::KeptCheck, Required::Always, is_checked).if_missed(signature))
+    Some(Goal::of_run(GoalId::KeptCheck, Required::Always, is_checked).if_missed(signature.as_str()))
+}
+
+fn has_run_assertions(operation: &Operation) -> bool {
+    matches!(operation.outcome, Outcome::Ok(_)) || operation.outcome.error_code() == Some(ErrorCode::FailedAssertion)
 }
 
 /// A script may only have one write. If the server has become so slow that the fault comes first, nothing can be lost.

@@ -85,7 +85,7 @@ pub(super) fn needed_for(signature: &Signature, plan: &Plan) -> Vec<String> {
         // A script has its operations itself.
         Check::Operation(_) => plan.script.is_none(),
         Check::Invariant(name) | Check::PeriodicInvariant(name) => {
-            Signature::new(format!("invariant {name}")) == *signature
+            signature.is_case_of(&Signature::new(format!("invariant {name}")))
         }
         Check::Log(_) => signature.is_crash() || signature.as_str().starts_with("log:"),
         Check::Tracing => signature.is_crash(),

@@ -139,6 +139,7 @@ fn simulation_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
         long_run: options.long_run,
         is_shrunk: false,
         kept_failure: None,
+        kept_test: None,
         command: Some(options.command(seed)),
     })
 }

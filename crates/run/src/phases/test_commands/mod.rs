@@ -171,8 +171,8 @@ impl<'a> Tests<'a> {
             self.processes.borrow_mut()[client] = workload.process_after(process);
         }
         self.results.borrow_mut().count(test, &execution, ended_at, self.is_healed.get());
-        if let Some(kept) = &plan.kept_failure {
-            self.results.borrow_mut().require_kept_test(test, &execution, kept);
+        if let Some(kept) = &plan.kept_test {
+            self.results.borrow_mut().note_kept_test(test, &execution, kept);
         }
         let entry = format!(
             "--- {client}: {}, from {started_at} to {ended_at} ---\n{}\n",

@@ -21,6 +21,8 @@ pub(super) struct TestResults {
     commands: BTreeMap<String, CommandResult>,
     /// The commands that a series must run, including those that this run has not chosen.
     all_names: BTreeSet<String>,
+    /// The single tests that are properties of the run, and whether they held: those with a finding, and the kept one.
+    single_tests: BTreeMap<String, bool>,
     /// Whether a driver was killed, so that its own records may be incomplete.
     pub(super) has_killed_driver: bool,
     /// Whether a fault has interrupted a driver, which may have left data that makes later ones fail.
@@ -49,6 +51,8 @@ struct CommandResult {
 }
 
 struct Finding {
+    /// The [name](single_test_name) of the test, if a report lists it.
+    single_test: Option<String>,
     signature: Signature,
     summary: String,
     explanation: String,
@@ -183,11 +187,10 @@ impl TestResults {
         }
     }
 
-    /// A regression test must not pass because its suite now skips the test that had failed with the signature `kept`.
-    pub(super) fn require_kept_test(&mut self, test: &TestCommand, execution: &Execution, kept: &str) {
-        let is_kept = |name: &&String| signature(test, name).as_str() == kept.trim_end_matches(LATE_SUFFIX);
-        if let Some(name) = execution.report.skipped.iter().find(is_kept) {
-            self.add_problem(test, format!("it skipped `{name}`, which found the kept failure"));
+    /// A regression test must not pass because its suite has skipped or lost the [test that had failed](rashomon_plan::Plan::kept_test).
+    pub(super) fn note_kept_test(&mut self, test: &TestCommand, execution: &Execution, kept: &str) {
+        if execution.report.passed.iter().any(|name| single_test_name(test, name) == kept) {
+            self.single_tests.entry(kept.into()).or_insert(true);
         }
     }
 
@@ -211,8 +214,9 @@ impl TestResults {
     }
 
     fn add_finding(&mut self, test: &TestCommand, finding: Finding) {
-        let findings = &mut self.of(test).findings;
+        let findings = &mut self.commands.entry(test.name.clone()).or_default().findings;
         if findings.len() < MAX_FINDINGS && findings.iter().all(|earlier| earlier.signature != finding.signature) {
+            self.single_tests.extend(finding.single_test.clone().map(|name| (name, false)));
             findings.push(finding);
         }
     }
@@ -228,6 +232,9 @@ impl TestResults {
             let nodes = list_nodes(&self.unreached_nodes);
             let text = format!("{nodes} after the faults: no test command connected there; use RASHOMON_ADDRESS");
             programs.goals.push(Goal::lasting_gap(Gap::UnreachedNodes, text));
+        }
+        for (name, held) in self.single_tests {
+            programs.properties.push(PropertyKind::Test.result(name, Some(held)));
         }
         for (name, result) in self.commands {
             let violation = result.violation(&name);
@@ -265,6 +272,11 @@ fn signature(test: &TestCommand, identity: &str) -> Signature {
     Signature::new(format!("{}: {}{separator}{identity}", PropertyKind::Test, test.name))
 }
 
+/// `pytest: test_orders.test_refund`.
+fn single_test_name(command: &TestCommand, test: &str) -> String {
+    format!("{}: {test}", command.name)
+}
+
 impl Finding {
     /// `when` continues the sentence "it failed".
     fn new(test: &TestCommand, execution: &Execution, failure: &Failure, when: &str) -> Self {
@@ -279,7 +291,9 @@ impl Finding {
         let explanation = format!(
             "`{name}` failed {when}. It contacted {nodes}. clients.log has its output, which ends with:{quote}"
         );
-        Self { signature: signature(test, &failure.identity()), summary, explanation }
+        let listed = failure.test.as_ref().filter(|name| execution.report.listed_failures.contains(*name));
+        let single_test = listed.map(|name| single_test_name(test, name));
+        Self { single_test, signature: signature(test, &failure.identity()), summary, explanation }
     }
 }
 

@@ -15,7 +15,9 @@ impl TestReport {
             match reader.read_event()? {
                 Event::Start(element) => self.add_element(&element, &mut open_test)?,
                 Event::End(element) if element.name().as_ref() == b"testcase" => {
-                    self.passed += usize::from(open_test.take().is_some());
+                    if let Some(name) = open_test.take() {
+                        self.add_pass(&name);
+                    }
                 }
                 Event::Eof => return Ok(()),
                 _ => {}
@@ -31,7 +33,7 @@ impl TestReport {
                 *open_test = Some(if class.is_empty() { name } else { format!("{class}.{name}") });
             }
             b"property" => self.may_be_cached |= attribute(element, "name")? == "go.version",
-            b"skipped" => self.skipped.extend(open_test.take()),
+            b"skipped" => self.skipped += usize::from(open_test.take().is_some()),
             tag @ (b"failure" | b"error") => {
                 let message = attribute(element, "message")?;
                 if let Some(name) = open_test.take() {

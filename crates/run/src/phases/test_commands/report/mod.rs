@@ -3,7 +3,7 @@
 mod junit;
 mod output;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 use std::path::Path;
@@ -17,9 +17,11 @@ const MAX_NAME_CHARS: usize = 200;
 
 #[derive(Clone, Default, Debug)]
 pub(super) struct TestReport {
-    passed: usize,
     /// The names of the tests.
-    pub(super) skipped: Vec<String>,
+    pub(super) passed: BTreeSet<String>,
+    skipped: usize,
+    /// The failed tests that would be in `passed` after a fix. Headings only name failures.
+    pub(super) listed_failures: BTreeSet<String>,
     /// Whether the runner also reports results from its cache as passed, as Go does.
     may_be_cached: bool,
     /// By the name of the test.
@@ -43,6 +45,7 @@ impl TestReport {
         report.error = report.add_files(folder).err().map(|error| error.to_string());
         report.add_tap(output);
         report.add_go_events(output);
+        report.listed_failures = report.failures.keys().cloned().collect();
         if has_failed {
             report.add_failure_headings(output);
         }
@@ -51,12 +54,13 @@ impl TestReport {
 
     /// Whether it proves that the command has tested something. If tests were skipped, they may be those that need a server.
     pub(super) fn is_evidence(&self) -> bool {
-        let has_passed = self.passed > 0 && self.skipped.is_empty() && self.failures.is_empty() && !self.may_be_cached;
+        let has_passed =
+            !self.passed.is_empty() && self.skipped == 0 && self.failures.is_empty() && !self.may_be_cached;
         has_passed || self.failures.values().any(|failure| failure.is_assertion)
     }
 
     pub(super) fn has_skipped_all(&self) -> bool {
-        !self.skipped.is_empty() && self.passed == 0 && self.failures.is_empty()
+        self.skipped > 0 && self.passed.is_empty() && self.failures.is_empty()
     }
 
     fn add_files(&mut self, folder: &Path) -> io::Result<()> {
@@ -70,11 +74,18 @@ impl TestReport {
         Ok(())
     }
 
-    fn add_failure(&mut self, name: &str, message: &str, is_assertion: bool) {
-        let name = shortened(masked(name.trim()), MAX_NAME_CHARS);
-        let message = masked(message.lines().next().unwrap_or_default()).into();
-        self.failures.entry(name).or_insert(TestFailure { message, is_assertion });
+    fn add_pass(&mut self, name: &str) {
+        self.passed.insert(test_name(name));
     }
+
+    fn add_failure(&mut self, name: &str, message: &str, is_assertion: bool) {
+        let message = masked(message.lines().next().unwrap_or_default()).into();
+        self.failures.entry(test_name(name)).or_insert(TestFailure { message, is_assertion });
+    }
+}
+
+fn test_name(text: &str) -> String {
+    shortened(masked(text.trim()), MAX_NAME_CHARS)
 }
 
 /// Whether a failure such as `KeyError: 'id'` begins with the class of an exception that is no assertion.

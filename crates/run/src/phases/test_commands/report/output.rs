@@ -28,16 +28,17 @@ impl TestReport {
             let (title, directive) = rest.split_once(" # ").unwrap_or((rest, ""));
             // The number changes when a test is added.
             let name = title.trim_start().trim_start_matches(char::is_numeric).trim_start_matches([' ', '-']);
+            let name = if name.is_empty() { title } else { name };
             if ["SKIP", "TODO"].iter().any(|word| directive.to_uppercase().starts_with(word)) {
-                self.skipped.push(name.into());
+                self.skipped += 1;
             } else if has_passed {
-                self.passed += 1;
+                self.add_pass(name);
             } else {
                 let details = Vec::from_iter(lines.clone().take_while(|line| tap_result(line).is_none()));
                 // Node.js reports a file that it can't load as a test with an exit code.
                 let is_assertion = yaml_value(&details, "exitCode:").is_none();
                 let message = yaml_value(&details, "error:").unwrap_or_default();
-                self.add_failure(if name.is_empty() { title } else { name }, message, is_assertion);
+                self.add_failure(name, message, is_assertion);
             }
         }
     }
@@ -49,8 +50,8 @@ impl TestReport {
         for (index, event) in events.iter().enumerate() {
             let name = format!("{}.{}", event.package, event.test);
             match event.action.as_str() {
-                "pass" => self.passed += 1,
-                "skip" => self.skipped.push(name),
+                "pass" => self.add_pass(&name),
+                "skip" => self.skipped += 1,
                 "fail" => {
                     let earlier = events[..index].iter().filter(|earlier| earlier.test == event.test);
                     let message = last_go_message(earlier.map(|earlier| earlier.output.as_str()));
