@@ -4,8 +4,10 @@
 //! whether that uses `write`, `mmap`, `O_DIRECT` or `O_DSYNC`. FUSE does not receive `sync` and `syncfs`: the code that runs the program
 //! must call [`Disk::sync_all`] for them.
 
+mod allocation;
 mod attributes;
 mod disk;
+mod extended_attributes;
 mod failures;
 mod folder;
 pub mod model;
@@ -15,6 +17,7 @@ mod session;
 mod state;
 mod sync;
 
+pub use allocation::unsupported_fallocate;
 pub use disk::Disk;
 pub use failures::{Failures, Power};
 pub use outside::OutsideWrites;

@@ -11,30 +11,31 @@ use std::sync::mpsc::Sender;
 use std::time::{Duration, SystemTime};
 
 use fuser::{
-    BsdFileFlags, FileAttr, FileHandle, Filesystem, FopenFlags, Generation, INodeNo, LockOwner, OpenFlags, RenameFlags,
-    ReplyAttr, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request,
-    TimeOrNow, WriteFlags,
+    BsdFileFlags, FileAttr, FileHandle, Filesystem, FopenFlags, Generation, INodeNo, InitFlags, KernelConfig,
+    LockOwner, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
+    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, TimeOrNow, WriteFlags,
 };
 use nix::errno::Errno;
-use nix::libc::{FALLOC_FL_KEEP_SIZE, S_IFDIR, S_IFLNK};
+use nix::libc::{FALLOC_FL_PUNCH_HOLE, S_IFDIR, S_IFLNK};
 use nix::sys::statvfs::statvfs;
 
-use crate::Failures;
+use crate::allocation::fallocate;
 use crate::attributes::{attributes, file_type};
 use crate::folder::Folder;
 use crate::model::{FileSystem, Inode};
 use crate::state::{SharedDisk, since_epoch};
 use crate::sync::SyncRequest;
+use crate::{Failures, extended_attributes};
 
 /// How long the kernel may cache names and attributes. Only the kernel changes them during a mount.
 const TTL: Duration = Duration::from_secs(3600);
 /// Distinguishes files with the same inode number, which the model never has.
 const GENERATION: Generation = Generation(0);
+/// Cached pages stay valid, as on a local disk: all writes pass through the kernel.
+const OPEN_FLAGS: FopenFlags = FopenFlags::FOPEN_KEEP_CACHE;
 const ROOT_USER: u32 = 0;
 const NO_DEVICE: u32 = 0;
 const SYMLINK_MODE: u32 = S_IFLNK | 0o777;
-/// The default mode of `fallocate`, which may extend the file.
-const FALLOC_FL_ALLOCATE_RANGE: i32 = 0;
 const MAX_NAME_BYTES: u32 = 255;
 /// The positions of `.` and `..` in a listing. Those of the model are higher.
 const DOT_POSITION: u64 = 1;
@@ -112,6 +113,12 @@ impl RequestHandler {
         Ok(count)
     }
 
+    fn next_handle(&self) -> FileHandle {
+        let mut state = self.shared.lock();
+        state.last_handle += 1;
+        FileHandle(state.last_handle)
+    }
+
     fn serve_empty(&self, reply: ReplyEmpty, need: Need, serve: impl FnOnce(&mut Files) -> io::Result<()>) {
         match self.serve(need, serve) {
             Ok(()) => reply.ok(),
@@ -147,6 +154,13 @@ impl RequestHandler {
 }
 
 impl Filesystem for RequestHandler {
+    fn init(&mut self, _: &Request, config: &mut KernelConfig) -> io::Result<()> {
+        // Otherwise the kernel asks for the file's capabilities before each write, to clear them. They have no effect with `nosuid`.
+        // Older kernels lack this flag, and are only slower.
+        let _ = config.add_capabilities(InitFlags::FUSE_HANDLE_KILLPRIV_V2);
+        Ok(())
+    }
+
     fn lookup(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         // The kernel also looks up each name before it creates it.
         if name.len() > MAX_NAME_BYTES as usize {
@@ -183,6 +197,7 @@ impl Filesystem for RequestHandler {
         _: Option<SystemTime>,
         _: Option<SystemTime>,
         _: Option<BsdFileFlags>,
+        _clears_setuid: bool,
         reply: ReplyAttr,
     ) {
         let inode = Inode(inode.0);
@@ -217,23 +232,30 @@ impl Filesystem for RequestHandler {
         mode: u32,
         _umask: u32,
         _device: u32,
+        owner: Owner,
         reply: ReplyEntry,
     ) {
         self.serve_entry(request, reply, Need::Space, |files| {
             let inode = files.create(Inode(parent.0), name, mode, "".as_ref())?;
-            // Files of root get no owner: a server may switch to another user after its setup.
-            if request.uid() != ROOT_USER {
-                files.set_owner(inode, Some(request.uid()), Some(request.gid()))?;
-            }
+            set_creator(files, inode, owner)?;
             Ok(inode)
         });
     }
 
-    fn mkdir(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, umask: u32, reply: ReplyEntry) {
-        self.mknod(request, parent, name, mode | S_IFDIR, umask, NO_DEVICE, reply);
+    fn mkdir(
+        &self,
+        request: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: u32,
+        umask: u32,
+        owner: Owner,
+        reply: ReplyEntry,
+    ) {
+        self.mknod(request, parent, name, mode | S_IFDIR, umask, NO_DEVICE, owner, reply);
     }
 
-    fn symlink(&self, request: &Request, parent: INodeNo, name: &OsStr, target: &Path, reply: ReplyEntry) {
+    fn symlink(&self, request: &Request, parent: INodeNo, name: &OsStr, target: &Path, _: Owner, reply: ReplyEntry) {
         let create = |files: &mut Files| files.create(Inode(parent.0), name, SYMLINK_MODE, target.as_os_str());
         self.serve_entry(request, reply, Need::Space, create);
     }
@@ -263,6 +285,7 @@ impl Filesystem for RequestHandler {
         new_parent: INodeNo,
         new_name: &OsStr,
         flags: RenameFlags,
+        _: Option<Owner>,
         reply: ReplyEmpty,
     ) {
         let from = (Inode(parent.0), name);
@@ -272,13 +295,32 @@ impl Filesystem for RequestHandler {
         self.serve_empty(reply, Need::Change, |files| files.rename(from, to, exchanges));
     }
 
-    fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
-        let mut state = self.shared.lock();
-        state.last_handle += 1;
-        let handle = FileHandle(state.last_handle);
-        drop(state);
-        // Cached pages stay valid, as on a local disk: all writes pass through the kernel.
-        reply.opened(handle, FopenFlags::FOPEN_KEEP_CACHE);
+    fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, _clears_setuid: bool, reply: ReplyOpen) {
+        reply.opened(self.next_handle(), OPEN_FLAGS);
+    }
+
+    fn tmpfile(
+        &self,
+        request: &Request,
+        _parent: INodeNo,
+        mode: u32,
+        _umask: u32,
+        _flags: i32,
+        _clears_setuid: bool,
+        owner: Owner,
+        reply: ReplyCreate,
+    ) {
+        let created = self.serve(Need::Space, |files| {
+            let inode = files.create_unnamed(mode, "".as_ref())?;
+            files.retain(inode);
+            set_creator(files, inode, owner)?;
+            // The kernel subtracts this link itself.
+            Ok(FileAttr { nlink: 1, ..attributes(request, files, inode)? })
+        });
+        match created {
+            Ok(attributes) => reply.created(&TTL, &attributes, GENERATION, self.next_handle(), OPEN_FLAGS),
+            Err(error) => reply.error(error.into()),
+        }
     }
 
     fn read(
@@ -323,14 +365,29 @@ impl Filesystem for RequestHandler {
         mode: i32,
         reply: ReplyEmpty,
     ) {
-        let inode = Inode(inode.0);
-        let end = offset + count;
-        self.serve_empty(reply, Need::Space, |files| match mode {
-            FALLOC_FL_ALLOCATE_RANGE if files.attributes(inode)?.len < end => files.set_len(inode, end),
-            // The model reserves no space.
-            FALLOC_FL_ALLOCATE_RANGE | FALLOC_FL_KEEP_SIZE => Ok(()),
-            _ => Err(Errno::EOPNOTSUPP.into()),
+        // Servers punch holes to get space on a full disk.
+        let need = if mode & FALLOC_FL_PUNCH_HOLE == 0 { Need::Space } else { Need::Change };
+        self.serve_empty(reply, need, |files| fallocate(files, Inode(inode.0), offset..offset + count, mode));
+    }
+
+    fn setxattr(&self, _: &Request, inode: INodeNo, name: &OsStr, value: &[u8], flags: i32, _: u32, reply: ReplyEmpty) {
+        self.serve_empty(reply, Need::Space, |files| {
+            extended_attributes::set(files, Inode(inode.0), name, value, flags)
         });
+    }
+
+    fn getxattr(&self, _: &Request, inode: INodeNo, name: &OsStr, capacity: u32, reply: ReplyXattr) {
+        let value = self.serve(Need::Nothing, |files| extended_attributes::get(files, Inode(inode.0), name));
+        extended_attributes::reply(reply, capacity, value);
+    }
+
+    fn listxattr(&self, _: &Request, inode: INodeNo, capacity: u32, reply: ReplyXattr) {
+        let names = self.serve(Need::Nothing, |files| extended_attributes::list(files, Inode(inode.0)));
+        extended_attributes::reply(reply, capacity, names);
+    }
+
+    fn removexattr(&self, _: &Request, inode: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        self.serve_empty(reply, Need::Change, |files| files.set_extended_attribute(Inode(inode.0), name, None));
     }
 
     fn fsync(&self, _: &Request, inode: INodeNo, handle: FileHandle, only_data: bool, reply: ReplyEmpty) {
@@ -390,6 +447,11 @@ impl Filesystem for RequestHandler {
             block_bytes,
         );
     }
+}
+
+/// Files of root get no owner: a server may switch to another user after its setup.
+fn set_creator(files: &mut Files, inode: Inode, owner: Owner) -> io::Result<()> {
+    if owner.uid == ROOT_USER { Ok(()) } else { files.set_owner(inode, Some(owner.uid), Some(owner.gid)) }
 }
 
 fn reply_with_attributes(reply: ReplyAttr, attributes: io::Result<FileAttr>) {

@@ -26,6 +26,8 @@ struct Version {
     lengths: Vec<usize>,
     /// The last step that changed its length or its blocks.
     logged_at: usize,
+    /// The punched ranges, each with its step.
+    holes: Vec<(usize, Range<usize>)>,
 }
 
 #[derive(Clone, Default)]
@@ -60,6 +62,13 @@ impl Version {
         }
     }
 
+    fn punch_hole(&mut self, range: Range<usize>, step: u8) {
+        self.bytes[range.clone()].fill(0);
+        self.blocks.retain(|page| page * PAGE < range.start || (page + 1) * PAGE > range.end);
+        self.holes.push((step.into(), range));
+        self.logged_at = step.into();
+    }
+
     fn set_len(&mut self, len: usize, step: u8) {
         if len != self.bytes.len() {
             self.bytes.resize(len, 0);
@@ -84,7 +93,7 @@ impl Reference {
         let index = rng.below(FILES.len());
         let inode = inodes[index];
         let file = &mut next.files[index];
-        match rng.below(12) {
+        match rng.below(14) {
             0 | 1 => {
                 let len = rng.below(4 * PAGE);
                 model.set_len(inode, len as u64).unwrap();
@@ -110,6 +119,12 @@ impl Reference {
                 self.committed = self.committed.max(self.linked_at);
             }
             6 => _ = model.begin_sync(inode),
+            7 | 8 if !file.bytes.is_empty() => {
+                let start = rng.below(file.bytes.len());
+                let end = start + 1 + rng.below(3 * PAGE);
+                model.punch_hole(inode, start as u64..end as u64).unwrap();
+                file.punch_hole(start..end.min(file.bytes.len()), step);
+            }
             _ => {
                 let offset = if rng.chance(40) { file.bytes.len() } else { rng.below(3 * PAGE) };
                 let data = vec![step; 1 + rng.below(2 * PAGE)];
@@ -126,11 +141,15 @@ impl Reference {
         let synced = self.synced[index];
         let logged = version(journal_end);
         let min_len = (synced..=journal_end.max(synced)).map(|step| version(step).bytes.len()).min().unwrap();
-        let old = &version(synced).bytes[..min_len];
+        let mut old = version(synced).bytes[..min_len].to_vec();
+        for (_, hole) in logged.holes.iter().filter(|(step, _)| *step > synced) {
+            old[hole.start.min(min_len)..hole.end.min(min_len)].fill(0);
+        }
         let is_new = |offset: usize, part: &[u8]| {
-            (journal_end.max(synced)..self.steps.len()).any(|step| contains(&version(step).bytes, offset, part))
+            let later = (journal_end.max(synced)..self.steps.len()).map(version);
+            later.filter(|later| later.holes == logged.holes).any(|later| contains(&later.bytes, offset, part))
         };
-        let is_old_or_new = |offset: usize, part: &[u8]| contains(old, offset, part) || is_new(offset, part);
+        let is_old_or_new = |offset: usize, part: &[u8]| contains(&old, offset, part) || is_new(offset, part);
         let allows_page = |(number, page): (usize, &[u8])| {
             let offset = number * PAGE;
             if !logged.blocks.contains(&number) {

@@ -36,12 +36,18 @@ impl<S: Storage> FileSystem<S> {
     /// Creates what the type in `mode` says. `target` is only for symbolic links.
     pub fn create(&mut self, directory: Inode, name: &OsStr, mode: u32, target: &OsStr) -> io::Result<Inode> {
         self.check_name_is_free(directory, name)?;
+        let inode = self.create_unnamed(mode, target)?;
+        self.change_names(&[Binding { directory, name, inode: Some(inode) }]);
+        Ok(inode)
+    }
+
+    /// Like `O_TMPFILE`. The file only survives a power loss together with a [link](Self::link).
+    pub fn create_unnamed(&mut self, mode: u32, target: &OsStr) -> io::Result<Inode> {
         let inode = Inode(self.next_number());
         if mode & S_IFMT == S_IFREG {
             self.storage.set_len(inode, 0)?;
         }
         self.nodes.insert(inode, Node::new(mode, self.now, target));
-        self.change_names(&[Binding { directory, name, inode: Some(inode) }]);
         Ok(inode)
     }
 

@@ -19,7 +19,7 @@ pub(super) struct File {
     pub(super) len: u64,
     /// The offsets of the pages that are known to have a block on the disk. The others count as holes.
     blocks: BTreeSet<u64>,
-    /// The changes before syncs that have started, oldest first.
+    /// The changes before syncs that have started and before punched holes, oldest first.
     syncing: Vec<Changes>,
     /// The changes since the last sync started. That sync does not cover them.
     unsynced: Option<Changes>,
@@ -42,6 +42,15 @@ struct Changes {
     new_blocks: BTreeMap<u64, u64>,
     /// Oldest first.
     lengths: Vec<LengthChange>,
+    /// A hole starts a new record, so it is the first of these changes.
+    hole: Option<Hole>,
+}
+
+/// A punched range. It survives a power loss exactly if its transaction does.
+#[derive(Debug)]
+struct Hole {
+    range: Range<u64>,
+    transaction: u64,
 }
 
 impl File {
@@ -86,6 +95,30 @@ impl File {
         changes.min_len = changes.min_len.min(len);
         changes.lengths.push(LengthChange { journal_end: transaction, cause });
         self.resize(len);
+        Ok(())
+    }
+
+    /// The range must be inside the file. `transaction` is the number of this change in the journal.
+    pub(super) fn punch_hole(
+        &mut self,
+        storage: &mut impl Storage,
+        inode: Inode,
+        range: Range<u64>,
+        transaction: u64,
+    ) -> io::Result<()> {
+        self.begin_sync();
+        self.mark_dirty(range.clone()).hole = Some(Hole { range: range.clone(), transaction });
+        // Logs punch everything before their head again and again, so most of the range may be a hole already.
+        let pages = Vec::from_iter(self.blocks.range(page_start(range.start)..range.end).copied());
+        for page in pages {
+            let part = range.start.max(page)..range.end.min(page + PAGE_BYTES);
+            let part_len = part.end - part.start;
+            self.mark_dirty(part.clone()).save_old_pages(storage, inode, part.clone())?;
+            storage.write(inode, part.start, &vec![0; part_len as usize])?;
+            if part_len == PAGE_BYTES {
+                self.blocks.remove(&page);
+            }
+        }
         Ok(())
     }
 
@@ -145,17 +178,40 @@ impl File {
     ) -> io::Result<u64> {
         // A sync that has not finished protects nothing, so all changes are treated alike.
         self.begin_sync();
-        let changes = self.syncing.drain(..).reduce(Changes::followed_by);
-        let mut lost_bytes = match changes {
-            Some(changes) => self.undo(storage, inode, &changes, first_lost, tear)?,
-            None => 0,
-        };
+        let mut lost_bytes = self.undo_lost_holes(storage, inode, first_lost)?;
+        if let Some(changes) = self.take_changes_outside_of_holes() {
+            lost_bytes += self.undo(storage, inode, &changes, first_lost, tear)?;
+        }
         // No sync has succeeded since these pages were dropped, so their changes were undone above.
         self.dropping.clear();
         for (offset, page) in std::mem::take(&mut self.dropped) {
             lost_bytes += restore(storage, inode, offset, page, self.len, None)?;
         }
         Ok(lost_bytes)
+    }
+
+    /// Undoes the first hole that the journal has lost, and all later changes. Returns the number of lost bytes.
+    fn undo_lost_holes(&mut self, storage: &mut impl Storage, inode: Inode, first_lost: u64) -> io::Result<u64> {
+        let is_lost = |changes: &Changes| changes.hole.as_ref().is_some_and(|hole| hole.transaction >= first_lost);
+        let kept = self.syncing.iter().position(is_lost).unwrap_or(self.syncing.len());
+        let lost = self.syncing.drain(kept..).reduce(Changes::followed_by);
+        lost.map_or(Ok(0), |changes| self.undo(storage, inode, &changes, first_lost, None))
+    }
+
+    /// Merges all undo records. Their holes have survived.
+    fn take_changes_outside_of_holes(&mut self) -> Option<Changes> {
+        let mut merged: Option<Changes> = None;
+        for mut changes in self.syncing.drain(..) {
+            let hole = changes.hole.take();
+            if let Some(earlier) = merged {
+                changes = earlier.followed_by(changes);
+            }
+            if let Some(hole) = hole {
+                changes.forget_old_data(&hole.range);
+            }
+            merged = Some(changes);
+        }
+        merged
     }
 
     /// Returns the number of lost bytes.
@@ -195,6 +251,10 @@ impl File {
                 self.blocks.remove(&offset);
             }
             let old_page = changes.old_page(storage, inode, offset, old_data_end)?;
+            if old_page.iter().any(|byte| *byte != 0) {
+                // A lost truncation or hole had freed this block.
+                self.blocks.insert(offset);
+            }
             lost_bytes += restore(storage, inode, offset, old_page, len, tear_of_sectors)?;
         }
         Ok(lost_bytes)
@@ -224,7 +284,8 @@ impl File {
 impl Changes {
     fn journal_end(&self) -> u64 {
         let of_lengths = self.lengths.iter().map(|change| change.journal_end);
-        of_lengths.chain(self.new_blocks.values().copied()).max().unwrap_or(0)
+        let of_hole = self.hole.as_ref().map(|hole| hole.transaction);
+        of_lengths.chain(of_hole).chain(self.new_blocks.values().copied()).max().unwrap_or(0)
     }
 
     /// One record for these changes and the next ones.
@@ -237,6 +298,15 @@ impl Changes {
         self.new_blocks.extend(later.new_blocks);
         self.lengths.extend(later.lengths);
         self
+    }
+
+    /// Makes sure that an undo brings no data back into a hole that has survived.
+    fn forget_old_data(&mut self, range: &Range<u64>) {
+        for (&offset, page) in self.old_pages.range_mut(page_start(range.start)..range.end) {
+            let end = page_len(offset, range.end).min(page.len());
+            let start = page_len(offset, range.start).min(end);
+            page[start..end].fill(0);
+        }
     }
 
     /// Copies the pages in this range, before they change for the first time.

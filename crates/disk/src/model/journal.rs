@@ -1,4 +1,4 @@
-//! The undo log for directories. A change is visible at once, and a power loss can undo it until it is committed.
+//! The undo log for metadata. A change is visible at once, and a power loss can undo it until it is committed.
 
 use std::ffi::{OsStr, OsString};
 
@@ -21,13 +21,30 @@ pub(super) struct Binding<Name> {
 pub(super) struct Transaction {
     pub(super) number: u64,
     pub(super) time: Time,
-    /// Empty for a new length, which the file undoes itself.
-    replaced: Vec<Binding<OsString>>,
+    undo: Undo,
+}
+
+/// How to take back a transaction.
+#[derive(Debug)]
+pub(super) enum Undo {
+    /// Restore these names.
+    Names(Vec<Binding<OsString>>),
+    ExtendedAttribute {
+        inode: Inode,
+        name: OsString,
+        old_value: Option<Vec<u8>>,
+    },
+    /// The file itself undoes a new length or a hole.
+    ByFile,
 }
 
 impl Transaction {
     pub(super) fn changes_names(&self) -> bool {
-        !self.replaced.is_empty()
+        matches!(self.undo, Undo::Names(_))
+    }
+
+    fn into_replaced_names(self) -> Vec<Binding<OsString>> {
+        if let Undo::Names(replaced) = self.undo { replaced } else { Vec::new() }
     }
 }
 
@@ -52,20 +69,20 @@ impl<S: Storage> FileSystem<S> {
             }
             replaced.push(Binding { directory, name: name.into(), inode: old_inode });
         }
-        self.journal.push_back(Transaction { number, time, replaced });
+        self.journal.push_back(Transaction { number, time, undo: Undo::Names(replaced) });
     }
 
-    /// Adds a transaction for the new length of a file, and returns its number.
-    pub(super) fn log_resize(&mut self) -> u64 {
+    /// Adds a transaction, and returns its number.
+    pub(super) fn log(&mut self, undo: Undo) -> u64 {
         let number = self.next_number();
-        self.journal.push_back(Transaction { number, time: self.now, replaced: Vec::new() });
+        self.journal.push_back(Transaction { number, time: self.now, undo });
         number
     }
 
     /// Makes the transactions up to this number durable, and frees the files that they deleted.
     pub(super) fn commit_journal(&mut self, journal_end: u64) {
         let count = self.journal.partition_point(|transaction| transaction.number <= journal_end);
-        let replaced = self.journal.drain(..count).flat_map(|transaction| transaction.replaced);
+        let replaced = self.journal.drain(..count).flat_map(Transaction::into_replaced_names);
         let unlinked: Vec<Inode> = replaced.filter_map(|binding| binding.inode).collect();
         for inode in unlinked {
             self.update_node(inode, |node| node.links_in_journal -= 1);
@@ -77,8 +94,16 @@ impl<S: Storage> FileSystem<S> {
     pub(super) fn recover_journal(&mut self, kept_transactions: usize) {
         let lost = self.journal.split_off(kept_transactions);
         for transaction in lost.into_iter().rev() {
-            for binding in transaction.replaced.into_iter().rev() {
-                self.set_entry(binding.directory, &binding.name, binding.inode);
+            match transaction.undo {
+                Undo::Names(replaced) => {
+                    for binding in replaced.into_iter().rev() {
+                        self.set_entry(binding.directory, &binding.name, binding.inode);
+                    }
+                }
+                Undo::ExtendedAttribute { inode, name, old_value } => {
+                    self.update_node(inode, |node| _ = node.replace_extended_attribute(&name, old_value));
+                }
+                Undo::ByFile => {}
             }
         }
         self.journal.clear();

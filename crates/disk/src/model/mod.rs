@@ -5,7 +5,8 @@
 //! - Data is durable when a sync of its file has finished that started after the write.
 //! - Changes of directories, of lengths and of the blocks of files are in one journal, and become durable in order. A sync of a file or
 //!   a directory commits the journal up to the last change of its name, its entries, its length or its blocks.
-//! - `ftruncate` is atomic. An append or a write to a hole survives in whole pages, and an overwrite in any sectors.
+//! - `ftruncate`, a punched hole and a change of an extended attribute are atomic, and are in the journal, too.
+//! - An append or a write to a hole survives in whole pages, and an overwrite in any sectors.
 //! - Everything becomes durable by itself after [`WRITE_BACK_AFTER`].
 //! - The pages of a failed sync stay readable, but are only written if they change again (Rebello et al., "Can Applications Recover
 //!   from fsync Failures?", ATC 2020, section 3).
@@ -16,6 +17,7 @@
 mod crash_states;
 mod directories;
 mod durability;
+mod extended_attributes;
 mod file;
 mod journal;
 mod lengths;
@@ -29,6 +31,7 @@ mod tests;
 use std::collections::{BTreeMap, VecDeque};
 use std::ffi::OsStr;
 use std::io;
+use std::ops::Range;
 
 use nix::errno::Errno;
 use nix::libc::{S_IFDIR, S_IFMT};
@@ -36,7 +39,7 @@ use rashomon_core::Time;
 
 pub use durability::{Loss, PendingSync, WRITE_BACK_AFTER};
 use file::File;
-use journal::Transaction;
+use journal::{Transaction, Undo};
 pub use lost_data::Snapshot;
 pub use node::{Attributes, Entry, Inode};
 use node::{Node, file_of};
@@ -142,8 +145,18 @@ impl<S: Storage> FileSystem<S> {
         if file_of(&mut self.nodes, inode)?.len == len {
             return self.set_times(inode, None, Some(self.now));
         }
-        let transaction = self.log_resize();
+        let transaction = self.log(Undo::ByFile);
         self.change_file(inode, |file, storage| file.set_len(storage, inode, len, transaction))
+    }
+
+    /// Replaces a range by zeros, and keeps the length.
+    pub fn punch_hole(&mut self, inode: Inode, range: Range<u64>) -> io::Result<()> {
+        let range = range.start..range.end.min(file_of(&mut self.nodes, inode)?.len);
+        if range.is_empty() {
+            return Ok(());
+        }
+        let transaction = self.log(Undo::ByFile);
+        self.change_file(inode, |file, storage| file.punch_hole(storage, inode, range, transaction))
     }
 
     fn change_file(

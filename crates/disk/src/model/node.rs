@@ -68,14 +68,15 @@ pub(super) struct Node {
     pub(super) references: u64,
     /// A sync of this node commits the transactions up to this number.
     pub(super) journal_end: u64,
-    /// The end of the journal at the last change of its data.
+    /// The end of the journal at the last change of its data or its extended attributes.
     pub(super) modified_after: u64,
+    pub(super) extended_attributes: BTreeMap<OsString, Vec<u8>>,
     pub(super) content: Content,
 }
 
 #[derive(Debug)]
 pub(super) enum Content {
-    File(File),
+    File(Box<File>),
     Directory(BTreeMap<OsString, Entry>),
     /// The target of a symbolic link; empty for sockets and pipes.
     Other(OsString),
@@ -85,7 +86,7 @@ impl Node {
     /// `target` is only for symbolic links.
     pub(super) fn new(mode: u32, now: Time, target: &OsStr) -> Self {
         let content = match mode & S_IFMT {
-            S_IFREG => Content::File(File::default()),
+            S_IFREG => Content::File(Box::default()),
             S_IFDIR => Content::Directory(BTreeMap::new()),
             _ => Content::Other(target.into()),
         };
@@ -103,6 +104,7 @@ impl Node {
             references: 0,
             journal_end: 0,
             modified_after: 0,
+            extended_attributes: BTreeMap::new(),
             content,
         }
     }
@@ -123,6 +125,14 @@ impl Node {
             changed: self.changed,
             user: self.user,
             group: self.group,
+        }
+    }
+
+    /// Returns the old value. `None` means that there is no such attribute.
+    pub(super) fn replace_extended_attribute(&mut self, name: &OsStr, value: Option<Vec<u8>>) -> Option<Vec<u8>> {
+        match value {
+            Some(value) => self.extended_attributes.insert(name.into(), value),
+            None => self.extended_attributes.remove(name),
         }
     }
 

@@ -7,7 +7,7 @@ use nix::errno::Errno;
 use nix::libc;
 use rashomon_core::Time;
 use rashomon_disk::Disk;
-use rustix::fs::OFlags;
+use rustix::fs::{FallocateFlags, OFlags};
 
 use super::{Action, Call, DONE, File, Handled, OnSignal, Supervisor, Wait, errno_of, nr, raw_error};
 use crate::engine::clock::after;
@@ -83,17 +83,20 @@ impl Supervisor {
         if !is_in_memory {
             return Ok(Action::Pass);
         }
-        match mode {
-            FALLOC_FL_ALLOCATE_RANGE => {
-                let size = rustix::fs::fstat(&file.fd).map_err(errno_of)?.st_size.cast_unsigned();
-                if size < end {
-                    rustix::fs::ftruncate(&file.fd, end).map_err(errno_of)?;
-                }
-                DONE
+        match mode & !libc::FALLOC_FL_KEEP_SIZE {
+            FALLOC_FL_ALLOCATE_RANGE => {}
+            // tmpfs lacks this mode.
+            libc::FALLOC_FL_ZERO_RANGE => {
+                let punch_hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+                rustix::fs::fallocate(&file.fd, punch_hole, offset, len).map_err(errno_of)?;
             }
-            libc::FALLOC_FL_KEEP_SIZE => DONE,
-            _ => Ok(Action::Pass),
+            _ => return Ok(Action::Pass),
         }
+        let size = rustix::fs::fstat(&file.fd).map_err(errno_of)?.st_size.cast_unsigned();
+        if mode & libc::FALLOC_FL_KEEP_SIZE == 0 && size < end {
+            rustix::fs::ftruncate(&file.fd, end).map_err(errno_of)?;
+        }
+        DONE
     }
 
     /// Returns whether all writes are durable. The real system call would also wait for the disks of the machine.
