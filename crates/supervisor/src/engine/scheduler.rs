@@ -9,7 +9,7 @@ use nix::unistd::Pid;
 use rashomon_core::Time;
 
 use super::Supervisor;
-use super::calls::{Call, Wait};
+use super::calls::{Call, Wait, nr};
 use super::clock::after;
 use super::random::Purpose;
 use crate::HostId;
@@ -81,13 +81,16 @@ impl Supervisor {
 
     /// Keeps the thread stopped in its call until it is woken, or until its deadline.
     pub(super) fn block(&mut self, mut call: Box<Call>, wait: Wait) {
-        let runs_at = self.soon_after(call.host, wait.until);
+        let runs_at = if wait.has_wake_up_delay { self.soon_after(call.host, wait.until) } else { wait.until };
         let Some(thread) = self.threads.get_mut(&call.thread) else { return };
         if !wait.files.is_empty() {
             self.polling.insert(call.thread);
         }
         thread.wait = Some(wait);
         thread.busy_calls = 0;
+        if call.number != nr::sched_yield {
+            thread.yields = 0;
+        }
         call.has_waited = true;
         self.postpone(call, runs_at);
     }

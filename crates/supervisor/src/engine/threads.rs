@@ -66,7 +66,7 @@ pub(super) struct Thread {
     pub(super) nice: i32,
     /// Its system calls since it last had to wait.
     pub(super) busy_calls: u32,
-    /// Its calls of `sched_yield` since then.
+    /// Its calls of `sched_yield` in a row.
     pub(super) yields: u32,
     pub(super) spin: SpinState,
     /// How often it may still read the clock before it is held.

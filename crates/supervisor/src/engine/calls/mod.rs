@@ -111,6 +111,8 @@ pub(super) enum Action {
 pub(super) struct Wait {
     /// [`Time::MAX`] if there is no deadline.
     pub(super) until: Time,
+    /// Whether the thread runs a random time after its deadline, like one that has slept.
+    pub(super) has_wake_up_delay: bool,
     /// It ends if one of these files has one of its events.
     pub(super) files: Vec<(SharedFd, PollFlags)>,
     /// Whether the end of a process or thread ends it.
@@ -162,7 +164,7 @@ impl Call {
 
 impl Wait {
     fn until(until: Time, on_signal: OnSignal) -> Self {
-        Self { until, files: Vec::new(), is_for_exit: false, on_signal, signal_mask: None }
+        Self { until, has_wake_up_delay: true, files: Vec::new(), is_for_exit: false, on_signal, signal_mask: None }
     }
 
     fn for_exit(on_signal: OnSignal) -> Self {

@@ -16,6 +16,9 @@ use crate::engine::clock::{NS_PER_SECOND, READ_NS, after, nanoseconds};
 /// The monitor thread of Go sleeps for 20 µs at a time, which would take most of the processor time of a run.
 pub(super) const MIN_SLEEP: Duration = Duration::from_millis(1);
 const FIRST_YIELD: Duration = Duration::from_micros(10);
+/// Locks and queues yield up to this often in a row before they sleep. On Linux that takes almost no time.
+const SHORT_YIELDS: u32 = 1024;
+const SHORT_YIELD: Duration = Duration::from_micros(2);
 /// A thread that keeps yielding waits twice as long each time, up to 10 ms.
 const MAX_YIELD_DOUBLINGS: u32 = 10;
 
@@ -86,9 +89,13 @@ impl Supervisor {
         }
         let Some(thread) = self.threads.get_mut(&call.thread) else { return DONE };
         let has_made_other_calls = thread.busy_calls > 1;
-        thread.yields = if has_made_other_calls { 0 } else { thread.yields.saturating_add(1) };
-        let until = after(self.clock.now(), yield_duration(thread.yields));
-        Ok(Action::Wait(Wait::until(until, OnSignal::Continue)))
+        let earlier_yields = if has_made_other_calls { 0 } else { thread.yields };
+        thread.yields = earlier_yields.saturating_add(1);
+        // The first yield is long enough for other threads to wake up.
+        let is_short = (1..=SHORT_YIELDS).contains(&earlier_yields);
+        let duration = if is_short { SHORT_YIELD } else { yield_duration(earlier_yields.saturating_sub(SHORT_YIELDS)) };
+        let wait = Wait::until(after(self.clock.now(), duration), OnSignal::Continue);
+        Ok(Action::Wait(Wait { has_wake_up_delay: !is_short, ..wait }))
     }
 
     fn read_clock(&mut self, call: &Call, clock: clockid_t) -> Result<Time> {
