@@ -161,6 +161,12 @@ impl Recorder {
         self.writer().write(&self.path)
     }
 
+    /// The lines that follow those on disk, after [`Recorder::flush`] has failed. They are not written any more.
+    pub fn take_unwritten(&self) -> String {
+        let lines = std::mem::take(&mut self.writer().unwritten);
+        String::from_utf8_lossy(&lines).into_owned()
+    }
+
     fn append(&self, writer: &mut Writer, event: impl FnOnce(u64, Time) -> Event) -> Time {
         let time = self.now().max(writer.latest);
         write_line(&event(writer.next_index, time), &mut writer.unwritten);

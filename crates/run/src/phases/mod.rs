@@ -272,5 +272,12 @@ pub(crate) async fn observe(
         is_untraced: cluster.is_untraced(),
     };
     let rows = files::environment_rows(plan, &cluster, inside, ready_after);
-    Ok(UncheckedRun { observed, long_run, logs, system_version, rows })
+    Ok(UncheckedRun {
+        unwritten_history: workload.recorder().take_unwritten(),
+        observed,
+        long_run,
+        logs,
+        system_version,
+        rows,
+    })
 }

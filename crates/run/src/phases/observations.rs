@@ -1,12 +1,14 @@
 //! What a run of real servers has shown besides its history, and the last phase, which checks both.
 
+use std::fs;
+use std::io::ErrorKind;
 use std::path::Path;
 
 use anyhow::{Context, Result};
 use jiff::Timestamp;
-use rashomon_command::OpenedFiles;
+use rashomon_command::{OpenedFiles, masked};
 use rashomon_events::Events;
-use rashomon_history::{History, HistoryError, read_history};
+use rashomon_history::{History, HistoryError, parse_history, read_history};
 use rashomon_plan::{FinishedRun, Observations, Plan};
 use rashomon_report::{Remark, VerdictFile};
 use rashomon_rules::RunVerdict;
@@ -25,6 +27,8 @@ pub(crate) struct UncheckedRun {
     pub(crate) observed: Observations,
     #[serde(skip)]
     pub(super) long_run: LongRunResult,
+    /// The end of the history, if the disk had no space for it.
+    pub(crate) unwritten_history: String,
     pub(super) logs: Logs,
     /// What the command in `version` has printed.
     pub(super) system_version: Option<String>,
@@ -56,7 +60,7 @@ impl UncheckedRun {
     /// Checks the history in the folder. The history up to an error is checked, too.
     pub(crate) fn check(mut self, plan: &Plan, folder: &RunFolder, started_at: Timestamp) -> Result<ObservedRun> {
         let (excerpt, streamed) = self.long_run.streamed.unzip();
-        let history = match excerpt.map_or_else(|| read_history(&folder.history()), Ok) {
+        let history = match excerpt.map_or_else(|| whole_history(&folder.history(), &self.unwritten_history), Ok) {
             // The verdict reports why no operation was sent.
             Err(HistoryError::Empty { .. }) if self.observed.harness_error.is_some() || !plan.sends_requests() => {
                 History::default()
@@ -85,6 +89,19 @@ impl UncheckedRun {
             loaded: LoadedFiles::default(),
         })
     }
+}
+
+/// The lines that did not fit on the disk may be those that show a violation.
+fn whole_history(path: &Path, unwritten: &str) -> Result<History, HistoryError> {
+    if unwritten.is_empty() {
+        return read_history(path);
+    }
+    let mut bytes = match fs::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
+        written => written.map_err(|cause| HistoryError::Io { path: path.into(), cause })?,
+    };
+    bytes.extend_from_slice(masked(unwritten).as_bytes());
+    parse_history(path, &bytes)
 }
 
 impl ObservedRun {

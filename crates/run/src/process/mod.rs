@@ -44,6 +44,10 @@ pub fn command(subcommand: &[&str], plan: &Plan, options: &impl Serialize) -> io
 
 /// The [`program()`], with these bytes on standard input.
 pub fn command_with_input(subcommand: &[&str], bytes: &[u8]) -> io::Result<Command> {
+    with_input(program_command(subcommand)?, bytes)
+}
+
+pub(crate) fn program_command(subcommand: &[&str]) -> io::Result<Command> {
     if Restart::has_happened() {
         return Err(io::Error::other(
             "this test is started again for a system in Rust: run other real servers in a test of their own",
@@ -51,15 +55,20 @@ pub fn command_with_input(subcommand: &[&str], bytes: &[u8]) -> io::Result<Comma
     }
     let mut command = Command::new(program().map_err(io::Error::other)?);
     command.args(subcommand);
-    with_input(command, bytes)
+    Ok(command)
 }
 
 pub(crate) fn with_input(mut command: Command, bytes: &[u8]) -> io::Result<Command> {
+    command.stdin(input_file(bytes)?);
+    Ok(command)
+}
+
+/// A file in memory with these bytes.
+pub(crate) fn input_file(bytes: &[u8]) -> io::Result<File> {
     let mut input = File::from(memfd_create("plan", MFdFlags::MFD_CLOEXEC)?);
     input.write_all(bytes)?;
     input.rewind()?;
-    command.stdin(input);
-    Ok(command)
+    Ok(input)
 }
 
 /// In a child process: the plan and the options that its parent has handed over. The parent has checked them, and the user has agreed

@@ -9,6 +9,7 @@
 
 mod controller;
 mod events;
+mod handover;
 mod holds;
 mod machine;
 mod messages;
@@ -33,7 +34,7 @@ use rashomon_plan::{ClockStart, Plan};
 use rashomon_supervisor::{Branch, Ending, HeldThread, HostId, Options, Report, RunHash, Trace};
 
 use crate::phases::{ObservedRun, UncheckedRun};
-use crate::process::{ChildRuns, command_with_input};
+use crate::process::{ChildRuns, input_file, program_command};
 use crate::results::{RunFolder, no_links, write_bytes};
 pub use controller::control;
 pub(crate) use controller::control_plan;
@@ -44,8 +45,7 @@ pub use supervisor::supervise;
 
 /// The folder of the run, as its processes see it.
 const RUN_FOLDER: &str = "/tmp/.rashomon/run";
-/// The files with which the other two processes report to this one.
-const REPORT_FILE: &str = ".supervisor";
+/// The files with which the controller reports to the supervisor.
 const OBSERVATIONS_FILE: &str = ".observations";
 const CONTROLLER_LOG: &str = ".controller";
 /// Each phase has a deadline of its own. This one only ends a run if the harness has a bug.
@@ -92,6 +92,8 @@ pub(crate) struct VirtualRun {
     pub(crate) coverage: Coverage,
     /// See [`Report::holds`].
     pub(crate) holds: Vec<HeldThread>,
+    /// Why its history, logs or data are missing from its folder.
+    file_error: Option<String>,
 }
 
 /// Simulates a [prepared](Plan::prepare) plan in a child process, on one core, and checks it. The history and the logs go to `folder`.
@@ -104,23 +106,16 @@ pub(crate) fn simulate(
     folder: &RunFolder,
 ) -> Result<VirtualRun> {
     let started_at = Timestamp::now();
+    let job = input_file(&serde_json::to_vec(&supervisor_job(children, plan, options, folder)?)?)?;
     let status =
-        children.run(&mut supervisor_command(children, plan, options, folder)?).context("starting the supervisor")?;
+        children.run(program_command(&["supervise"])?.stdin(job.try_clone()?)).context("starting the supervisor")?;
     folder.mask_secrets(usize::MAX);
-    let take = |name| {
-        let path = folder.path().join(name);
-        fs::read(&path).and_then(|bytes| fs::remove_file(&path).map(|()| bytes)).unwrap_or_default()
-    };
-    // Messages must name the files that the user has.
-    let text = |name| {
-        String::from_utf8_lossy(&take(name))
-            .replace(RUN_FOLDER, &folder.path().to_string_lossy().replace(['"', '\\'], "?"))
-    };
-    let observations = text(OBSERVATIONS_FILE);
-    let log = text(CONTROLLER_LOG);
-    let report = take(REPORT_FILE);
     ensure!(!children.is_stopped() || status.success(), "the run was stopped");
-    let Some(report) = Report::from_bytes(&report) else { bail!("the supervisor failed ({status})") };
+    let Some((output, report)) = handover::receive(job) else { bail!("the supervisor failed ({status})") };
+    // Messages must name the files that the user has.
+    let real_folder = folder.path().to_string_lossy().replace(['"', '\\'], "?");
+    let observations = output.observations.replace(RUN_FOLDER, &real_folder);
+    let log = output.log.replace(RUN_FOLDER, &real_folder);
     let Report { ending, ended_at, hash, trace, events, opened, rejected, holds, has_cpuid_faults, has_probes, .. } =
         report;
     let rejected = Some(rejected.join(", ")).filter(|calls| !calls.is_empty());
@@ -150,12 +145,13 @@ pub(crate) fn simulate(
             .unreadable_code
             .push("a run failed with breakpoints, so it was made again without them".into());
     }
-    let history = fs::OpenOptions::new()
-        .append(true)
-        .create(true)
-        .open(folder.history())
-        .and_then(|_| fs::read(folder.history()));
-    let hash = hash.with(&history.context("reading back what was recorded")?);
+    let hash = if output.unwritten_history.is_empty() {
+        let file = fs::OpenOptions::new().append(true).create(true).open(folder.history());
+        hash.with(&file.and_then(|_| fs::read(folder.history())).context("reading back what was recorded")?)
+    } else {
+        hash.with(output.unwritten_history.as_bytes())
+    };
+    observations.unwritten_history.insert_str(0, &output.unwritten_history);
     observe_children(folder.path(), false);
     let mut checked = observations.check(plan, folder, started_at)?;
     checked.events = events::prepared(events, &holds);
@@ -182,6 +178,7 @@ pub(crate) fn simulate(
         skips_holds_in_code: options.skips_holds_in_code,
         holds,
         coverage,
+        file_error: output.file_error,
     })
 }
 
@@ -237,13 +234,13 @@ fn all_opened(supervised: OpenedFiles) -> OpenedFiles {
     all
 }
 
-fn supervisor_command(children: &ChildRuns, plan: &Plan, options: &RunOptions, folder: &RunFolder) -> Result<Command> {
+fn supervisor_job(children: &ChildRuns, plan: &Plan, options: &RunOptions, folder: &RunFolder) -> Result<Job> {
     // This writes the package to the cache, which is read-only for the run.
     rashomon_description::provide_python_package(&mut Command::new("python3"));
     let spin_loops: Result<_, String> = plan.spin_loops.iter().map(|site| site.parse()).collect();
     let spin_loops = spin_loops.map_err(anyhow::Error::msg).context("reading spin_loops of the plan")?;
     let hold_sites = Vec::from_iter(plan.schedule.hold_sites());
-    let job = Job {
+    Ok(Job {
         plan: match &children.restart {
             Some(restart) => serde_json::to_string(&(plan, OsStr::new(RUN_FOLDER), &restart.state))?,
             None => serde_json::to_string(&(plan, ()))?,
@@ -267,6 +264,5 @@ fn supervisor_command(children: &ChildRuns, plan: &Plan, options: &RunOptions, f
         has_images: !plan.images().is_empty(),
         keeps_data: options.keeps_details,
         folder: folder.path().into(),
-    };
-    Ok(command_with_input(&["supervise"], &serde_json::to_vec(&job)?)?)
+    })
 }

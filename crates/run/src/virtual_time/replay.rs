@@ -99,13 +99,17 @@ impl VirtualRun {
         if children.is_stopped() {
             return second.remove();
         }
-        let VirtualRun { hash, trace, checked, .. } = again?;
+        let VirtualRun { hash, trace, checked, file_error, .. } = again?;
         let fingerprint = Fingerprint { hash: hash.to_string(), trace: Some(trace), machine: self.machine() };
         self.checked.verdict.replay = Some(self.compare(&fingerprint));
         if hash != self.hash {
             return second.forget_data();
         }
         self.checked.events = checked.events;
+        if file_error.is_some() {
+            // The logs of the first run are more complete.
+            return second.remove();
+        }
         no_links::remove_folder(&folder.nodes())?;
         fs::rename(second.nodes(), folder.nodes()).context("keeping the data of the servers")?;
         second.remove()
@@ -125,7 +129,7 @@ impl VirtualRun {
         packed.write_all(&self.trace.to_bytes())?;
         write_bytes(&folder.path().join(TRACE_FILE), &packed.finish()?)?;
         self.checked.save_events(folder);
-        Ok(())
+        self.file_error.clone().map_or(Ok(()), |error| Err(anyhow::Error::msg(error)))
     }
 }
 

@@ -14,12 +14,15 @@ use rashomon_sandbox::{Entered, enter_for_supervisor};
 use rashomon_supervisor::{Core, Ending, Options, PrivateFiles};
 use serde::{Deserialize, Serialize};
 
-use super::{CONTROLLER_LOG, REPORT_FILE, RUN_FOLDER, code_cache};
+use super::handover::{self, ControllerOutput};
+use super::{CONTROLLER_LOG, OBSERVATIONS_FILE, RUN_FOLDER, code_cache};
 use crate::process::{Restart, command_with_input, receive, with_input};
 
 /// Where the run sees the home folder and the cache of the user.
 const HOME: &str = "/tmp/.rashomon/home";
 const CACHE: &str = "/tmp/.rashomon/cache";
+
+const HISTORY: &str = "history.jsonl";
 
 pub(super) const FIXED_VARIABLES: [(&str, &str); 6] = [
     ("HOME", HOME),
@@ -46,7 +49,7 @@ pub(super) struct Job {
     pub(super) folder: std::ffi::OsString,
 }
 
-/// Runs the job, and leaves the files of the run and the report of the supervisor in its folder.
+/// Runs the job, and leaves the files of the run in its folder.
 pub fn supervise() -> Result<ExitCode> {
     let mut job: Job = receive()?;
     let _core = Core::claim();
@@ -74,19 +77,37 @@ pub fn supervise() -> Result<ExitCode> {
         command.env_remove(name);
     }
     let report = rashomon_supervisor::supervise(&mut command, &job.options)?;
-    let folder = path_of(&folder);
-    // Of the folders of a node, only that with its data is of interest.
-    let is_wanted = |path: &Path| match path.iter().nth(2) {
-        Some(name) if name == "data" => job.keeps_data,
-        Some(_) => !Path::new(RUN_FOLDER).join(path).is_dir(),
-        None => true,
-    };
-    copy(Path::new(""), &folder, &is_wanted).context("copying the files of the run")?;
-    fs::write(folder.join(REPORT_FILE), report.to_bytes()).context("writing the report of the supervisor")?;
+    let output = save_files(&path_of(&folder), job.keeps_data);
+    handover::send(&output, &report).context("returning the results of the supervisor")?;
     if let Ending::Stopped { processes: stopped } = &report.ending {
         wait_for_debuggers(stopped, &path_of(&processes));
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Copies the files of the run from memory to `target`, as far as they fit.
+fn save_files(target: &Path, keeps_data: bool) -> ControllerOutput {
+    let source = Path::new(RUN_FOLDER);
+    // A controller that has failed leaves only some of the files.
+    let take = |name| {
+        let bytes = fs::read(source.join(name)).unwrap_or_default();
+        let _ = fs::remove_file(source.join(name));
+        String::from_utf8_lossy(&bytes).into_owned()
+    };
+    let observations = take(OBSERVATIONS_FILE);
+    let log = take(CONTROLLER_LOG);
+    // Of the folders of a node, only that with its data is of interest.
+    let is_wanted = |path: &Path| match path.iter().nth(2) {
+        Some(name) if name == "data" => keeps_data,
+        Some(_) => !source.join(path).is_dir(),
+        None => true,
+    };
+    // The history of an earlier run in this folder must not be checked instead.
+    let _ = fs::remove_file(target.join(HISTORY));
+    let copied = copy(Path::new(""), target, &is_wanted);
+    let file_error = copied.err().map(|error| format!("copying the files of the run: {error}"));
+    let unwritten_history = if target.join(HISTORY).exists() { String::new() } else { take(HISTORY) };
+    ControllerOutput { observations, log, file_error, unwritten_history }
 }
 
 fn private_files(job: &Job, current: &Path) -> PrivateFiles {
@@ -121,7 +142,10 @@ fn copy(folder: &Path, target: &Path, is_wanted: &impl Fn(&Path) -> bool) -> io:
         if kind.is_dir() && is_wanted(&path) {
             fs::create_dir_all(target.join(&path)).and_then(|()| copy(&path, target, is_wanted))?;
         } else if kind.is_file() && is_wanted(&path) {
-            copy_with_holes(&File::open(entry.path())?, &File::create(target.join(&path))?)?;
+            let copy = target.join(&path);
+            // A part of a file would look like the whole, and take the space that the verdict needs.
+            copy_with_holes(&File::open(entry.path())?, &File::create(&copy)?)
+                .inspect_err(|_| _ = fs::remove_file(&copy))?;
         }
     }
     Ok(())
