@@ -163,7 +163,7 @@ fn a_server_that_dies_at_its_start_is_reported_with_its_crash_and_its_rejected_c
         let (_folder, server) = server_with(
             "import ctypes; ctypes.CDLL(None).syscall(425); print('panic: no ring' + 'frame\\n' * 30); exit(2)",
         );
-        run_without_faults(&server).output.expect_error(255, &["panic: no ring", "io_uring_setup of python"]);
+        run_without_faults(&server).output.expect_printed(2, &["panic: no ring", "io_uring_setup of python"]);
     }
 }
 

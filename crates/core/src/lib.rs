@@ -21,6 +21,7 @@ mod hold;
 mod kernel_behavior;
 mod node;
 mod node_event;
+mod rejected_call;
 mod rng;
 mod time;
 
@@ -30,5 +31,6 @@ pub use hold::{HoldOptions, HoldSites};
 pub use kernel_behavior::{KernelBehavior, KernelBehaviors, UnknownKernelBehavior};
 pub use node::{InvalidNodeName, NodeId, list_nodes};
 pub use node_event::NodeEventKind;
+pub use rejected_call::RejectedCall;
 pub use rng::{Deck, Rng};
 pub use time::Time;

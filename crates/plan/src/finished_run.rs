@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use rashomon_core::{NodeId, Time};
+use rashomon_core::{NodeId, RejectedCall, Time};
 use rashomon_history::{Call, History, Operation};
 use rashomon_verdict::lamport::Lamport;
 use rashomon_verdict::{Goal, Leadership, NodeEvent, PropertyResult, TrustProblem};
@@ -78,6 +78,8 @@ pub struct Observations {
     pub failed_helpers: Vec<String>,
     /// The options of sockets that had no effect in virtual time, such as `TCP_CORK of nginx`.
     pub ignored_options: Vec<String>,
+    /// The system calls that Linux supports, but that virtual time or our disk has rejected.
+    pub rejected_calls: Vec<RejectedCall>,
     /// Why code of the servers had neither holds nor coverage, although the run asked for one of them.
     pub unreadable_code: Vec<String>,
     /// The nodes that no client was known to use, directly or through another node, when faults hit nodes.

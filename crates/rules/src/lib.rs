@@ -13,6 +13,7 @@ mod explain;
 mod goals;
 pub mod liveness;
 mod properties;
+mod rejected_calls;
 mod replicas;
 mod run_verdict;
 mod series;

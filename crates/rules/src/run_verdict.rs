@@ -14,7 +14,7 @@ use rashomon_workloads::ModelError;
 
 use crate::empty_reads::downgrade_if_reads_are_empty;
 use crate::properties::properties;
-use crate::{goals, liveness, replicas, trust};
+use crate::{goals, liveness, rejected_calls, replicas, trust};
 
 /// If the check of a history and its explanation take longer than this, the result is unknown.
 const CHECK_TIME: Duration = Duration::from_secs(15);
@@ -146,7 +146,8 @@ impl RunVerdict {
             (checks, idle_checks) = (vec![CheckResult::of_violation(violation)], Vec::new());
         }
 
-        let mut trust_problems = trust::problems(run, &faults, &checks);
+        let mut trust_problems = Vec::from_iter(rejected_calls::excuse_outages(run, &mut checks));
+        trust_problems.extend(trust::problems(run, &faults, &checks));
         goals.push(complete_run(run, &checks, &mut trust_problems));
         goals.extend(goals::of_checks(run, &checks));
         goals.extend(goals::of_properties(&properties));

@@ -7,7 +7,7 @@ use std::process::ExitStatus;
 
 use rashomon_binary::Coverage;
 use rashomon_command::OpenedFiles;
-use rashomon_core::{HoldOptions, Time};
+use rashomon_core::{HoldOptions, RejectedCall, Time};
 use rashomon_events::Events;
 use serde::{Deserialize, Serialize};
 
@@ -29,9 +29,8 @@ pub struct Report {
     pub events: Events,
     /// The programs that were executed, and the files that other processes than the first have opened.
     pub opened: OpenedFiles,
-    /// The system calls of other hosts than the first that failed only because of the supervisor, such as
-    /// `io_uring_setup of node`.
-    pub rejected: Vec<String>,
+    /// The system calls of other hosts than the first that failed only because of the supervisor.
+    pub rejected: Vec<RejectedCall>,
     /// The options of sockets that servers have set, but that have no effect here, such as `TCP_CORK of nginx`.
     pub ignored_options: Vec<String>,
     /// Whether the processor has trapped each `cpuid`. Otherwise a program may have found `rdrand`.

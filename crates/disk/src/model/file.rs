@@ -19,7 +19,7 @@ pub(super) struct File {
     pub(super) len: u64,
     /// The offsets of the pages that are known to have a block on the disk. The others count as holes.
     blocks: BTreeSet<u64>,
-    /// The changes before syncs that have started and before punched holes, oldest first.
+    /// The changes before syncs that have started, and up to the last punched hole, oldest first.
     syncing: Vec<Changes>,
     /// The changes since the last sync started. That sync does not cover them.
     unsynced: Option<Changes>,
@@ -42,7 +42,7 @@ struct Changes {
     new_blocks: BTreeMap<u64, u64>,
     /// Oldest first.
     lengths: Vec<LengthChange>,
-    /// A hole starts a new record, so it is the first of these changes.
+    /// A hole has a record of its own.
     hole: Option<Hole>,
 }
 
@@ -119,6 +119,8 @@ impl File {
                 self.blocks.remove(&page);
             }
         }
+        // A failed sync must not drop the hole, because that is in the journal.
+        self.begin_sync();
         Ok(())
     }
 

@@ -1,5 +1,6 @@
 //! The verdicts of short [timelines](timeline). `UPDATE_EXPECT=1 make test-unit` renews the snapshots.
 
+mod rejected_calls;
 mod timeline;
 
 use expect_test::{Expect, expect};

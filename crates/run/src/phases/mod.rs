@@ -263,6 +263,7 @@ pub(crate) async fn observe(
         unexpected_exits: exits.iter().map(|exit| server_checks::with_cause(plan, exit)).collect(),
         exits_and_restarts: server_checks::exits_and_restarts(&cluster, &workload.recorder()),
         failed_helpers: cluster.failed_helpers(),
+        rejected_calls: server_checks::rejected_calls(&cluster, &workload.recorder()),
         ignored_options: Vec::new(),
         unreadable_code: Vec::new(),
         idle_nodes: NodeId::all(plan.nodes).filter(|node| !used_nodes.borrow().contains(node)).collect(),

@@ -5,7 +5,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::sync::Arc;
 use std::time::Instant;
 
-use rashomon_core::{NodeId, Time};
+use rashomon_core::{NodeId, RejectedCall, Time};
 use rashomon_crash::is_tolerable_thread_exit;
 use rashomon_description::logs::{default_patterns, scan_with};
 use rashomon_history::{HistoryError, Recorder, shortened};
@@ -55,6 +55,12 @@ pub(super) fn clock_of_history(recorder: &Recorder) -> impl Fn(Instant) -> Time 
     }
 }
 
+/// The calls that our disk has rejected, in the time of the history.
+pub(super) fn rejected_calls(cluster: &RunningCluster, recorder: &Recorder) -> Vec<RejectedCall> {
+    let calls = cluster.excuses().rejected_calls();
+    calls.into_iter().map(|call| call.map_times(clock_of_history(recorder))).collect()
+}
+
 /// The exits that are not reported as crashes, and the restarts, in the time of the history.
 pub(super) fn exits_and_restarts(cluster: &RunningCluster, recorder: &Recorder) -> Vec<NodeEvent> {
     let in_history = clock_of_history(recorder);
@@ -77,7 +83,7 @@ pub(super) fn check_crashes(plan: &Plan, exits: &[UnexpectedExit], is_interrupte
             && job_hint(plan, exit).is_none()
             && (exit.status.signal().is_some() || !is_interrupted)
     };
-    let crashes: Vec<(String, String)> = exits.iter().filter(is_crash).map(describe).collect();
+    let crashes: Vec<(String, String)> = exits.iter().filter(is_crash).map(|exit| describe(plan, exit)).collect();
     let result =
         CheckResult::of_findings("crash", "exit status of the processes of each node", KnownKind::CRASH, crashes)?;
     let causes = exits.iter().filter(is_crash).map(|exit| exit.crash.cause.as_str());
@@ -104,7 +110,7 @@ pub(super) fn with_cause(plan: &Plan, exit: &UnexpectedExit) -> String {
 }
 
 /// The summary of a crash, and the end of the log.
-fn describe(exit: &UnexpectedExit) -> (String, String) {
+fn describe(plan: &Plan, exit: &UnexpectedExit) -> (String, String) {
     let mut lines: Vec<String> = exit.last_lines.iter().map(|line| shortened(line, MAX_LINE_CHARS)).collect();
     while lines.iter().map(|line| line.len() + 3).sum::<usize>() > MAX_LOG_CHARS {
         lines.remove(0);
@@ -112,7 +118,13 @@ fn describe(exit: &UnexpectedExit) -> (String, String) {
     let end: String = lines.iter().map(|line| format!("\n| {line}")).collect();
     let explanation =
         format!("Rashomon did not kill it: {}. The end of nodes/{}/node.log:{end}", exit.summary(), exit.node);
-    (format!("a server crashed: {}", exit.summary()), explanation)
+    let mut summary = format!("a server crashed: {}", exit.summary());
+    if let Some(peer) = exit.unavailable_peer
+        && plan.system.abilities().definition.is_some()
+    {
+        summary += &format!(" while {peer} was unavailable; if it exits by design, set `restart` in its [[process]]");
+    }
+    (summary, explanation)
 }
 
 /// The result of the check `log`, if it found something. Logs that can't be read are skipped.

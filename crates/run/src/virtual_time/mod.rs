@@ -29,7 +29,7 @@ use anyhow::{Context, Result, bail, ensure};
 use jiff::Timestamp;
 use rashomon_binary::{CodeCache, Coverage};
 use rashomon_command::{OpenedFiles, OpenedPath, observe_children};
-use rashomon_core::{HoldSites, NodeId, Time};
+use rashomon_core::{HoldSites, NodeId, RejectedCall, Time};
 use rashomon_plan::{ClockStart, Plan};
 use rashomon_supervisor::{Branch, Ending, HeldThread, HostId, Options, Report, RunHash, Trace};
 
@@ -118,16 +118,12 @@ pub(crate) fn simulate(
     let log = output.log.replace(RUN_FOLDER, &real_folder);
     let Report { ending, ended_at, hash, trace, events, opened, rejected, holds, has_cpuid_faults, has_probes, .. } =
         report;
-    let rejected = Some(rejected.join(", ")).filter(|calls| !calls.is_empty());
-    let hint = rejected.iter().map(|calls| format!("\nthese system calls failed because of virtual time: {calls}"));
-    // Certificates, tokens and licenses are only valid for some time.
-    let clock = plan.clock_start.map(|start| format!("\nthe virtual clock started at {start} (see --clock-start)"));
-    let hint = String::from_iter(hint.chain(clock));
+    let rejected_names = RejectedCall::list(&rejected);
     let mut observations = match ending {
         Ending::Exited { status: 0 } => {
             serde_json::from_str(&observations).context("reading the results of the controller")?
         }
-        Ending::Exited { .. } if !log.is_empty() => bail!("{}{hint}", log.trim().trim_start_matches("rashomon: ")),
+        Ending::Exited { .. } if !log.is_empty() => failed_start(plan, &log, &rejected)?,
         Ending::Exited { .. } => bail!("{ending}"),
         Ending::NewSpinLoop { site, .. } if plan.spin_loops.len() < MAX_SPIN_LOOPS => {
             let mut plan = plan.clone();
@@ -137,6 +133,7 @@ pub(crate) fn simulate(
         }
         _ => UncheckedRun::of_aborted(format!("{ending}; leave out --simulate")),
     };
+    observations.observed.rejected_calls = rejected;
     observations.observed.ignored_options = report.ignored_options;
     observations.observed.unreadable_code = report.unreadable_code;
     if options.has_failed_with_probes {
@@ -156,7 +153,7 @@ pub(crate) fn simulate(
     let mut checked = observations.check(plan, folder, started_at)?;
     checked.events = events::prepared(events, &holds);
     checked.rows.push(("virtual time".into(), ended_at.to_string()));
-    checked.rows.extend(rejected.map(|calls| ("rejected system calls".into(), calls)));
+    checked.rows.extend(rejected_names.map(|calls| ("rejected system calls".into(), calls)));
     checked.add_opened_files(&all_opened(opened), Path::new(RUN_FOLDER), started_at);
     if !holds.is_empty() {
         checked.verdict.remarks.extend(holds::remark(&holds, &checked.verdict));
@@ -180,6 +177,21 @@ pub(crate) fn simulate(
         coverage,
         file_error: output.file_error,
     })
+}
+
+/// A failed start is an error, unless a call that the supervisor has rejected may be its cause. Then the run is unknown.
+fn failed_start(plan: &Plan, log: &str, rejected: &[RejectedCall]) -> Result<UncheckedRun> {
+    let mut error = log.trim().trim_start_matches("rashomon: ").to_owned();
+    if let Some(start) = plan.clock_start {
+        // Certificates, tokens and licenses are only valid for some time.
+        error += &format!("\nthe virtual clock started at {start} (see --clock-start)");
+    }
+    let Some(calls) = RejectedCall::list(rejected.iter().filter(|call| !call.has_exited_cleanly)) else {
+        bail!("{error}")
+    };
+    Ok(UncheckedRun::of_aborted(format!(
+        "the start failed, perhaps because virtual time does not support {calls}: {error}"
+    )))
 }
 
 /// Where the disassembled programs of this user are kept.

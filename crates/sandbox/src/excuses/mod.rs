@@ -10,7 +10,9 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use rashomon_core::{NodeEventKind, NodeId};
+use nix::unistd::Pid;
+use rashomon_core::{NodeEventKind, NodeId, RejectedCall};
+use rashomon_supervisor::{Exit, Rejections};
 
 pub use cause::Cause;
 use timeline::Timeline;
@@ -30,6 +32,7 @@ struct State {
     timeline: Timeline,
     logs: BTreeMap<NodeId, Log>,
     events: Vec<RecordedEvent>,
+    rejections: Rejections<Instant>,
 }
 
 #[derive(Debug, Default)]
@@ -130,6 +133,25 @@ impl Excuses {
     #[must_use]
     pub fn events(&self) -> Vec<RecordedEvent> {
         self.lock().events.clone()
+    }
+
+    pub(crate) fn record_rejection(&self, process: Pid, rejected: RejectedCall<Instant>) {
+        self.lock().rejections.add(process, rejected);
+    }
+
+    pub(crate) fn note_exit_after_rejections(&self, exit: &Exit) {
+        self.lock().rejections.note_exit(Pid::from_raw(exit.process), exit.status, Instant::now());
+    }
+
+    /// The calls that our disk has rejected in real time. In virtual time, the supervisor reports them.
+    #[must_use]
+    pub fn rejected_calls(&self) -> Vec<RejectedCall<Instant>> {
+        self.lock().rejections.calls().collect()
+    }
+
+    /// Another node that a fault has made unavailable, and that is not known to be back.
+    pub(crate) fn unavailable_peer(&self, node: NodeId) -> Option<NodeId> {
+        self.lock().timeline.unavailable_nodes().find(|other| *other != node)
     }
 
     /// The bytes of a node's log in which a cause explains errors.

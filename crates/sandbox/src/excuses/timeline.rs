@@ -118,6 +118,13 @@ impl Timeline {
         self.causes.iter().filter(|(_, phase)| **phase == Phase::Active).map(|(key, _)| key)
     }
 
+    pub(super) fn unavailable_nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.causes.iter().filter_map(|((cause, node), phase)| {
+            let is_outage = matches!(cause, Cause::Down | Cause::Paused | Cause::Partition);
+            (is_outage && !matches!(phase, Phase::Recovered(_))).then_some(*node)
+        })
+    }
+
     /// The causes for which any server on this node may now exit and log errors.
     pub(super) fn direct_causes(&self, node: NodeId) -> impl Iterator<Item = &Cause> {
         self.causes.iter().filter_map(move |((cause, target), phase)| {

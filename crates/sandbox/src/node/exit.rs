@@ -57,6 +57,8 @@ pub struct UnexpectedExit {
     pub last_lines: Vec<String>,
     /// Whether a disk of the machine was full at that time, or just before.
     pub is_machine_full: bool,
+    /// A node that was unavailable, if the process may have given up for that reason and nothing restarts it.
+    pub unavailable_peer: Option<NodeId>,
 }
 
 impl UnexpectedExit {
@@ -308,7 +310,7 @@ impl Shared {
             self.excuses.set(self.node, Cause::Exited, true);
             self.excuses.set(self.node, Cause::Exited, false);
         }
-        let Some(excuse) = excuse else { return self.report(process, status, frames) };
+        let Some(excuse) = excuse else { return self.report(facts, process, status, frames) };
 
         // A new process would find the same damaged file.
         let needs_restart = facts.replacement.is_none() || excuse.cause == Cause::DamagedFile;
@@ -344,7 +346,7 @@ impl Shared {
         end.split_off(end.rfind(&mark).unwrap_or(0))
     }
 
-    fn report(&self, process: Option<&str>, status: ExitStatus, frames: &[String]) {
+    fn report(&self, facts: &ExitFacts, process: Option<&str>, status: ExitStatus, frames: &[String]) {
         let is_machine_full = self.space.was_just_full(&self.writable_folders());
         self.lock().server_failed_at = Some(Instant::now());
         let incarnation = self.lock().number;
@@ -352,8 +354,21 @@ impl Shared {
         let last_lines = last_lines(&log);
         let crash = self.logged_crash(status).with_native_frames(frames);
         let process = process.map(Into::into);
-        let exit =
-            UnexpectedExit { node: self.node, incarnation, process, status, crash, log, last_lines, is_machine_full };
+        let is_deliberate = !facts.is_trap && !facts.has_runtime_error;
+        let may_have_given_up =
+            is_deliberate && facts.replacement.is_none() && (facts.has_io_error || !facts.has_served);
+        let unavailable_peer = self.excuses.unavailable_peer(self.node).filter(|_| may_have_given_up);
+        let exit = UnexpectedExit {
+            node: self.node,
+            incarnation,
+            process,
+            status,
+            crash,
+            log,
+            last_lines,
+            is_machine_full,
+            unavailable_peer,
+        };
         // If there is no receiver any more, the run is over.
         let _ = self.exits.send(exit);
     }

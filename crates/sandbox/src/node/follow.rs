@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use nix::unistd::Pid;
 use rashomon_command::Tracer;
+use rashomon_core::RejectedCall;
 use rashomon_supervisor::Exit;
 
 use super::exit::exit_code;
@@ -58,8 +59,15 @@ impl Shared {
                         disk.note_access(&access);
                     }
                 }
+                Event::Rejected { process, program, call } => {
+                    let rejected = RejectedCall::new(Some(self.node), program, call.into(), Instant::now());
+                    self.excuses.record_rejection(process, rejected);
+                }
                 Event::Forked => listeners.has_forked.store(true, Ordering::SeqCst),
                 Event::Exited(mut exit) => {
+                    if self.namespace.host.is_none() {
+                        self.excuses.note_exit_after_rejections(&exit);
+                    }
                     if exit.process == tracer.first.as_raw() {
                         first_status = ExitStatus::from_raw(exit.status);
                     }

@@ -25,7 +25,7 @@ struct Process {
 /// Fields of `/proc/THREAD/status`.
 pub(super) struct ThreadStatus {
     pub(super) name: String,
-    process: Pid,
+    pub(super) process: Pid,
     parent: Pid,
 }
 

@@ -8,6 +8,7 @@ use nix::libc::{self, c_long};
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 use rashomon_command::{FileAccess, TraceEvent, Tracer};
+use rashomon_disk::unsupported_fallocate;
 use rashomon_supervisor::{Control, Exit};
 
 use super::process_table::{ProcessTable, ThreadStatus};
@@ -20,6 +21,8 @@ pub(super) enum Event {
     SyncsAll,
     /// It is about to use the path of a file; only in real time.
     Accesses(FileAccess),
+    /// It is about to make a call that our disk does not support; only in real time.
+    Rejected { process: Pid, program: String, call: &'static str },
     /// It has created another process; only in real time.
     Forked,
     /// It has ended. In real time, its ports are not known, and only a failure has a name and a parent.
@@ -32,13 +35,14 @@ const SYNC_CALLS: [c_long; 2] = [libc::SYS_sync, libc::SYS_syncfs];
 const ACCEPT_CALLS: [c_long; 2] = [libc::SYS_accept, libc::SYS_accept4];
 
 /// Starts the command of a node. It is not traced if `wants_trace` is false, or if this machine forbids ptrace.
-pub(super) fn spawn(mut command: Command, wants_trace: bool, reports_syncs: bool) -> io::Result<Tracer> {
+pub(super) fn spawn(mut command: Command, wants_trace: bool, has_disk: bool) -> io::Result<Tracer> {
     if Control::current().is_some() {
         return Ok(Tracer { first: Pid::from_raw(command.spawn()?.id().cast_signed()), is_tracing: true });
     }
     let mut calls = ACCEPT_CALLS.to_vec();
-    if reports_syncs {
+    if has_disk {
         calls.extend(SYNC_CALLS);
+        calls.push(libc::SYS_fallocate);
     }
     Tracer::spawn(command, wants_trace, &calls).map(|(tracer, _)| tracer)
 }
@@ -79,6 +83,13 @@ pub(super) fn report_events(tracer: &Tracer, mut report: impl FnMut(Event)) {
         }
         TraceEvent::Calls(number, _) if SYNC_CALLS.contains(&number) => report(Event::SyncsAll),
         TraceEvent::Calls(number, _) if ACCEPT_CALLS.contains(&number) => table.note_accept(thread),
+        TraceEvent::Calls(libc::SYS_fallocate, [_, mode, ..]) => {
+            if let Some(call) = unsupported_fallocate(mode as i32)
+                && let Some(status) = ThreadStatus::read(thread)
+            {
+                report(Event::Rejected { process: status.process, program: status.name, call });
+            }
+        }
         TraceEvent::Calls(..) => {}
         TraceEvent::Signaled(signal) => table.note_signal(thread, signal),
         TraceEvent::Accesses(access) => report(Event::Accesses(access)),

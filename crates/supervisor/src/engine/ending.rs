@@ -47,6 +47,7 @@ impl Supervisor {
         let since_origin = |time: Time| Time(time.0.saturating_sub(self.trace.origin.0));
         let ended_at = since_origin(self.clock.now());
         let events = self.network.recorder.finish(since_origin);
+        let rejected = self.rejected.calls().map(|call| call.map_times(since_origin)).collect();
         for hold in &mut self.held_threads {
             hold.from = since_origin(hold.from);
             hold.to = since_origin(hold.to);
@@ -71,7 +72,7 @@ impl Supervisor {
             has_probes: self.programs.has_probes,
             unreadable_code: Vec::from_iter(self.programs.unreadable),
             opened: self.opened,
-            rejected: Vec::from_iter(self.rejected),
+            rejected,
             ignored_options: Vec::from_iter(self.network.ignored_options),
         }
     }

@@ -100,6 +100,7 @@ impl Supervisor {
         if id == self.first {
             return self.end(Ending::Exited { status });
         }
+        self.rejected.note_exit(id, status, self.clock.now());
         self.record_exit(host, id, &process.name, status);
 
         // Another process may still listen on a port, through a socket that they shared.

@@ -42,7 +42,7 @@ use rashomon_command::OpenedFiles;
 use rashomon_core::Time;
 
 use crate::sys::{self, CpuidResult};
-use crate::{Ending, Exit, HeldThread, Options, Report, SupervisorError, Trace};
+use crate::{Ending, Exit, HeldThread, Options, Rejections, Report, SupervisorError, Trace};
 #[cfg(test)]
 pub(crate) use calls::EMULATED;
 pub(crate) use calls::name as call_name;
@@ -99,7 +99,7 @@ struct Supervisor {
     /// See [`Report::opened`].
     opened: OpenedFiles,
     /// See [`Report::rejected`].
-    rejected: BTreeSet<String>,
+    rejected: Rejections<Time>,
     trace: Trace,
     /// Whether the origin of the trace is final. A process that uses [`Control`](crate::Control) sets it later.
     is_clock_started: bool,
@@ -174,7 +174,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         programs: Programs::default(),
         held_threads: Vec::new(),
         opened: OpenedFiles::default(),
-        rejected: BTreeSet::new(),
+        rejected: Rejections::default(),
         trace,
         is_clock_started: true,
         ending: None,

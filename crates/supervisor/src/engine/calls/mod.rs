@@ -29,6 +29,7 @@ mod priorities;
 mod processes;
 mod processor_time;
 mod read;
+mod rejected;
 mod requests;
 mod select;
 mod signals;

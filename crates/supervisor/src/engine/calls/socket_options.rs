@@ -46,7 +46,9 @@ impl Supervisor {
             Ok(None) => {}
             Ok(Some(option)) => self.note_ignored_option(call, option),
             // Linux may have it.
-            Err(Errno::ENOPROTOOPT) => return self.reject(call, Errno::ENOPROTOOPT),
+            Err(Errno::ENOPROTOOPT) => {
+                return self.reject_as(call, format!("setsockopt(level {level}, option {name})"), Errno::ENOPROTOOPT);
+            }
             Err(errno) => return Err(errno),
         }
         match (level, name) {

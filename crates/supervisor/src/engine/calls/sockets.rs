@@ -29,11 +29,18 @@ impl Supervisor {
             libc::AF_UNIX | libc::AF_NETLINK => return Ok(Action::Pass),
             libc::AF_INET => false,
             libc::AF_INET6 => true,
+            libc::AF_PACKET | libc::AF_ALG | libc::AF_VSOCK | libc::AF_XDP => {
+                return self.reject_as(call, format!("socket(family {family})"), Errno::EAFNOSUPPORT);
+            }
             _ => return Err(Errno::EAFNOSUPPORT),
         };
         let is_datagram = match (kind_and_flags & !FILE_FLAGS, protocol) {
             (libc::SOCK_STREAM, DEFAULT_PROTOCOL | libc::IPPROTO_TCP) => false,
             (libc::SOCK_DGRAM, DEFAULT_PROTOCOL | libc::IPPROTO_UDP) => true,
+            (kind @ libc::SOCK_RAW, _) | (kind, libc::IPPROTO_SCTP | libc::IPPROTO_ICMP | libc::IPPROTO_ICMPV6) => {
+                let description = format!("socket(type {kind}, protocol {protocol})");
+                return self.reject_as(call, description, Errno::EPROTONOSUPPORT);
+            }
             _ => return Err(Errno::EPROTONOSUPPORT),
         };
         let (fd, doorbell) = self.new_doorbell(call, kind_and_flags)?;

@@ -6,7 +6,7 @@ use nix::Result;
 use nix::errno::Errno;
 use nix::libc;
 use rashomon_core::Time;
-use rashomon_disk::Disk;
+use rashomon_disk::{Disk, unsupported_fallocate};
 use rustix::fs::{FallocateFlags, OFlags};
 
 use super::{Action, Call, DONE, File, Handled, OnSignal, Supervisor, Wait, errno_of, nr, raw_error};
@@ -77,6 +77,9 @@ impl Supervisor {
         if !is_writable || len == 0 || i64::try_from(end).is_err() {
             // The kernel chooses the error.
             return Ok(Action::Pass);
+        }
+        if let Some(name) = unsupported_fallocate(mode) {
+            return self.reject_as(call, name.into(), Errno::EOPNOTSUPP);
         }
         self.metadata.note_write(file.id, self.wall_time(call.host));
         let is_in_memory = rustix::fs::fstatfs(&file.fd).is_ok_and(|status| status.f_type == libc::TMPFS_MAGIC);

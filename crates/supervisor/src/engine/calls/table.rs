@@ -1,11 +1,10 @@
 //! Every system call of Linux on x86-64, and what the supervisor does with it. Calls that are newer than this table
-//! fail with ENOSYS, as on an older kernel.
+//! fail with ENOSYS, as on an older kernel. So do those that Linux has removed.
 
 use nix::errno::Errno;
 
 use super::arguments::Handler;
 use super::{Action, Call, DONE, Handled};
-use crate::HostId;
 use crate::engine::Supervisor;
 
 /// Defines the numbers and the names of the calls, and the function that selects the handler.
@@ -61,7 +60,7 @@ macro_rules! table {
                     $($unsupported_number)|* => {
                         self.unsupported(call, &format!("the system call {}", name(call.number)))
                     }
-                    _ => Err(Errno::ENOSYS),
+                    _ => self.reject_unlisted(call),
                 }
             }
         }
@@ -140,10 +139,7 @@ table! {
     rejected {
         ENOSYS:
             clone3 435, rseq 334, futex_waitv 449, io_uring_setup 425, io_uring_enter 426, io_uring_register 427,
-            io_pgetevents 333, userfaultfd 323, perf_event_open 298, bpf 321, uselib 134, _sysctl 156,
-            create_module 174, get_kernel_syms 177, query_module 178, nfsservctl 180, getpmsg 181, putpmsg 182,
-            afs_syscall 183, tuxcall 184, security 185, lookup_dcookie 212, epoll_ctl_old 214, epoll_wait_old 215,
-            vserver 236;
+            io_pgetevents 333, userfaultfd 323, perf_event_open 298, bpf 321;
         EINVAL:
             tee 276, vmsplice 278, io_cancel 210;
         EPERM:
@@ -225,15 +221,4 @@ pub(in crate::engine) fn is_recorded(number: u64) -> bool {
 /// The instruction `syscall` leaves its return address in rcx; `int 0x80` does not.
 pub(in crate::engine) fn is_32_bit(call: &Call) -> bool {
     call.registers.rcx != call.registers.rip
-}
-
-impl Supervisor {
-    /// Also notes the call for the report, since it may be the reason why a server does not start.
-    pub(super) fn reject(&mut self, call: &Call, errno: Errno) -> Handled {
-        // The C library tries these in each process.
-        if !matches!(call.number, nr::clone3 | nr::rseq) && call.host != HostId::FIRST {
-            self.rejected.insert(format!("{} of {}", name(call.number), self.processes[&call.process].name));
-        }
-        Err(errno)
-    }
 }

@@ -2,12 +2,13 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::rashomon::{BINARY, Run, has, rashomon, split};
+use super::can_simulate_python;
+use crate::rashomon::{BINARY, Run, rashomon, split};
 use crate::virtual_time::server_with;
 
 #[test]
 fn the_clock_starts_within_a_day_and_the_run_repeats_on_another_date() {
-    if !cfg!(target_arch = "x86_64") || !has(&["python3"]) {
+    if !can_simulate_python() {
         return;
     }
     let (_folder, server) = server_with("import time; print('now', int(time.time()), flush=True)");

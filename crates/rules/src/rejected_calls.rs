@@ -1,0 +1,69 @@
+//! A part of the trust rule: a server is not to blame for an outage after a system call that only our environment rejects.
+//!
+//! Many runtimes probe for a call such as `io_uring_setup`, and fall back to another one. That must not excuse their crashes.
+//! So a call stops being a suspect when the run shows that its program works without it.
+
+use rashomon_core::{RejectedCall, Time};
+use rashomon_history::Operation;
+use rashomon_plan::{CheckResult, FinishedRun};
+use rashomon_verdict::{KnownKind, TrustProblem, Untrusted, Verdict};
+
+/// A server may go on serving for this long after one of its threads has failed.
+const MAX_FAILURE_DELAY_NS: u64 = 5_000_000_000;
+
+/// Replaces the crashes, stalls and logged errors that a rejected call may explain by a problem. Other violations stay: an error
+/// of a system call is no reason for a wrong response.
+pub(crate) fn excuse_outages(run: &FinishedRun, checks: &mut Vec<CheckResult>) -> Option<TrustProblem> {
+    let observed = &run.observed;
+    let has_failed = checks.iter().any(is_outage) || observed.not_recovered.is_some() || !observed.stalls.is_empty();
+    if !has_failed {
+        return None;
+    }
+    let suspects = suspects(run);
+    let first_at = suspects.iter().map(|call| call.first_at).min()?;
+    if observed.stalls.iter().any(|stall| stall.excuse.is_none() && stall.until < first_at) {
+        return None;
+    }
+    let mut detail = RejectedCall::list(suspects)?;
+    for outage in checks.extract_if(.., |check| is_outage(check)) {
+        detail += &format!("; then {}", outage.summary);
+    }
+    detail +=
+        ". Configure the server not to use this call, or test it without --simulate and without power and disk faults";
+    Some(Untrusted::RejectedCall.because(detail))
+}
+
+fn is_outage(check: &CheckResult) -> bool {
+    let kind = check.anomalies.first().and_then(|anomaly| anomaly.known_kind());
+    check.checker.verdict == Verdict::Invalid
+        && matches!(kind, Some(KnownKind::Crash | KnownKind::NoRecovery | KnownKind::ErrorInLog))
+}
+
+/// The calls of servers that no process of the same program has survived.
+fn suspects(run: &FinishedRun) -> Vec<&RejectedCall> {
+    let of_servers = run.observed.rejected_calls.iter().filter(|call| call.node.is_some());
+    let (survived, mut suspects): (Vec<_>, Vec<_>) = of_servers.partition(|call| has_fallback(run, call));
+    suspects.retain(|call| !survived.iter().any(|other| other.call == call.call && other.program == call.program));
+    suspects
+}
+
+fn has_fallback(run: &FinishedRun, call: &RejectedCall) -> bool {
+    let has_become_ready = call.first_at < run.observed.clients_started_at;
+    has_become_ready || call.has_exited_cleanly || has_kept_working(run.operations(), call)
+}
+
+/// Whether a write succeeded during the life of the process, after it had repeated the call or had had time to fail.
+fn has_kept_working(operations: &[Operation], call: &RejectedCall) -> bool {
+    let survived_at = Time(call.first_at.0.saturating_add(MAX_FAILURE_DELAY_NS));
+    let from = survived_at.min(call.repeated_at.unwrap_or(Time::MAX));
+    let until = call.ended_at.unwrap_or(Time::MAX);
+    let node = call.node.map(|node| node.to_string());
+    let is_at_node = |operation: &Operation| operation.node.as_deref() == node.as_deref();
+    // A database behind an application gets no requests from our clients.
+    let has_clients = operations.iter().any(is_at_node);
+    operations.iter().any(|operation| {
+        let is_successful_write = !operation.call.only_reads() && operation.outcome.returned().is_some();
+        let is_in_time = operation.invoked > from && operation.completed.is_some_and(|time| time < until);
+        is_successful_write && is_in_time && (is_at_node(operation) || !has_clients)
+    })
+}

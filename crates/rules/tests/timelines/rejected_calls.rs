@@ -1,0 +1,56 @@
+//! Failures after a system call that only our environment rejects.
+
+use rashomon_core::{NodeId, RejectedCall, Time};
+use rashomon_plan::{CheckResult, FinishedRun};
+use rashomon_verdict::{KnownKind, Untrusted, Verdict};
+
+use super::{record, verdict};
+
+const STALL: &str = "1-10 n1 add ok; 10-20 n1 add timeout; 1-20 n1 read ok; 19-20 n1 fault kill; 21-25 n1 add ok";
+
+fn seconds(seconds: u64) -> Time {
+    Time(seconds * 1_000_000_000)
+}
+
+/// The clients start after one second. The first process lives until the kill.
+fn with_rejection(timeline: &str, first_at: u64, repeated_at: Option<u64>) -> FinishedRun {
+    let mut run = record(timeline);
+    run.observed.clients_started_at = seconds(1);
+    run.observed.rejected_calls.push(RejectedCall {
+        repeated_at: repeated_at.map(seconds),
+        ended_at: (first_at < 19).then(|| seconds(19)),
+        ..RejectedCall::new(Some(NodeId(1)), "store".into(), "tee".into(), seconds(first_at))
+    });
+    run
+}
+
+#[test]
+fn a_call_only_excuses_a_stall_if_the_server_has_not_worked_without_it() {
+    for (case, first_at, repeated_at, expected) in [
+        ("just before the stall", 10, None, Verdict::Unknown),
+        ("a delayed failure", 8, None, Verdict::Unknown),
+        ("endless retries", 10, Some(11), Verdict::Unknown),
+        ("a probe at the start", 0, None, Verdict::Invalid),
+        ("a probe long before", 2, None, Verdict::Invalid),
+        ("a probe for each request", 8, Some(9), Verdict::Invalid),
+        ("after the stall", 24, None, Verdict::Invalid),
+    ] {
+        let file = verdict(&with_rejection(STALL, first_at, repeated_at));
+        assert_eq!(file.verdict, expected, "{case}");
+        assert_eq!(file.summary.contains("tee of store"), expected == Verdict::Unknown, "{case}");
+    }
+}
+
+#[test]
+fn a_call_is_no_problem_without_a_failure() {
+    let file = verdict(&with_rejection("1-10 n1 add ok", 9, None));
+    assert!(file.trust_problems.iter().all(|problem| problem.kind != Untrusted::RejectedCall));
+}
+
+#[test]
+fn a_call_does_not_excuse_wrong_data() {
+    let mut run = with_rejection(STALL, 10, None);
+    let findings = vec![("the replicas differ".into(), String::new())];
+    run.observed.server_checks.extend(CheckResult::of_findings("replicas", "", KnownKind::DIVERGENCE, findings));
+    assert_eq!(verdict(&run).summary, "the replicas differ");
+}

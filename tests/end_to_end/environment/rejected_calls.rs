@@ -1,0 +1,47 @@
+//! A server that fails after a call that only we reject. The crate of the rules tests further timelines.
+
+use super::can_simulate_python;
+use crate::faults::scheduled;
+use crate::rashomon::{Run, has, has_fuse};
+use crate::virtual_time::server_with;
+
+const IO_URING_SETUP: &str = "libc.syscall(425)";
+
+/// Python code that runs `at_start`, and exits after `later` when the clients have sent some requests.
+fn crash(at_start: &str, later: &str) -> String {
+    format!(
+        "
+import ctypes, os, threading, time
+libc = ctypes.CDLL(None)
+{at_start}
+def crash():
+    while globals().get('calls', 0) < 15: time.sleep(0.02)
+    {later}
+    os._exit(1)
+threading.Thread(target=crash).start()"
+    )
+}
+
+#[test]
+fn a_crash_is_unknown_unless_the_server_has_worked_without_the_call() {
+    if !can_simulate_python() {
+        return;
+    }
+    for (at_start, code, text) in [("", 2, "io_uring_setup of python"), (IO_URING_SETUP, 1, "a server crashed")] {
+        let (_folder, server) = server_with(&crash(at_start, IO_URING_SETUP));
+        let run = Run::in_virtual_time(&format!("{server} --nemesis none --clients 2 --time-limit 2s"));
+        run.output.expect_printed(code, &[text]);
+    }
+}
+
+#[test]
+fn a_call_that_the_disk_lacks_is_named_in_real_time() {
+    const COLLAPSE: &str =
+        "libc.fallocate(os.open('log', os.O_CREAT | os.O_RDWR), 8, ctypes.c_long(0), ctypes.c_long(4096))";
+    if has(&["python3"]) && has_fuse() {
+        let (_folder, server) = server_with(&crash("", COLLAPSE));
+        let slow_syncs = (0.1, 0.1, "disk:slow-sync=10ms", "target = 'all'");
+        let run = scheduled(&format!("{server} --clients 2 --time-limit 3s"), &[slow_syncs]);
+        run.output.expect_printed(2, &["FALLOC_FL_COLLAPSE_RANGE"]);
+    }
+}
