@@ -67,7 +67,7 @@ class Client:
             return response.status, response.read().decode()
         except (OSError, http.client.HTTPException) as error:
             self.connection.close()
-            raise error_type("no response before the deadline" if isinstance(error, TimeoutError) else repr(error))
+            raise error_type("timeout: no response before the deadline" if isinstance(error, TimeoutError) else repr(error))
 
     def send(self, method, path, body=None, uncertain=Unknown):
         """Returns the JSON of the response, or None if there is none."""

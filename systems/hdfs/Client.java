@@ -230,7 +230,8 @@ public final class Client {
         } catch (ExecutionException error) {
             addError(response, call, error.getCause());
         } catch (TimeoutException error) {
-            addError(response, call, new TimeoutException("no answer before the deadline"));
+            addError(response, call, new TimeoutException());
+            response.addProperty("error", "timeout: no response before the deadline");
         }
         return response;
     }

@@ -252,7 +252,7 @@ public final class Client {
 
     private static String describe(Throwable error) {
         if (error instanceof InterruptedException || error.getCause() instanceof InterruptedException) {
-            return "no response before the deadline";
+            return "timeout: no response before the deadline";
         }
         return error instanceof ExecutionException ? describe(error.getCause()) : error.toString();
     }

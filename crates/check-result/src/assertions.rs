@@ -37,7 +37,7 @@ impl CheckResult {
                 "It failed first in `{call}`. An assertion must also hold during faults: report errors of the server as `info` or `fail`."
             );
             signatures.push(signature);
-            findings.push((reason.to_owned(), explanation));
+            findings.push((format!("an assertion of the client failed: {message}"), explanation));
             witnesses.push(operation);
             if signatures.len() == MAX_SIGNATURES {
                 break;

@@ -137,14 +137,9 @@ impl Outcome {
     /// The meaning of the reason, if checks or workloads depend on it. No other code parses reasons.
     #[must_use]
     pub fn error_code(&self) -> Option<ErrorCode> {
-        let reason = self.reason()?;
-        let code = if matches!(self, Self::Fail(_)) {
-            let prefix = reason.split(':').next().unwrap_or_default().trim();
-            ErrorCode::OF_FAILURES.into_iter().find(|code| code.as_str() == prefix)
-        } else {
-            ErrorCode::OF_DEFECTS.into_iter().find(|code| reason.starts_with(code.as_str()))
-        };
-        code.or_else(|| reason.contains(ErrorCode::Timeout.as_str()).then_some(ErrorCode::Timeout))
+        let prefix = self.reason()?.split(':').next()?.trim();
+        let codes = if matches!(self, Self::Fail(_)) { &ErrorCode::OF_FAILURES[..] } else { &ErrorCode::OF_DEFECTS };
+        codes.iter().copied().chain([ErrorCode::Timeout]).find(|code| code.as_str() == prefix)
     }
 
     /// Whether the request never reached its node. Client programs pass on the error of their library instead of a code.
@@ -157,7 +152,7 @@ impl Outcome {
     }
 }
 
-/// Why an operation did not succeed. In a history, the code of a `fail` is the part of its reason before the first colon:
+/// Why an operation did not succeed. In a history, the code is the part of the reason before the first colon:
 /// `not-held: another owner has it`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum ErrorCode {
@@ -175,15 +170,15 @@ pub enum ErrorCode {
     StaleToken,
     /// The client did not send a write, because its lease may have ended.
     LeaseOver,
-    /// The response makes no sense, so the outcome is `info`. The reason starts with the text of this code.
+    /// The response makes no sense, so the outcome is `info`.
     InvalidResponse,
-    /// An assertion of a client program failed, which is a violation. Outcome and reason are as for an invalid response.
+    /// An assertion of a client program failed, which is a violation. The outcome is `info`.
     FailedAssertion,
-    /// A client program has a bug. Outcome and reason are as for an invalid response.
+    /// A client program has a bug. The outcome is `info`.
     ClientError,
     /// The client can't send this type of operation.
     Unsupported,
-    /// The deadline of the operation passed. The reason of a `fail` or an `info` contains the text of this code.
+    /// The deadline of the operation passed. The outcome is `fail` or `info`.
     Timeout,
 }
 
@@ -219,11 +214,11 @@ impl ErrorCode {
             Self::UnknownSession => "unknown-session",
             Self::StaleToken => "stale-token",
             Self::LeaseOver => "lease-over",
-            Self::InvalidResponse => "invalid answer of",
-            Self::FailedAssertion => "an assertion of the client failed",
-            Self::ClientError => "error in the client program",
-            Self::Unsupported => "not supported by the client",
-            Self::Timeout => "before the deadline",
+            Self::InvalidResponse => "invalid-response",
+            Self::FailedAssertion => "failed-assertion",
+            Self::ClientError => "client-error",
+            Self::Unsupported => "unsupported-call",
+            Self::Timeout => "timeout",
         }
     }
 }
@@ -246,8 +241,8 @@ mod tests {
         assert_eq!(fail(" session-expired : after 2 s"), Some(ErrorCode::SessionExpired));
         assert_eq!(fail("HTTP 409: not-held"), None);
         assert_eq!(info("session-expired: or maybe not"), None, "only a `fail` proves it");
-        assert_eq!(info("invalid answer of n1 to read: <html>"), Some(ErrorCode::InvalidResponse));
-        assert_eq!(info("no answer before the deadline"), Some(ErrorCode::Timeout));
-        assert_eq!(fail("can't connect before the deadline"), Some(ErrorCode::Timeout));
+        assert_eq!(info("invalid-response: from n1 to read: <html>"), Some(ErrorCode::InvalidResponse));
+        assert_eq!(info("timeout: no response"), Some(ErrorCode::Timeout));
+        assert_eq!(fail("timeout: can't connect"), Some(ErrorCode::Timeout));
     }
 }

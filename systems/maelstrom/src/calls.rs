@@ -171,7 +171,7 @@ impl Response {
     fn invalid(&self, problem: &str) -> Outcome {
         let code = ErrorCode::InvalidResponse.as_str();
         let body = shortened(&self.body, MAX_QUOTED_CHARS);
-        Outcome::Info(format!("{code} the node to {}: {problem}: {body}", self.request_type))
+        Outcome::Info(format!("{code}: from the node to {}: {problem}: {body}", self.request_type))
     }
 }
 

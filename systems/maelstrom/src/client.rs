@@ -70,7 +70,7 @@ impl Connection {
         };
         match timeout_at(deadline, exchange).await {
             Ok(response) => response.map_err(|error| Outcome::Info(error.to_string())),
-            Err(_) => Err(Outcome::Info(format!("no response {}", ErrorCode::Timeout.as_str()))),
+            Err(_) => Err(Outcome::Info(format!("{}: no response before the deadline", ErrorCode::Timeout))),
         }
     }
 }

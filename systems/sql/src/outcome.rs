@@ -3,7 +3,7 @@
 use std::io;
 
 use rashomon_description::short_reason;
-use rashomon_history::ErrorCode::InvalidResponse;
+use rashomon_history::ErrorCode::{InvalidResponse, Timeout};
 use rashomon_history::Outcome;
 use rashomon_plan::AccessError;
 
@@ -17,9 +17,9 @@ pub(crate) enum SqlError {
     Io(#[from] io::Error),
     #[error(transparent)]
     Access(#[from] AccessError),
-    #[error("no response before the deadline")]
+    #[error("{Timeout}: no response before the deadline")]
     Timeout,
-    #[error("{InvalidResponse} the server: {0}")]
+    #[error("{InvalidResponse}: from the server: {0}")]
     Invalid(String),
     /// The client ended the transaction.
     #[error("{0}")]

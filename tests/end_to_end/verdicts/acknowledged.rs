@@ -146,13 +146,13 @@ fn only_io_errors_of_a_client_are_unknown_outcomes() {
     }
     for (statement, code, text) in [
         ("assert False, f'order {call.value} is missing'", 1, "assertion in order: order _ is missing"),
-        ("{}['connection']", 2, "error in the client program: KeyError"),
-        ("raise RuntimeError('the order is closed')", 2, "error in the client program: RuntimeError"),
-        ("raise SystemExit(3)", 2, "error in the client program"),
-        ("raise SystemExit", 2, "error in the client program: SystemExit"),
-        ("open('/no/connection.conf')", 2, "error in the client program: FileNotFoundError"),
+        ("{}['connection']", 2, "client-error: KeyError"),
+        ("raise RuntimeError('the order is closed')", 2, "client-error: RuntimeError"),
+        ("raise SystemExit(3)", 2, "client-error"),
+        ("raise SystemExit", 2, "client-error: SystemExit"),
+        ("open('/no/connection.conf')", 2, "client-error: FileNotFoundError"),
         ("import socket; socket.socket(socket.AF_UNIX).connect('/no/socket')", 0, "No such file"),
-        ("import re; re.compile('(')", 2, "error in the client program"),
+        ("import re; re.compile('(')", 2, "client-error"),
         ("import subprocess; subprocess.check_call(['false', '--timeout'])", 2, "program: CalledProcessError"),
         (
             "import subprocess; subprocess.check_output('echo no connection; false', shell=True)",
@@ -161,7 +161,7 @@ fn only_io_errors_of_a_client_are_unknown_outcomes() {
         ),
         // A response that is cut off, and one that is no JSON.
         ("import json; json.loads('[1, nu')", 0, "JSONDecodeError"),
-        ("import json; json.loads('nonsense')", 2, "error in the client program: JSONDecodeError"),
+        ("import json; json.loads('nonsense')", 2, "client-error: JSONDecodeError"),
         // This class is not an `OSError`.
         ("import http.client; raise http.client.BadStatusLine('HT')", 0, "BadStatusLine"),
     ] {

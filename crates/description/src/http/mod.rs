@@ -16,6 +16,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use minijinja::Value;
+use rashomon_history::ErrorCode::Timeout;
 use rashomon_history::{Call, Outcome, Returned};
 use rashomon_plan::{Client, ClientConfig, Future, PauseGate, http_client};
 use reqwest::Url;
@@ -122,7 +123,7 @@ impl HttpClient {
             Ok(Err(TransportFailure::TooLarge)) => {
                 Outcome::Info(format!("the response is larger than {} MiB", RESPONSE_BYTES_MAX >> 20))
             }
-            Err(_) => Outcome::Info("no answer before the deadline".into()),
+            Err(_) => Outcome::Info(format!("{Timeout}: no response before the deadline")),
         };
         match outcome {
             Outcome::Fail(error) if redirects.may_have_written => Outcome::Info(format!("after a redirect: {error}")),
@@ -138,7 +139,7 @@ impl HttpClient {
         match timeout_at(until, TcpStream::connect(self.assigned_address)).await {
             Ok(Ok(_)) => Outcome::Ok(Returned::Done),
             Ok(Err(error)) => Outcome::Fail(format!("can't connect: {error}")),
-            Err(_) => Outcome::Fail("can't connect before the deadline".into()),
+            Err(_) => Outcome::Fail(format!("{Timeout}: can't connect before the deadline")),
         }
     }
 

@@ -43,7 +43,11 @@ impl Response {
         let rejected =
             || short_reason(format_args!("{}HTTP {}: {}", self.code_of_lock(call), self.status, self.beginning()));
         let invalid = |problem: String| {
-            short_reason(format_args!("{InvalidResponse} the server to {}: {problem}: {}", call.f(), self.beginning()))
+            short_reason(format_args!(
+                "{InvalidResponse}: from the server to {}: {problem}: {}",
+                call.f(),
+                self.beginning()
+            ))
         };
         // Other results only count if the description contains a pointer to them.
         let is_custom = matches!(call, Call::Custom(_));

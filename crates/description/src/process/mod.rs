@@ -16,7 +16,7 @@ use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use rashomon_history::ErrorCode::{ClientError, FailedAssertion, InvalidResponse, Unsupported};
+use rashomon_history::ErrorCode::{ClientError, FailedAssertion, InvalidResponse, Timeout, Unsupported};
 use rashomon_history::{Call, Outcome, check_numbers, check_unique_keys};
 use rashomon_plan::{Client, ClientConfig, Future, PauseGate};
 use serde::Serialize;
@@ -126,7 +126,7 @@ impl ProcessClient {
             Reply::Invalid(problem) => self.invalid(&problem),
             Reply::Late => {
                 let log = self.program.end_of_log(&running).unwrap_or_default();
-                exit::outcome_without_failure("no answer before the deadline".into(), &log)
+                exit::outcome_without_failure(format!("{Timeout}: no response before the deadline"), &log)
             }
             Reply::NotRead => {
                 let status = self.wait_for_exit(&mut running).await;
@@ -182,7 +182,7 @@ impl ProcessClient {
 
     fn invalid(&mut self, problem: &str) -> Outcome {
         self.is_broken |= !self.has_responded;
-        Outcome::Info(short_reason(format_args!("{InvalidResponse} `{}`: {problem}", self.program.name())))
+        Outcome::Info(short_reason(format_args!("{InvalidResponse}: from `{}`: {problem}", self.program.name())))
     }
 
     /// Counts an exit. `None` if the program has only closed its output, and still runs.

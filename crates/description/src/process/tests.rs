@@ -65,7 +65,11 @@ async fn a_program_that_hangs_is_killed_and_replaced() {
     let mut client = client(&script, Path::new(""));
     // The time that a program takes to start does not count.
     for _ in 0..2 {
-        assert_reason(&read(&mut *client, Duration::from_millis(50)).await, false, "no answer before the deadline");
+        assert_reason(
+            &read(&mut *client, Duration::from_millis(50)).await,
+            false,
+            "timeout: no response before the deadline",
+        );
     }
     drop(client);
     let pids = fs::read_to_string(pids).unwrap();

@@ -164,7 +164,7 @@ impl RunClient {
                 let f = call.f();
                 let workload = self.workload;
                 let code = ErrorCode::InvalidResponse;
-                let reason = format_args!("{code} {node} to {f}: {workload} needs {expected}, not {returned}");
+                let reason = format_args!("{code}: from {node} to {f}: {workload} needs {expected}, not {returned}");
                 (Outcome::Info(shortened(reason, REASON_CHARS)), node)
             }
         }
