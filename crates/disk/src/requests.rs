@@ -314,8 +314,7 @@ impl Filesystem for RequestHandler {
             let inode = files.create_unnamed(mode, "".as_ref())?;
             files.retain(inode);
             set_creator(files, inode, owner)?;
-            // The kernel subtracts this link itself.
-            Ok(FileAttr { nlink: 1, ..attributes(request, files, inode)? })
+            attributes(request, files, inode)
         });
         match created {
             Ok(attributes) => reply.created(&TTL, &attributes, GENERATION, self.next_handle(), OPEN_FLAGS),

@@ -23,6 +23,7 @@ def change():
     folder = os.open(".", os.O_RDONLY)
     for name in NAMES:
         temporary = os.open(".", os.O_TMPFILE | os.O_RDWR)
+        assert os.fstat(temporary).st_nlink == 0
         os.write(temporary, b"linked")
         os.fsync(temporary)
         os.link(f"/proc/self/fd/{temporary}", name + ".new", dst_dir_fd=folder)
