@@ -7,7 +7,7 @@ use std::process::Command;
 
 use rashomon_testing::shifted_seed;
 
-use crate::rashomon::{BINARY, can_build_sandboxes, can_install, has, has_fuse};
+use crate::rashomon::{BINARY, FIXED_CLOCK, can_build_sandboxes, can_install, has, has_fuse};
 
 /// A command, and the exit codes that its comment promises.
 struct Documented {
@@ -49,7 +49,13 @@ fn shorten(command: &str, finds_nothing: bool) -> String {
 
 fn run(folder: &Path, command: &str) -> (Option<i32>, String) {
     let path = format!("{}:{}", Path::new(BINARY).parent().unwrap().display(), std::env::var("PATH").unwrap());
-    let output = Command::new("sh").args(["-c", command]).current_dir(folder).env("PATH", path).output().unwrap();
+    let output = Command::new("sh")
+        .args(["-c", command])
+        .current_dir(folder)
+        .envs(FIXED_CLOCK)
+        .env("PATH", path)
+        .output()
+        .unwrap();
     let text = [output.stdout, output.stderr].concat();
     (output.status.code(), String::from_utf8_lossy(&text).into_owned())
 }

@@ -16,7 +16,7 @@ fn expect_violation(options: &str) {
     let mut command = Command::new("unshare");
     command.args(["--map-root-user", "--mount", "sh", "-c", SCRIPT, "sh", BINARY, "test", &server]);
     command.args(split("--set stale=yes --nemesis none --clients 2 --rate 200 --seed 1")).args(split(options));
-    command.envs(FIXED_CLOCK).current_dir(folder.path()).finish().expect_printed(1, &["stale"]);
+    command.envs(FIXED_CLOCK).current_dir(folder.path()).finish().expect_printed(1, &["linearizability: "]);
 }
 
 #[test]
