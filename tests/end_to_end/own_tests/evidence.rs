@@ -101,6 +101,18 @@ fn a_late_success_differs_from_none() {
 }
 
 #[test]
+fn a_periodic_invariant_is_a_goal() {
+    let invariant = "invariant = [{ name = 'rule', program = ['./rule'], every = '1m' }]";
+    let Some(project) = Project::new("", &format!("test = [{{ command = ['sleep', '1'] }}]\n{invariant}")) else {
+        return;
+    };
+    project.script("rule", r#"while read -r _; do echo '{"type": "ok", "result": []}'; done"#);
+    let run = project.test(SHORT);
+    run.output.expect_printed(2, &["too few checks", "`every`"]);
+    assert_eq!(run.checker("rule")["verdict"], "valid");
+}
+
+#[test]
 fn a_late_invariant_names_a_limit_that_is_enough() {
     let project_with = |within_s: &str| {
         let invariant = format!("invariant = [{{ name = 'done', program = ['./rule'], within_s = {within_s} }}]");

@@ -168,6 +168,7 @@ pub(crate) async fn observe(
         if let Some(tests) = &tests {
             if recovered_after_ms.is_some() {
                 progress.phase("last tests");
+                run.watch.slow_down();
                 tests.check().await?;
                 invariants.check_at_end().await;
             }
@@ -182,6 +183,7 @@ pub(crate) async fn observe(
         final_reads = run.final_reads(recovered_after_ms.is_some(), &final_state.rejecting_followers).await?;
         if recovered_after_ms.is_some() {
             run.compare_replicas(&mut final_state).await?;
+            run.watch.slow_down();
             invariants.check_at_end().await;
             not_recovered = run.write_old_keys(&mut final_state).await?;
         } else if !run.cluster.unexpected_exits().is_empty() {

@@ -17,6 +17,9 @@ use tokio::time::timeout;
 const POLL_EVERY: Duration = Duration::from_millis(50);
 /// In virtual time, polls would otherwise cost more than the requests of the clients.
 const VIRTUAL_POLL_EVERY: Duration = Duration::from_millis(250);
+/// While the last checks wait for a late job, the interval is this part of their time so far, up to a limit.
+const IDLE_POLL_DIVISOR: u32 = 4;
+const MAX_IDLE_POLL_EVERY: Duration = Duration::from_secs(10);
 /// Some probes send requests to several servers.
 const PROBE_DEADLINE: Duration = Duration::from_secs(1);
 
@@ -28,9 +31,19 @@ struct Observed {
     settled_at: Option<Instant>,
     /// The nodes that nothing waits for any more, by index.
     retired: BTreeSet<usize>,
+    /// See [`Watch::slow_down`].
+    idle_since: Option<Instant>,
 }
 
 impl Observed {
+    fn poll_interval(&self) -> Duration {
+        if !is_in_virtual_time() {
+            return POLL_EVERY;
+        }
+        let idle_time = self.idle_since.map(|since| since.elapsed()).unwrap_or_default();
+        (idle_time / IDLE_POLL_DIVISOR).clamp(VIRTUAL_POLL_EVERY, MAX_IDLE_POLL_EVERY)
+    }
+
     fn is_settled(&self) -> bool {
         let latest = &self.latest;
         let leaders: BTreeSet<usize> = latest.iter().flatten().filter_map(followed).collect();
@@ -68,6 +81,11 @@ impl Watch {
 
     pub(crate) fn latest(&self) -> Vec<Option<NodeStatus>> {
         self.observed.lock().unwrap_or_else(PoisonError::into_inner).latest.clone()
+    }
+
+    /// Polls less and less often in virtual time. Otherwise the polls would be the main cost of a long wait.
+    pub(crate) fn slow_down(&self) {
+        self.observed.lock().unwrap_or_else(PoisonError::into_inner).idle_since = Some(Instant::now());
     }
 
     /// From now on, the node counts as ready.
@@ -181,7 +199,8 @@ async fn poll(
             observed.latest[node] = status;
             observed.settled_at = observed.is_settled().then(|| observed.settled_at.unwrap_or_else(Instant::now));
         }
-        tokio::time::sleep(if is_in_virtual_time() { VIRTUAL_POLL_EVERY } else { POLL_EVERY }).await;
+        let interval = observed.lock().unwrap_or_else(PoisonError::into_inner).poll_interval();
+        tokio::time::sleep(interval).await;
     }
 }
 
