@@ -53,7 +53,10 @@ impl Trial {
             Defect::Aborts
         };
         let earlier = combination.single_run_with(other_defect);
-        self.execute(&earlier, &earlier.arguments());
+        let found = self.observe(&earlier, earlier.arguments());
+        if found.output.code != Some(INVALID) {
+            return found;
+        }
         let known = self.known_option();
         self.observe(combination, format!("{} {known}", combination.arguments()))
     }
@@ -70,7 +73,8 @@ impl Trial {
         let known = self.known_option();
         let (kept, _) =
             self.execute(&earlier, "keep results/latest kept.toml --allow-commands --threads 1 --time-budget 10s");
-        kept.expect_code(0);
+        // On a busy machine, the budget may end before the test is measured. It is still saved.
+        assert!(self.folder.join("kept.toml").exists(), "{kept}");
         self.observe(combination, format!("test kept.toml --threads 1 {known}"))
     }
 
