@@ -65,6 +65,7 @@ fn expect_errors_after_changes(project: &Path) {
         ("shop.toml", "port = 8000", "port = 8000\nfaults = [\"kill\"]", "does not allow the fault partition"),
         (TEST, "n2 = \"worker\"", "n2 = \"queue\"", "had the roles"),
         (TEST, "[plan]", "[plan]\nlock_step = true", "unknown keys: lock_step"),
+        (TEST, "\"invariant charged\"]", "\"periodic invariant charged\"]", "needs the check \"periodic invariant"),
         (TEST, "failed = ", "failed = 1000", "reproduced.failed"),
     ] {
         let path = project.join(file);
@@ -202,7 +203,7 @@ fn a_hang_differs_from_a_slow_response_although_the_script_has_ended() {
     replace_in(&server, "os.write(", "lock.acquire(); os.write(");
     replace_in(&server, "self.respond(True)", "lock.release(); self.respond(True)");
     replace_in(&server, "\nrecover()", "\nlock = __import__('threading').Lock(); recover()");
-    test().expect_printed(2, &["no response within ready_s"]);
+    test().expect_printed(1, &["liveness: stalled writes"]);
 }
 
 #[test]
@@ -220,7 +221,8 @@ fn a_slower_server_does_not_hide_a_kept_failure() {
     replace_in(&project.join("server.py"), "self.respond(True)", "time.sleep(0.25); self.respond(True)");
     run_in(project, &test).expect_printed(1, &["set: lost elements"]);
     replace_in(&project.join("server.py"), "sleep(0.25)", "sleep(5)");
-    run_in(project, &test).expect_printed(2, &["each write was handled before its fault"]);
+    // The scripted write times out, but a liveness probe waits longer, and is then lost.
+    run_in(project, &test).expect_printed(1, &["set: lost elements", "each write was handled before its fault"]);
 }
 
 #[test]
@@ -260,7 +262,7 @@ fn a_kept_failure_of_the_simulation_runs_from_rust() {
     let hurried = run_in(project, "keep results/latest hurried.toml --time-budget 1ms");
     hurried.expect_error(0, &["shrinking ended early"]);
     hurried.expect_printed(0, &["too few variations failed"]);
-    run_in(project, "test hurried.toml").expect_code(1);
+    run_in(project, "test hurried.toml --out hurried").expect_code(1);
     keep("first.toml")
         .expect_error(0, &["step 1 of 3: shrinking an earlier result further", "step 2 of 3", "step 3 of 3"]);
     keep("stale.toml").expect_error(0, &["step 1 of 3: the run has been shrunk before"]);

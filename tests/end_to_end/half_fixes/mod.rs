@@ -9,6 +9,9 @@ use tempfile::TempDir;
 use crate::rashomon::{CommandOutput, Finish, can_install, has, has_fuse, rashomon, split};
 
 const SEARCH: &str = "--simulate --kernel-behavior none --time-limit 2s --clients 3 --seed 1 --count 60";
+/// Positions among the runs of a test.
+const WITH_SAVED_HOLD: u64 = 1;
+const WITHOUT_GAPS: u64 = 2;
 
 struct Project(TempDir);
 
@@ -44,6 +47,11 @@ impl Project {
         fs::read_to_string(self.0.path().join("kept.toml")).unwrap()
     }
 
+    fn run_variation(&self, kept: &str, position: u64) -> CommandOutput {
+        let first_seed: u64 = kept.lines().find_map(|line| line.strip_prefix("seed = ")).unwrap().parse().unwrap();
+        self.run(&format!("test kept.toml --count 1 --seed {}", first_seed + position))
+    }
+
     fn expect_only_full_fix_to_pass(&self, bug: &str) {
         self.build(&format!("-D{bug}=HALF_FIX"));
         self.run("test kept.toml").expect_code(1);
@@ -60,6 +68,8 @@ fn a_sync_just_after_the_response_is_no_fix() {
     project.build("-DSYNC=BUG");
     let kept = project.keep("./server.toml", "--nemesis power:unsynced --rate 20");
     assert!(kept.contains("[original]"), "{kept}");
+    project.build("-DSYNC=HALF_FIX");
+    project.run_variation(&kept, WITHOUT_GAPS).expect_code(1);
     project.expect_only_full_fix_to_pass("SYNC");
 
     project.write("kept.toml", &kept.replace("time_limit_ms = ", "time_limit_ms = 1"));
@@ -75,10 +85,9 @@ fn a_lock_that_is_released_too_early_is_no_fix() {
     let kept = project.keep("./server.toml", "--nemesis hold:lock=60ms --fault-duration 1s --fault-gap 10ms --rate 60");
     assert!(kept.contains("function = "), "{kept}");
 
-    // This moves all code. The seed selects the run after the original one, which has the saved hold.
+    // This moves all code.
     project.build("-DLOCKING=BUG -fpatchable-function-entry=100");
-    let seed: u64 = kept.lines().find_map(|line| line.strip_prefix("seed = ")).unwrap().parse().unwrap();
-    project.run(&format!("test kept.toml --count 1 --seed {}", seed + 1)).expect_code(1);
+    project.run_variation(&kept, WITH_SAVED_HOLD).expect_code(1);
     let holds = fs::read_to_string(project.0.path().join("results/latest/holds.log")).unwrap();
     let places = BTreeSet::from_iter(holds.lines().filter_map(|hold| Some(hold.split_once(" in ")?.1)));
     assert_eq!(places.len(), 1, "{holds}");
