@@ -49,7 +49,10 @@ pub(crate) fn problems(run: &FinishedRun, faults: &[FaultInterval], checks: &[Ch
 
 /// Whether a crash or a cluster that stays down explains it. Such a server misses requests, faults and the final reads.
 pub(crate) fn follows_from_outage(problem: &TrustProblem) -> bool {
-    !matches!(problem.kind, Untrusted::Interrupted | Untrusted::ClientError | Untrusted::InvalidResponse)
+    !matches!(
+        problem.kind,
+        Untrusted::Interrupted | Untrusted::ClientError | Untrusted::InvalidResponse | Untrusted::DataOutOfReach
+    )
 }
 
 /// A check that only lacked data misses a goal instead.

@@ -14,12 +14,19 @@ is_first_start = not os.path.exists("log")
 log = os.open("log", os.O_RDWR | os.O_CREAT | os.O_APPEND)
 os.fsync(log)
 os.fsync(os.open(".", os.O_RDONLY))
+request_numbers = iter(range(sys.maxsize))
 writes = [line.split() for line in open("log")]
 
 
 def is_stalled(method, key):
     if not is_first_start or len(writes) < WRITES_BEFORE_STALL:
         return False
+    if STALL == "closes-port":
+        for connection in [listener, *buffers]:
+            connection.close()
+        select.select([], [], [])
+    if STALL == "every-third":
+        return next(request_numbers) % 3 == 0
     is_write = method != "GET"
     is_last_key = key == writes[WRITES_BEFORE_STALL - 1][1]
     stalled = {"all": True, "reads": not is_write, "writes": is_write, "errors": is_write, "one-key": is_write and is_last_key}

@@ -10,17 +10,18 @@ use rashomon_run::plan_file::PlanFile;
 use crate::rashomon::{Run, has, has_fuse};
 
 const PYTHON: &str = "/usr/bin/python3";
-const STALLS: [&str; 6] = ["none", "all", "reads", "writes", "one-key", "errors"];
+const STALLS: [&str; 7] = ["none", "all", "reads", "writes", "one-key", "errors", "closes-port"];
 /// A name, and the start and the duration in seconds.
 type Fault = (&'static str, u32, u32);
 const KILL: Fault = ("kill", 7, 1);
-const SCHEDULES: [&[Fault]; 6] = [
+const SCHEDULES: [&[Fault]; 7] = [
     &[("pause", 7, 1)],
     &[KILL],
     &[("power:unsynced", 7, 1)],
     &[("stop", 7, 1)],
     &[("disk:full", 7, 1)],
     &[("pause", 6, 3), KILL],
+    &[("packet:delay=5ms", 0, 9), KILL],
 ];
 const SET: &str = "protocol = 'http'\nworkloads = ['set']\nhttp = { read = 'GET /{{ key }}', add = 'POST /{{ key }}' }";
 const REGISTER: &str =
@@ -78,7 +79,7 @@ fn cross(workload: &str, share: usize) {
             let is_right = match stall {
                 "none" => verdict["verdict"] == "valid",
                 // A driver may also fail because of its own data.
-                "errors" if workload == COMMANDS => verdict["verdict"] != "valid",
+                "errors" | "closes-port" if workload == COMMANDS => verdict["verdict"] != "valid",
                 _ => verdict["failures"].to_string().contains("\"liveness: "),
             };
             if !is_right {
@@ -107,6 +108,14 @@ fn with_a_workload_of_the_user() {
 #[test]
 fn with_test_commands() {
     cross(COMMANDS, 1);
+}
+
+#[test]
+fn a_server_that_ignores_every_third_request_does_not_pass() {
+    if can_run() {
+        let project = tempfile::tempdir_in("/var/tmp").unwrap();
+        run(&project, SET, "every-third", &[KILL]).output.expect_printed(2, &["too few responses"]);
+    }
 }
 
 #[test]

@@ -36,6 +36,9 @@ pub(crate) fn of_activity(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Go
     goals.extend(requests::of_groups(run));
     goals.extend(regression::timely_writes(run, faults));
     goals.extend(crate::liveness::goals(run));
+    if run.observed.stalls.is_empty() && run.streamed.is_none() {
+        goals.extend(crate::liveness::response_goals(run, faults));
+    }
     goals.extend(gaps::goals(run, faults));
     if let Some(rules) = plan.system.abilities().rules {
         goals.extend(rules.goals(plan, run.operations()));

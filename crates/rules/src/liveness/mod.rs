@@ -6,6 +6,7 @@
 mod monitor;
 mod outages;
 mod request;
+mod response_rate;
 mod silences;
 
 use rashomon_history::duration;
@@ -14,6 +15,7 @@ use rashomon_verdict::{Gap, Goal, GoalId, KnownKind, Required, Signature, TrustP
 
 pub use monitor::{Checkpoint, Disturbance, Monitor, RequestId};
 pub use request::Reply;
+pub(crate) use response_rate::response_goals;
 
 const CHECK_NAME: &str = "liveness";
 /// A network may drop a request or two.
@@ -23,6 +25,8 @@ const MIN_ATTEMPTS: u64 = 3;
 pub(crate) fn checks(run: &FinishedRun, has_crashed: bool) -> Vec<CheckResult> {
     let proven = stalls(run).filter(|stall| stall.excuse.is_none());
     let mut checks = Vec::from_iter(proven.filter_map(|stall| of_stall(&run.plan, stall)));
+    // The stall of the only node is also one of the cluster.
+    checks.dedup_by(|next, first| next.failures[0].signature == first.failures[0].signature);
     // After a crash, the missing recovery is only a consequence.
     if let Some(problem) = &run.observed.not_recovered
         && problem.is_violation

@@ -21,6 +21,8 @@ const OVERDUE_AFTER: Duration = Duration::from_secs(1);
 const FAILOVER_TIME: Duration = Duration::from_secs(2);
 /// Errors, and timeouts while threads are held, only postpone a fault after this time.
 const TOLERATED_DELAY: Duration = Duration::from_secs(3);
+/// The same for refused connections after a restart. Faults should be able to hit a server that is starting.
+const TOLERATED_START: Duration = Duration::from_secs(10);
 /// The workload has left a class of requests if it sends none for this time, or for this many requests to its node.
 const MIN_IDLE_TIME: Duration = Duration::from_secs(2);
 const IDLE_REQUESTS: u32 = 20;
@@ -38,6 +40,8 @@ pub struct Disturbance {
     pub may_delay: bool,
     /// The nodes whose disks return errors.
     pub failing_disks: BTreeSet<NodeId>,
+    /// Whether a server may return errors until its restart, because its disk had failed. It must still respond.
+    pub may_fail: bool,
 }
 
 /// Something that would hide a stall.
@@ -68,6 +72,8 @@ pub struct Monitor {
     disturbance_changed_at: Time,
     /// From this time on, earlier faults no longer explain a timeout.
     settled_at: Time,
+    /// The nodes that have responded since the last restart.
+    started: BTreeSet<NodeId>,
     sent: u64,
     pending: BTreeMap<RequestId, Request>,
     /// The services that have ever made progress, each with its slowest response while no fault was active.
@@ -126,6 +132,7 @@ impl Monitor {
 
     /// Call this when nodes are restarted, which may end any stall.
     pub fn restart(&mut self) {
+        self.started.clear();
         self.silences.clear();
         self.outages.clear();
         self.pending.values_mut().for_each(|request| request.met_disk_errors = false);
@@ -164,7 +171,7 @@ impl Monitor {
         for service in of_cluster.into_iter().chain([Service::of_node(&request)]) {
             if service.is_progress(&request, reply) {
                 self.add_progress(service, &request, now);
-            } else if self.is_undisturbed(&request) {
+            } else if !self.may_fail(&request) {
                 self.add_error(service, &request, reply, error, now);
             }
         }
@@ -261,7 +268,14 @@ impl Monitor {
     /// Since when no fault is active.
     #[must_use]
     pub fn healed_at(&self) -> Option<Time> {
-        (self.disturbance == Disturbance::default()).then_some(self.disturbance_changed_at)
+        let Disturbance { may_block, may_delay, failing_disks, .. } = &self.disturbance;
+        (!may_block && !may_delay && failing_disks.is_empty()).then_some(self.disturbance_changed_at)
+    }
+
+    /// Whether a fault would explain an error of this request.
+    fn may_fail(&self, request: &Request) -> bool {
+        let is_from_earlier_period = request.sent_at < self.disturbance_changed_at;
+        is_from_earlier_period || request.met_disk_errors || self.disturbance.may_block || self.disturbance.may_fail
     }
 
     fn is_undisturbed(&self, request: &Request) -> bool {
@@ -334,6 +348,9 @@ impl Monitor {
     }
 
     fn add_progress(&mut self, service: Service, request: &Request, now: Time) {
+        if !self.may_fail(request) {
+            self.started.insert(request.node);
+        }
         self.outages.remove(&service);
         for proven in self.stalls.iter_mut().filter(|proven| proven.class.is_none() && proven.service == service) {
             proven.stall.is_ongoing = false;
@@ -347,6 +364,7 @@ impl Monitor {
         if self.stalls.iter().any(|proven| proven.stall.is_ongoing && proven.service == service) {
             return;
         }
+        let is_healed = self.healed_at().is_some();
         let new = || Outage { from: now, last_error_at: now, errors: 0, is_suspicious: false };
         let outage = self.outages.entry(service.clone()).or_insert_with(new);
         if elapsed(outage.last_error_at, request.sent_at) > self.idle_time {
@@ -355,12 +373,19 @@ impl Monitor {
         }
         outage.last_error_at = now;
         outage.errors += 1;
-        let is_long = elapsed(outage.from.max(self.settled_at), now) >= TOLERATED_DELAY;
-        // A server that refuses connections may still be starting, and faults should be able to hit that.
-        outage.is_suspicious |= is_long && reply != Reply::NotSent;
-        if outage.errors >= MIN_ATTEMPTS && elapsed(outage.from, request.sent_at) >= self.limit {
+        let may_be_starting = reply == Reply::NotSent && !self.started.contains(&request.node);
+        let tolerated = if may_be_starting { TOLERATED_START } else { TOLERATED_DELAY };
+        let is_of_node = matches!(service, Service::Node(..));
+        let is_custom = matches!(request.call, Call::Custom(_));
+        // A single operation of the user may fail for a while because of its data.
+        if self.runs_commands || !(is_of_node && is_custom) {
+            outage.is_suspicious |= elapsed(outage.from.max(self.settled_at), now) >= tolerated;
+        }
+        if is_healed && outage.errors >= MIN_ATTEMPTS && elapsed(outage.from, request.sent_at) >= self.limit {
             let mut stall = request.stall(Symptom::Errors, outage.from, now, outage.errors, error);
-            stall.excuse = matches!(service, Service::Node(..)).then_some(StallExcuse::MayReject);
+            // As in the recovery, every node must serve or reject reads.
+            let may_reject = is_of_node && (is_custom || !request.call.only_reads());
+            stall.excuse = may_reject.then_some(StallExcuse::MayReject);
             self.outages.remove(&service);
             self.add_stall(stall, service, None);
         }
@@ -369,8 +394,7 @@ impl Monitor {
     fn suspects_outage(&self, now: Time) -> bool {
         self.outages.iter().any(|(service, outage)| {
             let is_current = self.healed_at().is_none() || elapsed(outage.last_error_at, now) <= self.idle_time;
-            let can_prove_stall = self.runs_commands || !matches!(service, Service::Node(..));
-            can_prove_stall && is_current && outage.is_suspicious && self.working.contains_key(service)
+            is_current && outage.is_suspicious && self.working.contains_key(service)
         })
     }
 

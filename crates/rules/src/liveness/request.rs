@@ -33,9 +33,8 @@ pub(super) struct Request {
 }
 
 impl Request {
-    /// Whether a correct server may keep it waiting until another client acts.
     pub(super) fn may_block(&self) -> bool {
-        matches!(self.call, Call::Dequeue { .. } | Call::Pop { .. } | Call::Acquire { .. })
+        may_block(&self.call)
     }
 
     /// The keys whose locks it probably needs.
@@ -72,6 +71,11 @@ impl Request {
             excuse: None,
         }
     }
+}
+
+/// Whether a correct server may keep the call waiting until another client acts.
+pub(super) fn may_block(call: &Call) -> bool {
+    matches!(call, Call::Dequeue { .. } | Call::Pop { .. } | Call::Acquire { .. })
 }
 
 /// Zero if `from` is later.

@@ -140,6 +140,18 @@ fn a_follower_may_reject_writes_but_must_say_so() {
 }
 
 #[test]
+fn every_node_must_serve_or_reject_reads() {
+    let with = |reply| verdict(&record(&format!("0-9 n1 read ok; 0-1 n2 read ok; 1-9 n2 read {reply}"))).verdict;
+    assert_eq!((with("fail"), with("error")), (Verdict::Valid, Verdict::Invalid));
+}
+
+#[test]
+fn a_server_may_return_errors_after_its_disk_was_repaired() {
+    let with = |reply| verdict(&record(&format!("0-6 n1 add ok; 6-20 n1 repaired-fault disk; 6-20 n1 add {reply}")));
+    assert_eq!((with("error").verdict, with("timeout").verdict), (Verdict::Valid, Verdict::Invalid));
+}
+
+#[test]
 fn a_run_must_meet_its_goals() {
     check(
         "0-2 n1 add ok",

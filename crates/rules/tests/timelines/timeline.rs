@@ -1,7 +1,8 @@
 //! Turns a few lines of text into the record of a run. Times are in seconds, and `ready_s` is 5.
 //!
 //! - `0-4 n1 add ok`: ten requests per second. The replies are `ok`, `fail`, `error`, `timeout` and `nonsense`.
-//! - `4-5 n1 fault kill`: a fault that takes effect. Use `idle-fault` for one that does not.
+//! - `4-5 n1 fault kill`: a fault that takes effect. Use `idle-fault` for one that does not, and `repaired-fault` for a disk
+//!   that works again before its restart.
 
 use std::time::Duration;
 
@@ -71,7 +72,7 @@ impl<'a> Line<'a> {
 
     fn record_fault(&self, number: u64, history: &mut TestHistory) {
         history.fault_begins(self.from, number, self.argument, "", &json!({"nodes": [self.node.to_string()]}));
-        if self.action == "fault" {
+        if self.action != "idle-fault" {
             history.fault(self.from + 1, number, self.argument, "confirmed", "");
         }
         history.fault(self.until, number, self.argument, "end", "healed");
@@ -132,8 +133,9 @@ pub(crate) fn record(timeline: &str) -> FinishedRun {
         if faults.iter().any(|fault| fault.from == time && fault.argument == "kill") {
             monitor.restart();
         }
-        let may_block = faults.iter().any(|fault| fault.is_active(time));
-        monitor.set_disturbance(Disturbance { may_block, ..Disturbance::default() }, Time(time));
+        let may_fail = faults.iter().any(|fault| fault.is_active(time));
+        let may_block = faults.iter().any(|fault| fault.is_active(time) && fault.action != "repaired-fault");
+        monitor.set_disturbance(Disturbance { may_block, may_fail, ..Disturbance::default() }, Time(time));
         for line in requests.iter().filter(|line| line.is_active(time)) {
             sent += 1;
             let (call, reply, ended_at) = line.record_request(sent, time, &mut history);

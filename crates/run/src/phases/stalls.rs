@@ -6,8 +6,9 @@ use std::time::Duration;
 use anyhow::Result;
 use rashomon_core::{NodeId, Time};
 use rashomon_disk::Failures;
+use rashomon_nemesis::faults::disk::DiskFailure;
 use rashomon_nemesis::{ActiveFaults, Fault, FaultKind, LocalFuture, NodeState, StallCheck, StepKind};
-use rashomon_plan::{Stall, StallExcuse};
+use rashomon_plan::{Stall, StallExcuse, Symptom};
 use rashomon_rules::liveness::{Checkpoint, Disturbance, Monitor};
 use rashomon_sandbox::Node;
 use tokio::sync::watch;
@@ -23,6 +24,9 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
 const REPEAT_DELAY: Duration = Duration::from_secs(1);
 /// If requests get a response within this time, a disk fails until the restart, which then finds what the errors have left.
 const WAIT_WITH_FAILING_DISK: Duration = Duration::from_secs(2);
+/// Slow links and disks up to these limits don't explain a request that hangs for seconds.
+const MAX_MILD_DELAY_US: u32 = 100_000;
+const MAX_MILD_LOSS_PER_MILLE: u16 = 50;
 
 pub(super) struct StallWatch<'a> {
     run: &'a Run<'a>,
@@ -127,6 +131,7 @@ impl<'a> StallWatch<'a> {
         disturbance.may_block |= !self.can_be_healed();
         disturbance.may_delay |= cluster.excuses().may_hold_threads();
         if self.are_disks_repaired.get() {
+            disturbance.may_fail = !disturbance.failing_disks.is_empty();
             disturbance.failing_disks.clear();
         }
         disturbance.failing_disks.retain(|node| cluster.node(*node).is_some_and(Node::has_disk_errors));
@@ -145,13 +150,13 @@ impl<'a> StallWatch<'a> {
 
     fn examine(&self, stall: &mut Stall) {
         self.examined.set(self.examined.get() + 1);
-        stall.excuse = stall.excuse.or_else(|| self.excuse(stall.node));
+        stall.excuse = stall.excuse.or_else(|| self.excuse(stall.node, stall.symptom));
         if stall.excuse.is_none() && self.run.plan.is_long() {
             self.run.violated.request();
         }
     }
 
-    fn excuse(&self, node: NodeId) -> Option<StallExcuse> {
+    fn excuse(&self, node: NodeId, symptom: Symptom) -> Option<StallExcuse> {
         let Run { plan, watch, workload, .. } = self.run;
         let limit = plan.system.info().ready_deadline;
         let is_overloaded = self.overload.borrow().as_ref().is_some_and(|overload| overload.explains(limit));
@@ -161,11 +166,12 @@ impl<'a> StallWatch<'a> {
         if plan.hosts.is_some() && !watch.all_respond() {
             return Some(StallExcuse::HostDown);
         }
-        // If only the leader serves clients, a former leader may ignore them by design.
+        // If only the leader serves clients, a former leader may ignore or reject them by design.
         let is_follower = self.run.leader().is_some_and(|leader| leader != node);
         let was_leader = watch.leaders().iter().any(|leader| leader.node == node.to_string());
         let serving = workload.traffic.first_successes_after_fault().iter().flatten().count();
-        let may_ignore = is_follower && was_leader && serving == 1 && plan.system.info().has_custom_clients;
+        let may_be_by_design = serving == 1 || (serving > 1 && symptom == Symptom::Errors);
+        let may_ignore = is_follower && was_leader && may_be_by_design && plan.system.info().has_custom_clients;
         may_ignore.then_some(StallExcuse::MayReject)
     }
 
@@ -190,6 +196,20 @@ impl<'a> StallWatch<'a> {
     }
 }
 
+/// Whether requests should still get a response during this fault, if a little later.
+fn only_delays(fault: &Fault) -> bool {
+    match fault {
+        Fault::Hold(_) | Fault::Clock(_) => true,
+        Fault::Disk(disk) => matches!(disk.failure, DiskFailure::SlowSync { us } if us <= MAX_MILD_DELAY_US),
+        Fault::Packet(packet) => {
+            let link = packet.disturbance;
+            let is_limited = link.kbit_per_s > 0 || link.reset_per_mille > 0;
+            !is_limited && link.delay_max_us <= MAX_MILD_DELAY_US && link.loss_per_mille <= MAX_MILD_LOSS_PER_MILLE
+        }
+        _ => false,
+    }
+}
+
 fn checkpoint(step: StepKind) -> Checkpoint {
     match step {
         StepKind::Begin => Checkpoint::Fault,
@@ -203,7 +223,7 @@ impl StallCheck for StallWatch<'_> {
         for (fault, targets) in active.iter() {
             if fault.node_state() == Some(NodeState::MayExit) {
                 faults.failing_disks.extend(&targets.nodes);
-            } else if matches!(fault.kind(), FaultKind::Hold | FaultKind::Clock) || self.is_maintenance(fault) {
+            } else if only_delays(fault) || self.is_maintenance(fault) {
                 faults.may_delay = true;
             } else {
                 faults.may_block = true;
