@@ -88,13 +88,18 @@ pub(super) fn summary(summary: &Summary, folder: &Path, output: &Output, shows_p
             outln!("--keep-going continues after a finding, and --known FILE sets findings aside")
         }
         Some(stopped) if stopped.is_resumable() => outln!("run the same command again to continue"),
-        _ if summary.findings.iter().any(CampaignFinding::fails) => {
-            outln!("--known FILE sets findings aside: the report has the lines for that file")
-        }
-        Some(_) | None => {}
+        Some(_) | None => offer_known_block(summary),
     }
     if let Some(shard) = summary.shard {
         outln!("this is {shard}; when all are finished, combine them with `rashomon campaign merge`");
+    }
+}
+
+fn offer_known_block(summary: &Summary) {
+    let Some(first) = summary.findings.iter().find(|finding| finding.fails()) else { return };
+    outln!("--known FILE sets findings aside: the report has the lines for that file. For finding 1:");
+    for line in first.known_block().lines() {
+        outln!("  {}", printable(line));
     }
 }
 
