@@ -49,9 +49,9 @@ impl Crash {
 
     /// Adds the functions that a tracer has found on the stack, the innermost first, unless the log has named some.
     #[must_use]
-    pub fn with_native_frames(mut self, functions: &[String]) -> Self {
+    pub fn with_native_frames(mut self, functions: &[String], exit: Exit) -> Self {
         if !self.has_frames && !functions.is_empty() {
-            self.cause = format!("{} at {}", self.cause, clean_line(&native_location(functions)));
+            self.cause = format!("{} at {}", self.cause, clean_line(&native_location(functions, exit)));
             self.has_frames = true;
         }
         self

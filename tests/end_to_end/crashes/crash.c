@@ -11,7 +11,8 @@ static void (*volatile no_function)(void);
 
 static void rotate_log(void) { *no_data = 1; }
 static void render_list(void) { *no_data = strlen((char *)no_data); }
-static void give_up(void) { abort(); }
+static void end_report(void) { abort(); }
+static void give_up(void) { end_report(); }
 static void call_hook(void) { no_function(); }
 static void handle_crash(int number) { abort(); }
 

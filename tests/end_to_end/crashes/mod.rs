@@ -68,7 +68,7 @@ fn a_silent_crash_has_the_top_frames_of_the_program() {
             ("write", "SIGSEGV at rotate_log < serve"),
             ("library", "SIGSEGV at render_list < serve"),
             ("call", "SIGSEGV at call_hook < serve"),
-            ("abort", "SIGABRT at give_up < serve"),
+            ("abort", "SIGABRT at end_report < give_up < serve"),
             ("handler", "SIGABRT at rotate_log < serve"),
         ] {
             assert_eq!(program.crashes(bug, "--simulate"), [expected], "{flags}");

@@ -65,7 +65,7 @@ class Handler"#;
     project.write("server.py", &include_str!("server.py").replace("class Handler", add));
     project.mark_known(&["crash: panic: nil at main.metrics".into()]);
     let output = project.run(&format!("{SERVER} --known known.toml"));
-    output.expect_printed(1, &["2 findings", "nil at main.commit", "liveness: no recovery", "--signature"]);
+    output.expect_printed(1, &["2 findings", "nil at main.commit", "liveness: stalled requests", "--signature"]);
 }
 
 #[test]

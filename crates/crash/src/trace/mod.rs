@@ -18,6 +18,8 @@ use crate::normalize::{normalize, truncated};
 
 /// One frame would merge all callers of a helper such as `must`. More than two would split a bug by the paths that lead to it.
 const MAX_FRAMES: usize = 2;
+/// Programs call `abort` through helpers of their own. In Redis, the first two frames are the same for all panics.
+const MAX_ABORT_FRAMES: usize = 4;
 /// In a stripped static program, the first frames may all be those of `abort`.
 const MAX_UNNAMED_FRAMES: usize = 6;
 const MAX_NAME_CHARS: usize = 60;
@@ -138,11 +140,15 @@ impl fmt::Display for Trace {
 }
 
 /// The top of a native stack: `rotate_log < serve`. A function without a name is like `server+0x11a9`.
-pub(crate) fn native_location(functions: &[String]) -> String {
+pub(crate) fn native_location(functions: &[String], exit: Exit) -> String {
     let mut functions = Vec::from_iter(functions.iter().map(|function| truncated(function, MAX_NAME_CHARS)));
     functions.dedup();
     let is_stripped = functions.iter().take(MAX_FRAMES).all(|function| function.contains("+0x"));
-    functions.truncate(if is_stripped { MAX_UNNAMED_FRAMES } else { MAX_FRAMES });
+    functions.truncate(match exit {
+        _ if is_stripped => MAX_UNNAMED_FRAMES,
+        Exit::ABORT => MAX_ABORT_FRAMES,
+        _ => MAX_FRAMES,
+    });
     functions.join(" < ")
 }
 

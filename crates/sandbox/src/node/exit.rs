@@ -352,7 +352,7 @@ impl Shared {
         let incarnation = self.lock().number;
         let log = self.log_path();
         let last_lines = last_lines(&log);
-        let crash = self.logged_crash(status).with_native_frames(frames);
+        let crash = self.logged_crash(status).with_native_frames(frames, status.into());
         let process = process.map(Into::into);
         let is_deliberate = !facts.is_trap && !facts.has_runtime_error;
         let may_have_given_up =
