@@ -12,8 +12,13 @@ struct Writes<'a> {
     acknowledged_elements: BTreeSet<&'a Value>,
     /// Of a register.
     unacknowledged_values: Vec<UnacknowledgedValue<'a>>,
-    /// The indexes of the invocation and the completion of each acknowledged write to a register.
-    acknowledged_values: Vec<(u64, u64)>,
+    acknowledged_values: Vec<AcknowledgedValue<'a>>,
+}
+
+struct AcknowledgedValue<'a> {
+    value: &'a Value,
+    invoked: u64,
+    completed: u64,
 }
 
 struct UnacknowledgedValue<'a> {
@@ -35,6 +40,10 @@ pub(super) fn without_unacknowledged_values(operations: &[Operation]) -> Vec<Ope
         for (key, change) in changes(&operation.call) {
             writes.entry(key).or_default().add(operation, &change);
         }
+    }
+    // This pass only finds the values that come back, whose earlier reads must stay.
+    for operation in operations {
+        relax(operation, &mut writes);
     }
     operations
         .iter()
@@ -93,7 +102,9 @@ impl<'a> Writes<'a> {
             _ if matches!(returned, Some(Returned::NotSwapped { .. })) => {}
             (Outcome::Ok(_), Change::Add(element)) => _ = self.acknowledged_elements.insert(element),
             (Outcome::Info(_), Change::Add(element)) => _ = self.unacknowledged_elements.insert(element),
-            (Outcome::Ok(_), Change::Replace(_)) => self.acknowledged_values.push((invoked, completed)),
+            (Outcome::Ok(_), Change::Replace(value)) => {
+                self.acknowledged_values.push(AcknowledgedValue { value, invoked, completed });
+            }
             (Outcome::Info(_), Change::Replace(value)) => {
                 self.unacknowledged_values.push(UnacknowledgedValue { value, invoked, settled: completed });
             }
@@ -114,6 +125,11 @@ impl<'a> Writes<'a> {
             }
             (Call::Read { .. }, Returned::Value(value)) => !self.explains(read, Some(value)),
             (Call::Cas { .. }, Returned::NotSwapped { current }) => !self.explains(read, current.as_ref()),
+            // It has read a value, but it is also an acknowledged write.
+            (Call::Cas { from, .. }, _) => {
+                self.explains(read, Some(from));
+                true
+            }
             (Call::Contains { value, .. }, _) => self.keeps(value),
             _ => true,
         }
@@ -132,20 +148,30 @@ impl<'a> Writes<'a> {
 
     /// Whether an unacknowledged write explains the value that was read. `None` stands for any value.
     fn explains(&mut self, read: &Operation, value: Option<&Value>) -> bool {
+        if self.unacknowledged_values.is_empty() {
+            return false;
+        }
         let read_completed = read.complete_index.unwrap_or(u64::MAX);
-        for write in self.unacknowledged_values.iter_mut().rev() {
-            if write.invoked > read_completed || value.is_some_and(|value| value != write.value) {
-                continue;
-            }
+        let acknowledged = &self.acknowledged_values;
+        let before_read = acknowledged.iter().filter(|write| write.completed < read.invoke_index);
+        // Each write that ended before this index has been replaced.
+        let replaced_before = before_read.map(|write| write.invoked).max().unwrap_or(0);
+        let is_candidate = |write: &UnacknowledgedValue<'_>| {
+            write.invoked < read_completed && value.is_none_or(|value| value == write.value)
+        };
+        if let Some(write) =
+            self.unacknowledged_values.iter_mut().rfind(|write| is_candidate(write) && write.settled >= replaced_before)
+        {
             if value.is_some() {
                 write.settled = write.settled.min(read_completed);
             }
-            // If the value comes back after an acknowledged write has replaced it, the acknowledged write is lost.
-            let replaces =
-                |(invoked, completed): &(u64, u64)| write.settled < *invoked && *completed < read.invoke_index;
-            if !self.acknowledged_values.iter().any(replaces) {
-                return true;
-            }
+            return true;
+        }
+        let mut current =
+            acknowledged.iter().filter(|write| write.invoked < read_completed && write.completed >= replaced_before);
+        if value.is_some_and(|value| !current.any(|write| write.value == value)) {
+            // The value has come back, so the acknowledged write that replaced it may be lost. Only its earlier reads prove that.
+            self.unacknowledged_values.retain(|write| !is_candidate(write));
         }
         false
     }
