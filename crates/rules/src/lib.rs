@@ -21,6 +21,7 @@ mod trust;
 
 pub use explain::complete_verdict;
 pub use goals::{advice_for_accepted, min_successes};
+pub use rejected_calls::UNSERVED_TEST;
 pub use run_verdict::{RunVerdict, check_history};
 pub use series::{
     FaultSets, Finding, KnownFinding, KnownFindings, Occurrences, PropertyCounts, Rank, RunCounts, RunRecord,

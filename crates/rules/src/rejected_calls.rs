@@ -6,12 +6,15 @@
 use rashomon_core::{RejectedCall, Time};
 use rashomon_history::Operation;
 use rashomon_plan::{CheckResult, FinishedRun};
-use rashomon_verdict::{KnownKind, TrustProblem, Untrusted, Verdict};
+use rashomon_verdict::{Anomaly, KnownKind, Remark, TrustProblem, Untrusted, Verdict};
+
+/// The kind of anomaly of a test command whose failed tests have only found the system unavailable.
+pub const UNSERVED_TEST: &str = "failed request of a test";
 
 /// A server may go on serving for this long after one of its threads has failed.
 const MAX_FAILURE_DELAY_NS: u64 = 5_000_000_000;
 
-/// Replaces the crashes, stalls and logged errors that a rejected call may explain by a problem. Other violations stay: an error
+/// Replaces the crashes, stalls, failed requests and logged errors that a rejected call may explain by a problem. Other violations stay: an error
 /// of a system call is no reason for a wrong response.
 pub(crate) fn excuse_outages(run: &FinishedRun, checks: &mut Vec<CheckResult>) -> Option<TrustProblem> {
     let observed = &run.observed;
@@ -34,9 +37,20 @@ pub(crate) fn excuse_outages(run: &FinishedRun, checks: &mut Vec<CheckResult>) -
 }
 
 fn is_outage(check: &CheckResult) -> bool {
-    let kind = check.anomalies.first().and_then(|anomaly| anomaly.known_kind());
-    check.checker.verdict == Verdict::Invalid
-        && matches!(kind, Some(KnownKind::Crash | KnownKind::NoRecovery | KnownKind::ErrorInLog))
+    check.checker.verdict == Verdict::Invalid && check.anomalies.first().is_some_and(shows_outage)
+}
+
+fn shows_outage(anomaly: &Anomaly) -> bool {
+    anomaly.kind == UNSERVED_TEST
+        || matches!(anomaly.known_kind(), Some(KnownKind::Crash | KnownKind::NoRecovery | KnownKind::ErrorInLog))
+}
+
+/// Names the calls that have not excused an outage. The bug may be in a fallback that the server rarely uses elsewhere.
+pub(crate) fn remark(run: &FinishedRun, anomalies: &[Anomaly]) -> Option<Remark> {
+    let calls = RejectedCall::list(run.observed.rejected_calls.iter().filter(|call| call.node.is_some()))?;
+    let text =
+        format!("Rashomon rejected {calls}. The server seemed to work without that, but may have used a fallback.");
+    anomalies.iter().any(shows_outage).then(|| Remark { title: "unsupported system calls".into(), text, source: None })
 }
 
 /// The calls of servers that no process of the same program has survived.

@@ -38,6 +38,8 @@ fn a_call_only_excuses_a_stall_if_the_server_has_not_worked_without_it() {
         let file = verdict(&with_rejection(STALL, first_at, repeated_at));
         assert_eq!(file.verdict, expected, "{case}");
         assert_eq!(file.summary.contains("tee of store"), expected == Verdict::Unknown, "{case}");
+        let has_remark = file.remarks.iter().any(|remark| remark.text.contains("tee of store"));
+        assert_eq!(has_remark, expected == Verdict::Invalid, "{case}");
     }
 }
 
@@ -53,4 +55,14 @@ fn a_call_does_not_excuse_wrong_data() {
     let findings = vec![("the replicas differ".into(), String::new())];
     run.observed.server_checks.extend(CheckResult::of_findings("replicas", "", KnownKind::DIVERGENCE, findings));
     assert_eq!(verdict(&run).summary, "the replicas differ");
+}
+
+#[test]
+fn a_call_only_excuses_a_test_whose_requests_failed() {
+    for (kind, expected) in [(rashomon_rules::UNSERVED_TEST, Verdict::Unknown), ("failed test", Verdict::Invalid)] {
+        let mut run = with_rejection("1-10 n1 add ok", 10, None);
+        let findings = vec![("it failed".into(), String::new())];
+        run.observed.programs.checks.extend(CheckResult::of_findings("check", "", kind, findings));
+        assert_eq!(verdict(&run).verdict, expected);
+    }
 }
