@@ -115,6 +115,8 @@ pub struct Exit {
 pub struct Traffic {
     /// The addresses that they have tried to reach.
     pub peers: BTreeSet<IpAddr>,
+    /// The peers that have accepted no connection, and were sent no datagram.
+    pub unreached_peers: BTreeSet<IpAddr>,
     /// What became of the requests.
     pub responses: Responses,
 }

@@ -41,12 +41,12 @@ fn each_failed_test_is_a_finding() {
         <testcase classname="x" name="b"><error message="1 &lt; 2"/></testcase></testsuite>"#;
     let go = r#"{"Action":"fail","Package":"x","Test":"A"}\n{"Action":"fail","Package":"x","Test":"B"}\n"#;
     for (output, ending, names) in [
-        (junit, "> $RASHOMON_REPORTS/x.xml", ["a", "x.b"]),
+        (junit, "> $RASHOMON_REPORTS/x.xml", ["a", "x.b: _ < _"]),
         (r"not ok 1 - a\nok 2\nnot ok 3 b\nnot ok 4 c # TODO\n1..4\n", "", ["a", "b"]),
         (go, "", ["x.A", "x.B"]),
         (r"\n--- FAIL: A (0.1s)\n--- FAIL: B (0.1s)\n", "; seq 20000; false", ["A", "B"]),
         (r"FAIL: a (x.T)\n------\nERROR: b (x.T)\n------\n", "; false", ["a (x.T)", "b (x.T)"]),
-        (r"FAILED x.py::a[1] - assert 0\nFAILED x.py::a[2]\n", "; false", ["x.a[1]", "x.a[2]"]),
+        (r"FAILED x.py::a[1] - assert 0\nFAILED x.py::a[2]\n", "; false", ["x.a[1]: assert _", "x.a[2]"]),
         (r"test a ... FAILED\ntest b ... FAILED\n", "; false", ["a", "b"]),
     ] {
         let Some(project) = web_project("", 1) else { return };
@@ -128,4 +128,59 @@ fn a_late_invariant_names_a_limit_that_is_enough() {
     let verdict = run.verdict().to_string();
     let (_, advice) = verdict.split_once("within_s = ").unwrap();
     project_with(advice.split(' ').next().unwrap()).unwrap().test(SHORT).expect_verdict("valid", 0);
+}
+
+#[test]
+fn a_check_that_skips_or_aborts_is_no_full_pass() {
+    for (check, exit_code, text) in [
+        ("busybox wget -q http://n1:1 || true".into(), 2, "tested nothing"),
+        (format!("{GET}; echo 1..2; echo ok"), 2, "fewer tests"),
+        (format!("{GET}; echo 1..2; echo ok; echo 'Bail out! lost'"), 1, "Bail out: lost"),
+        (format!("{GET}; echo 1..2; echo ok; echo 'ok refund # SKIP'"), 0, "refund"),
+    ] {
+        let Some(project) = web_project("", 1) else { return };
+        project.script("tests/main/finally_a", &check);
+        project.test(SHORT).output.expect_printed(exit_code, &[text]);
+    }
+}
+
+#[test]
+fn a_known_failure_hides_no_other_assertion_or_later_test() {
+    let Some(project) = web_project("", 1) else { return };
+    project.write("known.toml", "known = [{ signature = 'test: main/finally_a: x.a: _ unsorted', link = 'x' }]");
+    let search = format!("test ./app.toml {SHORT} --count 2 --threads 1 --known known.toml");
+    for (message, exit_code) in [("unsorted", 0), ("lost", 1), ("unsorted\n!! stopping after 1 failures !!", 2)] {
+        project.script("tests/main/finally_a", &format!("echo \"FAILED x.py::a - $$ {message}\"; false"));
+        project.run(&search).expect_code(exit_code);
+    }
+}
+
+#[test]
+fn a_timeout_in_quoted_code_is_no_excuse() {
+    let Some(project) = web_project("", 1) else { return };
+    project.write("hold.toml", "fault = [{ at = '0s', duration = '3s', name = 'hold', target = 'n1' }]");
+    for (message, exit_code) in [("timed out waiting for the job", 0), ("assert id in get(url, timeout=5)", 1)] {
+        let driver =
+            format!("{GET}; if mkdir $RASHOMON_SCRATCH/once; then echo 'AssertionError: {message}'; false; fi");
+        project.script("tests/main/serial_driver_a", &driver);
+        project.test("--simulate --schedule hold.toml --clients 1").output.expect_code(exit_code);
+    }
+}
+
+#[test]
+fn a_final_check_after_a_killed_driver_can_only_pass() {
+    let Some(project) = web_project("", 1) else { return };
+    project.script("tests/main/serial_driver_a", &format!("mkdir $RASHOMON_SCRATCH/once && sleep 9999; {GET}"));
+    project.write("hold.toml", "fault = [{ at = '0s', duration = '3s', name = 'hold', target = 'n1' }]");
+    for (ending, deadline, exit_code, text) in [
+        ("true", "1s", 0, "valid"),
+        ("false", "1s", 2, "killed during a fault"),
+        ("assert always complete false >> $OUT", "1s", 2, "assertions were ignored"),
+        ("false", "10s", 2, "hung without a fault"),
+    ] {
+        project.script("tests/main/finally_a", &format!("{GET}; {ending}"));
+        let run = project.test(&format!("--simulate --schedule hold.toml --clients 1 --operation-deadline {deadline}"));
+        run.output.expect_code(exit_code);
+        assert!(run.verdict().to_string().contains(text), "{}", run.output);
+    }
 }

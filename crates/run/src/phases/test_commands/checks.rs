@@ -35,12 +35,17 @@ impl Tests<'_> {
         for test in self.of(&[TestPhase::Eventually]) {
             self.check_every_node(test).await?;
         }
-        if drivers_work && !self.results.borrow().has_killed_driver {
+        if drivers_work {
             if self.run.plan.nodes > 1 {
                 sleep(REPLICATION_PAUSE).await;
             }
             for test in self.of(&[TestPhase::Finally]) {
-                self.check_every_node(test).await?;
+                // In a container, its assertions can't be separated from those of the server.
+                if test.node.is_some() && self.may_lack_records(test) {
+                    self.results.borrow_mut().add_doubtful_check(test, "it was skipped");
+                } else {
+                    self.check_every_node(test).await?;
+                }
             }
         }
         Ok(())
@@ -110,9 +115,14 @@ impl Tests<'_> {
         if test.phase == TestPhase::Eventually && execution.is_failed_test(test) {
             return self.wait_for_late_success(test, node, execution.clone(), retries).await;
         }
+        let may_lack_records = self.may_lack_records(test);
         let mut results = self.results.borrow_mut();
         let is_readiness_unknown = self.run.nodes.addresses.iter().any(|address| address.port() == 0);
-        if execution.has_succeeded() {
+        if may_lack_records && execution.has_failed() {
+            results.add_doubtful_check(test, &format!("it failed: {}", execution.describe()));
+        } else if may_lack_records && self.doubtful_assertions().metadata().is_ok_and(|file| file.len() > 0) {
+            results.add_doubtful_check(test, "its assertions were ignored");
+        } else if execution.has_succeeded() {
             results.add_pass(test);
         } else if !execution.is_failed_test(test) {
             results.add_problem(test, execution.describe());

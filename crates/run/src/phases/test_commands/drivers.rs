@@ -72,7 +72,11 @@ impl Tests<'_> {
 
     async fn run_driver(&self, client: usize, test: &TestCommand, schedule_start: Instant) -> Result<()> {
         let started_at = self.run.workload.recorder().now();
+        let start_offset = schedule_start.elapsed();
         let mut execution = self.execute(client, test, self.next_node(test)).await?;
+        if execution.was_killed() && self.fault_explains_kill(start_offset, schedule_start.elapsed()) {
+            self.results.borrow_mut().drivers_killed_by_faults += 1;
+        }
         if !execution.has_failed() || self.run.is_broken() {
             return Ok(());
         }
@@ -87,6 +91,15 @@ impl Tests<'_> {
             PastFaults::Other => self.results.borrow_mut().add_failure_during_faults(test, &execution),
         }
         Ok(())
+    }
+
+    /// Whether the driver met a fault, and was killed before the servers had to be ready again. The times are those of the schedule.
+    fn fault_explains_kill(&self, started_at: Duration, killed_at: Duration) -> bool {
+        let plan = self.run.plan;
+        let from = started_at.max(killed_at.saturating_sub(plan.system.info().ready_deadline));
+        let mut begun = plan.schedule.entries.iter().filter(|entry| Duration::from_millis(entry.at_ms) <= killed_at);
+        // The plan only has the earliest time of a fault that waits for an event.
+        begun.any(|entry| entry.when.is_some() || Duration::from_millis(entry.end_ms()) >= from)
     }
 
     /// Each driver gets the addresses of the nodes in turn, however few clients there are.

@@ -32,6 +32,8 @@ const QUOTED_LINES: usize = 10;
 const CODES_OF_SHELL: [i32; 2] = [126, 127];
 /// pytest was interrupted, had an error of its own, got wrong arguments, or found no tests.
 const CODES_OF_PYTEST: [i32; 4] = [2, 3, 4, 5];
+/// With these options, test runners stop at the first failure, and may not report that.
+const FAIL_FAST_OPTIONS: [&str; 5] = ["-failfast", "-test.failfast", "--failfast", "--fail-fast", "--bail"];
 const NO_EVIDENCE: &str = "it tested nothing: no connection to a node, test report or assertion was observed";
 
 /// A command that has ended.
@@ -120,6 +122,10 @@ impl Execution {
         if let Some((control, process)) = Control::current().zip(self.process) {
             let traffic = control.traffic(process)?;
             self.peers = traffic.peers;
+            // A refused connection explains a failure. A command that passes nevertheless has tested nothing there.
+            if !self.has_failed() {
+                self.peers.retain(|peer| !traffic.unreached_peers.contains(peer));
+            }
             self.responses = Some(traffic.responses);
         }
         Ok(())
@@ -127,7 +133,8 @@ impl Execution {
 
     /// A command that has tested nothing may have neither succeeded nor failed.
     pub(super) fn has_succeeded(&self) -> bool {
-        !self.has_failed() && (!self.needs_evidence || (self.has_evidence() && self.report.error.is_none()))
+        let is_complete = self.report.error.is_none() && !self.report.has_ended_early;
+        !self.has_failed() && (!self.needs_evidence || (self.has_evidence() && is_complete))
     }
 
     /// The report counts too, because a pipe such as `pytest | tee` loses the exit status.
@@ -138,6 +145,12 @@ impl Execution {
     /// Whether it has failed in a way that says something about the system.
     pub(super) fn is_failed_test(&self, test: &TestCommand) -> bool {
         self.has_failed() && self.has_evidence() && !self.was_killed() && !self.is_broken(test)
+    }
+
+    /// Whether it may have left out tests after a failed one.
+    pub(super) fn has_ended_early(&self, test: &TestCommand) -> bool {
+        let fails_fast = test.argv.iter().any(|word| FAIL_FAST_OPTIONS.contains(&word.as_str()));
+        self.report.has_ended_early || (fails_fast && self.has_failed())
     }
 
     fn has_evidence(&self) -> bool {
@@ -172,6 +185,7 @@ impl Execution {
             (Ending::NotStarted, _) => "it can't be started".into(),
             (Ending::Exited(_), Some(error)) => format!("reading its JUnit report failed: {error}"),
             _ if !self.has_failed() && self.report.has_skipped_all() => "it skipped all of its tests".into(),
+            _ if !self.has_failed() && self.report.has_ended_early => "it ran fewer tests than it had planned".into(),
             _ if !self.has_failed() => NO_EVIDENCE.into(),
             (Ending::Exited(status), None) if self.has_evidence() || !self.needs_evidence => status.to_string(),
             (Ending::Exited(status), None) => format!("{status}; {NO_EVIDENCE}"),

@@ -26,7 +26,10 @@ pub(super) enum FailureCause {
 impl Failure {
     /// What distinguishes it from other failures of its command, in every run.
     pub(super) fn identity(&self) -> String {
-        self.test.clone().unwrap_or_else(|| normalize(&self.message))
+        let Some(test) = &self.test else { return normalize(&self.message) };
+        // Whether pytest prints this class depends on the compared values.
+        let message = normalize(self.message.trim_start_matches("AssertionError: "));
+        if message.is_empty() { test.clone() } else { format!("{test}: {message}") }
     }
 }
 
@@ -46,11 +49,13 @@ impl Execution {
 
     pub(super) fn cause_of(&self, failure: &Failure) -> FailureCause {
         let error = if failure.message.is_empty() { &self.output } else { &failure.message };
+        let error = &without_timeout_arguments(error);
         // Only the command understands the errors of other protocols than HTTP.
-        let is_io_error = self.has_code(&EXIT_CODES_OF_IO) || mentions_io_error(error);
+        let is_io_error = self.has_code(&EXIT_CODES_OF_IO) || mentions_io_error(error) || mentions_timeout(error);
         match self.responses {
+            _ if self.was_killed() => FailureCause::Unavailable,
             // A test that polls for a result can time out although each request is served.
-            _ if self.was_killed() || mentions_timeout(error) => FailureCause::Unavailable,
+            Some(Responses::AllServed) if error.lines().any(reports_own_timeout) => FailureCause::Unavailable,
             Some(Responses::LastFailed) => FailureCause::Unavailable,
             Some(Responses::AllServed) => FailureCause::WrongResponse,
             _ if is_io_error => FailureCause::Unavailable,
@@ -76,4 +81,16 @@ impl Execution {
         }
         failure
     }
+}
+
+/// An assertion may quote code such as `get(url, timeout=5)`.
+fn without_timeout_arguments(error: &str) -> String {
+    let words = error.split_inclusive(|letter: char| !letter.is_alphanumeric());
+    words.filter(|word| !(word.ends_with('=') && mentions_timeout(word))).collect()
+}
+
+/// Whether the line mentions a timeout outside of asserted expressions, maps, identifiers and paths.
+fn reports_own_timeout(line: &str) -> bool {
+    let prose = line.split_whitespace().take_while(|word| *word != "assert" && !word.contains('{'));
+    prose.filter(|word| word.ends_with("Error:") || !word.contains(['_', '/'])).any(mentions_timeout)
 }

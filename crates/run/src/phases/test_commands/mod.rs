@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -136,6 +137,10 @@ impl<'a> Tests<'a> {
         let config = config_of_test(plan, client, node, nodes);
         let mut command = self.system.process(plan, test, &config).map_err(|error| system_error(&error))?;
         command.env("RASHOMON_SCRATCH", self.scratch.path());
+        if self.may_lack_records(test) {
+            command.env("ANTITHESIS_SDK_LOCAL_OUTPUT", self.doubtful_assertions());
+            command.env("ANTITHESIS_OUTPUT_DIR", self.scratch.path());
+        }
         let call = Call::custom_write(&test.name, "", []);
         let process = self.processes.borrow()[client];
         let recorder = workload.recorder();
@@ -183,6 +188,16 @@ impl<'a> Tests<'a> {
         log.and_then(|mut log| log.write_all(entry.as_bytes()))
             .with_context(|| format!("writing {}", config.log.display()))?;
         Ok(execution)
+    }
+
+    /// Whether the check may fail only because a driver was killed before it had recorded its work.
+    fn may_lack_records(&self, test: &TestCommand) -> bool {
+        test.phase == TestPhase::Finally && self.results.borrow().killed_drivers > 0
+    }
+
+    /// The assertions of such a check go to this file, so that they don't become violations.
+    fn doubtful_assertions(&self) -> PathBuf {
+        self.scratch.path().join("sdk.jsonl")
     }
 
     /// The nodes whose address the command may get. There is at least one.

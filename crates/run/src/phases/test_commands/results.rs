@@ -6,6 +6,7 @@ use rashomon_core::{NodeId, Time, list_nodes};
 use rashomon_history::shortened;
 use rashomon_plan::{CheckResult, ProgramResults, TestCommand, TestPhase};
 use rashomon_report::{Gap, Goal, GoalId, Property, PropertyKind, Required, Signature, Untrusted};
+use rashomon_rules::UNSERVED_TEST;
 
 use super::execution::{Execution, MAX_LINE_CHARS};
 use super::failure::{Failure, FailureCause};
@@ -23,8 +24,9 @@ pub(super) struct TestResults {
     all_names: BTreeSet<String>,
     /// The single tests that are properties of the run, and whether they held: those with a finding, and the kept one.
     single_tests: BTreeMap<String, bool>,
-    /// Whether a driver was killed, so that its own records may be incomplete.
-    pub(super) has_killed_driver: bool,
+    /// How often a driver was killed, so that its own records may be incomplete.
+    pub(super) killed_drivers: usize,
+    pub(super) drivers_killed_by_faults: usize,
     /// Whether a fault has interrupted a driver, which may have left data that makes later ones fail.
     has_interrupted_driver: bool,
     /// The nodes for clients that no command has contacted after the faults.
@@ -44,6 +46,13 @@ struct CommandResult {
     has_passed: bool,
     /// Whether it is such a check, whatever its result.
     is_check: bool,
+    /// Why a fault has left the check without a result.
+    doubt: Option<String>,
+    /// Whether its last execution may have left out tests.
+    has_ended_early: bool,
+    /// The single tests that some execution has skipped, and those that some execution has run.
+    skipped_tests: BTreeSet<String>,
+    executed_tests: BTreeSet<String>,
     last_error: String,
     /// Why the run can't be valid.
     problem: Option<String>,
@@ -53,6 +62,7 @@ struct CommandResult {
 struct Finding {
     /// The [name](single_test_name) of the test, if a report lists it.
     single_test: Option<String>,
+    cause: FailureCause,
     signature: Signature,
     summary: String,
     explanation: String,
@@ -76,9 +86,13 @@ impl TestResults {
         if is_healed {
             self.unreached_nodes.retain(|node| !execution.nodes.contains(node));
         }
-        self.has_killed_driver |= test.phase.is_driver() && execution.was_killed();
+        self.killed_drivers += usize::from(test.phase.is_driver() && execution.was_killed());
         let result = self.of(test);
         result.executions += 1;
+        result.has_ended_early = execution.has_ended_early(test);
+        let report = &execution.report;
+        result.skipped_tests.extend(report.skipped.iter().cloned());
+        result.executed_tests.extend(report.passed.iter().chain(report.failures.keys()).cloned());
         if execution.has_succeeded() {
             result.first_success_at.get_or_insert(ended_at);
             if !is_healed {
@@ -195,7 +209,21 @@ impl TestResults {
     }
 
     pub(super) fn add_pass(&mut self, test: &TestCommand) {
-        self.of(test).has_passed = true;
+        let result = self.of(test);
+        result.has_passed = result.doubt.is_none();
+    }
+
+    /// A `finally` command has not passed after a driver was killed. Other runs can only make up for that if a fault was the reason.
+    pub(super) fn add_doubtful_check(&mut self, test: &TestCommand, outcome: &str) {
+        if self.killed_drivers > self.drivers_killed_by_faults {
+            let doubt = "a driver hung without a fault and was killed, so its records may be incomplete";
+            self.add_problem(test, format!("{outcome}; {doubt} (see --operation-deadline)"));
+        } else {
+            let result = self.of(test);
+            result.has_passed = false;
+            result.doubt =
+                Some(format!("{outcome}; a driver was killed during a fault, so its records may be incomplete"));
+        }
     }
 
     pub(super) fn add_unrepeatable(&mut self, test: &TestCommand) {
@@ -244,11 +272,16 @@ impl TestResults {
                 programs.properties.push(PropertyKind::Test.result(&name, held));
             }
             programs.goals.extend(result.gap(&name));
+            programs.goals.extend(result.completeness(&name));
+            programs.goals.extend(result.skips(&name));
             if let Some(problem) = &result.problem {
                 programs.trust_problems.push(Untrusted::TestCommand.because(format!("`{name}`: {problem}")));
             } else {
                 let reason = match result.executions {
-                    _ if result.is_check => "it was skipped, because a driver did not succeed or was killed".into(),
+                    _ if result.is_check => result
+                        .doubt
+                        .clone()
+                        .unwrap_or_else(|| "it was skipped, because a driver did not succeed".into()),
                     0 => "it never ran".into(),
                     executions => format!("0 of {executions}; {}", result.last_error),
                 };
@@ -293,15 +326,41 @@ impl Finding {
         );
         let listed = failure.test.as_ref().filter(|name| execution.report.listed_failures.contains(*name));
         let single_test = listed.map(|name| single_test_name(test, name));
-        Self { single_test, signature: signature(test, &failure.identity()), summary, explanation }
+        Self {
+            single_test,
+            cause: execution.cause_of(failure),
+            signature: signature(test, &failure.identity()),
+            summary,
+            explanation,
+        }
     }
 }
 
 impl CommandResult {
     fn violation(&self, name: &str) -> Option<CheckResult> {
         let texts = self.findings.iter().map(|finding| (finding.summary.clone(), finding.explanation.clone()));
-        let check = CheckResult::of_findings(name, METHOD, "failed test", texts.collect())?;
+        let is_outage = self.findings.iter().all(|finding| finding.cause == FailureCause::Unavailable);
+        let kind = if is_outage { UNSERVED_TEST } else { "failed test" };
+        let check = CheckResult::of_findings(name, METHOD, kind, texts.collect())?;
         Some(check.with_signatures(self.findings.iter().map(|finding| finding.signature.clone())))
+    }
+
+    /// Some run must get to the end of a check. Otherwise a known failure would hide the tests after it.
+    fn completeness(&self, name: &str) -> Option<Goal> {
+        let early_end = self.has_ended_early.then_some("it ended early; let it continue after a failed test");
+        let reason = self.doubt.as_deref().or(early_end);
+        let goal = Goal::of_run(GoalId::Check(format!("`{name}`")), Required::InSearch, reason.is_none());
+        let was_due = self.is_check && (self.executions > 0 || reason.is_some());
+        was_due.then(|| goal.if_missed(reason.unwrap_or_default()))
+    }
+
+    /// One missed goal for each test that was always skipped.
+    fn skips(&self, name: &str) -> Vec<Goal> {
+        let goal = |test: &String| {
+            let property = Property { kind: PropertyKind::Test, name: format!("{name}: {test}") };
+            Goal::of_run(GoalId::Property(property), Required::Never, false).if_missed("it was skipped")
+        };
+        self.skipped_tests.difference(&self.executed_tests).take(MAX_FINDINGS).map(goal).collect()
     }
 
     fn gap(&self, name: &str) -> Option<Goal> {

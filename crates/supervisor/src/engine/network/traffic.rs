@@ -1,6 +1,6 @@
 //! Notes which hosts a child of the first process contacts, and whether it gets responses.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use nix::unistd::Pid;
@@ -29,6 +29,7 @@ struct Connection {
     waiting_since: Option<Time>,
     last_used_at: Time,
     closed_at: Option<Time>,
+    has_reached_peer: bool,
     has_peer_closed: bool,
     is_http: bool,
     has_failed: bool,
@@ -60,6 +61,7 @@ impl TrafficLog {
             connection.peer = Some(route.to.address.ip());
             connection.waiting_since.get_or_insert(now);
             connection.last_used_at = now;
+            connection.has_reached_peer |= !payload.bytes().is_empty();
             // Responses to datagrams are not followed, so they may be missing.
             if connection.has_peer_closed || matches!(payload, Payload::Datagram(_)) {
                 connection.fail();
@@ -74,6 +76,7 @@ impl TrafficLog {
             (Segment::Data(_), Some(closed_at)) if has_waited(connection.last_used_at, closed_at) => connection.fail(),
             (_, Some(_)) | (Segment::Repeat(_), None) => {}
             (Segment::Accept | Segment::Data(_), None) => {
+                connection.has_reached_peer = true;
                 connection.waiting_since = None;
                 connection.last_used_at = now;
             }
@@ -108,7 +111,10 @@ impl TrafficLog {
         } else {
             Responses::AllReceived
         };
-        Traffic { peers: used.iter().filter_map(|connection| connection.peer).collect(), responses }
+        let peers: BTreeSet<_> = used.iter().filter_map(|connection| connection.peer).collect();
+        used.retain(|connection| connection.has_reached_peer);
+        let reached: BTreeSet<_> = used.iter().filter_map(|connection| connection.peer).collect();
+        Traffic { unreached_peers: &peers - &reached, peers, responses }
     }
 }
 

@@ -33,7 +33,11 @@ impl TestReport {
                 *open_test = Some(if class.is_empty() { name } else { format!("{class}.{name}") });
             }
             b"property" => self.may_be_cached |= attribute(element, "name")? == "go.version",
-            b"skipped" => self.skipped += usize::from(open_test.take().is_some()),
+            b"skipped" => {
+                if let Some(name) = open_test.take() {
+                    self.add_skip(&name);
+                }
+            }
             tag @ (b"failure" | b"error") => {
                 let message = attribute(element, "message")?;
                 if let Some(name) = open_test.take() {

@@ -19,7 +19,9 @@ const MAX_NAME_CHARS: usize = 200;
 pub(super) struct TestReport {
     /// The names of the tests.
     pub(super) passed: BTreeSet<String>,
-    skipped: usize,
+    pub(super) skipped: BTreeSet<String>,
+    /// Whether the runner has stopped before its last test.
+    pub(super) has_ended_early: bool,
     /// The failed tests that would be in `passed` after a fix. Headings only name failures.
     pub(super) listed_failures: BTreeSet<String>,
     /// Whether the runner also reports results from its cache as passed, as Go does.
@@ -46,6 +48,10 @@ impl TestReport {
         report.add_tap(output);
         report.add_go_events(output);
         report.listed_failures = report.failures.keys().cloned().collect();
+        report.add_bail_out(output);
+        if has_failed || !report.failures.is_empty() {
+            report.has_ended_early |= output.lines().any(output::is_abort_notice);
+        }
         if has_failed {
             report.add_failure_headings(output);
         }
@@ -55,12 +61,12 @@ impl TestReport {
     /// Whether it proves that the command has tested something. If tests were skipped, they may be those that need a server.
     pub(super) fn is_evidence(&self) -> bool {
         let has_passed =
-            !self.passed.is_empty() && self.skipped == 0 && self.failures.is_empty() && !self.may_be_cached;
+            !self.passed.is_empty() && self.skipped.is_empty() && self.failures.is_empty() && !self.may_be_cached;
         has_passed || self.failures.values().any(|failure| failure.is_assertion)
     }
 
     pub(super) fn has_skipped_all(&self) -> bool {
-        self.skipped > 0 && self.passed.is_empty() && self.failures.is_empty()
+        !self.skipped.is_empty() && self.passed.is_empty() && self.failures.is_empty()
     }
 
     fn add_files(&mut self, folder: &Path) -> io::Result<()> {
@@ -76,6 +82,10 @@ impl TestReport {
 
     fn add_pass(&mut self, name: &str) {
         self.passed.insert(test_name(name));
+    }
+
+    fn add_skip(&mut self, name: &str) {
+        self.skipped.insert(test_name(name));
     }
 
     fn add_failure(&mut self, name: &str, message: &str, is_assertion: bool) {

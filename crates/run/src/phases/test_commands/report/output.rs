@@ -18,10 +18,9 @@ struct GoEvent {
 
 impl TestReport {
     pub(super) fn add_tap(&mut self, output: &str) {
-        let is_plan = |line: &str| line.strip_prefix("1..").is_some_and(|rest| rest.starts_with(char::is_numeric));
-        if !output.lines().any(is_plan) {
-            return;
-        }
+        // Subtests are indented, so neither their plans nor their results count here.
+        let Some(planned) = output.lines().filter_map(tap_plan).reduce(usize::saturating_add) else { return };
+        self.has_ended_early |= output.lines().filter_map(tap_result).count() < planned;
         let mut lines = output.lines().map(str::trim);
         while let Some(line) = lines.next() {
             let Some((has_passed, rest)) = tap_result(line) else { continue };
@@ -30,7 +29,7 @@ impl TestReport {
             let name = title.trim_start().trim_start_matches(char::is_numeric).trim_start_matches([' ', '-']);
             let name = if name.is_empty() { title } else { name };
             if ["SKIP", "TODO"].iter().any(|word| directive.to_uppercase().starts_with(word)) {
-                self.skipped += 1;
+                self.add_skip(name);
             } else if has_passed {
                 self.add_pass(name);
             } else {
@@ -43,6 +42,14 @@ impl TestReport {
         }
     }
 
+    /// It is a failure of its own, so that a known one does not hide it. The plan may have been due at the end.
+    pub(super) fn add_bail_out(&mut self, output: &str) {
+        if let Some(reason) = output.lines().find_map(|line| line.strip_prefix("Bail out!")) {
+            self.has_ended_early = true;
+            self.add_failure("Bail out", reason.trim(), false);
+        }
+    }
+
     pub(super) fn add_go_events(&mut self, output: &str) {
         let objects = output.lines().filter(|line| line.starts_with('{'));
         let events: Vec<GoEvent> = objects.filter_map(|line| serde_json::from_str(line).ok()).collect();
@@ -51,7 +58,7 @@ impl TestReport {
             let name = format!("{}.{}", event.package, event.test);
             match event.action.as_str() {
                 "pass" => self.add_pass(&name),
-                "skip" => self.skipped += 1,
+                "skip" => self.add_skip(&name),
                 "fail" => {
                     let earlier = events[..index].iter().filter(|earlier| earlier.test == event.test);
                     let message = last_go_message(earlier.map(|earlier| earlier.output.as_str()));
@@ -94,6 +101,18 @@ impl TestReport {
     }
 }
 
+/// The banner of `pytest -x`, or a panic, which ends all Go tests of a package.
+pub(super) fn is_abort_notice(line: &str) -> bool {
+    let event = serde_json::from_str::<GoEvent>(line).ok();
+    let line = event.as_ref().map_or(line, |event| event.output.as_str());
+    line.contains("! stopping after ") || line.starts_with("panic: ")
+}
+
+/// The number of tests in a line such as `1..4`.
+fn tap_plan(line: &str) -> Option<usize> {
+    line.strip_prefix("1..")?.split_whitespace().next()?.parse().ok()
+}
+
 /// Whether the test of a line such as `not ok 2 - name` has passed, and the text after `ok`.
 fn tap_result(line: &str) -> Option<(bool, &str)> {
     let negated = line.strip_prefix("not ");
@@ -105,7 +124,11 @@ fn tap_result(line: &str) -> Option<(bool, &str)> {
 fn yaml_value<'a>(lines: &[&'a str], key: &str) -> Option<&'a str> {
     let mut lines = lines.iter().copied();
     let value = lines.find_map(|line| line.strip_prefix(key))?.trim();
-    if value.starts_with('|') { lines.next() } else { Some(value) }
+    if value.starts_with('|') { lines.next() } else { Some(unquoted(value)) }
+}
+
+fn unquoted(value: &str) -> &str {
+    ['\'', '"'].into_iter().find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote)).unwrap_or(value)
 }
 
 fn last_go_message<'a>(log: impl Iterator<Item = &'a str>) -> &'a str {
