@@ -80,7 +80,7 @@ fn of_stall(plan: &Plan, stall: &Stall) -> Option<CheckResult> {
     let Stall { node, example, last_error, from, until, attempts, .. } = stall;
     let explanation = format!(
         "This is a violation of liveness: from {from} to {until}, {attempts} requests like `{example}` on {node} made no progress. \
-         The last error: {}.{}",
+         The last error: {}. Restarts that were due in this time had to wait.{}",
         last_error.trim_end_matches('.'),
         advice_for_time(plan)
     );

@@ -15,11 +15,22 @@ use crate::trust::MAX_CALL_CHARS;
 pub(crate) fn response_goals(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Goal> {
     let plan = &run.plan;
     let recovery_time = plan.system.info().ready_deadline;
+    // Writers give up early by design.
+    let deadline = Duration::from_millis(plan.operation_deadline_ms);
+    let waits_in_full =
+        Vec::from_iter((0..plan.clients.into()).map(|client| plan.timeout(plan.role_of(client)) >= deadline));
+    let has_full_deadline = |operation: &Operation| {
+        let client = run.observed.clients.get(operation.process.0 as usize);
+        client.is_some_and(|client| waits_in_full.get(*client as usize) == Some(&true))
+    };
     let needs_response = |operation: &&Operation| {
         // Transactions can wait for each other.
         let may_wait = may_block(&operation.call) || matches!(operation.call, Call::Txn { .. } | Call::Transfer { .. });
         let may_give_up_early = operation.call.only_reads() && plan.read_timeout_ms.is_some();
-        !operation.is_final && !may_wait && !may_give_up_early && !meets_fault(operation, faults, recovery_time)
+        has_full_deadline(operation)
+            && !may_wait
+            && !may_give_up_early
+            && !meets_fault(operation, faults, recovery_time)
     };
     let requests = Vec::from_iter(run.operations().iter().filter(needs_response));
     let timeouts = Vec::from_iter(requests.iter().filter(|it| it.outcome.error_code() == Some(ErrorCode::Timeout)));

@@ -1,7 +1,7 @@
 //! Collects the events of a run that is saved, and explains its violations with them.
 
 use rashomon_command::masked;
-use rashomon_core::NodeEventKind;
+use rashomon_core::{NodeEventKind, Time};
 use rashomon_events::{Action, Event, Roles};
 use rashomon_plan::Plan;
 use rashomon_report::{KnownKind, NodeEvent, Verdict};
@@ -33,14 +33,19 @@ impl ObservedRun {
         let tracer = Tracer::new(&self.run.history, events);
         let mut kinds = std::collections::BTreeSet::new();
         for (position, anomaly) in self.verdict.anomalies.iter_mut().enumerate() {
+            // A stall has no value to follow.
+            if anomaly.kind == KnownKind::STALL {
+                continue;
+            }
             if kinds.insert(anomaly.kind.clone()) || position < MAX_TRAILS {
                 anomaly.trail = tracer.follow(anomaly);
             }
         }
         let first = &self.verdict.anomalies[0];
         self.verdict.log_lines = if first.known_kind() == Some(KnownKind::NoRecovery) {
-            let last_fault_at = self.run.history.nemesis().last().map(|event| event.time);
-            self.logs.most_frequent_errors(last_fault_at.unwrap_or_default())
+            let stalled_at = self.run.observed.stalls.first().map_or(Time::MAX, |stall| stall.from);
+            let last_fault = self.run.history.nemesis().take_while(|event| event.time <= stalled_at).last();
+            self.logs.most_frequent_errors(last_fault.map(|event| event.time).unwrap_or_default())
         } else {
             self.logs.around(first)
         };
