@@ -92,5 +92,6 @@ fn without_timeout_arguments(error: &str) -> String {
 /// Whether the line mentions a timeout outside of asserted expressions, maps, identifiers and paths.
 fn reports_own_timeout(line: &str) -> bool {
     let prose = line.split_whitespace().take_while(|word| *word != "assert" && !word.contains('{'));
-    prose.filter(|word| word.ends_with("Error:") || !word.contains(['_', '/'])).any(mentions_timeout)
+    let words = Vec::from_iter(prose.filter(|word| word.ends_with("Error:") || !word.contains(['_', '/'])));
+    mentions_timeout(&words.join(" "))
 }
