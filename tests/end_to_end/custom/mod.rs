@@ -124,10 +124,7 @@ fn a_run_is_unknown_if_a_rule_was_not_checked() {
         assert!(check["verdict"] == "unknown" && check["reason"].as_str().unwrap().contains(reason), "{check}");
     }
     let reason = run.verdict()["reason"].to_string();
-    assert!(
-        reason.contains("a replacement succeeded (0 of ") && reason.contains("was sent (never replace"),
-        "{reason}"
-    );
+    assert!(reason.contains("0 operations met the guard") && reason.contains("replace was never sent"), "{reason}");
 }
 
 #[test]
