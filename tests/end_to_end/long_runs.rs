@@ -73,7 +73,9 @@ fn the_first_violation_ends_a_long_run_unless_it_keeps_going() {
         .operations()
         .iter()
         .filter(|one| one.completed >= Some(kill.started_at) && Some(one.invoked) <= kill.ended);
-    assert!(run.read("verdict.json").contains(&format!("\"{} operations were in progress", during.count())));
+    let goals = run.verdict()["goals"].take();
+    let goal = goals.as_array().unwrap().iter().find(|goal| goal["id"] == "operations-during-faults").unwrap();
+    assert_eq!(goal["attempts"], during.count());
     let [rounded, exact] = [streamed, whole].map(|statistics| statistics.latency.ok.unwrap().p99_ns);
     assert!(exact - rounded <= exact / 100, "{rounded} {exact}");
 }

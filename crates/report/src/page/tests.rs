@@ -5,7 +5,7 @@ use rashomon_core::Time;
 use rashomon_history::{History, parse_history};
 use rashomon_verdict::lamport::{Lamport, Lane, Message};
 use rashomon_verdict::testing::{MS, TestHistory, remark, stale_read};
-use rashomon_verdict::{Cycle, CycleEdge, OperationRecord, Verdict, VerdictFile};
+use rashomon_verdict::{Cycle, CycleEdge, Goal, GoalId, OperationRecord, Required, Verdict, VerdictFile};
 
 use super::{ReportInput, render};
 use crate::{Leadership, Statistics};
@@ -94,9 +94,11 @@ fn everything_from_a_history_is_escaped() {
     let leaders = [Leadership { time_ns: Time(MS), node: HOSTILE.into(), term: 1 }];
     let (mut file, _) = stale_read();
     file.anomalies.push(file.anomalies[0].clone());
+    file.goals.clear();
     let mut json = serde_json::to_value(&file).unwrap();
     replace_texts(&mut json, HOSTILE);
     file = serde_json::from_value(json).unwrap();
+    file.goals.push(Goal::of_run(GoalId::Sent(HOSTILE.into()), Required::Always, false).if_missed(HOSTILE));
     file.statistics = Statistics::of(&history, &leaders);
     let links = [(HOSTILE.to_string(), HOSTILE.to_string())];
     let plan = [("seed", HOSTILE.to_string())];
@@ -291,7 +293,7 @@ fn remarks_follow_the_verdict() {
     assert!(
         position("a known limit") < position("It never waits.") && position("It never waits.") < position("Skeen 1981")
     );
-    assert!(position("Skeen 1981") < position("3 of 1"));
+    assert!(position("Skeen 1981") < position("at least 1 needed"));
 }
 
 #[test]
