@@ -146,10 +146,10 @@ impl RunVerdict {
             (checks, idle_checks) = (vec![CheckResult::of_violation(violation)], Vec::new());
         }
 
+        goals.extend(goals::of_checks(run, &checks));
         let mut trust_problems = Vec::from_iter(rejected_calls::excuse_outages(run, &mut checks));
         trust_problems.extend(trust::problems(run, &faults, &checks));
         goals.push(complete_run(run, &checks, &mut trust_problems));
-        goals.extend(goals::of_checks(run, &checks));
         goals.extend(goals::of_properties(&properties));
         goals.extend(goals::kept_check(run, &properties));
         goals.sort_by(|one, other| one.id.cmp(&other.id));

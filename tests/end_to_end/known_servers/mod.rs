@@ -126,8 +126,8 @@ cases! {
     lossy_in_nested_namespaces: case("memory", "nested", "kill").is("invalid", LOST);
     lossy_unless_shut_down: case("saves-on-shutdown", "wrapped", "kill").is("invalid", LOST);
     lossy_after_restart: case("drops-after-restart", "entry-point", "kill").is("invalid", LOST);
-    stuck_with_an_open_port: case("hangs-after-restart", "supervised", "kill").is("invalid", &["no read succeeds"]);
-    stuck_without_any_fault: case("writes-deadlock", "daemonized", "none").is("invalid", NO_WRITE);
+    stuck_with_an_open_port: case("hangs-after-restart", "supervised", "kill").is("invalid", &["liveness: stalled"]);
+    stuck_without_any_fault: case("writes-deadlock", "daemonized", "none").is("invalid", &["liveness: stalled writes"]);
     stuck_follower: case("follower-fails-after-restart", "plain", "kill").on_three_nodes().is("invalid", &["no longer serves reads"]);
     stuck_in_a_restart_loop: case("exits-at-restart", "supervised", "kill").is("invalid", &["n1 does not answer"]);
     slow_to_start: case("starts-slowly", "entry-point", "kill");

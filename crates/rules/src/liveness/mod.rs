@@ -78,9 +78,10 @@ fn stalls(run: &FinishedRun) -> impl Iterator<Item = &Stall> {
 
 fn of_stall(plan: &Plan, stall: &Stall) -> Option<CheckResult> {
     let Stall { node, example, last_error, from, until, attempts, .. } = stall;
+    let postponed = if plan.nemesis.is_empty() { "" } else { " Restarts that were due in this time had to wait." };
     let explanation = format!(
         "This is a violation of liveness: from {from} to {until}, {attempts} requests like `{example}` on {node} made no progress. \
-         The last error: {}. Restarts that were due in this time had to wait.{}",
+         The last error: {}.{postponed}{}",
         last_error.trim_end_matches('.'),
         advice_for_time(plan)
     );

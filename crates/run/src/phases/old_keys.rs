@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use anyhow::Result;
-use rashomon_history::{Call, ErrorCode, Outcome, Value, shortened};
+use rashomon_history::{Call, ErrorCode, Outcome, shortened};
 use rashomon_plan::{FinalState, NotRecovered};
 use rashomon_workloads::{ALL, Role};
 use tokio::time::Instant;
@@ -123,10 +123,6 @@ impl KeyWriter<'_> {
     fn another_write(&mut self, written: &WrittenKey) -> Result<Option<Call>> {
         match &written.write {
             Call::Custom(_) => self.generate_write(written),
-            // A key that was deleted must accept a value again.
-            Call::Write { key, value: Value::Nil } => {
-                Ok(self.values.renew(&Call::Write { key: key.clone(), value: 0.into() }))
-            }
             write => Ok(self.values.renew(write)),
         }
     }

@@ -20,11 +20,15 @@ const WORKLOADS: [WorkloadRef; 11] =
     [REGISTER, DELETE, APPEND, SET, MIXED, APPEND_TXN, RW_TXN, QUEUE, TOTAL_QUEUE, COUNTER, BANK];
 
 /// Values that no workload reaches, and that fit into 32 bits.
-pub(super) struct NewValues(i64);
+pub(super) struct NewValues {
+    last: i64,
+    /// A delete that hangs is repeated as a delete. But at the end, a write must succeed, and a second delete may be rejected.
+    keeps_deletes: bool,
+}
 
 impl NewValues {
-    pub(super) const DURING_WORKLOAD: Self = Self(1_900_000_000);
-    pub(super) const AFTER_FINAL_READS: Self = Self(2_000_000_000);
+    pub(super) const DURING_WORKLOAD: Self = Self { last: 1_900_000_000, keeps_deletes: true };
+    pub(super) const AFTER_FINAL_READS: Self = Self { last: 2_000_000_000, keeps_deletes: false };
 
     /// The same write with new values. `None` for other calls, such as the operations of a user.
     pub(super) fn renew(&mut self, write: &Call) -> Option<Call> {
@@ -51,12 +55,12 @@ impl NewValues {
     }
 
     fn replace(&mut self, value: &mut Value) {
-        self.0 += 1;
+        self.last += 1;
         match value {
-            Value::Int(_) => *value = Value::Int(self.0),
-            Value::Text(_) => *value = Value::from(format!("v{}", self.0)),
-            // A delete stays a delete.
-            Value::Nil | Value::Json(_) => {}
+            Value::Nil if self.keeps_deletes => {}
+            Value::Nil | Value::Int(_) => *value = Value::Int(self.last),
+            Value::Text(_) => *value = Value::from(format!("v{}", self.last)),
+            Value::Json(_) => {}
         }
     }
 }
@@ -65,7 +69,8 @@ impl NewValues {
 pub(super) fn can_repeat(plan: &Plan, call: &Call) -> bool {
     // The reads of a lock client depend on what it holds.
     let is_plain_read = call.only_reads() && !plan.workload.has_leases();
-    is_plain_read || (WORKLOADS.contains(&plan.workload) && NewValues(0).renew(call).is_some())
+    let mut values = NewValues::DURING_WORKLOAD;
+    is_plain_read || (WORKLOADS.contains(&plan.workload) && values.renew(call).is_some())
 }
 
 /// Has its own connections, so that a stuck client is not mistaken for a stuck server.
