@@ -153,7 +153,7 @@ fn only_io_errors_of_a_client_are_unknown_outcomes() {
         ("open('/no/connection.conf')", 2, "client-error: FileNotFoundError"),
         ("import socket; socket.socket(socket.AF_UNIX).connect('/no/socket')", 0, "No such file"),
         ("import re; re.compile('(')", 2, "client-error"),
-        ("import subprocess; subprocess.check_call(['false', '--timeout'])", 2, "program: CalledProcessError"),
+        ("import subprocess; subprocess.check_call(['false', '--timeout'])", 2, "client-error: CalledProcessError"),
         (
             "import subprocess; subprocess.check_output('echo no connection; false', shell=True)",
             0,

@@ -177,7 +177,7 @@ fn a_broken_node_does_not_pass_as_a_follower() {
 fn a_former_leader_must_not_hang_if_other_followers_serve() {
     if has(&[PYTHON]) {
         let clients = HTTP.to_owned() + "leader = 'http://{{ ip }}:{{ port }}/leader'";
-        expect_violation(&run("stuck", &clients, "--workload set"), "n2 no longer serves reads", &[]);
+        expect_violation(&run("stuck", &clients, "--workload set"), "got no response on n2", &[]);
     }
 }
 

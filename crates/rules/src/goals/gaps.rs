@@ -9,6 +9,9 @@ use rashomon_verdict::{Gap, Goal, GoalId, Required};
 
 use crate::trust::DATA_FOLDER_ADVICE;
 
+/// Clients always go on for a moment, until the requests that met the last fault have a response.
+const MIN_WORK_US: u64 = 100_000;
+
 pub(super) fn goals(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Goal> {
     let mut goals = of_clients(run);
     goals.extend(work_after_faults(run, faults));
@@ -58,7 +61,7 @@ fn work_after_faults(run: &FinishedRun, faults: &[FaultInterval]) -> Option<Goal
         let client = usize::try_from(operation.process.0).ok().and_then(|process| run.observed.clients.get(process));
         client.is_some_and(|client| *client < run.plan.clients.into())
     };
-    let mut later = run.operations().iter().filter(|operation| operation.invoked > ended_at);
+    let mut later = run.operations().iter().filter(|operation| operation.invoked > ended_at.plus_micros(MIN_WORK_US));
     let has_worked = later.any(|operation| matches!(operation.outcome, Outcome::Ok(_)) && is_of_workload(operation));
     let text = "the workload after the last fault: no client completed a request then";
     Some(Goal::gap_if(!has_worked, Gap::WorkAfterFaults, text))

@@ -158,7 +158,9 @@ impl Monitor {
     /// Records the end of a request. `error` is only quoted.
     pub fn complete(&mut self, id: RequestId, reply: Reply, error: &str, now: Time) {
         let Some(request) = self.pending.remove(&id) else { return };
-        if reply == Reply::Timeout {
+        // A refused connection is no response either, so a silence goes on.
+        let is_silent = || RequestClass::all_of(&request).iter().any(|class| self.silences.contains_key(class));
+        if reply == Reply::Timeout || (reply == Reply::NotSent && is_silent()) {
             return self.time_out(&request, error, now);
         }
         if !self.silences.is_empty() {

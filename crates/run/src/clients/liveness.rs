@@ -4,7 +4,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use rashomon_core::{NodeId, Time};
-use rashomon_crash::mentions_timeout;
+use rashomon_crash::{mentions_closed_connection, mentions_timeout};
 use rashomon_history::{Call, ErrorCode, Outcome};
 use rashomon_plan::Plan;
 use rashomon_rules::liveness::{Monitor, Reply, RequestId};
@@ -14,6 +14,8 @@ use super::traffic::may_be_local;
 
 /// Clients give up a little early, so that their outcome arrives in time.
 const SHARE_OF_TIMEOUT: f64 = 0.9;
+/// If a server no longer accepts connections, its backlog fills up. The kernel then gives up on new ones, but not before this time.
+const MIN_KERNEL_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) struct Liveness {
     /// `None` after the workload.
@@ -57,17 +59,20 @@ impl Liveness {
     pub(crate) fn complete(&self, request: &SentRequest, outcome: &Outcome, now: Time) {
         let Some(id) = request.id else { return };
         let waited = Duration::from_micros(now.micros_since(request.sent_at));
-        let reply = reply(outcome, waited >= request.timeout.mul_f64(SHARE_OF_TIMEOUT));
+        let reply = reply(outcome, waited, request.timeout);
         self.with(|monitor| monitor.complete(id, reply, outcome.reason().unwrap_or_default(), now));
     }
 }
 
-fn reply(outcome: &Outcome, has_used_up_time: bool) -> Reply {
+fn reply(outcome: &Outcome, waited: Duration, timeout: Duration) -> Reply {
+    let has_used_up_time = waited >= timeout.mul_f64(SHARE_OF_TIMEOUT);
+    let is_connection_error = outcome.was_not_sent() || outcome.reason().is_some_and(mentions_closed_connection);
     match outcome {
         Outcome::Ok(_) => Reply::Success,
         // The trust rule reports a response that makes no sense.
         _ if is_invalid(outcome) => Reply::Success,
         _ if has_used_up_time || outcome.error_code() == Some(ErrorCode::Timeout) => Reply::Timeout,
+        _ if is_connection_error && waited >= MIN_KERNEL_TIMEOUT => Reply::Timeout,
         _ if outcome.was_not_sent() => Reply::NotSent,
         // Client libraries and proxies have time limits of their own, and no error code for them.
         Outcome::Fail(error) | Outcome::Info(error) if mentions_timeout(error) => Reply::Timeout,
