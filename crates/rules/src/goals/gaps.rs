@@ -1,6 +1,6 @@
 //! What the workload, the clients or the environment kept a run from testing.
 
-use rashomon_core::{NodeEventKind, list_nodes};
+use rashomon_core::{NodeEventKind, Time, list_nodes};
 use rashomon_history::{Call, Operation, Outcome};
 use rashomon_plan::{DamagedNode, FinalState, FinishedRun, MissedFiles, Observations, Plan};
 use rashomon_verdict::describe::counted;
@@ -8,9 +8,6 @@ use rashomon_verdict::statistics::FaultInterval;
 use rashomon_verdict::{Gap, Goal, GoalId, Required};
 
 use crate::trust::DATA_FOLDER_ADVICE;
-
-/// Clients always go on for a moment, until the requests that met the last fault have a response.
-const MIN_WORK_US: u64 = 100_000;
 
 pub(super) fn goals(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Goal> {
     let mut goals = of_clients(run);
@@ -61,7 +58,11 @@ fn work_after_faults(run: &FinishedRun, faults: &[FaultInterval]) -> Option<Goal
         let client = usize::try_from(operation.process.0).ok().and_then(|process| run.observed.clients.get(process));
         client.is_some_and(|client| *client < run.plan.clients.into())
     };
-    let mut later = run.operations().iter().filter(|operation| operation.invoked > ended_at.plus_micros(MIN_WORK_US));
+    // After an end that the user has chosen, clients only go on until their open requests have a response.
+    let has_chosen_end = !run.plan.works_after_faults() && !run.plan.runs_test_commands();
+    let time_limit = run.observed.clients_started_at.plus_micros(run.plan.time_limit_ms.saturating_mul(1000));
+    let period = ended_at..if has_chosen_end { time_limit } else { Time::MAX };
+    let mut later = run.operations().iter().filter(|operation| period.contains(&operation.invoked));
     let has_worked = later.any(|operation| matches!(operation.outcome, Outcome::Ok(_)) && is_of_workload(operation));
     let text = "the workload after the last fault: no client completed a request then";
     Some(Goal::gap_if(!has_worked, Gap::WorkAfterFaults, text))
