@@ -13,7 +13,7 @@ INSTALL_PYTHON = python3 -c 'import ensurepip' 2> /dev/null || tools/scripts/pac
 TEST_SYSTEMS = etcd zookeeper etcd@3.4 postgres redis redis@7.0
 TEST_ALL_SYSTEMS = nats hdfs rabbitmq galera consul kafka mongodb valkey
 
-.PHONY: demo install dist test test-all prepare-tests known-servers oracle test-systems real-bugs bench screenshots lint deny docs lint-pipelines fuzz mutants packages build try-readme
+.PHONY: demo install dist test test-unit test-all prepare-tests known-servers oracle test-systems real-bugs bench screenshots lint deny docs lint-pipelines fuzz mutants packages build try-readme
 
 demo: packages
 	$(CARGO) run --profile demo -- test --out results
@@ -85,11 +85,7 @@ target/tools/bin/pip:
 	$(INSTALL_PYTHON)
 	python3 -m venv target/tools
 
-# For a build from scratch. One codegen unit per crate takes less CPU time than many, which only pay off when a crate is compiled
-# again. Without debug information, panics still show their location, and compiling takes a sixth less.
-# `make test TEST_BUILD=` shares its build with `cargo test` instead.
-TEST_BUILD ?= CARGO_PROFILE_DEV_CODEGEN_UNITS=1 CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0
-RUN_TESTS = $(TEST_BUILD) $(NEXTEST) nextest run --workspace --tests
+RUN_TESTS = $(NEXTEST) nextest run --workspace --tests
 # Some installations download while others compile. One may fail: the tests that need it are then listed as not run.
 INSTALL_SYSTEMS = xargs -n 1 -P 4 target/debug/rashomon install
 
@@ -102,12 +98,18 @@ test test-all prepare-tests known-servers oracle real-bugs bench: export PATH :=
 prepare-tests: packages $(NEXTEST) $(NEW_GO) target/tools/bin/pip
 	-tools/scripts/packages $(TEST_PROGRAMS)
 	-tools/scripts/packages chromium-headless-shell
-	$(TEST_BUILD) $(CARGO) test --workspace --tests --no-run
+	$(CARGO) test --workspace --tests --no-run
 	-echo $(TEST_SYSTEMS) | $(INSTALL_SYSTEMS)
+
+# Installs nothing. After an edit of the verdict rules, `make test-unit UNIT='--test timelines'` is fastest.
+UNIT ?= --lib --test timelines
+
+test-unit:
+	$(CARGO) test --workspace --no-fail-fast $(UNIT)
 
 # All unit tests and doc tests, and each feature once from end to end. .config/nextest.toml selects the tests.
 test: prepare-tests
-	tools/scripts/list-not-run $@ '$(TEST_BUILD) $(CARGO) test --workspace --doc --no-fail-fast' '$(RUN_TESTS)'
+	tools/scripts/list-not-run $@ '$(CARGO) test --workspace --doc --no-fail-fast' '$(RUN_TESTS)'
 
 # All tests that `make test` leaves out: slow matrices and large systems.
 test-all: prepare-tests
@@ -145,11 +147,11 @@ BENCHES = --bench=* $(addprefix --package rashomon-,checker history kv raft serv
 bench: build prepare-tests
 	tools/scripts/packages wrk
 	$(CARGO) bench $(BENCHES) --no-run
-	$(TEST_BUILD) BENCHES='$(BENCHES)' tools/scripts/bench
+	BENCHES='$(BENCHES)' tools/scripts/bench
 
 # Renews the pictures in docs/images.
 screenshots: build prepare-tests
-	$(TEST_BUILD) RASHOMON_RELEASE=$(CURDIR)/target/release/rashomon RASHOMON_SCREENSHOTS=$(CURDIR)/docs/images \
+	RASHOMON_RELEASE=$(CURDIR)/target/release/rashomon RASHOMON_SCREENSHOTS=$(CURDIR)/docs/images \
 		$(CARGO) test --workspace --test end_to_end -- --ignored --test-threads 1 pictures::
 
 # Runs each fuzz target for FUZZ_SECONDS; `make fuzz-elf` runs one. With RUSTC_BOOTSTRAP=1, cargo-fuzz works with a stable compiler.
