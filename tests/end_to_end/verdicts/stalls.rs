@@ -6,6 +6,7 @@ use rashomon::history::read_history;
 use rashomon::{BuiltInSystems, FinishedRun, VerdictFile};
 use rashomon_rules::RunVerdict;
 use rashomon_run::plan_file::PlanFile;
+use rashomon_testing::shifted_seed;
 
 use crate::rashomon::{Run, has, has_fuse};
 
@@ -61,7 +62,10 @@ fn run(project: &tempfile::TempDir, workload: &str, stall: &str, schedule: &[Fau
     let folder = project.path().display();
     let (clients, rate) = if workload == COMMANDS { (2, 6) } else { (12, 30) };
     let sizes = format!("--clients {clients} --rate {rate} --time-limit 12s --operation-deadline 500ms");
-    Run::of(&format!("{folder}/store.toml --simulate --schedule {folder}/faults.toml {sizes}"))
+    Run::of(&format!(
+        "{folder}/store.toml --simulate --schedule {folder}/faults.toml {sizes} --seed {}",
+        shifted_seed(1)
+    ))
 }
 
 /// Each workload gets every third pair of a stall and a schedule. `RASHOMON_ALL_SEEDS=1` runs all pairs.
