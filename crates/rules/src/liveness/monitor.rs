@@ -139,7 +139,7 @@ impl Monitor {
         self.stalls.iter_mut().for_each(|proven| proven.stall.is_ongoing = false);
     }
 
-    /// Records a request. Also returns how much longer than usual its client should wait for the response.
+    /// Records a request. Also returns the time that its client should add to its timeout.
     pub fn send(&mut self, node: NodeId, call: &Call, now: Time) -> (RequestId, Duration) {
         let met_disk_errors = self.disturbance.has_disk_errors_for(node);
         let request = Request { node, call: call.clone(), sent_at: now, met_disk_errors };

@@ -138,7 +138,8 @@ pub(crate) async fn observe(
     let mut final_reads = (0, 0);
     let mut final_state = FinalState::default();
     let mut stopped_at = None;
-    let (mut stalls, mut unrepeated_request) = (Vec::new(), None);
+    let mut stalls = Vec::new();
+    let mut unrepeated_request = None;
     let monitor = plan.is_long().then(|| Monitor::start(&run, folder, invariants.held_at())).transpose()?;
     let phases = async {
         progress.phase("run");
