@@ -34,7 +34,7 @@ pub use limited::{LimitError, with_limits};
 pub use namespace::Namespace;
 pub use node_command::NodeCommand;
 pub use opened::{
-    AccessKind, FileAccess, ObservedChild, OpenedFiles, OpenedPath, TraceEvent, Tracer, observe_children,
+    AccessKind, FileAccess, ObservedChild, OpenedFiles, OpenedPath, Peer, TraceEvent, Tracer, observe_children,
 };
 pub use quote::quote;
 pub use restart_rule::RestartRule;

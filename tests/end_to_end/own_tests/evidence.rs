@@ -27,8 +27,10 @@ fn a_command_without_traffic_has_tested_nothing() {
     for options in [SHORT, "--nemesis none --time-limit 1s"] {
         let Some(project) = web_project("", 1) else { return };
         project.test(options).expect_verdict("valid", 0);
-        for name in ["eventually_a", "serial_driver_a"] {
-            project.script(&format!("tests/main/{name}"), "echo PASS");
+        for (name, script) in
+            [("eventually_a", "busybox wget -q http://n1:1 || true"), ("serial_driver_a", "echo PASS")]
+        {
+            project.script(&format!("tests/main/{name}"), script);
             project.test(options).output.expect_printed(2, &[name, "tested nothing"]);
             project.script(&format!("tests/main/{name}"), GET);
         }
@@ -133,7 +135,7 @@ fn a_late_invariant_names_a_limit_that_is_enough() {
 #[test]
 fn a_check_that_skips_or_aborts_is_no_full_pass() {
     for (check, exit_code, text) in [
-        ("busybox wget -q http://n1:1 || true".into(), 2, "tested nothing"),
+        ("echo PASS".into(), 2, "tested nothing"),
         (format!("{GET}; echo 1..2; echo ok"), 2, "fewer tests"),
         (format!("{GET}; echo 1..2; echo ok; echo 'Bail out! lost'"), 1, "Bail out: lost"),
         (format!("{GET}; echo 1..2; echo ok; echo 'ok refund # SKIP'"), 0, "refund"),
@@ -182,5 +184,31 @@ fn a_final_check_after_a_killed_driver_can_only_pass() {
         let run = project.test(&format!("--simulate --schedule hold.toml --clients 1 --operation-deadline {deadline}"));
         run.output.expect_code(exit_code);
         assert!(run.verdict().to_string().contains(text), "{}", run.output);
+    }
+}
+
+#[test]
+fn unittest_must_show_that_it_went_on_after_a_known_failure() {
+    let Some(project) = web_project("", 1) else { return };
+    project.write("known.toml", "known = [{ signature = 'test: main/finally_a: a', link = 'x' }]");
+    let search = format!("test ./app.toml {SHORT} --count 2 --threads 1 --known known.toml");
+    let rule = "=".repeat(70);
+    for (progress, exit_code) in [("F.", 0), (r"a ... FAIL\nb ... ok\n", 0), (".F", 2)] {
+        project.script("tests/main/finally_a", &format!(r"printf '{progress}\n{rule}\nFAIL: a\n------\n'; false"));
+        project.run(&search).expect_code(exit_code);
+    }
+}
+
+#[test]
+fn a_kill_only_excuses_wrong_responses_until_the_driver_works_again() {
+    let hide = "rm data; (sleep 1; touch data) &";
+    for (after_restart, exit_code, text) in
+        [(hide.into(), 0, "valid"), (format!("(sleep 1; {hide}) &"), 2, "while no fault was active")]
+    {
+        let Some(project) = web_project(&format!("if [ -e data ]; then {after_restart} else touch data; fi"), 1) else {
+            return;
+        };
+        project.script("tests/main/serial_driver_a", &format!("{GET}/data"));
+        project.test_with_kill().output.expect_printed(exit_code, &[text]);
     }
 }

@@ -1,7 +1,6 @@
 //! A child process whose files are observed, such as a client program or a setup command.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command, ExitStatus};
 use std::sync::mpsc::{Sender, channel};
@@ -13,7 +12,7 @@ use nix::sys::prctl;
 use nix::sys::wait::waitpid;
 use nix::unistd::{Pid, geteuid};
 
-use super::peers::{PEER_CALLS, peer_of_call};
+use super::peers::{PEER_CALLS, Peer, peer_of_call};
 use super::{TraceEvent, Tracer, observation};
 
 /// Like [`Child`], but traced after [`observe_children`](super::observe_children). It must not outlive this process: it could
@@ -35,11 +34,11 @@ pub struct ObservedChild {
 #[derive(Debug, Default)]
 struct Traced {
     status: OnceLock<ExitStatus>,
-    peers: Mutex<BTreeSet<IpAddr>>,
+    peers: Mutex<BTreeSet<Peer>>,
 }
 
 impl Traced {
-    fn peers(&self) -> MutexGuard<'_, BTreeSet<IpAddr>> {
+    fn peers(&self) -> MutexGuard<'_, BTreeSet<Peer>> {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -81,7 +80,7 @@ impl ObservedChild {
 
     /// The addresses that it and its descendants have tried to reach. Empty if it is not traced.
     #[must_use]
-    pub fn peers(&self) -> BTreeSet<IpAddr> {
+    pub fn peers(&self) -> BTreeSet<Peer> {
         self.traced.as_ref().map(|traced| traced.peers().clone()).unwrap_or_default()
     }
 

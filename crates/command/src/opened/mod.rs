@@ -23,6 +23,7 @@ pub use access::{AccessKind, FileAccess, OpenedPath};
 pub use child::ObservedChild;
 use filter::CallFilter;
 use imports::ImportListings;
+pub use peers::Peer;
 pub use tracer::{TraceEvent, Tracer};
 use writers::FirstWriters;
 

@@ -245,6 +245,12 @@ impl RunningCluster {
         exits.lock().unwrap_or_else(PoisonError::into_inner).distinct()
     }
 
+    /// The addresses on which a node accepts TCP connections. `None` if that is unknown, as on the hosts of the user.
+    pub(crate) fn listening(&self, node: NodeId) -> Option<BTreeSet<SocketAddr>> {
+        let Servers::Started { sandbox, .. } = &self.servers else { return None };
+        sandbox.listening(node).ok()
+    }
+
     /// Where servers listen, if that is not where clients connect.
     pub(crate) fn wrong_ports(&self) -> Vec<WrongPort> {
         let Servers::Started { sandbox, .. } = &self.servers else { return Vec::new() };

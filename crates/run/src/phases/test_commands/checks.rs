@@ -20,6 +20,8 @@ impl Tests<'_> {
     /// Runs the commands that check the healed cluster.
     pub(in crate::phases) async fn check(&self) -> Result<()> {
         self.is_healed.set(true);
+        // A restarted node may not have opened all of its ports again.
+        self.open_ports.take();
         let mut drivers_work = true;
         let mut names = BTreeSet::new();
         for test in self.of(&[TestPhase::Parallel, TestPhase::Serial, TestPhase::Anytime]) {

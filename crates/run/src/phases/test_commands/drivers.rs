@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use futures_util::future::try_join_all;
-use rashomon_core::{NodeId, Rng};
+use rashomon_core::{NodeId, Rng, Time};
 use rashomon_nemesis::Fault;
 use rashomon_plan::{TestCommand, TestPhase};
 use tokio::sync::watch;
@@ -77,9 +77,15 @@ impl Tests<'_> {
         if execution.was_killed() && self.fault_explains_kill(start_offset, schedule_start.elapsed()) {
             self.results.borrow_mut().drivers_killed_by_faults += 1;
         }
+        if execution.has_succeeded() {
+            self.note_success(test, started_at);
+        }
         if !execution.has_failed() || self.run.is_broken() {
             return Ok(());
         }
+        let had_recovered = self.had_recovered(test, started_at);
+        // It may have left data behind that makes any driver fail.
+        self.first_successes.borrow_mut().clear();
         match self.past_faults(schedule_start.elapsed()) {
             PastFaults::None => self.results.borrow_mut().add_early_failure(test, &execution, started_at),
             PastFaults::OnlyHolds { max_duration } => {
@@ -88,9 +94,34 @@ impl Tests<'_> {
                 execution.update_virtual_traffic()?;
                 self.results.borrow_mut().add_failure_during_holds(test, &execution);
             }
+            PastFaults::Other if had_recovered => {
+                self.results.borrow_mut().add_failure_between_faults(test, &execution)
+            }
             PastFaults::Other => self.results.borrow_mut().add_failure_during_faults(test, &execution),
         }
         Ok(())
+    }
+
+    /// Since when no fault is active. In a cluster, replicas also get `ready_s` to catch up.
+    fn settled_at(&self) -> Option<Time> {
+        let plan = self.run.plan;
+        let healed_at = self.run.workload.liveness.with(|monitor| monitor.healed_at())??;
+        let catch_up = if plan.nodes > 1 { plan.system.info().ready_deadline } else { Duration::ZERO };
+        Some(healed_at.plus_micros(catch_up.as_micros() as u64))
+    }
+
+    fn note_success(&self, test: &TestCommand, started_at: Time) {
+        let now = self.run.workload.recorder().now();
+        if !self.had_recovered(test, now) {
+            self.first_successes.borrow_mut().insert(test.name.clone(), started_at..now);
+        }
+    }
+
+    /// Whether the driver had worked again before this time, and no fault has begun since.
+    fn had_recovered(&self, test: &TestCommand, time: Time) -> bool {
+        let Some(settled_at) = self.settled_at() else { return false };
+        let successes = self.first_successes.borrow();
+        successes.get(&test.name).is_some_and(|success| settled_at <= success.start && success.end <= time)
     }
 
     /// Whether the driver met a fault, and was killed before the servers had to be ready again. The times are those of the schedule.

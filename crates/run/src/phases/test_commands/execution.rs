@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read, Seek};
-use std::net::IpAddr;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use rashomon_command::{Guard, ObservedChild, masked};
+use rashomon_command::{Guard, ObservedChild, Peer, masked};
 use rashomon_core::NodeId;
 use rashomon_history::shortened;
 use rashomon_plan::TestCommand;
@@ -43,8 +42,8 @@ pub(super) struct Execution {
     /// The end of its standard output and standard error, without secrets.
     pub(super) output: String,
     pub(super) report: TestReport,
-    /// The addresses that it has tried to reach.
-    pub(super) peers: BTreeSet<IpAddr>,
+    /// The addresses that it has tried to reach. Virtual time observes refused connections, and so needs no ports.
+    pub(super) peers: BTreeSet<Peer>,
     /// The nodes among the peers.
     pub(super) nodes: BTreeSet<NodeId>,
     /// Only known in virtual time.
@@ -121,10 +120,10 @@ impl Execution {
     pub(super) fn update_virtual_traffic(&mut self) -> io::Result<()> {
         if let Some((control, process)) = Control::current().zip(self.process) {
             let traffic = control.traffic(process)?;
-            self.peers = traffic.peers;
+            self.peers = traffic.peers.iter().map(|ip| Peer { ip: *ip, tcp_port: None }).collect();
             // A refused connection explains a failure. A command that passes nevertheless has tested nothing there.
             if !self.has_failed() {
-                self.peers.retain(|peer| !traffic.unreached_peers.contains(peer));
+                self.peers.retain(|peer| !traffic.unreached_peers.contains(&peer.ip));
             }
             self.responses = Some(traffic.responses);
         }
@@ -149,7 +148,9 @@ impl Execution {
 
     /// Whether it may have left out tests after a failed one.
     pub(super) fn has_ended_early(&self, test: &TestCommand) -> bool {
-        let fails_fast = test.argv.iter().any(|word| FAIL_FAST_OPTIONS.contains(&word.as_str()));
+        // An argument may be a shell command, or `GOFLAGS=-failfast`.
+        let mut words = test.argv.iter().flat_map(|argument| argument.split_whitespace());
+        let fails_fast = words.any(|word| word.rsplit('=').next().is_some_and(|end| FAIL_FAST_OPTIONS.contains(&end)));
         self.report.has_ended_early || (fails_fast && self.has_failed())
     }
 

@@ -64,6 +64,12 @@ impl Execution {
         }
     }
 
+    pub(super) fn wrong_responses(&self) -> Vec<Failure> {
+        let mut failures = self.failures();
+        failures.retain(|failure| self.cause_of(failure) == FailureCause::WrongResponse);
+        failures
+    }
+
     pub(super) fn found_system_unavailable(&self) -> bool {
         self.has_failed() && self.failures().iter().all(|failure| self.cause_of(failure) == FailureCause::Unavailable)
     }

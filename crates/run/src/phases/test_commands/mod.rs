@@ -6,6 +6,7 @@ mod checks;
 mod drivers;
 mod execution;
 mod failure;
+mod open_ports;
 mod report;
 mod results;
 
@@ -14,11 +15,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::net::IpAddr;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use rashomon_core::NodeId;
+use rashomon_core::{NodeId, Time};
 use rashomon_history::{Call, Outcome, ProcessId, Returned};
 use rashomon_plan::{NotRecovered, ProgramResults, TestCommand, TestCommands, TestPhase};
 use tempfile::TempDir;
@@ -29,6 +31,7 @@ use super::overload::{self, Overload};
 use super::{POLL_INTERVAL, Run};
 use crate::clients::{config_of_test, system_error};
 use execution::Execution;
+use open_ports::OpenPorts;
 use results::TestResults;
 
 /// For this time, a probe may still return the status from before the last fault.
@@ -49,6 +52,9 @@ pub(super) struct Tests<'a> {
     turn: RwLock<()>,
     /// How often each driver was started, by its name.
     driver_starts: RefCell<BTreeMap<String, usize>>,
+    /// The first success of each driver after the last fault, and after the last failure of any driver.
+    first_successes: RefCell<BTreeMap<String, Range<Time>>>,
+    open_ports: RefCell<OpenPorts>,
     /// Whether the cluster has recovered from the last fault.
     is_healed: Cell<bool>,
     results: RefCell<TestResults>,
@@ -81,6 +87,8 @@ impl<'a> Tests<'a> {
             processes,
             turn: RwLock::default(),
             driver_starts: RefCell::default(),
+            first_successes: RefCell::default(),
+            open_ports: RefCell::new(OpenPorts::of(&run.cluster, NodeId::all(plan.nodes))),
             is_healed: Cell::default(),
             results,
         }))
@@ -154,7 +162,7 @@ impl<'a> Tests<'a> {
         let timeout = request.as_ref().map_or(timeout, |request| request.timeout);
         let execution = Execution::of(command, &nodes.folder, timeout, stop).await;
         let mut execution = execution.with_context(|| format!("running `{}`", test.name))?;
-        execution.nodes = execution.peers.iter().filter_map(|ip| self.node_at(test, *ip)).collect();
+        execution.nodes = self.contacted_nodes(test, &execution);
         execution.has_asserted = self.run.assertions.take_has_asserted(node, client);
         let is_idle = test.phase.is_driver() && test.argv.first().is_some_and(|program| program == IDLE_PROGRAM);
         execution.needs_evidence = test.phase != TestPhase::First && !is_idle;
@@ -205,6 +213,20 @@ impl<'a> Tests<'a> {
         let mut nodes = test.node.map_or_else(|| self.run.plan.layout().client_nodes, |node| vec![node]);
         if self.is_healed.get() && !nodes.iter().all(|node| self.run.watch.is_retired(*node)) {
             nodes.retain(|node| !self.run.watch.is_retired(*node));
+        }
+        nodes
+    }
+
+    /// A refused connection only counts if the command has failed.
+    fn contacted_nodes(&self, test: &TestCommand, execution: &Execution) -> BTreeSet<NodeId> {
+        let mut open_ports = self.open_ports.borrow_mut();
+        let mut nodes = BTreeSet::new();
+        for peer in &execution.peers {
+            if let Some(node) = self.node_at(test, peer.ip)
+                && (execution.has_failed() || open_ports.may_have_accepted(&self.run.cluster, node, *peer))
+            {
+                nodes.insert(node);
+            }
         }
         nodes
     }

@@ -124,8 +124,7 @@ impl TestResults {
 
     /// Holds only delay threads. They explain a timeout, but no wrong response.
     pub(super) fn add_failure_during_holds(&mut self, test: &TestCommand, execution: &Execution) {
-        let mut wrong = execution.failures();
-        wrong.retain(|failure| execution.cause_of(failure) == FailureCause::WrongResponse);
+        let wrong = execution.wrong_responses();
         if wrong.is_empty() || !execution.is_failed_test(test) || test.phase == TestPhase::Anytime {
             self.add_failure_during_faults(test, execution);
         } else if self.has_interrupted_driver {
@@ -136,6 +135,18 @@ impl TestResults {
             for failure in &wrong {
                 self.add_finding(test, Finding::new(test, execution, failure, when));
             }
+        }
+    }
+
+    /// The driver had worked again after the last fault. That is no proof of a bug, because it may use other data each time.
+    pub(super) fn add_failure_between_faults(&mut self, test: &TestCommand, execution: &Execution) {
+        if execution.wrong_responses().is_empty() || !execution.is_failed_test(test) || test.phase == TestPhase::Anytime
+        {
+            self.add_failure_during_faults(test, execution);
+        } else {
+            let error = execution.describe();
+            let doubt = "that is a bug, unless it met the data of an interrupted driver";
+            self.add_problem(test, format!("it rejected a response while no fault was active: {error}; {doubt}"));
         }
     }
 
@@ -347,7 +358,8 @@ impl CommandResult {
 
     /// Some run must get to the end of a check. Otherwise a known failure would hide the tests after it.
     fn completeness(&self, name: &str) -> Option<Goal> {
-        let early_end = self.has_ended_early.then_some("it ended early; let it continue after a failed test");
+        let early_end =
+            self.has_ended_early.then_some("it may have ended early; let it run another test after a failed one");
         let reason = self.doubt.as_deref().or(early_end);
         let goal = Goal::of_run(GoalId::Check(format!("`{name}`")), Required::InSearch, reason.is_none());
         let was_due = self.is_check && (self.executions > 0 || reason.is_some());

@@ -20,7 +20,7 @@ pub(super) struct TestReport {
     /// The names of the tests.
     pub(super) passed: BTreeSet<String>,
     pub(super) skipped: BTreeSet<String>,
-    /// Whether the runner has stopped before its last test.
+    /// Whether the runner may have stopped before its last test.
     pub(super) has_ended_early: bool,
     /// The failed tests that would be in `passed` after a fix. Headings only name failures.
     pub(super) listed_failures: BTreeSet<String>,
@@ -54,6 +54,7 @@ impl TestReport {
         }
         if has_failed {
             report.add_failure_headings(output);
+            report.has_ended_early |= report.failures.len() == 1 && output::ends_with_failed_unittest(output);
         }
         report
     }

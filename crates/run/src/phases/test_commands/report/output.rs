@@ -4,6 +4,9 @@ use serde::Deserialize;
 
 use super::{TestReport, is_other_exception};
 
+/// The length of the line of `=` above each failure of unittest.
+const UNITTEST_RULE_CHARS: usize = 70;
+
 /// See `go doc test2json`. The events of whole packages have no test, and don't match.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -106,6 +109,19 @@ pub(super) fn is_abort_notice(line: &str) -> bool {
     let event = serde_json::from_str::<GoEvent>(line).ok();
     let line = event.as_ref().map_or(line, |event| event.output.as_str());
     line.contains("! stopping after ") || line.starts_with("panic: ")
+}
+
+/// unittest does not report that `failfast` has stopped it. Only a result after the failure shows that it went on.
+pub(super) fn ends_with_failed_unittest(output: &str) -> bool {
+    let rule = "=".repeat(UNITTEST_RULE_CHARS);
+    let split = ["FAIL", "ERROR"].iter().find_map(|kind| output.split_once(&format!("{rule}\n{kind}: ")));
+    let Some((progress, _)) = split else { return false };
+    let last_line = progress.trim_end().lines().next_back().unwrap_or_default();
+    let result = last_line.rsplit(" ... ").next().unwrap_or_default();
+    // Without `-v`, each test prints one character.
+    let has_short_result = result.ends_with(['.', 's', 'x']) && result.chars().all(|mark| ".sxFE".contains(mark));
+    let has_verbose_result = ["ok", "expected failure"].contains(&result) || result.starts_with("skipped '");
+    !has_short_result && !has_verbose_result
 }
 
 /// The number of tests in a line such as `1..4`.
