@@ -7,6 +7,7 @@ import _socket
 import os
 import select
 import sys
+import time
 
 STALL = sys.argv[1]
 WRITES_BEFORE_STALL = 12
@@ -30,13 +31,16 @@ def is_stalled(method, key):
     is_write = method != "GET"
     is_last_key = key == writes[WRITES_BEFORE_STALL - 1][1]
     stalled = {"all": True, "reads": not is_write, "writes": is_write, "errors": is_write, "one-key": is_write and is_last_key}
+    stalled["one-key-errors"] = stalled["one-key"]
     return stalled.get(STALL, False)
 
 
 def handle(method, key, value):
     """Returns the status and the body, or None for no response."""
+    if STALL == "slow":
+        time.sleep(0.3)
     if is_stalled(method, key):
-        return (500, "") if STALL == "errors" else None
+        return (500, "") if STALL.endswith("errors") else None
     if method != "GET":
         os.write(log, f"{method} {key} {value}\n".encode())
         os.fsync(log)

@@ -123,6 +123,23 @@ fn a_server_that_ignores_every_third_request_does_not_pass() {
 }
 
 #[test]
+fn a_kill_does_not_hide_a_key_that_only_returns_errors() {
+    if can_run() {
+        let project = tempfile::tempdir_in("/var/tmp").unwrap();
+        run(&project, REGISTER, "one-key-errors", &[KILL]).output.expect_printed(1, &["kept failing"]);
+    }
+}
+
+#[test]
+fn a_backlog_is_no_stall() {
+    if can_run() {
+        let project = tempfile::tempdir_in("/var/tmp").unwrap();
+        let run = run(&project, SET, "slow", &[KILL]);
+        assert_ne!(run.verdict()["verdict"], "invalid", "{}", run.output);
+    }
+}
+
+#[test]
 fn the_saved_record_gives_the_same_verdict_again() {
     if !can_run() {
         return;

@@ -3,6 +3,8 @@
 //! During the workload, a [`Monitor`] follows all requests and records each [`Stall`]. The recovery after the last fault is the
 //! last such period. This file decides what both mean for the verdict.
 
+mod backlog;
+mod keys;
 mod monitor;
 mod outages;
 mod request;

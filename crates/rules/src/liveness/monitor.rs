@@ -11,8 +11,10 @@ use rashomon_history::Call;
 use rashomon_plan::{Plan, Stall, StallExcuse, StalledRequests, Symptom, UnrepeatedRequest};
 
 use super::MIN_ATTEMPTS;
+use super::backlog::Backlogs;
+use super::keys::KeyProblems;
 use super::outages::{Outage, Service};
-use super::request::{Reply, Request, elapsed};
+use super::request::{Reply, Request, elapsed, may_block};
 use super::silences::{Evidence, RequestClass, Scope, Silence};
 
 /// A request is overdue if it takes this much longer than twice the slowest response to its type.
@@ -26,6 +28,8 @@ const TOLERATED_START: Duration = Duration::from_secs(10);
 /// The workload has left a class of requests if it sends none for this time, or for this many requests to its node.
 const MIN_IDLE_TIME: Duration = Duration::from_secs(2);
 const IDLE_REQUESTS: u32 = 20;
+/// A server that reports an empty queue within this time does not wait for elements.
+const PROMPT_RESPONSE: Duration = Duration::from_millis(100);
 /// Each proof takes `ready_s`, so later restarts no longer wait for one.
 const MAX_AWAITED_STALLS: usize = 2;
 /// A long run may stall again and again.
@@ -80,6 +84,10 @@ pub struct Monitor {
     working: BTreeMap<Service, Duration>,
     /// Whether requests also time out while all disks work, for example in deadlocks of transactions.
     has_routine_timeouts: bool,
+    /// Whether a dequeue has returned at once although its queue was empty.
+    has_nonblocking_queues: bool,
+    backlogs: Backlogs,
+    keys: KeyProblems,
     silences: BTreeMap<RequestClass, Silence>,
     outages: BTreeMap<Service, Outage>,
     stalls: Vec<ProvenStall>,
@@ -107,6 +115,7 @@ impl Monitor {
             failover_time: if servers > 1 { FAILOVER_TIME } else { Duration::ZERO },
             idle_time: if runs_commands { limit } else { MIN_IDLE_TIME.max(between_requests * IDLE_REQUESTS) },
             runs_commands,
+            keys: KeyProblems::new(plan.layout().client_nodes),
             ..Self::default()
         }
     }
@@ -126,6 +135,7 @@ impl Monitor {
         // A fault interrupts the proof, but does not explain the errors before it.
         self.outages.retain(|_, outage| outage.is_suspicious);
         self.outages.values_mut().for_each(|outage| outage.start_over(now));
+        self.keys.start_over(now);
         self.disturbance = disturbance;
         self.disturbance_changed_at = now;
     }
@@ -135,6 +145,7 @@ impl Monitor {
         self.started.clear();
         self.silences.clear();
         self.outages.clear();
+        self.keys.restart();
         self.pending.values_mut().for_each(|request| request.met_disk_errors = false);
         self.stalls.iter_mut().for_each(|proven| proven.stall.is_ongoing = false);
     }
@@ -142,7 +153,8 @@ impl Monitor {
     /// Records a request. Also returns the time that its client should add to its timeout.
     pub fn send(&mut self, node: NodeId, call: &Call, now: Time) -> (RequestId, Duration) {
         let met_disk_errors = self.disturbance.has_disk_errors_for(node);
-        let request = Request { node, call: call.clone(), sent_at: now, met_disk_errors };
+        let may_block = may_block(call) && !self.has_nonblocking_queues;
+        let request = Request { node, call: call.clone(), sent_at: now, met_disk_errors, may_block };
         let mut extra_time = Duration::ZERO;
         if !self.silences.is_empty() && !self.has_ongoing_hang() {
             for silence in RequestClass::all_of(&request).iter().filter_map(|class| self.silences.get(class)) {
@@ -158,6 +170,8 @@ impl Monitor {
     /// Records the end of a request. `error` is only quoted.
     pub fn complete(&mut self, id: RequestId, reply: Reply, error: &str, now: Time) {
         let Some(request) = self.pending.remove(&id) else { return };
+        self.note_speed(&request, reply, now);
+        self.follow_key(&request, reply, error, now);
         // A refused connection is no response either, so a silence goes on.
         let is_silent = || RequestClass::all_of(&request).iter().any(|class| self.silences.contains_key(class));
         if reply == Reply::Timeout || (reply == Reply::NotSent && is_silent()) {
@@ -193,12 +207,12 @@ impl Monitor {
             let ends_disk_fault = checkpoint == Checkpoint::EndOfDiskFault && request.met_disk_errors;
             // Test commands take long, and run again after the faults.
             let ends_workload = is_last && !self.runs_commands;
-            !request.may_block() && (ends_disk_fault || ends_workload || self.is_overdue(request, now))
+            !request.may_block && (ends_disk_fault || ends_workload || self.is_overdue(request, now))
         };
         self.silences.values().any(|silence| silence.is_suspicious() && is_old(&silence.first))
             || self.pending.values().any(|request| is_old(request) && is_awaited(request))
             // At the end, the check of the recovery deals with errors.
-            || (!is_last && self.suspects_outage(now))
+            || (!is_last && (self.suspects_outage(now) || self.keys.has_failed_for(TOLERATED_DELAY)))
     }
 
     /// The requests to send again, the oldest first. The workload gets `delay` to do that by itself.
@@ -210,12 +224,18 @@ impl Monitor {
         let mut due = Vec::from_iter(self.silences.iter());
         due.retain(|(class, silence)| class.scope != Scope::SomeRequests && elapsed(silence.noticed_at, now) >= delay);
         due.sort_by_key(|(_, silence)| silence.first.sent_at);
-        due.into_iter().map(|(class, silence)| (class.node, silence.first.call.clone())).collect()
+        let mut requests = Vec::from_iter(due.iter().map(|(class, silence)| (class.node, silence.first.call.clone())));
+        requests.extend(self.keys.failing_request(delay, now));
+        if elapsed(self.settled_at, now) > delay {
+            requests.extend(self.keys.blocked_requests());
+        }
+        requests
     }
 
     /// Gives up on requests that the workload no longer sends, and that the caller can't repeat.
     pub fn drop_abandoned(&mut self, can_repeat: impl Fn(&Call) -> bool, now: Time) {
         let Some(healed_at) = self.healed_at() else { return };
+        self.keys.drop_idle(self.idle_time, now);
         let mut abandoned = Vec::new();
         for (class, silence) in &self.silences {
             let is_idle_at = |time| elapsed(silence.last_timeout_at.max(healed_at), time) > self.idle_time;
@@ -237,7 +257,7 @@ impl Monitor {
     /// Whether anything has gone wrong that may become a stall.
     #[must_use]
     pub fn has_symptoms(&self) -> bool {
-        !self.silences.is_empty() || !self.outages.is_empty()
+        !self.silences.is_empty() || !self.outages.is_empty() || self.keys.has_failed_for(Duration::ZERO)
     }
 
     /// The stalls so far, so that the caller can add the excuses that only it knows.
@@ -250,7 +270,7 @@ impl Monitor {
     pub fn results(&self) -> (Vec<Stall>, Option<UnrepeatedRequest>) {
         let mut stalls = Vec::new();
         for ProvenStall { stall, service, .. } in &self.stalls {
-            if self.working.contains_key(service) {
+            if matches!(service, Service::Key { .. }) || self.working.contains_key(service) {
                 stalls.push(stall.clone());
             } else if stall.symptom == Symptom::NoResponse {
                 stalls.push(Stall { excuse: Some(StallExcuse::NeverWorked), ..stall.clone() });
@@ -302,13 +322,49 @@ impl Monitor {
         self.unexplained_wait(request, now) >= OVERDUE_AFTER + slowest.map_or(unknown, |slowest| *slowest * 2)
     }
 
-    fn time_out(&mut self, request: &Request, error: &str, now: Time) {
+    fn is_timeout_unexplained(&self, request: &Request, now: Time) -> bool {
         let wait = self.unexplained_wait(request, now);
-        let is_unexplained = !wait.is_zero() && wait >= OVERDUE_AFTER.min(elapsed(request.sent_at, now));
+        !wait.is_zero() && wait >= OVERDUE_AFTER.min(elapsed(request.sent_at, now))
+    }
+
+    fn note_speed(&mut self, request: &Request, reply: Reply, now: Time) {
+        // A test command also spends time on its own, and a blocking call waits for other clients.
+        let measures_server = !self.runs_commands && !request.may_block;
+        if measures_server && reply.is_success() {
+            self.backlogs.add_success(request, self.may_fail(request), now);
+        } else if measures_server && reply == Reply::Timeout {
+            self.backlogs.add_timeout(request);
+        }
+        let is_empty_queue = reply == Reply::Empty && matches!(request.call, Call::Dequeue { .. } | Call::Pop { .. });
+        self.has_nonblocking_queues |= is_empty_queue && elapsed(request.sent_at, now) <= PROMPT_RESPONSE;
+    }
+
+    fn follow_key(&mut self, request: &Request, reply: Reply, error: &str, now: Time) {
+        let Some(key) = Service::of_key(request) else { return };
+        let is_blocked = reply == Reply::Timeout && !self.is_timeout_unexplained(request, now);
+        self.keys.set_blocked(&key, request, is_blocked);
+        if reply.is_success() {
+            self.keys.add_success(&key, request, now);
+        }
+        if key.is_progress(request, reply) {
+            self.keys.add_progress(&key);
+            self.end_outage(&key);
+        } else if reply != Reply::Timeout && !self.may_fail(request) {
+            self.keys.add_error(&key, request, now);
+            if self.healed_at().is_some()
+                && let Some(stall) = self.keys.take_proof(&key, request, error, self.limit)
+            {
+                self.add_stall(stall, key, None);
+            }
+        }
+    }
+
+    fn time_out(&mut self, request: &Request, error: &str, now: Time) {
+        let is_unexplained = self.is_timeout_unexplained(request, now);
         let follows_disk_error =
             request.met_disk_errors || self.silences.values().any(|silence| silence.first.met_disk_errors);
         self.has_routine_timeouts |= is_unexplained && !follows_disk_error;
-        let may_have_stuck_worker = request.met_disk_errors && !self.has_routine_timeouts && !request.may_block();
+        let may_have_stuck_worker = request.met_disk_errors && !self.has_routine_timeouts && !request.may_block;
         let healed_at = self.healed_at();
         for class in RequestClass::all_of(request) {
             let may_start = if class.scope == Scope::SomeRequests { may_have_stuck_worker } else { is_unexplained };
@@ -317,6 +373,7 @@ impl Monitor {
             }
             let silence = self.silences.entry(class.clone()).or_insert_with(|| Silence::new(request, now));
             silence.add_timeout(request, healed_at, now);
+            silence.allow_for_backlog(self.backlogs.time_to_clear(request.node), request, self.limit);
             if let Some(evidence) = silence.proof(request, self.limit, now)
                 && !self.has_ongoing_hang()
             {
@@ -336,7 +393,8 @@ impl Monitor {
             stall.requests = StalledRequests::All;
         }
         let slowest = self.working.get(&Service::of_node(request));
-        if slowest.is_some_and(|slowest| *slowest * 2 >= evidence.longest_wait) {
+        let may_have_backlog = evidence.backlog >= elapsed(evidence.from, now);
+        if may_have_backlog || slowest.is_some_and(|slowest| *slowest * 2 >= evidence.longest_wait) {
             stall.excuse = Some(StallExcuse::SlowRequests);
         }
         stall
@@ -349,14 +407,18 @@ impl Monitor {
         self.silences.remove(class)
     }
 
+    fn end_outage(&mut self, service: &Service) {
+        self.outages.remove(service);
+        for proven in self.stalls.iter_mut().filter(|proven| proven.class.is_none() && proven.service == *service) {
+            proven.stall.is_ongoing = false;
+        }
+    }
+
     fn add_progress(&mut self, service: Service, request: &Request, now: Time) {
         if !self.may_fail(request) {
             self.started.insert(request.node);
         }
-        self.outages.remove(&service);
-        for proven in self.stalls.iter_mut().filter(|proven| proven.class.is_none() && proven.service == service) {
-            proven.stall.is_ongoing = false;
-        }
+        self.end_outage(&service);
         let latency = if self.is_undisturbed(request) { elapsed(request.sent_at, now) } else { Duration::ZERO };
         let slowest = self.working.entry(service).or_default();
         *slowest = latency.max(*slowest);

@@ -1,7 +1,7 @@
 //! Requests that get responses, but only errors.
 
 use rashomon_core::{NodeId, Time};
-use rashomon_history::Call;
+use rashomon_history::{Call, Key, Value};
 
 use super::request::{Reply, Request};
 
@@ -14,6 +14,8 @@ pub(super) enum Service {
     Writes,
     /// Each node must carry out or reject requests of each type.
     Node(NodeId, String),
+    /// Some node must serve the reads or the writes of a key that has worked.
+    Key { key: Key, is_read: bool },
 }
 
 impl Service {
@@ -26,11 +28,24 @@ impl Service {
         if request.call.only_reads() { Some(Self::Reads) } else { request.call.is_write().then_some(Self::Writes) }
     }
 
+    /// `None` for several keys, and for calls that may fail for good because of their data.
+    pub(super) fn of_key(request: &Request) -> Option<Self> {
+        let call = &request.call;
+        if matches!(call, Call::Custom(_) | Call::Acquire { .. } | Call::Write { value: Value::Nil, .. }) {
+            return None;
+        }
+        let [key] = call.keys()[..] else { return None };
+        (call.only_reads() || call.is_write()).then(|| Self::Key { key: key.clone(), is_read: call.only_reads() })
+    }
+
     pub(super) fn is_progress(&self, request: &Request, reply: Reply) -> bool {
         // An account may be empty, a lock may be taken, and all seats may be sold.
         let may_reject = matches!(self, Self::Node(..))
             || matches!(request.call, Call::Custom(_) | Call::Transfer { .. } | Call::Acquire { .. });
-        reply == Reply::Success || (reply == Reply::Rejection && may_reject)
+        // One key may have been deleted, and one queue may be full.
+        let key_may_reject = matches!(self, Self::Key { .. })
+            && (request.call.only_reads() || matches!(request.call, Call::Enqueue { .. }));
+        reply.is_success() || (reply == Reply::Rejection && (may_reject || key_may_reject))
     }
 }
 

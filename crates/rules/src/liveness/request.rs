@@ -13,6 +13,8 @@ use crate::trust::{MAX_CALL_CHARS, MAX_ERROR_CHARS};
 pub enum Reply {
     /// It has a result.
     Success,
+    /// Its result is nil, as for an empty queue.
+    Empty,
     /// The server has certainly not carried it out. A follower may do that by design.
     Rejection,
     /// The server has returned another error, or has closed the connection.
@@ -23,6 +25,12 @@ pub enum Reply {
     Timeout,
 }
 
+impl Reply {
+    pub(super) fn is_success(self) -> bool {
+        matches!(self, Self::Success | Self::Empty)
+    }
+}
+
 #[derive(Clone)]
 pub(super) struct Request {
     pub(super) node: NodeId,
@@ -30,18 +38,16 @@ pub(super) struct Request {
     pub(super) sent_at: Time,
     /// Whether a disk that it may need was failing while it was in progress.
     pub(super) met_disk_errors: bool,
+    /// Whether this server may keep it waiting until another client acts.
+    pub(super) may_block: bool,
 }
 
 impl Request {
-    pub(super) fn may_block(&self) -> bool {
-        may_block(&self.call)
-    }
-
     /// The keys whose locks it probably needs.
     pub(super) fn keys(&self) -> Vec<&Key> {
         match &self.call {
             // One queue may stay empty, and one lock may stay taken.
-            _ if self.may_block() => Vec::new(),
+            _ if self.may_block => Vec::new(),
             // A transaction may read a key whose writes hang.
             Call::Txn { ops } if self.call.is_write() => {
                 let writes = ops.iter().filter(|op| matches!(op, MicroOp::Write { .. } | MicroOp::Append { .. }));

@@ -11,6 +11,9 @@ use rashomon_verdict::{Gap, Goal, GoalId, Required};
 use super::request::{elapsed, may_block};
 use crate::trust::MAX_CALL_CHARS;
 
+/// A response is fast if it takes less than this part of the deadline.
+const FAST_DIVISOR: u32 = 10;
+
 /// The goal that most requests get a response while no fault explains a timeout, and the gap if not all did.
 pub(crate) fn response_goals(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Goal> {
     let plan = &run.plan;
@@ -34,8 +37,10 @@ pub(crate) fn response_goals(run: &FinishedRun, faults: &[FaultInterval]) -> Vec
     };
     let requests = Vec::from_iter(run.operations().iter().filter(needs_response));
     let timeouts = Vec::from_iter(requests.iter().filter(|it| it.outcome.error_code() == Some(ErrorCode::Timeout)));
-    // In real time, a busy machine causes timeouts, too.
-    let is_conclusive = plan.environment == Environment::VirtualTime && timeouts.len() as u64 >= Goal::MANY_ATTEMPTS;
+    // In real time, a busy machine causes timeouts, too. But then the other responses are not fast.
+    let may_be_overloaded =
+        plan.environment != Environment::VirtualTime && !are_most_responses_fast(&requests, deadline);
+    let is_conclusive = !may_be_overloaded && timeouts.len() as u64 >= Goal::MANY_ATTEMPTS;
     let required = if is_conclusive { Required::Always } else { Required::Never };
     let goal =
         Goal { min: 0, ..Goal::new(GoalId::Responses, required, requests.len() - timeouts.len(), requests.len()) };
@@ -47,6 +52,13 @@ pub(crate) fn response_goals(run: &FinishedRun, faults: &[FaultInterval]) -> Vec
         goals.push(Goal::lasting_gap(Gap::UnexplainedTimeouts, text));
     }
     goals
+}
+
+fn are_most_responses_fast(requests: &[&Operation], deadline: Duration) -> bool {
+    let responses = requests.iter().filter(|request| request.outcome.error_code() != Some(ErrorCode::Timeout));
+    let latencies = Vec::from_iter(responses.filter_map(|request| Some(elapsed(request.invoked, request.completed?))));
+    let fast = latencies.iter().filter(|latency| **latency < deadline / FAST_DIVISOR).count();
+    fast * 2 > latencies.len()
 }
 
 fn meets_fault(operation: &Operation, faults: &[FaultInterval], recovery_time: Duration) -> bool {

@@ -11,6 +11,10 @@ use super::request::{Request, elapsed};
 
 /// Requests that may block by design are only suspicious after this many timeouts in a row.
 const TIMEOUTS_OF_BLOCKING_CALLS: u64 = 20;
+/// The time for a backlog is only an estimate, so the server gets a multiple of it.
+const BACKLOG_MARGIN: u32 = 2;
+/// No proof takes longer than this multiple of `ready_s`.
+const MAX_EXTENSION: u32 = 10;
 
 /// Requests that probably need the same locks.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,6 +56,14 @@ pub(super) struct Evidence {
     first_timeout_at: Time,
     pub(super) timeouts: u64,
     pub(super) longest_wait: Duration,
+    /// How long the node may need for the requests that were abandoned until `ready_s` had passed.
+    pub(super) backlog: Duration,
+}
+
+impl Evidence {
+    fn time_for_proof(&self, limit: Duration) -> Duration {
+        (self.backlog * BACKLOG_MARGIN).clamp(limit, limit * MAX_EXTENSION)
+    }
 }
 
 impl Silence {
@@ -60,7 +72,7 @@ impl Silence {
     }
 
     pub(super) fn is_suspicious(&self) -> bool {
-        !self.first.may_block() || self.timeouts >= TIMEOUTS_OF_BLOCKING_CALLS
+        !self.first.may_block || self.timeouts >= TIMEOUTS_OF_BLOCKING_CALLS
     }
 
     /// `healed_at` is `None` during a fault.
@@ -71,10 +83,25 @@ impl Silence {
             && self.is_suspicious()
         {
             let from = request.sent_at.max(healed_at);
-            let first = Evidence { from, first_timeout_at: now, timeouts: 0, longest_wait: Duration::ZERO };
+            let first = Evidence {
+                from,
+                first_timeout_at: now,
+                timeouts: 0,
+                longest_wait: Duration::ZERO,
+                backlog: Duration::ZERO,
+            };
             let evidence = self.evidence.get_or_insert(first);
             evidence.timeouts += 1;
             evidence.longest_wait = evidence.longest_wait.max(elapsed(from, now));
+        }
+    }
+
+    /// Later timeouts don't count. Otherwise they could extend the proof of a deadlock again and again.
+    pub(super) fn allow_for_backlog(&mut self, backlog: Duration, request: &Request, limit: Duration) {
+        if let Some(evidence) = &mut self.evidence
+            && elapsed(evidence.from, request.sent_at) < limit
+        {
+            evidence.backlog = evidence.backlog.max(backlog);
         }
     }
 
@@ -83,13 +110,14 @@ impl Silence {
         let evidence = self.evidence?;
         // Requests that were in progress together may have been lost together.
         let was_sent_again = request.sent_at >= evidence.first_timeout_at;
-        let is_long = elapsed(evidence.from, now) >= limit;
+        let is_long = elapsed(evidence.from, now) >= evidence.time_for_proof(limit);
         (was_sent_again && is_long && evidence.timeouts >= MIN_ATTEMPTS).then_some(evidence)
     }
 
     /// How much longer the next request waits. The wait doubles, so that a slow server can respond and clear its backlog.
     pub(super) fn extra_time(&self, limit: Duration, now: Time) -> Duration {
-        let age = self.evidence.map_or(Duration::ZERO, |evidence| elapsed(evidence.from, now));
-        age.min(limit.saturating_sub(age))
+        let Some(evidence) = self.evidence else { return Duration::ZERO };
+        let age = elapsed(evidence.from, now);
+        age.min(evidence.time_for_proof(limit).saturating_sub(age))
     }
 }

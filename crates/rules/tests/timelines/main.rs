@@ -1,5 +1,6 @@
 //! The verdicts of short [timelines](timeline). `UPDATE_EXPECT=1 make test-unit` renews the snapshots.
 
+mod monitor;
 mod rejected_calls;
 mod timeline;
 
@@ -120,6 +121,15 @@ fn a_stall_with_an_excuse_is_unknown() {
         a server may have stalled: reads like `read empty` got no response on n1 for 5.00 s, although no fault was active. They never worked in this run: check the client and the description. The last error: Timeout
         0 of 200 calls of read succeeded: the most frequent error: timeout"#]],
     );
+}
+
+#[test]
+fn ignored_requests_prevent_a_pass_in_real_time_unless_the_others_are_slow() {
+    let mut run = record("0-9 n1 add ok; 0-9 n1 read ok; 0-9 n1 read timeout");
+    run.observed.clients = vec![u64::from(run.plan.clients) - 1; run.operations().len()];
+    assert_eq!(verdict(&run).verdict, Verdict::Unknown);
+    run.plan.operation_deadline_ms = 5;
+    assert_eq!(verdict(&run).verdict, Verdict::Valid);
 }
 
 #[test]

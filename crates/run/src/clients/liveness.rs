@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rashomon_core::{NodeId, Time};
 use rashomon_crash::{mentions_closed_connection, mentions_timeout};
-use rashomon_history::{Call, ErrorCode, Outcome};
+use rashomon_history::{Call, ErrorCode, Outcome, Returned, Value};
 use rashomon_plan::Plan;
 use rashomon_rules::liveness::{Monitor, Reply, RequestId};
 
@@ -68,6 +68,7 @@ fn reply(outcome: &Outcome, waited: Duration, timeout: Duration) -> Reply {
     let has_used_up_time = waited >= timeout.mul_f64(SHARE_OF_TIMEOUT);
     let is_connection_error = outcome.was_not_sent() || outcome.reason().is_some_and(mentions_closed_connection);
     match outcome {
+        Outcome::Ok(Returned::Value(Value::Nil)) => Reply::Empty,
         Outcome::Ok(_) => Reply::Success,
         // The trust rule reports a response that makes no sense.
         _ if is_invalid(outcome) => Reply::Success,
