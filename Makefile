@@ -13,7 +13,7 @@ INSTALL_PYTHON = python3 -c 'import ensurepip' 2> /dev/null || tools/scripts/pac
 TEST_SYSTEMS = etcd zookeeper etcd@3.4 postgres redis redis@7.0
 TEST_ALL_SYSTEMS = nats hdfs rabbitmq galera consul kafka mongodb valkey
 
-.PHONY: demo install dist test test-unit test-all prepare-tests known-servers oracle test-systems real-bugs bench screenshots lint deny docs lint-pipelines fuzz mutants packages build try-readme
+.PHONY: demo install dist test test-unit test-all prepare-tests known-servers oracle test-systems bug-benchmark bench screenshots lint deny docs lint-pipelines fuzz mutants packages build try-readme
 
 demo: packages
 	$(CARGO) run --profile demo -- test --out results
@@ -91,7 +91,7 @@ INSTALL_SYSTEMS = xargs -n 1 -P 4 target/debug/rashomon install
 
 # Each start through a shim of pyenv costs seconds on a busy machine, and killed nodes would be down for most of a run.
 PYENV_PATH = $(shell prefix=$$(pyenv prefix 2> /dev/null) && [ "$$prefix" != /usr ] && echo "$$prefix/bin:")
-test test-all prepare-tests known-servers oracle real-bugs bench: export PATH := $(NEW_GO:%/go=$(CURDIR)/%:)$(PYENV_PATH)$(PATH)
+test test-all prepare-tests known-servers oracle bug-benchmark bench: export PATH := $(NEW_GO:%/go=$(CURDIR)/%:)$(PYENV_PATH)$(PATH)
 
 # Several tests install tools with pip, and must not create its environment at the same time.
 # Ubuntu lacks the package of the browser. Tests that lack a program are listed as not run.
@@ -136,9 +136,9 @@ test-systems: packages build
 		target/release/rashomon campaign $$campaign || status=1; \
 	done; exit $$status
 
-# The benchmark of docs/evidence/real-bugs.md. All of it takes up to 9 CPU hours: `make real-bugs REAL_BUGS='redb etcd --tries 1'`.
-real-bugs: packages build $(NEW_GO)
-	tools/real-bugs/benchmark measure $(REAL_BUGS)
+# docs/internals/bug-benchmark.md. The default takes up to 20 CPU minutes. Another suite: `make bug-benchmark ARGS='raft --jobs 2'`.
+bug-benchmark: packages build $(NEW_GO)
+	tools/bug-benchmark/run $(ARGS)
 
 # The benchmarks in Rust. One command for all of them compiles their dependencies only once.
 BENCHES = --bench=* $(addprefix --package rashomon-,checker history kv raft server)

@@ -10,7 +10,6 @@ use rashomon_driver::health_probe;
 use rashomon_driver::node::{CLIENT_PORT, resource_command};
 use rashomon_plan::{SystemRef, similar, split_version};
 use rashomon_run::Systems;
-use rashomon_server::BugDescription;
 use serde_json::Value;
 
 /// The real systems that are built in, and the protocols that a TOML file can name.
@@ -42,7 +41,7 @@ impl Systems for BuiltInSystems {
     }
 
     fn with_bug(&self, id: &str) -> Result<SystemRef> {
-        find_bug(id).map(|(system, _)| system)
+        system_with_bug(id)
     }
 }
 
@@ -93,12 +92,12 @@ pub(crate) fn restore(saved: &Value) -> Result<SystemRef> {
     }
 }
 
-/// The planted bug with this id, and the system that has it.
-pub(crate) fn find_bug(id: &str) -> Result<(SystemRef, BugDescription)> {
+/// The system that has the planted bug with this id.
+fn system_with_bug(id: &str) -> Result<SystemRef> {
     let bugs =
         || built_in().into_iter().flat_map(|system| system.bugs().into_iter().map(move |bug| (system.clone(), bug)));
-    if let Some(found) = bugs().find(|(_, bug)| bug.id.eq_ignore_ascii_case(id)) {
-        return Ok(found);
+    if let Some((system, _)) = bugs().find(|(_, bug)| bug.id.eq_ignore_ascii_case(id)) {
+        return Ok(system);
     }
     let family = id.get(..3).unwrap_or_default().to_uppercase();
     let related: Vec<&str> = bugs().map(|(_, bug)| bug.id).filter(|known| known.starts_with(&family)).collect();

@@ -6,7 +6,6 @@ mod check;
 mod clean;
 mod compare;
 mod completions;
-mod detect;
 mod doctor;
 mod exit;
 mod foreign_commands;
@@ -80,8 +79,6 @@ enum Command {
     Serve(serve::ServeArgs),
     /// Remove old runs
     Clean(clean::CleanArgs),
-    /// Measure how fast the simulation finds planted bugs
-    Detect(detect::DetectArgs),
     /// List systems, workloads, faults, planted bugs and models
     List(list::ListArgs),
     /// Check this machine's prerequisites and show how to fix what is missing
@@ -130,7 +127,6 @@ pub fn main() -> ExitCode {
         Command::Campaign(args) => campaign::run(&args),
         Command::Serve(args) => serve::run(&args),
         Command::Clean(args) => clean::run(&args),
-        Command::Detect(args) => detect::run(&args),
         Command::Shrink(args) => shrink::run(&args),
         Command::Keep(args) => keep::run(&args),
         Command::Bisect(args) => bisect::run(&args),

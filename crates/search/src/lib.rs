@@ -18,7 +18,6 @@
 
 mod bisect;
 mod comparison;
-pub mod detect;
 mod ended_run;
 pub mod keep;
 mod kept_files;

@@ -7,9 +7,10 @@ import collections
 import re
 
 CRASHES = ("kill", "power")
-# A node that repeats a message this often at the end of its log is stuck.
-MIN_REPEATS = 5
-LAST_LINES = 100
+# A leader transfer of hashicorp/raft normally times out after 2 s.
+MIN_STUCK_TRANSFER_S = 10
+# Faults can make a healthy follower receive the same snapshot a few times.
+MIN_SNAPSHOT_REPEATS = 20
 
 # Two members of etcd with different revisions, and when a client observed that.
 Divergence = collections.namedtuple("Divergence", "time_s ahead behind")
@@ -58,7 +59,7 @@ def copies_agree(run):
 
 
 def stalled(run):
-    return copies_agree(run) and run.had("pause", "starve", "hold", "disk")
+    return copies_agree(run) and run.had("pause", "hold", "disk")
 
 
 def first_divergence(run):
@@ -156,28 +157,34 @@ def truncated_inside_transaction(run):
     return False
 
 
-def repeats_at_the_end(run, text):
-    return any(sum(text in line for line in log.splitlines()[-LAST_LINES:]) >= MIN_REPEATS for log in run.logs)
-
-
 def transfer_never_ends(run):
-    return any(log.rstrip().endswith("leadership transfer in progress") for log in run.logs)
+    """One transfer blocks writes in many different seconds. A restart may end that, so it can be anywhere in the log."""
+    end_of_transfer = r"entering \w+ state|/transfer: (?!leadership transfer in progress)"
+    periods = [period for log in run.logs for period in re.split(end_of_transfer, log)]
+    rejection_time = r"(\d\d:\d\d:\d\d) commit: leadership transfer in progress"
+    return any(len(set(re.findall(rejection_time, period))) >= MIN_STUCK_TRANSFER_S for period in periods)
 
 
 def installs_snapshots_without_end(run):
-    return repeats_at_the_end(run, "Installed remote snapshot") and repeats_at_the_end(run, "previous log")
+    """A follower keeps installing the same snapshot and rejecting the entries after it, anywhere in its log."""
+    for log in run.logs:
+        _, *parts = re.split(r"creating new snapshot: \S*/(\d+-\d+)-", log)
+        repeats = collections.Counter(
+            term_and_index
+            for term_and_index, lines in zip(parts[::2], parts[1::2])
+            if "Installed remote snapshot" in lines and "previous log" in lines
+        )
+        if max(repeats.values(), default=0) >= MIN_SNAPSHOT_REPEATS:
+            return True
+    return False
 
 
 def crashed_while_opening(run):
     return run.logged(r"opening the database\n(?:(?!the database is open|database error).*\n)*?opening the database")
 
 
-def may_be_unacknowledged(anomaly):
-    return "had been read" in anomaly["summary"] or any(operation["outcome"] == "info" for operation in anomaly["operations"])
-
-
 def wal_lost_acknowledged_commit(run):
     """After a kill, all versions return a commit that was never synced or acknowledged. A power loss then removes it."""
     if run.setting("journal_mode") not in (None, "wal") or run.had_disk_errors():
         return False
-    return not run.had("power") or not any(map(may_be_unacknowledged, run.anomalies))
+    return not run.had("power") or not any(signature.startswith("unacknowledged write:") for signature in run.signatures)

@@ -1,0 +1,87 @@
+"""Reads the results of a run."""
+
+import collections
+import functools
+import gzip
+import json
+import re
+import shlex
+import subprocess
+
+from cases import ROOT
+
+# `result_s` is when the fault was confirmed, or had failed.
+Fault = collections.namedtuple("Fault", "detail nodes begin_s result_s")
+
+
+class NotRepeated(Exception):
+    """The files of a run are gone, and its seed gives another result."""
+
+
+def read_text(path):
+    """Large files are compressed."""
+    content = path.read_bytes()
+    return (gzip.decompress(content) if path.suffix == ".gz" else content).decode(errors="replace")
+
+
+class Run:
+    """A line of runs.jsonl of the swarm in `out`, with the further field `cpu_s`."""
+
+    def __init__(self, record, out, binary):
+        self.record = record
+        self.out = out
+        self.binary = binary
+        self.signatures = [failure["signature"] for failure in record.get("failures", [])]
+
+    def had(self, *kinds):
+        return any(self.record.get("faults", {}).get(kind, {}).get("confirmed") for kind in kinds)
+
+    def had_disk_errors(self):
+        """They need not be confirmed: failing syncs end with a power loss, even if the server never syncs."""
+        return "disk" in self.record.get("faults", {}) and any("slower" not in fault.detail for fault in self.faults("disk"))
+
+    def setting(self, name):
+        """None if the setting has its default."""
+        return dict(setting.split("=", 1) for setting in self.record["settings"]).get(name)
+
+    @functools.cached_property
+    def folder(self):
+        """A swarm keeps the files of only a few runs. The others are repeated."""
+        kept = self.record["folder"] and next(self.out.glob(f"campaigns/*/latest/{self.record['folder']}"), None)
+        if kept:
+            return kept
+        out = self.out / "repeated" / str(self.record["seed"])
+        verdict = out / "latest/verdict.json"
+        if not verdict.exists():
+            _, *arguments = shlex.split(self.record["command"])
+            subprocess.run([self.binary, *arguments, "--quiet", "--out", out], cwd=ROOT, stdout=subprocess.DEVNULL)
+        failures = json.loads(read_text(verdict)).get("failures", []) if verdict.exists() else []
+        if [failure["signature"] for failure in failures] != self.signatures:
+            raise NotRepeated(f"`{self.record['command']}` did not repeat its failures")
+        return out / "latest"
+
+    @property
+    def logs(self):
+        return [read_text(path) for path in self.folder.glob("nodes/*/node.log*")]
+
+    @property
+    def anomalies(self):
+        return json.loads(read_text(self.folder / "verdict.json"))["anomalies"]
+
+    @property
+    def explanations(self):
+        return "\n".join(anomaly["explanation"] for anomaly in self.anomalies)
+
+    def logged(self, pattern):
+        return any(re.search(pattern, log) for log in self.logs)
+
+    def faults(self, *kinds):
+        events = collections.defaultdict(list)
+        for line in read_text(next(self.folder.glob("history.jsonl*"))).splitlines():
+            if '"nemesis"' in line and (event := json.loads(line))["f"] in kinds:
+                events[event["fault"]].append(event)
+        return [
+            Fault(begin["detail"], set(begin.get("targets", {}).get("nodes", [])), begin["time"] / 1e9, later[0]["time"] / 1e9)
+            for begin, *later in events.values()
+            if later
+        ]
