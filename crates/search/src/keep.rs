@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use rashomon_plan::{FinalRead, Plan, Rate, RegressionTest, VariationKind};
+use rashomon_plan::{ClockStart, FinalRead, Plan, Rate, RegressionTest, VariationKind};
 use rashomon_report::{Failure, KnownKind, Verdict, VerdictFile};
 use rashomon_run::regression_file::{KeptFailure, Overrides, parse};
 use rashomon_run::{Backend, RunError, RunOutcome, Systems};
@@ -101,6 +101,30 @@ impl Keeper<'_> {
     /// # Errors
     /// The plans don't fit the current description.
     pub fn keep(&self, shrunk: &Plan) -> Result<Kept> {
+        let undated = Plan { clock_start: None, ..self.original.clone() };
+        let original = if self.needs_its_date()? { self.original } else { &undated };
+        let shrunk = Plan { clock_start: original.clock_start, ..shrunk.clone() };
+        Keeper { original, ..*self }.choose_and_measure(&shrunk)
+    }
+
+    /// Whether the failure only comes back at the date of its run, like an overflow in 2038. Other tests use the current date,
+    /// at which new certificates are valid.
+    fn needs_its_date(&self) -> Result<bool> {
+        let Some(date) = self.original.clock_start else { return Ok(false) };
+        let today = ClockStart::by_default()?;
+        if date == today {
+            return Ok(false);
+        }
+        let (_, test) = self.test_of(self.original, Rate::default())?;
+        let fails_today = |kind, seed| self.fails(&Plan { clock_start: Some(today), ..variation(&test, kind, seed) });
+        let seed = test.first_seed();
+        // Another date may change the timing, just as another seed does.
+        let has_failed_today = fails_today(VariationKind::OriginalRun, seed)
+            || (1..=TRIAL_RUNS).any(|offset| fails_today(VariationKind::Original, seed + offset));
+        Ok(!has_failed_today && self.original_run_fails(&test))
+    }
+
+    fn choose_and_measure(&self, shrunk: &Plan) -> Result<Kept> {
         let start = Instant::now();
         let budget = self.options.budget(self.backend.capabilities());
         let limits = |time| Limits { threads: self.options.threads, deadline: Some(start + time) };
@@ -193,11 +217,14 @@ impl Keeper<'_> {
 
     /// This run is made even if the time is over, because it distinguishes a rare failure from one that is already fixed.
     fn original_run_fails(&self, test: &RegressionTest) -> bool {
+        self.fails(&variation(test, VariationKind::OriginalRun, test.first_seed()))
+    }
+
+    fn fails(&self, plan: &Plan) -> bool {
         if self.backend.is_stopped() {
             return false;
         }
-        let seed = test.first_seed();
-        let outcome = self.backend.run(&variation(test, VariationKind::OriginalRun, seed), &self.options.request(seed));
+        let outcome = self.backend.run(plan, &self.options.request(plan.seed));
         outcome.checked().is_some_and(|run| has_failure(&run.verdict, &self.failure.signature))
     }
 

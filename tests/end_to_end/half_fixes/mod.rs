@@ -66,8 +66,8 @@ impl Project {
 fn a_sync_just_after_the_response_is_no_fix() {
     let Some(project) = Project::new() else { return };
     project.build("-DSYNC=BUG");
-    let kept = project.keep("./server.toml", "--nemesis power:unsynced --rate 20");
-    assert!(kept.contains("[original]"), "{kept}");
+    let kept = project.keep("./server.toml", "--nemesis power:unsynced --rate 20 --clock-start 2039-01-01");
+    assert!(kept.contains("[original]") && !kept.contains("clock_start"), "{kept}");
     project.build("-DSYNC=HALF_FIX");
     project.run_variation(&kept, WITHOUT_GAPS).expect_code(1);
     project.expect_only_full_fix_to_pass("SYNC");
@@ -110,4 +110,14 @@ fn a_sync_every_second_is_no_fix_for_redis() {
     project.keep("redis", "--workload set --set appendfsync=no --nemesis power:unsynced --rate 20");
     project.run("test kept.toml --set appendfsync=everysec").expect_code(1);
     project.run("test kept.toml --set appendfsync=always").expect_code(0);
+}
+
+#[test]
+fn a_failure_that_needs_its_date_keeps_it() {
+    let Some(project) = Project::new() else { return };
+    project.build("-DSYNC=((int)time(0)<0?BUG:FULL_FIX)");
+    let options = "--nemesis power:unsynced --rate 20 --clock-start 2039-01-01";
+    project.run(&format!("test ./server.toml {SEARCH} {options}")).expect_code(1);
+    project.run("keep results/latest kept.toml --allow-commands --time-budget 1ms").expect_code(0);
+    project.run("test kept.toml").expect_code(1);
 }
