@@ -439,3 +439,16 @@ fn a_shard_does_not_fail_for_a_violation_that_other_shards_may_find() {
         "a violation counts, whatever else was recorded"
     );
 }
+
+#[test]
+fn defaults_do_not_silence_a_regression_test() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("kept.toml"), "regression = 'set: lost elements'").unwrap();
+    let parse = |systems: &str| {
+        let text = format!("[defaults]\nexpect = 'any'\nset.appendfsync = 'always'\n[[runs]]\nsystem = {systems}");
+        CampaignFile::parse(&text, folder.path().join("nightly.toml").to_str().unwrap(), 7)
+    };
+    let test = &parse("'kept.toml'").unwrap().combinations[0];
+    assert_eq!((test.expect, test.options.len()), (Expectation::Valid, 0));
+    assert!(parse("['kept.toml', 'redis']").unwrap_err().to_string().contains("their own block"));
+}

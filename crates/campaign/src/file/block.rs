@@ -61,13 +61,42 @@ impl Reader {
         kept.into_iter().map(combination).collect()
     }
 
-    /// Whether each system of a block is the file of a regression test.
-    pub(super) fn has_only_regression_tests(&self, block: &Entries<'_, '_>) -> bool {
-        let Some(Ok(systems)) = block.get(SYSTEM).map(|(_, value)| alternatives(SYSTEM, value)) else { return false };
-        systems.iter().flatten().all(|system| match &system.value {
+    /// Adds the defaults that apply to the systems of a block.
+    pub(super) fn with_defaults<'a, 'i>(
+        &self,
+        mut block: Entries<'a, 'i>,
+        defaults: &Entries<'a, 'i>,
+        at: usize,
+    ) -> Result<Entries<'a, 'i>, Problem> {
+        let systems = block.get(SYSTEM).map(|(_, value)| alternatives(SYSTEM, value)).transpose()?.unwrap_or_default();
+        let (tests, others): (Vec<_>, Vec<_>) =
+            systems.iter().flatten().partition(|system| self.names_regression_test(&system.value));
+        for (&name, &entry) in defaults {
+            if tests.is_empty() || self.is_default_for_tests(name) {
+                block.entry(name).or_insert(entry);
+            } else if !others.is_empty() && !block.contains_key(name) {
+                let text =
+                    format!("the default for {name} does not apply to regression tests: move them to their own block");
+                return Err(Problem::new(at, text));
+            }
+        }
+        Ok(block)
+    }
+
+    /// A default for a setting or for the expected verdict could hide the bug, and the file of a test has all other options.
+    fn is_default_for_tests(&self, name: &str) -> bool {
+        match name {
+            "binary" => true,
+            "expect" | "reason" => false,
+            _ => !self.options.contains(&name),
+        }
+    }
+
+    fn names_regression_test(&self, system: &OptionValue) -> bool {
+        match system {
             OptionValue::Text(path) => is_regression_test(&self.folder.join(path).to_string_lossy()),
             OptionValue::Flag(_) => false,
-        })
+        }
     }
 
     /// Every combination of the options in these entries. The system is the first option, if there is one.

@@ -92,13 +92,8 @@ fn read(source: &str, reader: &Reader, problems: &mut Vec<Problem>) -> CampaignF
         problems.push(Problem::new(0, "there is nothing to run: add a [[runs]] block with a system"));
     }
     for (at, block) in runs {
-        let mut entries = defaults.clone();
-        if reader.has_only_regression_tests(&block) {
-            // A default for a setting could hide the bug, and their files have all other options.
-            entries.retain(|name, _| *name == "binary" || !reader.options.contains(name));
-        }
-        entries.extend(block);
-        match reader.combinations(&entries, at) {
+        let entries = reader.with_defaults(block, &defaults, at);
+        match entries.and_then(|entries| reader.combinations(&entries, at)) {
             Ok(combinations) => file.combinations.extend(combinations),
             Err(problem) => problems.push(problem),
         }
