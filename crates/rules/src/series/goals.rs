@@ -10,7 +10,7 @@ use super::properties::MAX_PROPERTIES;
 use crate::goals::not_tested;
 
 /// See [`Required::AfterSeveralRuns`].
-const SEVERAL_RUNS: u64 = 4;
+pub(super) const SEVERAL_RUNS: u64 = 4;
 
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct GoalTotals(BTreeMap<GoalId, Total>);

@@ -6,6 +6,7 @@ mod known;
 mod occurrences;
 mod properties;
 mod record;
+mod unchecked_faults;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -23,6 +24,7 @@ pub use occurrences::Occurrences;
 pub use properties::PropertyCounts;
 use properties::{MAX_PROPERTIES, PropertyTable};
 pub use record::{RunRecord, RunStatus};
+use unchecked_faults::RunsByFault;
 
 /// The sum of many runs. It does not depend on their order, and does not grow with their number.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -47,6 +49,7 @@ pub struct SeriesSummary {
     unknown: Occurrences,
     properties: PropertyTable,
     goals: GoalTotals,
+    runs_by_fault: RunsByFault,
     known: KnownFindings,
 }
 
@@ -118,6 +121,7 @@ impl SeriesSummary {
         self.add_activity(run);
         self.properties.add(&run.properties);
         run.goals.iter().for_each(|goal| self.goals.add(run.seed, goal));
+        self.runs_by_fault.add(run);
         for problem in &run.trust_problems {
             self.trust_problems.entry(problem.kind).or_default().add(run.seed, &problem.detail);
         }
@@ -215,10 +219,16 @@ impl SeriesSummary {
             return Some(format!("assertions have {MAX_PROPERTIES} different messages: move values to their details"));
         }
         let missed = self.goals.missed().find(|goal| goal.is_required() && !self.is_set_aside(goal));
-        match missed {
-            Some(goal) => Some(self.explain_missed(goal)),
-            None => (self.operations.ok == 0).then(|| "no operation succeeded".into()),
+        if let Some(goal) = missed {
+            return Some(self.explain_missed(goal));
         }
+        if let Some(kind) = self.runs_by_fault.unchecked_kind() {
+            return Some(format!(
+                "known findings may hide others: in each run with {kind} faults, a failure prevented the final checks. \
+                 Make more runs, or choose other faults with --nemesis"
+            ));
+        }
+        (self.operations.ok == 0).then(|| "no operation succeeded".into())
     }
 
     /// A known finding can also name an assertion that is never met.

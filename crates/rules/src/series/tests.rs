@@ -68,6 +68,17 @@ fn a_known_failure_hides_neither_another_one_nor_a_missing_check() {
 }
 
 #[test]
+fn runs_without_a_fault_do_not_make_up_for_a_known_crash_that_always_follows_it() {
+    let complete = |is_met| vec![Goal::of_run(GoalId::CompleteRun, Required::InSearch, is_met)];
+    let crashed = with_faults(RunRecord { goals: complete(false), ..failing(1, &["crash: known"]) }, "power", 1, 1);
+    let verdict = |kind| {
+        let passed = with_faults(RunRecord { goals: complete(true), ..run(2, RunStatus::Valid) }, kind, 1, 1);
+        sum([&crashed; 9].into_iter().chain([&passed])).verdict()
+    };
+    assert_eq!((verdict("pause"), verdict("power")), (Verdict::Unknown, Verdict::Valid));
+}
+
+#[test]
 fn a_finding_has_what_its_runs_share_in_any_order() {
     let runs = [
         with_faults(with_faults(failing(1, &["lost"]), "power", 1, 1), "kill", 1, 1),
