@@ -13,6 +13,24 @@ const SEARCH: &str = "--simulate --kernel-behavior none --time-limit 2s --client
 const WITH_SAVED_HOLD: u64 = 1;
 const WITHOUT_GAPS: u64 = 2;
 
+/// A kept test with one write. Its nodes and its faults follow.
+const ONE_WRITE: &str = r#"regression = 'set: lost elements'
+    system = './server.toml'
+    seed = 1
+    reproduced = { failed = 8, runs = 8 }
+    checks = []
+    [plan]
+    environment = 'virtual-time'
+    workload = 'set'
+    clients = 1
+    rate = 10
+    time_limit_ms = 1500
+    operation_deadline_ms = 1000
+    script.clients = [{ node = 1, timeout_ms = 1000 }]
+    script.operations = ['{"at_us":100000,"client":0,"f":"add","key":"s0","value":1}']
+    script.final_reads = ['{"f":"read","key":"s0","node":1}']
+"#;
+
 struct Project(TempDir);
 
 impl Project {
@@ -120,4 +138,15 @@ fn a_failure_that_needs_its_date_keeps_it() {
     project.run(&format!("test ./server.toml {SEARCH} {options}")).expect_code(1);
     project.run("keep results/latest kept.toml --allow-commands --time-budget 1ms").expect_code(0);
     project.run("test kept.toml").expect_code(1);
+}
+
+#[test]
+fn a_test_does_not_pass_while_one_of_its_faults_waits_in_vain() {
+    let Some(project) = Project::new() else { return };
+    project.build("-DSYNC=FULL_FIX");
+    let power = "duration_ms = 10, fault = { power = { choice = 'one', nodes = [1] } }";
+    let when = "when = { event = 'log:compacting', hits_source = false }";
+    let faults = format!("nodes = 1\nschedule = [{{ at_ms = 500, {power} }}, {{ at_ms = 900, {power}, {when} }}]");
+    project.write("kept.toml", &format!("{ONE_WRITE}{faults}"));
+    project.run("test kept.toml --count 1").expect_printed(2, &["log:compacting"]);
 }

@@ -1,5 +1,7 @@
 //! A regression test must still reach the situation in which its failure was found.
 
+use std::collections::BTreeMap;
+
 use rashomon_core::Time;
 use rashomon_history::{ErrorCode, Operation, Outcome, shortened};
 use rashomon_plan::{CheckResult, FinishedRun, ScriptedOperation};
@@ -40,6 +42,29 @@ pub(crate) fn kept_check(run: &FinishedRun, properties: &[PropertyResult]) -> Op
 
 fn has_run_assertions(operation: &Operation) -> bool {
     matches!(operation.outcome, Outcome::Ok(_)) || operation.outcome.error_code() == Some(ErrorCode::FailedAssertion)
+}
+
+/// A fault that waits for a reworded log line never begins, and other faults of its kind don't make up for it.
+pub(super) fn awaited_events(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Goal> {
+    let plan = &run.plan;
+    // Before shrinking, a plan may wait for events that its failure does not need.
+    if plan.kept_failure.is_none() || plan.script.is_none() {
+        return Vec::new();
+    }
+    let mut events = BTreeMap::<String, bool>::new();
+    for (index, entry) in plan.schedule.entries.iter().enumerate() {
+        let Some(trigger) = &entry.when else { continue };
+        // Variations move holds on purpose.
+        if trigger.timeout_ms.is_none() && !trigger.is_cancelled && trigger.event.hold_options().is_none() {
+            let has_begun = faults.iter().any(|fault| fault.number as usize == index);
+            *events.entry(trigger.event.to_string()).or_default() |= has_begun;
+        }
+    }
+    let goal = |(event, has_happened)| {
+        Goal::of_run(GoalId::Observed(format!("the event {event}")), Required::Always, has_happened)
+            .if_missed("a fault waits for it; update the test")
+    };
+    events.into_iter().map(goal).collect()
 }
 
 /// A script may only have one write. If the server has become so slow that the fault comes first, nothing can be lost.
