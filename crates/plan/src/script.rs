@@ -20,6 +20,9 @@ pub struct Script {
     /// Whether each write has enough time before the next fault. If one is not handled even then, a regression test shows nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_long_gaps: bool,
+    /// Whether each crash directly follows the response to the operation before it, from whichever node that comes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_no_gaps: bool,
 }
 
 /// A client of a script.
@@ -79,6 +82,7 @@ mod tests {
             ],
             sends_all: false,
             has_long_gaps: false,
+            has_no_gaps: false,
         };
         let text = serde_json::to_string(&script).unwrap();
         for part in [

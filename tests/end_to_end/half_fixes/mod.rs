@@ -150,3 +150,16 @@ fn a_test_does_not_pass_while_one_of_its_faults_waits_in_vain() {
     project.write("kept.toml", &format!("{ONE_WRITE}{faults}"));
     project.run("test kept.toml --count 1").expect_printed(2, &["log:compacting"]);
 }
+
+#[test]
+fn without_gaps_a_backend_crashes_at_the_response_of_another_node() {
+    let Some(project) = Project::new() else { return };
+    project.build("-DSYNC=FULL_FIX");
+    let faults = "schedule = [{ at_ms = 900, duration_ms = 10, fault = { kill = { choice = 'one', nodes = [2] } } }]";
+    // Only a failed run keeps its files, so it reads from the node that lacks the element.
+    let test = ONE_WRITE.replace(r#""node":1"#, r#""node":2"#);
+    project.write("kept.toml", &format!("{test}nodes = 2\n{faults}"));
+    project.run(&format!("test kept.toml --count 1 --seed {}", 1 + WITHOUT_GAPS)).expect_code(1);
+    let history = fs::read_to_string(project.0.path().join("results/latest/history.jsonl")).unwrap();
+    assert!(history.contains("n1 had just responded"), "{history}");
+}

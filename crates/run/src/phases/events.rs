@@ -50,6 +50,10 @@ impl Run<'_> {
             Event::LargeSync => self.watch_for_breakpoint(Breakpoint::BeforeLargeSync, nodes),
             Event::AfterSync => self.watch_for_breakpoint(Breakpoint::AfterSync, nodes),
             Event::AfterBurst => self.watch_for_breakpoint(Breakpoint::AfterBurst, nodes),
+            // The target may be a database behind the node that responds.
+            Event::AfterResponse if self.plan.script.as_ref().is_some_and(|script| script.has_no_gaps) => {
+                self.watch_for_breakpoint(Breakpoint::AfterResponse, servers)
+            }
             Event::AfterResponse => self.watch_for_breakpoint(Breakpoint::AfterResponse, nodes),
             Event::Sync if self.plan.environment == Environment::VirtualTime => {
                 self.watch_for_breakpoint(Breakpoint::BeforeSync, nodes)

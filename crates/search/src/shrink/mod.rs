@@ -261,6 +261,7 @@ mod tests {
             final_reads: readers.iter().map(|&node| FinalRead { node, call: Call::Read { key: "a".into() } }).collect(),
             sends_all: false,
             has_long_gaps: false,
+            has_no_gaps: false,
         };
         Plan { clients: client_nodes.len() as u16, script: Some(script), ..options.plan(1).unwrap() }
     }

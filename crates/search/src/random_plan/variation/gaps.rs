@@ -81,6 +81,9 @@ pub(super) fn closed(plan: &Plan) -> Plan {
         plan = moved(&plan, |ms| if ms > at_ms { ms.saturating_add(MAX_RESPONSE_MS) } else { ms });
         plan.schedule.entries[index] = crash;
     }
+    if let Some(script) = &mut plan.script {
+        script.has_no_gaps = true;
+    }
     plan
 }
 
