@@ -138,7 +138,7 @@ pub(crate) struct Ending {
 
 impl Summary {
     /// The version of the format. It increases if a field is removed or changes its meaning. New fields don't change it.
-    pub const SCHEMA_VERSION: u32 = 1;
+    pub const SCHEMA_VERSION: u32 = 2;
 
     /// Sums up the finished runs. `history` contains the failures of this campaign, too. `stopped` is the reason if runs are missing.
     #[must_use]
