@@ -116,7 +116,7 @@ fn a_plan_of_another_version_is_read_and_says_so() {
 fn each_random_plan_can_be_saved_as_a_regression_test() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("test.toml");
-    let failure = Failure { signature: Signature::new("crash: \"x\""), description: "one\nline".into() };
+    let failure = Failure::new(Signature::new("crash: \"x\""), "one\nline".into());
     for system in ["raft", "shards", "lock", "etcd", "redis-sentinel", "examples/python/kv.toml"] {
         let options = TestOptions::new(rashomon::find_system(system).unwrap()).simulated();
         for seed in 0..30 {
@@ -143,7 +143,7 @@ fn a_plan_of_a_built_in_system_can_not_make_a_test_name_a_file() {
     saved["named"] = "../evil.toml".into();
     let system = rashomon_run::Systems::restore(&rashomon::BuiltInSystems, &saved).unwrap();
     let plan = TestOptions::new(system).plan(1).unwrap();
-    let failure = Failure { signature: Signature::new("crash"), description: String::new() };
+    let failure = Failure::new(Signature::new("crash"), String::new());
     let kept = KeptFailure { failure: &failure, plan: &plan, original: &plan, reproduced: Rate::default() };
     assert!(kept.to_toml(Path::new(".")).unwrap().contains("system = \"redis\""));
 }

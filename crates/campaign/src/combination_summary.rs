@@ -244,7 +244,7 @@ fn further_crash<'a>(run: &'a CampaignRun, combination: &Combination, known: &Kn
     if combination.expect == Expectation::Valid || combination.has_option("bug") {
         return None;
     }
-    run.failures.iter().find(|failure| failure.signature.is_crash() && known.link_in(&failure.signature, run).is_none())
+    run.failures.iter().find(|failure| failure.signature.is_crash() && known.link_in(failure, run).is_none())
 }
 
 /// A crash, or a cluster that never comes back, does not pass as the violation that is expected, unless a bug was planted.

@@ -114,6 +114,7 @@ impl FailureHistory {
         loaded: &LoadedFiles,
         failure: Failure,
     ) {
+        let mut fault_sets = FaultSets::before(&failure, run);
         let occurrence = Occurrence { started_at: started_at.into(), version: loaded.label(&run.version) };
         let position = self.failures.iter().position(|past| past.is(&combination.id, &failure.signature));
         let position = position.unwrap_or(self.failures.len());
@@ -135,7 +136,6 @@ impl FailureHistory {
         // Further runs load further files, and the fix may be in one of those.
         let is_replaced =
             |failed: &mut FailedVersion| failed.version == run.version && failed.loaded.is_part_of(loaded);
-        let mut fault_sets = FaultSets::of_run(run);
         for replaced in past.versions.extract_if(.., is_replaced) {
             fault_sets.merge(replaced.fault_sets);
         }

@@ -110,7 +110,7 @@ fn a_crash_does_not_pass_as_an_expected_violation() {
 
 #[test]
 fn the_expected_violation_does_not_hide_a_crash() {
-    let failure = |text: &str| rashomon_report::Failure { signature: text.to_owned().into(), description: text.into() };
+    let failure = |text: &str| rashomon_report::Failure::new(text.to_owned().into(), text.into());
     let mut plan = plan(Expectation::Invalid);
     let mut records = Records::default();
     for seed in 7..10 {
@@ -181,7 +181,7 @@ fn only_a_block_that_names_a_regression_test_silences_it() {
 
 #[test]
 fn a_known_crash_does_not_hide_the_expected_violation() {
-    let failure = |text: &str| rashomon_report::Failure { signature: text.to_owned().into(), description: text.into() };
+    let failure = |text: &str| rashomon_report::Failure::new(text.to_owned().into(), text.into());
     let mut plan = plan(Expectation::Invalid);
     plan.known.0.push(KnownFinding { signature: "crash: SIGSEGV".into(), link: "7".into(), ..KnownFinding::default() });
     let mut records = Records::default();

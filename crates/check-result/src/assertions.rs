@@ -46,6 +46,7 @@ impl CheckResult {
         let mut result = Self::of_findings(NAME, METHOD, "failed assertion", findings)?;
         for (anomaly, operation) in result.anomalies.iter_mut().zip(witnesses) {
             anomaly.operations = vec![operation.into()];
+            anomaly.at_ns = operation.completed;
         }
         Some(result.with_signatures(signatures))
     }

@@ -17,12 +17,12 @@ mod violation;
 use rashomon_checker::verify::Verification;
 use rashomon_checker::{Damage, WitnessOperation};
 use rashomon_command::quote;
-use rashomon_core::Time;
+use rashomon_core::{NodeId, Time};
 use rashomon_history::Operation;
 use rashomon_verdict::describe::sentence;
 use rashomon_verdict::{
-    Anomaly, CheckerReport, Failure, FaultContext, LostWrites, Missing, MissingStatus, OperationRecord, OutcomeKind,
-    Signature, Verdict,
+    Anomaly, CheckerReport, Failure, FaultContext, LostWrites, Missing, MissingStatus, OperationRecord, Signature,
+    Verdict,
 };
 use rashomon_workloads::{Checked as ModelCheck, Model, ModelReport, RequestedConsistency};
 
@@ -108,11 +108,12 @@ impl CheckResult {
             Check::StoredData => ". It was found in the data folders of the nodes, which are kept".into(),
         };
         let reason = format!("This breaks the rule {kind}{when}.");
+        let time = (!matches!(violation.check, Check::StoredData)).then_some(at);
         let signature = signatures::of_violation(violation);
         Self {
             hidden_losses: HiddenLosses::default(),
             lacks_data: false,
-            failures: vec![Failure { signature, description: summary.clone() }],
+            failures: vec![Failure::new(signature, summary.clone()).at(time)],
             summary: summary.clone(),
             checker: from_outside(violation.check, Verdict::Invalid, reason.clone()),
             anomalies: vec![Anomaly {
@@ -155,7 +156,7 @@ impl CheckResult {
         let anomaly =
             |(summary, explanation)| Anomaly { kind: kind.into(), summary, explanation, ..Anomaly::default() };
         let signature = Signature::new(if name == kind { name.into() } else { format!("{name}: {kind}") });
-        let failures = vec![Failure { signature, description: summary.clone() }];
+        let failures = vec![Failure::new(signature, summary.clone())];
         Some(Self {
             summary,
             checker,
@@ -174,10 +175,30 @@ impl CheckResult {
         Some(result.with_signatures([Signature::new(format!("invariant {name}"))]))
     }
 
+    /// Sets the time of each anomaly. Call it before [`with_signatures`](Self::with_signatures), which copies the times.
+    #[must_use]
+    pub fn with_times(mut self, times: impl IntoIterator<Item = Option<Time>>) -> Self {
+        for (anomaly, time) in self.anomalies.iter_mut().zip(times) {
+            anomaly.at_ns = time;
+        }
+        self
+    }
+
+    /// Sets the node of each anomaly.
+    #[must_use]
+    pub fn with_nodes(mut self, nodes: impl IntoIterator<Item = NodeId>) -> Self {
+        for (anomaly, node) in self.anomalies.iter_mut().zip(nodes) {
+            anomaly.node = Some(node.to_string());
+        }
+        self
+    }
+
     /// Replaces the signatures. They belong to the anomalies in the same order.
     #[must_use]
     pub fn with_signatures(mut self, signatures: impl IntoIterator<Item = Signature>) -> Self {
-        let failure = |(anomaly, signature): (&Anomaly, _)| Failure { signature, description: anomaly.summary.clone() };
+        let failure = |(anomaly, signature): (&Anomaly, _)| {
+            Failure::new(signature, anomaly.summary.clone()).at(anomaly.occurred_by())
+        };
         self.failures = Failure::distinct(self.anomalies.iter().zip(signatures).map(failure));
         self
     }
@@ -228,13 +249,9 @@ impl CheckResult {
         }
     }
 
-    /// The time by which the first violation had occurred: the last completion among its operations.
+    /// The time by which the first violation had occurred.
     pub fn violated_by(&self) -> Option<Time> {
-        let shown_by = |anomaly: &Anomaly| {
-            let with_response = anomaly.operations.iter().filter(|operation| operation.outcome != OutcomeKind::Info);
-            with_response.filter_map(|operation| operation.completed_ns).max()
-        };
-        self.anomalies.iter().filter_map(shown_by).min()
+        self.anomalies.iter().filter_map(Anomaly::occurred_by).min()
     }
 }
 

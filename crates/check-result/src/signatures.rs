@@ -1,6 +1,7 @@
 //! The signatures of violations. Which proof a check finds for a bug depends on chance, so a signature names the harm if it is known.
 
 use rashomon_checker::{ChangeStatus, Damage, Kind, Witness};
+use rashomon_core::Time;
 use rashomon_crash::normalize;
 use rashomon_verdict::{Anomaly, CheckerReport, Failure, KnownKind, Signature};
 use rashomon_workloads::{Checked, Model, ModelReport};
@@ -27,9 +28,9 @@ pub(super) fn history_failures(check: &Checked, result: &CheckResult) -> Vec<Fai
     if let ModelReport::Linearizability(report) | ModelReport::Sequential(report) = &check.result
         && let Some(witness) = report.verdict.witness()
     {
-        return witness_failures(check.model, &property, witness);
+        return witness_failures(check.model, &property, witness, result.violated_by());
     }
-    let of_anomaly = |anomaly: &Anomaly| failure(&property, &anomaly.kind, &anomaly.summary);
+    let of_anomaly = |anomaly: &Anomaly| failure(&property, &anomaly.kind, &anomaly.summary).at(anomaly.occurred_by());
     let is_own_failure = |anomaly: &&Anomaly| !partial_transaction::explains(&result.anomalies[0], anomaly);
     Failure::distinct(result.anomalies.iter().filter(is_own_failure).map(of_anomaly))
 }
@@ -51,7 +52,7 @@ pub(super) fn of_anomalies(
 }
 
 /// The witness is about one key, and the damage about all keys. So they may show different bugs.
-fn witness_failures(model: Model, property: &str, witness: &Witness) -> Vec<Failure> {
+fn witness_failures(model: Model, property: &str, witness: &Witness, proven_at: Option<Time>) -> Vec<Failure> {
     let kind = match witness.kind {
         // A compare-and-set has observed the old value, instead of a read.
         Kind::OrderViolation if model == Model::Register => Kind::StaleRead,
@@ -68,6 +69,7 @@ fn witness_failures(model: Model, property: &str, witness: &Witness) -> Vec<Fail
         Kind::LostWrite if model == Model::Counter => failure(model.name(), LOST_INCREMENTS, &witness.summary),
         _ => failure(property, &kind.to_string(), &witness.summary),
     };
+    let proof = proof.at(proven_at);
     let Some(damage) = &witness.damage else { return vec![proof] };
     let description = damage.to_string();
     let harm = match damage {
@@ -93,11 +95,11 @@ fn witness_failures(model: Model, property: &str, witness: &Witness) -> Vec<Fail
         Kind::StaleRead => model == Model::Counter,
         _ => false,
     };
-    if is_explained_by_harm { vec![harm] } else { Failure::distinct([harm, proof]) }
+    if is_explained_by_harm { vec![harm.at(proven_at)] } else { Failure::distinct([harm, proof]) }
 }
 
 fn failure(property: &str, kind: &str, description: &str) -> Failure {
-    Failure { signature: Signature::new(format!("{property}: {kind}")), description: description.into() }
+    Failure::new(Signature::new(format!("{property}: {kind}")), description.into())
 }
 
 /// The consistency level as a noun, or else the name of the check.
@@ -112,7 +114,6 @@ fn property_name(checker: &CheckerReport) -> String {
 #[cfg(test)]
 mod tests {
     use rashomon_checker::Options;
-    use rashomon_core::Time;
     use rashomon_history::{Call, Operation, Outcome, ProcessId, Returned, Value};
     use rashomon_workloads::Parameters;
 

@@ -37,7 +37,7 @@ impl RunVerdict {
         let summary = self.summary();
         let failures = self.failures();
         let reason = self.reason(plan, &statistics);
-        let Self { verdict, checks, idle_checks, goals, trust_problems, properties, may_have_earlier_data } = self;
+        let Self { verdict, checks, idle_checks, goals, trust_problems, properties, may_have_earlier_data, .. } = self;
         let (checkers, anomalies): (Vec<_>, Vec<_>) =
             checks.into_iter().map(|check| (check.checker, check.anomalies)).unzip();
         let anomalies = anomalies.concat();

@@ -1,12 +1,14 @@
 //! From the record of a run to its verdict. Real runs, simulated runs, searches and shrinking all use [`RunVerdict::of`].
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rashomon_checker::Options;
 use rashomon_checker::catalog::Model;
+use rashomon_core::Time;
 use rashomon_history::Operation;
 use rashomon_plan::{CheckResult, Environment, FinishedRun, Plan};
-use rashomon_verdict::statistics::fault_intervals;
+use rashomon_verdict::statistics::{FaultInterval, fault_intervals};
 use rashomon_verdict::{
     CheckerReport, Failure, Goal, GoalId, KnownKind, PropertyResult, Required, Signature, TrustProblem, Verdict,
 };
@@ -32,6 +34,17 @@ pub struct RunVerdict {
     pub(crate) properties: Vec<PropertyResult>,
     /// See [`rashomon_verdict::VerdictFile::may_have_earlier_data`].
     pub(crate) may_have_earlier_data: bool,
+    /// For each fault kind, the start of the first fault that took effect.
+    first_faults: BTreeMap<String, Time>,
+}
+
+fn first_faults(faults: &[FaultInterval]) -> BTreeMap<String, Time> {
+    let mut starts = BTreeMap::new();
+    for fault in faults.iter().filter(|fault| fault.confirmed.is_some()) {
+        let start = starts.entry(fault.kind.clone()).or_insert(fault.started_at);
+        *start = fault.started_at.min(*start);
+    }
+    starts
 }
 
 /// A simulated run stops at a violation inside of a server, so its history is incomplete.
@@ -156,7 +169,16 @@ impl RunVerdict {
         let can_pass = trust_problems.is_empty() && !goals.iter().any(Goal::prevents_pass);
         let best = if can_pass { Verdict::Valid } else { Verdict::Unknown };
         let verdict = checks.iter().fold(best, |verdict, check| verdict.worse(check.checker.verdict));
-        Ok(Self { verdict, checks, idle_checks, goals, trust_problems, properties, may_have_earlier_data })
+        Ok(Self {
+            verdict,
+            checks,
+            idle_checks,
+            goals,
+            trust_problems,
+            properties,
+            may_have_earlier_data,
+            first_faults: first_faults(&faults),
+        })
     }
 
     /// Every violated property once, the main one first. It is empty exactly if the run is not invalid.
@@ -168,10 +190,16 @@ impl RunVerdict {
             // A check may know that there is a violation, but have no time left to find an example.
             if check.failures.is_empty() {
                 let signature = Signature::new(format!("{}: violation", check.checker.name));
-                failures.push(Failure { signature, description: check.summary.clone() });
+                failures.push(Failure::new(signature, check.summary.clone()));
             }
         }
-        Failure::distinct(failures)
+        let mut failures = Failure::distinct(failures);
+        for failure in &mut failures {
+            let failed_at = failure.at_ns.unwrap_or(Time::MAX);
+            let later = self.first_faults.iter().filter(|(_, started_at)| **started_at > failed_at);
+            failure.later_faults = later.map(|(kind, _)| kind.clone()).collect();
+        }
+        failures
     }
 
     /// Whether every check has a result, and none found a violation.

@@ -36,12 +36,11 @@ impl KeptFiles {
             self.unknown += 1;
             return self.unknown <= EXAMPLES;
         }
-        let effective = verdict.statistics.faults.iter().filter(|(_, counts)| counts.confirmed > 0);
-        let faults = effective.map(|(kind, _)| kind.clone()).collect();
         let mut is_kept = false;
         for failure in &verdict.failures {
             let rank = Rank::new(&failure.signature, &verdict.failures, verdict.statistics.operations.total, seed);
             let first = Examples { runs: 0, first_seed: seed, smallest: rank };
+            let faults = failure.earlier_faults(&verdict.statistics.faults);
             let is_known = known.link(&failure.signature, &faults).is_some();
             let examples = self.by_finding.entry((failure.signature.clone(), is_known)).or_insert(first);
             is_kept |= examples.runs < EXAMPLES || seed < examples.first_seed || rank < examples.smallest;

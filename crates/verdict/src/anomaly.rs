@@ -4,7 +4,7 @@ use rashomon_core::Time;
 use serde::{Deserialize, Serialize};
 
 use crate::known_kind::can_follow_from_loss;
-use crate::{KnownKind, OperationRecord, Verdict, VerdictFile};
+use crate::{KnownKind, OperationRecord, OutcomeKind, Verdict, VerdictFile};
 
 /// One violation in a history.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
@@ -22,6 +22,12 @@ pub struct Anomaly {
     /// How many acknowledged writes the check found lost in the whole history. Only the first anomaly of a check has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_writes: Option<LostWrites>,
+    /// When it was observed, if no operations prove it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at_ns: Option<Time>,
+    /// The node that has crashed or logged the error.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
     /// The affected object, if there is exactly one.
     pub key: Option<String>,
     /// An explanation that needs no knowledge of the checker.
@@ -37,6 +43,13 @@ pub struct Anomaly {
 }
 
 impl Anomaly {
+    /// The time by which it had occurred: when it was observed, or the last response to its operations.
+    #[must_use]
+    pub fn occurred_by(&self) -> Option<Time> {
+        let with_response = self.operations.iter().filter(|operation| operation.outcome != OutcomeKind::Info);
+        self.at_ns.or_else(|| with_response.filter_map(|operation| operation.completed_ns).max())
+    }
+
     /// The meaning of [`Anomaly::kind`], if remarks or campaigns depend on it.
     #[must_use]
     pub fn known_kind(&self) -> Option<KnownKind> {

@@ -1,9 +1,12 @@
 //! What went wrong in a run, in a form that can be compared between runs.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use rashomon_core::Time;
 use serde::{Deserialize, Serialize};
 
+use crate::statistics::FaultCounts;
 use crate::{KnownKind, printable};
 
 /// One violated property of a run.
@@ -13,16 +16,42 @@ pub struct Failure {
     pub signature: Signature,
     /// One sentence about this occurrence.
     pub description: String,
+    /// The time by which it had occurred, if the check knows that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at_ns: Option<Time>,
+    /// The fault kinds that only took effect after that time, and so can't be its cause.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub later_faults: BTreeSet<String>,
 }
 
 impl Failure {
-    /// Keeps the first failure with each signature.
+    /// A failure at an unknown time.
+    #[must_use]
+    pub fn new(signature: Signature, description: String) -> Self {
+        Self { signature, description, at_ns: None, later_faults: BTreeSet::new() }
+    }
+
+    /// Sets [`Failure::at_ns`].
+    #[must_use]
+    pub fn at(self, at_ns: Option<Time>) -> Self {
+        Self { at_ns, ..self }
+    }
+
+    /// The fault kinds that may have caused it. `faults` are those of its run.
+    #[must_use]
+    pub fn earlier_faults(&self, faults: &BTreeMap<String, FaultCounts>) -> BTreeSet<String> {
+        let effective = faults.iter().filter(|(_, counts)| counts.confirmed > 0).map(|(kind, _)| kind);
+        effective.filter(|kind| !self.later_faults.contains(*kind)).cloned().collect()
+    }
+
+    /// Keeps the first failure with each signature, with the earliest time of that signature.
     #[must_use]
     pub fn distinct(failures: impl IntoIterator<Item = Self>) -> Vec<Self> {
         let mut distinct: Vec<Self> = Vec::new();
         for failure in failures {
-            if distinct.iter().all(|earlier| earlier.signature != failure.signature) {
-                distinct.push(failure);
+            match distinct.iter_mut().find(|first| first.signature == failure.signature) {
+                Some(first) => first.at_ns = first.at_ns.into_iter().chain(failure.at_ns).min(),
+                None => distinct.push(failure),
             }
         }
         distinct

@@ -120,10 +120,10 @@ pub fn stale_read() -> (VerdictFile, History) {
         verdict: Verdict::Invalid,
         summary: "1 of 1 reads returned an old value".into(),
         reason: explanation.into(),
-        failures: vec![crate::Failure {
-            signature: crate::Signature::new("linearizability: stale read"),
-            description: "a client read 1".into(),
-        }],
+        failures: vec![crate::Failure::new(
+            crate::Signature::new("linearizability: stale read"),
+            "a client read 1".into(),
+        )],
         remarks: Vec::new(),
         started_at: Some("2026-11-21T10:00:00Z".into()),
         command: "rashomon test raft --workload register --seed 7".into(),

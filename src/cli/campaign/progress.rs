@@ -76,7 +76,7 @@ impl ProgressLine {
         let combination = plan.combinations.iter().find(|combination| combination.id == run.combination);
         let known = plan.known.for_test(combination.and_then(|combination| combination.regression_test()));
         for failure in &run.failures {
-            if known.link_in(&failure.signature, run).is_none() && self.signatures.insert(failure.signature.clone()) {
+            if known.link_in(failure, run).is_none() && self.signatures.insert(failure.signature.clone()) {
                 self.bar.suspend(|| errln!("seed {} found {}", run.seed, failure.signature));
                 self.bar.set_message(format!(", {}", counted(self.signatures.len(), "finding")));
             }

@@ -91,6 +91,7 @@ fn of_stall(plan: &Plan, stall: &Stall) -> Option<CheckResult> {
     let result = CheckResult::of_findings(CHECK_NAME, "requests between faults", KnownKind::STALL, findings)?;
     let state = if stall.symptom == Symptom::NoResponse { "stalled" } else { "failing" };
     let cause = if stall.follows_disk_error { " after a disk error" } else { "" };
+    let result = result.with_times([Some(*until)]);
     Some(result.with_signatures([Signature::new(format!("{CHECK_NAME}: {state} {}{cause}", requests(stall)))]))
 }
 

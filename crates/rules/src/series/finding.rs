@@ -16,7 +16,7 @@ pub struct Finding {
     pub description: String,
     /// The number of runs with this failure.
     pub runs: u64,
-    /// The kinds of faults that took effect in all of them.
+    /// The kinds of faults that took effect before the failure in all of them.
     pub common_faults: BTreeSet<String>,
     /// The smallest combinations of fault kinds with which it occurred.
     #[serde(default)]
@@ -34,10 +34,10 @@ pub struct Finding {
 pub struct FaultSets(pub BTreeSet<BTreeSet<String>>);
 
 impl FaultSets {
-    /// One set, with the kinds that took effect.
+    /// One set, with the kinds that took effect before the failure.
     #[must_use]
-    pub fn of_run(run: &RunRecord) -> Self {
-        Self([run.effective_faults().cloned().collect()].into())
+    pub fn before(failure: &Failure, run: &RunRecord) -> Self {
+        Self([failure.earlier_faults(&run.faults)].into())
     }
 
     /// The result does not depend on the order of the runs.
@@ -70,13 +70,13 @@ impl Rank {
 
 impl Finding {
     pub(crate) fn of_run(failure: Failure, run: &RunRecord, known: &KnownFindings) -> Self {
-        let known = known.link_in(&failure.signature, run).map(Into::into);
+        let known = known.link_in(&failure, run).map(Into::into);
         Self {
+            common_faults: failure.earlier_faults(&run.faults),
+            fault_sets: FaultSets::before(&failure, run),
             signature: failure.signature,
             description: failure.description,
             runs: 1,
-            common_faults: run.effective_faults().cloned().collect(),
-            fault_sets: FaultSets::of_run(run),
             common_settings: run.settings.clone(),
             smallest: run.clone(),
             known,

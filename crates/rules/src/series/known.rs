@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use rashomon_verdict::Signature;
+use rashomon_verdict::{Failure, Signature};
 use serde::{Deserialize, Serialize};
 use wildmatch::WildMatchPattern;
 
@@ -21,7 +21,7 @@ pub struct KnownFindings(pub Vec<KnownFinding>);
 pub struct KnownFinding {
     /// The whole signature. `*` stands for any text.
     pub signature: String,
-    /// The fault kinds that the bug needs. In a run that lacks one of them, the same signature is a new finding.
+    /// The fault kinds that the bug needs. If one of them did not precede a failure, that is a new finding.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub faults: BTreeSet<String>,
     /// The end of the path of a regression test. The block then applies only to that test, and otherwise to no test.
@@ -50,7 +50,7 @@ impl KnownFindings {
         Self(self.0.iter().filter(applies).cloned().collect())
     }
 
-    /// The link of the first block that matches a failure in a run in which these fault kinds took effect.
+    /// The link of the first block that matches a failure before which these fault kinds took effect.
     #[must_use]
     pub fn link(&self, signature: &Signature, faults: &BTreeSet<String>) -> Option<&str> {
         let known = self.0.iter().find(|known| known.faults.is_subset(faults) && known.matches(signature))?;
@@ -59,13 +59,13 @@ impl KnownFindings {
 
     /// The same for a failure of this run.
     #[must_use]
-    pub fn link_in(&self, signature: &Signature, run: &RunRecord) -> Option<&str> {
-        self.link(signature, &run.effective_faults().cloned().collect())
+    pub fn link_in(&self, failure: &Failure, run: &RunRecord) -> Option<&str> {
+        self.link(&failure.signature, &failure.earlier_faults(&run.faults))
     }
 
     /// Whether the run has a failure that is not known.
     #[must_use]
     pub fn fails(&self, run: &RunRecord) -> bool {
-        run.violations().iter().any(|failure| self.link_in(&failure.signature, run).is_none())
+        run.violations().iter().any(|failure| self.link_in(failure, run).is_none())
     }
 }

@@ -133,7 +133,7 @@ impl RunRecord {
         match self.outcome {
             RunStatus::Invalid if self.failures.is_empty() => {
                 let signature = rashomon_verdict::Signature::new(self.kind.as_deref().unwrap_or("violation"));
-                vec![Failure { signature, description: self.summary.clone() }]
+                vec![Failure::new(signature, self.summary.clone())]
             }
             RunStatus::Invalid => self.failures.clone(),
             RunStatus::Valid | RunStatus::Unknown | RunStatus::Error => Vec::new(),

@@ -8,7 +8,7 @@ fn run(seed: u64, outcome: RunStatus) -> RunRecord {
 }
 
 fn failing(seed: u64, signatures: &[&str]) -> RunRecord {
-    let failure = |text: &&str| Failure { signature: Signature::new(*text), description: format!("seed {seed}") };
+    let failure = |text: &&str| Failure::new(Signature::new(*text), format!("seed {seed}"));
     RunRecord { failures: signatures.iter().map(failure).collect(), ..run(seed, RunStatus::Invalid) }
 }
 

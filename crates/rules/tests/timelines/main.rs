@@ -1,18 +1,31 @@
 //! The verdicts of short [timelines](timeline). `UPDATE_EXPECT=1 make test-unit` renews the snapshots.
 
+mod known;
 mod monitor;
 mod rejected_calls;
 mod timeline;
 
 use expect_test::{Expect, expect};
 use jiff::Timestamp;
+use rashomon_core::{NodeId, Time};
 use rashomon_plan::{CheckResult, FinishedRun, StallExcuse};
 use rashomon_rules::{RunRecord, RunVerdict, SeriesSummary};
-use rashomon_verdict::{KnownKind, Verdict, VerdictFile};
+use rashomon_verdict::{KnownKind, Signature, Verdict, VerdictFile};
 use timeline::record;
 
 fn verdict(run: &FinishedRun) -> VerdictFile {
     RunVerdict::of(run).unwrap().explain(run, Timestamp::UNIX_EPOCH)
+}
+
+fn seconds(seconds: u64) -> Time {
+    Time(seconds * 1_000_000_000)
+}
+
+fn add_crash(run: &mut FinishedRun, node: u16, at: u64) {
+    let findings = vec![("a server crashed".into(), String::new())];
+    let crash = CheckResult::of_findings("crash", "", KnownKind::CRASH, findings).unwrap();
+    let crash = crash.with_times([Some(seconds(at))]).with_nodes([NodeId(node)]);
+    run.observed.server_checks.push(crash.with_signatures([Signature::new("crash")]));
 }
 
 #[track_caller]

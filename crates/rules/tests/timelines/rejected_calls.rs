@@ -1,16 +1,12 @@
 //! Failures after a system call that only our environment rejects.
 
-use rashomon_core::{NodeId, RejectedCall, Time};
+use rashomon_core::{NodeId, RejectedCall};
 use rashomon_plan::{CheckResult, FinishedRun};
 use rashomon_verdict::{KnownKind, Untrusted, Verdict};
 
-use super::{record, verdict};
+use super::{record, seconds, verdict};
 
 const STALL: &str = "1-10 n1 add ok; 10-20 n1 add timeout; 1-20 n1 read ok; 19-20 n1 fault kill; 21-25 n1 add ok";
-
-fn seconds(seconds: u64) -> Time {
-    Time(seconds * 1_000_000_000)
-}
 
 /// The clients start after one second. The first process lives until the kill.
 fn with_rejection(timeline: &str, first_at: u64, repeated_at: Option<u64>) -> FinishedRun {

@@ -139,6 +139,7 @@ impl Tally {
     fn check(&self, in_history: impl Fn(Instant) -> Time) -> Option<CheckResult> {
         let findings = self.failures.iter().map(|failure| failure.describe(in_history(failure.time))).collect();
         if let Some(result) = CheckResult::of_findings(CHECK_NAME, METHOD, "failed assertion", findings) {
+            let result = result.with_times(self.failures.iter().map(|failure| Some(in_history(failure.time))));
             return Some(result.with_signatures(self.failures.iter().map(|failure| failure.property.signature())));
         }
         let checked = self

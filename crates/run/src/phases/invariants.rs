@@ -44,6 +44,7 @@ struct Violations {
     descriptions: Vec<String>,
     /// As in "after the final reads".
     when: String,
+    at: Time,
     /// If the invariant became true after its time limit: the seconds since the final reads.
     late_s: Option<u64>,
 }
@@ -201,15 +202,16 @@ impl Progress {
                 return false;
             }
         };
-        let when = if is_final { "after the final reads".into() } else { format!("at {}", recorder.now()) };
-        self.violated = (!descriptions.is_empty()).then_some(Violations { descriptions, when, late_s: None });
+        let at = recorder.now();
+        let when = if is_final { "after the final reads".into() } else { format!("at {at}") };
+        self.violated = (!descriptions.is_empty()).then_some(Violations { descriptions, when, at, late_s: None });
         self.violated.is_none()
     }
 }
 
 impl Violations {
     fn result(&self, Invariant { name, method, .. }: &Invariant) -> Option<CheckResult> {
-        let Self { descriptions, when, late_s } = self;
+        let Self { descriptions, when, at, late_s } = self;
         let advice = late_s.map(|seconds| format!("; it was only late, and within_s = {seconds} would be enough"));
         let finding = |(index, violation): (usize, &String)| {
             let violation = shortened(violation, MAX_VIOLATION_CHARS);
@@ -219,8 +221,9 @@ impl Violations {
         };
         let findings = descriptions.iter().enumerate().take(MAX_LISTED_VIOLATIONS).map(finding).collect();
         let mut result = CheckResult::of_violated_invariant(name, method, findings)?;
-        if late_s.is_some() {
-            for failure in &mut result.failures {
+        for failure in &mut result.failures {
+            failure.at_ns = Some(*at);
+            if late_s.is_some() {
                 failure.signature = Signature::new(format!("{}{LATE_SUFFIX}", failure.signature));
             }
         }

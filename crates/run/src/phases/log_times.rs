@@ -136,6 +136,12 @@ impl Logs {
         log.and_then(|log| log.sizes.last()).map_or(0, |(_, size)| *size)
     }
 
+    /// The time by which the node had written the byte at this offset of its log.
+    pub(super) fn written_by(&self, node: NodeId, offset: u64) -> Option<Time> {
+        let log = self.all.iter().find(|log| log.node == node.to_string())?;
+        log.sizes.iter().find(|(_, size)| *size > offset).map(|(time, _)| *time)
+    }
+
     /// The lines that the nodes of a violation wrote close to its operations and its faults, in order of time.
     pub(super) fn around(&self, anomaly: &Anomaly) -> Vec<LogLine> {
         let operations = &anomaly.operations;

@@ -242,7 +242,7 @@ pub(crate) async fn observe(
     }
     let log_check = server_checks::check_logs(plan, folder, &logs, &cluster, &exits);
     let server_checks = [
-        server_checks::check_crashes(plan, &exits, is_interrupted),
+        server_checks::check_crashes(plan, &exits, is_interrupted, &workload.recorder()),
         log_check,
         violation.as_ref().map(CheckResult::of_violation),
         server_checks::check_stored_data(plan, folder, &statuses, &damaged),

@@ -75,7 +75,12 @@ pub(super) fn exits_and_restarts(cluster: &RunningCluster, recorder: &Recorder) 
 }
 
 /// The result of the check `crash`, if it found something.
-pub(super) fn check_crashes(plan: &Plan, exits: &[UnexpectedExit], is_interrupted: bool) -> Option<CheckResult> {
+pub(super) fn check_crashes(
+    plan: &Plan,
+    exits: &[UnexpectedExit],
+    is_interrupted: bool,
+    recorder: &Recorder,
+) -> Option<CheckResult> {
     // What has stopped this run may also have asked the servers to exit.
     let is_crash = |exit: &&UnexpectedExit| {
         !exit.is_from_outside()
@@ -87,7 +92,10 @@ pub(super) fn check_crashes(plan: &Plan, exits: &[UnexpectedExit], is_interrupte
     let result =
         CheckResult::of_findings("crash", "exit status of the processes of each node", KnownKind::CRASH, crashes)?;
     let causes = exits.iter().filter(is_crash).map(|exit| exit.crash.cause.as_str());
-    Some(result.with_signatures(causes.map(signatures::of_crash)))
+    let in_history = clock_of_history(recorder);
+    let times = exits.iter().filter(is_crash).map(|exit| Some(in_history(exit.at)));
+    let nodes = exits.iter().filter(is_crash).map(|exit| exit.node);
+    Some(result.with_times(times).with_nodes(nodes).with_signatures(causes.map(signatures::of_crash)))
 }
 
 /// What to do if the node may be a job that has finished, and not a server.
@@ -141,6 +149,8 @@ pub(super) fn check_logs(
     }
     let summary = "a server wrote an error to its log that it must never write";
     let mut findings = Vec::new();
+    let mut times = Vec::new();
+    let mut nodes = Vec::new();
     let mut all_signatures = Vec::new();
     for node in NodeId::all(plan.layout().servers) {
         let log = folder.nodes().join(node.to_string()).join("node.log");
@@ -159,11 +169,13 @@ pub(super) fn check_logs(
         for found in matches {
             let explanation = format!("{node} wrote on line {} of nodes/{node}/node.log: {}", found.line, found.text);
             findings.push((summary.to_owned(), explanation));
+            times.push(logs.written_by(node, found.offset));
+            nodes.push(node);
         }
     }
     let result =
         CheckResult::of_findings("log", "search for the texts of fail_on_log", KnownKind::ERROR_IN_LOG, findings)?;
-    Some(result.with_signatures(all_signatures))
+    Some(result.with_times(times).with_nodes(nodes).with_signatures(all_signatures))
 }
 
 /// The result of the check `stored data`, if the system has one. Nodes that had a damaged file are left out.

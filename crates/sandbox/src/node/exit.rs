@@ -43,6 +43,8 @@ const MAX_CRASH_BYTES: u64 = 1 << 20;
 pub struct UnexpectedExit {
     /// The node on which the process ran.
     pub node: NodeId,
+    /// When the exit was noticed.
+    pub at: Instant,
     /// How often the node had been started.
     pub incarnation: u32,
     /// The name of the process, if it is not the one that the command of the node started.
@@ -348,7 +350,8 @@ impl Shared {
 
     fn report(&self, facts: &ExitFacts, process: Option<&str>, status: ExitStatus, frames: &[String]) {
         let is_machine_full = self.space.was_just_full(&self.writable_folders());
-        self.lock().server_failed_at = Some(Instant::now());
+        let at = Instant::now();
+        self.lock().server_failed_at = Some(at);
         let incarnation = self.lock().number;
         let log = self.log_path();
         let last_lines = last_lines(&log);
@@ -360,6 +363,7 @@ impl Shared {
         let unavailable_peer = self.excuses.unavailable_peer(self.node).filter(|_| may_have_given_up);
         let exit = UnexpectedExit {
             node: self.node,
+            at,
             incarnation,
             process,
             status,

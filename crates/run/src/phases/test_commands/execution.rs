@@ -9,7 +9,7 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use rashomon_command::{Guard, ObservedChild, Peer, masked};
-use rashomon_core::NodeId;
+use rashomon_core::{NodeId, Time};
 use rashomon_history::shortened;
 use rashomon_plan::TestCommand;
 use rashomon_supervisor::{Control, Responses};
@@ -52,6 +52,8 @@ pub(super) struct Execution {
     pub(super) has_asserted: bool,
     /// False for a command that is not meant to test anything.
     pub(super) needs_evidence: bool,
+    /// The time of its completion in the history, once that is recorded.
+    pub(super) ended_at: Option<Time>,
     process: Option<i32>,
 }
 
@@ -111,6 +113,7 @@ impl Execution {
             nodes: BTreeSet::new(),
             responses: None,
             has_asserted: false,
+            ended_at: None,
             needs_evidence: true,
             process: None,
         }

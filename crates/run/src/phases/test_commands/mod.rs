@@ -180,6 +180,7 @@ impl<'a> Tests<'a> {
             workload.liveness.complete(request, &outcome, recorder.now());
         }
         let ended_at = recorder.complete(process, Some(&node_name), false, &call, outcome);
+        execution.ended_at = Some(ended_at);
         if execution.has_failed() {
             self.processes.borrow_mut()[client] = workload.process_after(process);
         }

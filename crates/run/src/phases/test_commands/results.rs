@@ -62,6 +62,7 @@ struct CommandResult {
 struct Finding {
     /// The [name](single_test_name) of the test, if a report lists it.
     single_test: Option<String>,
+    at: Option<Time>,
     cause: FailureCause,
     signature: Signature,
     summary: String,
@@ -339,6 +340,7 @@ impl Finding {
         let single_test = listed.map(|name| single_test_name(test, name));
         Self {
             single_test,
+            at: execution.ended_at,
             cause: execution.cause_of(failure),
             signature: signature(test, &failure.identity()),
             summary,
@@ -353,6 +355,7 @@ impl CommandResult {
         let is_outage = self.findings.iter().all(|finding| finding.cause == FailureCause::Unavailable);
         let kind = if is_outage { UNSERVED_TEST } else { "failed test" };
         let check = CheckResult::of_findings(name, METHOD, kind, texts.collect())?;
+        let check = check.with_times(self.findings.iter().map(|finding| finding.at));
         Some(check.with_signatures(self.findings.iter().map(|finding| finding.signature.clone())))
     }
 

@@ -1,0 +1,23 @@
+//! A known finding hides only itself.
+
+use rashomon_plan::FinishedRun;
+use rashomon_rules::{KnownFinding, KnownFindings, RunRecord};
+
+use super::{add_crash, record, verdict};
+
+fn has_new_finding(run: &FinishedRun, signature: &str, faults: &[&str]) -> bool {
+    let faults = faults.iter().map(ToString::to_string).collect();
+    let known = KnownFinding { signature: signature.into(), faults, ..KnownFinding::default() };
+    KnownFindings(vec![known]).fails(&RunRecord::of_verdict(1, &verdict(run)))
+}
+
+#[test]
+fn the_faults_must_precede_the_first_occurrence() {
+    for (times, is_new) in [(&[3][..], true), (&[7], false), (&[7, 3], true)] {
+        let mut run = record("0-9 n1 add ok; 5-6 n1 fault kill");
+        times.iter().for_each(|at| add_crash(&mut run, 1, *at));
+        assert_eq!(has_new_finding(&run, "crash", &["kill"]), is_new, "{times:?}");
+    }
+    let stall = record("1-10 n1 add ok; 10-20 n1 add timeout; 19-20 n1 fault kill; 21-25 n1 add ok");
+    assert!(has_new_finding(&stall, "liveness*", &["kill"]));
+}
