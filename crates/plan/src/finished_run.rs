@@ -66,6 +66,8 @@ pub struct Observations {
     pub final_state: FinalState,
     /// Why the cluster did not recover.
     pub not_recovered: Option<NotRecovered>,
+    /// The nodes that kept running, but still did not respond `ready_s` after another node had crashed.
+    pub unrecovered_survivors: Vec<NodeId>,
     /// The requests that made no progress while no fault was active.
     pub stalls: Vec<Stall>,
     /// Of the requests that may have stalled but could not be sent again, the one with the most timeouts.

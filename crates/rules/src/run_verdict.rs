@@ -151,8 +151,9 @@ impl RunVerdict {
         replicas::add_divergence(run, &mut checks);
         checks.extend(assertions);
         checks.extend_from_slice(&observed.programs.checks);
-        checks.extend(liveness::checks(run, has_anomaly(&observed.server_checks, KnownKind::Crash)));
+        checks.extend(liveness::checks(run));
         checks.extend_from_slice(&observed.server_checks);
+        checks.extend(liveness::of_survivors(run));
         if let Some(violation) = &run.wrong_exchange
             && checks.iter().all(|check| check.checker.verdict != Verdict::Invalid)
         {

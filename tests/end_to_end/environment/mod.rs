@@ -44,3 +44,22 @@ open('started', 'w')";
         assert!(verdict.contains("while n1 was unavailable") && verdict.contains("`restart`"), "{}", run.output);
     }
 }
+
+#[test]
+fn a_crash_does_not_hide_that_another_node_hangs_at_its_start() {
+    const RESTART: &str = "
+import os, time
+if os.path.exists('started'): os.abort() if os.getcwd().endswith('n1/data') else time.sleep(DELAY)
+open('started', 'w')";
+    if !can_simulate_python() {
+        return;
+    }
+    for (delay, hangs) in [("9999", true), ("4", false)] {
+        let (_folder, server) = server_with(&RESTART.replace("DELAY", delay));
+        let kill = (0.2, 0.2, "kill", "target = 'all'");
+        let run = scheduled(&format!("{server} --simulate --nodes 2 --clients 2 --time-limit 1s"), &[kill]);
+        let failures = run.verdict()["failures"].to_string();
+        assert!(failures.contains("crash: "), "{failures}");
+        assert_eq!(failures.contains("n2 did not respond"), hangs, "{failures}");
+    }
+}

@@ -11,6 +11,7 @@ mod request;
 mod response_rate;
 mod silences;
 
+use rashomon_core::{Time, list_nodes};
 use rashomon_history::duration;
 use rashomon_plan::{CheckResult, FinishedRun, NotRecovered, Plan, Stall, StallExcuse, StalledRequests, Symptom};
 use rashomon_verdict::{Gap, Goal, GoalId, KnownKind, Required, Signature, TrustProblem, Untrusted};
@@ -24,19 +25,36 @@ const CHECK_NAME: &str = "liveness";
 const MIN_ATTEMPTS: u64 = 3;
 
 /// The violations of the rule.
-pub(crate) fn checks(run: &FinishedRun, has_crashed: bool) -> Vec<CheckResult> {
+pub(crate) fn checks(run: &FinishedRun) -> Vec<CheckResult> {
     let proven = stalls(run).filter(|stall| stall.excuse.is_none());
     let mut checks = Vec::from_iter(proven.filter_map(|stall| of_stall(&run.plan, stall)));
     // The stall of the only node is also one of the cluster.
     checks.dedup_by(|next, first| next.failures[0].signature == first.failures[0].signature);
-    // After a crash, the missing recovery is only a consequence.
     if let Some(problem) = &run.observed.not_recovered
         && problem.is_violation
-        && !has_crashed
     {
         checks.extend(of_missing_recovery(&run.plan, problem));
     }
     checks
+}
+
+fn first_crash_at(run: &FinishedRun) -> Option<Time> {
+    let anomalies = run.observed.server_checks.iter().flat_map(|check| &check.anomalies);
+    anomalies.filter(|anomaly| anomaly.known_kind() == Some(KnownKind::Crash)).filter_map(|crash| crash.at_ns).min()
+}
+
+/// The nodes may only wait for the crashed one. So this has its own signature, which hides no other missing recovery if it is known.
+pub(crate) fn of_survivors(run: &FinishedRun) -> Option<CheckResult> {
+    let nodes = &run.observed.unrecovered_survivors;
+    if nodes.is_empty() || first_crash_at(run).is_none() {
+        return None;
+    }
+    let seconds = run.plan.system.info().ready_deadline.as_secs();
+    let summary = format!("{} did not respond for {seconds} s after another node had crashed", list_nodes(nodes));
+    let explanation = "No fault was active. This is a second bug, unless a node needs the crashed one to respond.";
+    let findings = vec![(summary, explanation.into())];
+    let result = CheckResult::of_findings(CHECK_NAME, "probes after a crash", KnownKind::NO_RECOVERY, findings)?;
+    Some(result.with_signatures([Signature::new(format!("{CHECK_NAME}: no response after another node crashed"))]))
 }
 
 /// The stalls and the missing recovery for which the system may not be to blame.
@@ -70,12 +88,13 @@ pub(crate) fn goals(run: &FinishedRun) -> Vec<Goal> {
     ]
 }
 
-/// Leaves out those that the check of the recovery has examined further.
+/// Leaves out those that the check of the recovery has examined further. A crash cuts that check short.
 fn stalls(run: &FinishedRun) -> impl Iterator<Item = &Stall> {
-    run.observed
-        .stalls
-        .iter()
-        .filter(|stall| stall.is_proven_hang() || !stall.is_ongoing || run.observed.not_recovered.is_none())
+    let crashed_at = first_crash_at(run);
+    run.observed.stalls.iter().filter(move |stall| {
+        let precedes_crash = crashed_at.is_some_and(|time| stall.until < time);
+        stall.is_proven_hang() || !stall.is_ongoing || precedes_crash || run.observed.not_recovered.is_none()
+    })
 }
 
 fn of_stall(plan: &Plan, stall: &Stall) -> Option<CheckResult> {

@@ -1,6 +1,6 @@
 //! A known finding hides only itself.
 
-use rashomon_plan::FinishedRun;
+use rashomon_plan::{FinishedRun, NotRecovered};
 use rashomon_rules::{KnownFinding, KnownFindings, RunRecord};
 
 use super::{add_crash, record, verdict};
@@ -20,4 +20,16 @@ fn the_faults_must_precede_the_first_occurrence() {
     }
     let stall = record("1-10 n1 add ok; 10-20 n1 add timeout; 19-20 n1 fault kill; 21-25 n1 add ok");
     assert!(has_new_finding(&stall, "liveness*", &["kill"]));
+}
+
+#[test]
+fn a_crash_does_not_hide_a_recovery_that_had_already_failed() {
+    for is_violation in [false, true] {
+        let mut run = record("0-9 n1 add ok");
+        add_crash(&mut run, 1, 30);
+        let problem = "n2 does not answer".into();
+        run.observed.not_recovered =
+            Some(NotRecovered { problem, details: String::new(), is_violation, may_need_time: true });
+        assert_eq!(has_new_finding(&run, "crash", &[]), is_violation);
+    }
 }

@@ -27,6 +27,7 @@ mod server_checks;
 mod set_up;
 mod signatures;
 mod stalls;
+mod survivors;
 mod test_commands;
 mod watch_nodes;
 mod working_nodes;
@@ -135,6 +136,7 @@ pub(crate) async fn observe(
     let inspection = Inspection::start(&run);
     let mut recovered_after_ms = None;
     let mut not_recovered = None;
+    let mut unrecovered_survivors = Vec::new();
     let mut final_reads = (0, 0);
     let mut final_state = FinalState::default();
     let mut stopped_at = None;
@@ -163,7 +165,10 @@ pub(crate) async fn observe(
         };
         match recovery {
             Ok(duration) => recovered_after_ms = u64::try_from(duration.as_millis()).ok(),
-            Err(problem) => not_recovered = Some(problem),
+            Err(problem) => {
+                not_recovered = Some(problem);
+                unrecovered_survivors = run.unrecovered_survivors().await?;
+            }
         }
 
         if let Some(tests) = &tests {
@@ -238,6 +243,7 @@ pub(crate) async fn observe(
     if is_disk_full {
         // A server may wait for space.
         not_recovered.iter_mut().for_each(|problem| problem.is_violation = false);
+        unrecovered_survivors.clear();
         stalls.iter_mut().for_each(|stall| stall.excuse = Some(StallExcuse::FullMachine));
     }
     let log_check = server_checks::check_logs(plan, folder, &logs, &cluster, &exits);
@@ -261,6 +267,7 @@ pub(crate) async fn observe(
         stopped_at,
         harness_error: harness_error.map(|error| format!("{error:#}")),
         not_recovered,
+        unrecovered_survivors,
         stalls,
         unrepeated_request,
         unexpected_exits: exits.iter().map(|exit| server_checks::with_cause(plan, exit)).collect(),

@@ -138,8 +138,7 @@ impl Run<'_> {
         loop {
             self.cluster.repair_damaged(false)?;
             let is_settled = self.watch.is_settled();
-            let is_broken = self.is_broken();
-            if is_broken {
+            if self.is_broken() {
                 recovery.deadline = recovery.deadline.min(started_at + BROKEN_DEADLINE);
             }
             // If the health probes never agree, requests show whether they are right.
@@ -157,7 +156,7 @@ impl Run<'_> {
                     problem.details += overload::ADVICE;
                     problem.is_violation = false;
                 }
-                if is_broken {
+                if self.is_broken() {
                     let reason =
                         "the wait was cut short, because a server had ended or stalled, or the run was stopped";
                     problem = NotRecovered { is_violation: false, ..violation(reason, String::new()) };
