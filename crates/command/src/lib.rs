@@ -35,6 +35,7 @@ pub use namespace::Namespace;
 pub use node_command::NodeCommand;
 pub use opened::{
     AccessKind, FileAccess, ObservedChild, OpenedFiles, OpenedPath, Peer, TraceEvent, Tracer, observe_children,
+    read_memory,
 };
 pub use quote::quote;
 pub use restart_rule::RestartRule;

@@ -16,8 +16,10 @@ mod requests;
 mod session;
 mod state;
 mod sync;
+mod unsupported;
 
 pub use allocation::unsupported_fallocate;
 pub use disk::Disk;
 pub use failures::{Failures, Power};
 pub use outside::OutsideWrites;
+pub use unsupported::{UNSUPPORTED_IOCTLS, unsupported_attribute, unsupported_ioctl};

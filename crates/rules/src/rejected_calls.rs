@@ -13,27 +13,47 @@ pub const UNSERVED_TEST: &str = "failed request of a test";
 
 /// A server may go on serving for this long after one of its threads has failed.
 const MAX_FAILURE_DELAY_NS: u64 = 5_000_000_000;
+/// Calls and crashes are converted to the time of the history separately.
+const MAX_CLOCK_ERROR_NS: u64 = 100_000_000;
 
 /// Replaces the crashes, stalls, failed requests and logged errors that a rejected call may explain by a problem. Other violations stay: an error
 /// of a system call is no reason for a wrong response.
 pub(crate) fn excuse_outages(run: &FinishedRun, checks: &mut Vec<CheckResult>) -> Option<TrustProblem> {
     let observed = &run.observed;
-    let has_failed = checks.iter().any(is_outage) || observed.not_recovered.is_some() || !observed.stalls.is_empty();
-    if !has_failed {
+    let has_doubt = observed.not_recovered.is_some() || observed.stalls.iter().any(|stall| stall.excuse.is_some());
+    if !has_doubt && !checks.iter().any(is_outage) {
         return None;
     }
     let suspects = suspects(run);
-    let first_at = suspects.iter().map(|call| call.first_at).min()?;
-    if observed.stalls.iter().any(|stall| stall.excuse.is_none() && stall.until < first_at) {
+    let is_direct = |anomaly: &Anomaly| suspects.iter().any(|call| may_explain(call, anomaly));
+    let outages = checks.iter().filter(|check| is_outage(check)).flat_map(|check| &check.anomalies);
+    let first_at = outages.filter(|anomaly| is_direct(anomaly)).filter_map(Anomaly::occurred_by).min();
+    // Other nodes may fail because the first one has.
+    let is_explained =
+        |anomaly: &Anomaly| is_direct(anomaly) || (first_at.is_some() && anomaly.occurred_by() >= first_at);
+    let excused =
+        Vec::from_iter(checks.extract_if(.., |check| is_outage(check) && check.anomalies.iter().all(is_explained)));
+    if excused.is_empty() && checks.iter().any(is_outage) {
         return None;
     }
     let mut detail = RejectedCall::list(suspects)?;
-    for outage in checks.extract_if(.., |check| is_outage(check)) {
+    for outage in excused {
         detail += &format!("; then {}", outage.summary);
     }
     detail +=
         ". Configure the server not to use this call, or test it without --simulate and without power and disk faults";
     Some(Untrusted::RejectedCall.because(detail))
+}
+
+/// A call can't explain what came before it, a crash on another node, or a crash long after its process had ended.
+fn may_explain(call: &RejectedCall, outage: &Anomaly) -> bool {
+    let failed_at = outage.occurred_by().unwrap_or(Time::MAX);
+    if failed_at.0.saturating_add(MAX_CLOCK_ERROR_NS) < call.first_at.0 {
+        return false;
+    }
+    let Some(node) = &outage.node else { return true };
+    let was_gone = call.ended_at.is_some_and(|end| failed_at.0.saturating_sub(end.0) > MAX_FAILURE_DELAY_NS);
+    call.node == node.parse().ok() && !was_gone
 }
 
 fn is_outage(check: &CheckResult) -> bool {

@@ -194,8 +194,9 @@ fn read_path(thread: Pid, address: u64) -> Option<PathBuf> {
     str::from_utf8(&bytes[..end]).ok().map(PathBuf::from)
 }
 
-/// Returns fewer bytes if the mapping ends before.
-pub(super) fn read_memory(thread: Pid, address: u64, len: usize) -> Option<Vec<u8>> {
+/// Reads the memory of a traced thread. Returns fewer bytes if the mapping ends before.
+#[must_use]
+pub fn read_memory(thread: Pid, address: u64, len: usize) -> Option<Vec<u8>> {
     let mut bytes = vec![0; len];
     let remote = RemoteIoVec { base: usize::try_from(address).ok()?, len };
     let count = process_vm_readv(thread, &mut [IoSliceMut::new(&mut bytes)], &[remote]).ok()?;

@@ -13,6 +13,9 @@ const ARCHITECTURE: u32 = if cfg!(target_arch = "x86_64") { 0xc000_003e } else {
 /// C libraries implement `fstat` with these calls and `AT_EMPTY_PATH`. The second number is the index of the argument with the flags.
 const STATUS_CALLS: [(c_long, usize); 2] = [(libc::SYS_newfstatat, 3), (libc::SYS_statx, 2)];
 
+/// The requests of file systems have one of these bits. The frequent ones of sockets and terminals have none, and never stop.
+const IOCTL_DIRECTION: u32 = 0xc000_0000;
+
 /// Selects the calls that name a file. All others run at full speed.
 pub(super) struct CallFilter(Vec<sock_filter>);
 
@@ -31,6 +34,13 @@ impl CallFilter {
             let skip_if_named = instruction(BPF_JMP | BPF_JSET, libc::AT_EMPTY_PATH as u32, 0, 1);
             let decision = [load_flags, skip_if_named, allow, trace];
             filter.push(skip(call as u32, 0, decision.len() as u8));
+            filter.extend(decision);
+        }
+        if further_calls.contains(&libc::SYS_ioctl) {
+            let load_request = load(offset_of!(seccomp_data, args) + size_of::<u64>());
+            let skip_if_plain = instruction(BPF_JMP | BPF_JSET, IOCTL_DIRECTION, 0, 1);
+            let decision = [load_request, skip_if_plain, trace, allow];
+            filter.push(skip(libc::SYS_ioctl as u32, 0, decision.len() as u8));
             filter.extend(decision);
         }
         for call in FILE_CALLS.iter().chain(further_calls) {

@@ -4,7 +4,7 @@ use rashomon_core::{NodeId, RejectedCall};
 use rashomon_plan::{CheckResult, FinishedRun};
 use rashomon_verdict::{KnownKind, Untrusted, Verdict};
 
-use super::{record, seconds, verdict};
+use super::{add_crash, record, seconds, verdict};
 
 const STALL: &str = "1-10 n1 add ok; 10-20 n1 add timeout; 1-20 n1 read ok; 19-20 n1 fault kill; 21-25 n1 add ok";
 
@@ -60,5 +60,21 @@ fn a_call_only_excuses_a_test_whose_requests_failed() {
         let findings = vec![("it failed".into(), String::new())];
         run.observed.programs.checks.extend(CheckResult::of_findings("check", "", kind, findings));
         assert_eq!(verdict(&run).verdict, expected);
+    }
+}
+
+#[test]
+fn a_call_only_excuses_the_crashes_that_it_may_have_caused() {
+    for (case, crashes, expected) in [
+        ("of the caller", &[(1, 11)][..], Verdict::Unknown),
+        ("a chain reaction", &[(1, 11), (2, 12)], Verdict::Unknown),
+        ("before the call", &[(1, 9)], Verdict::Invalid),
+        ("on another node", &[(2, 11)], Verdict::Invalid),
+        ("first on another node", &[(2, 11), (1, 12)], Verdict::Invalid),
+        ("of a later process", &[(1, 30)], Verdict::Invalid),
+    ] {
+        let mut run = with_rejection("1-10 n1 add ok", 10, None);
+        crashes.iter().for_each(|(node, at)| add_crash(&mut run, *node, *at));
+        assert_eq!(verdict(&run).verdict, expected, "{case}");
     }
 }

@@ -7,8 +7,8 @@ use nix::errno::Errno;
 use nix::libc::{self, c_long};
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
-use rashomon_command::{FileAccess, TraceEvent, Tracer};
-use rashomon_disk::unsupported_fallocate;
+use rashomon_command::{FileAccess, TraceEvent, Tracer, read_memory};
+use rashomon_disk::{unsupported_attribute, unsupported_fallocate, unsupported_ioctl};
 use rashomon_supervisor::{Control, Exit};
 
 use super::process_table::{ProcessTable, ThreadStatus};
@@ -33,6 +33,15 @@ pub(super) enum Event {
 const SYNC_CALLS: [c_long; 2] = [libc::SYS_sync, libc::SYS_syncfs];
 /// Polls would miss a worker that fails soon after its start.
 const ACCEPT_CALLS: [c_long; 2] = [libc::SYS_accept, libc::SYS_accept4];
+const ATTRIBUTE_CALLS: [c_long; 6] = [
+    libc::SYS_setxattr,
+    libc::SYS_lsetxattr,
+    libc::SYS_fsetxattr,
+    libc::SYS_getxattr,
+    libc::SYS_lgetxattr,
+    libc::SYS_fgetxattr,
+];
+const XATTR_NAME_MAX: usize = 255;
 
 /// Starts the command of a node. It is not traced if `wants_trace` is false, or if this machine forbids ptrace.
 pub(super) fn spawn(mut command: Command, wants_trace: bool, has_disk: bool) -> io::Result<Tracer> {
@@ -42,7 +51,8 @@ pub(super) fn spawn(mut command: Command, wants_trace: bool, has_disk: bool) -> 
     let mut calls = ACCEPT_CALLS.to_vec();
     if has_disk {
         calls.extend(SYNC_CALLS);
-        calls.push(libc::SYS_fallocate);
+        calls.extend(ATTRIBUTE_CALLS);
+        calls.extend([libc::SYS_fallocate, libc::SYS_ioctl]);
     }
     Tracer::spawn(command, wants_trace, &calls).map(|(tracer, _)| tracer)
 }
@@ -83,15 +93,26 @@ pub(super) fn report_events(tracer: &Tracer, mut report: impl FnMut(Event)) {
         }
         TraceEvent::Calls(number, _) if SYNC_CALLS.contains(&number) => report(Event::SyncsAll),
         TraceEvent::Calls(number, _) if ACCEPT_CALLS.contains(&number) => table.note_accept(thread),
-        TraceEvent::Calls(libc::SYS_fallocate, [_, mode, ..]) => {
-            if let Some(call) = unsupported_fallocate(mode as i32)
+        TraceEvent::Calls(number, [_, argument, ..]) => {
+            if let Some(call) = unsupported_call(thread, number, argument)
                 && let Some(status) = ThreadStatus::read(thread)
             {
                 report(Event::Rejected { process: status.process, program: status.name, call });
             }
         }
-        TraceEvent::Calls(..) => {}
         TraceEvent::Signaled(signal) => table.note_signal(thread, signal),
         TraceEvent::Accesses(access) => report(Event::Accesses(access)),
     });
+}
+
+/// The name of the call, if our disk does not support it with this second argument.
+fn unsupported_call(thread: Pid, number: c_long, argument: u64) -> Option<&'static str> {
+    match number {
+        libc::SYS_fallocate => unsupported_fallocate(argument as i32),
+        libc::SYS_ioctl => unsupported_ioctl(argument as u32),
+        _ if ATTRIBUTE_CALLS.contains(&number) => {
+            unsupported_attribute(&read_memory(thread, argument, XATTR_NAME_MAX)?)
+        }
+        _ => None,
+    }
 }

@@ -8,6 +8,7 @@ use std::ops::RangeInclusive;
 use nix::Result;
 use nix::libc::{self, BPF_ABS, BPF_JEQ, BPF_JGE, BPF_JGT, BPF_JMP, BPF_LD, BPF_RET, BPF_W};
 use nix::libc::{seccomp_data, sock_filter, sock_fprog};
+use rashomon_disk::UNSUPPORTED_IOCTLS;
 
 use super::Supervisor;
 use super::calls::{Call, PASSED, nr};
@@ -26,11 +27,11 @@ pub(super) const PASSED_MESSAGE: u32 = 1;
 const STOP_AND_PASS: sock_filter = statement(BPF_RET, libc::SECCOMP_RET_TRACE | PASSED_MESSAGE);
 
 /// A call that only stops with some values of an argument.
-struct Rule {
+struct Rule<'a> {
     call: u64,
     /// It counts from 0.
     argument: usize,
-    stops_if: Condition,
+    stops_if: &'a [RangeInclusive<i32>],
 }
 
 /// Ranges for the lower 32 bits of an argument. BPF compares without a sign, so the ends of a range must have the same one.
@@ -41,15 +42,15 @@ const IS_SOCKET_REQUEST: Condition =
     &[only(libc::TIOCOUTQ as i32), only(libc::FIONREAD as i32), libc::SIOCGIFADDR as i32..=libc::SIOCGIFNETMASK as i32];
 const TIMEOUT_IS_NOT_ZERO: Condition = &[1..=i32::MAX, i32::MIN..=-1];
 
-const RULES: [Rule; 4] = [
+const RULES: [Rule<'_>; 4] = [
     Rule { call: nr::fcntl, argument: 1, stops_if: WAITS_FOR_LOCK },
     Rule { call: nr::ioctl, argument: 1, stops_if: IS_SOCKET_REQUEST },
     Rule { call: nr::epoll_wait, argument: 3, stops_if: TIMEOUT_IS_NOT_ZERO },
     Rule { call: nr::epoll_pwait, argument: 3, stops_if: TIMEOUT_IS_NOT_ZERO },
 ];
 
-const LOADS_CODE: Rule = Rule { call: nr::mmap, argument: 2, stops_if: &[only(CODE_PROTECTION)] };
-const LOADS_LIBRARY: Rule = Rule { call: nr::mmap, argument: 3, stops_if: &[only(LIBRARY_FLAGS)] };
+const LOADS_CODE: Rule<'_> = Rule { call: nr::mmap, argument: 2, stops_if: &[only(CODE_PROTECTION)] };
+const LOADS_LIBRARY: Rule<'_> = Rule { call: nr::mmap, argument: 3, stops_if: &[only(LIBRARY_FLAGS)] };
 
 impl Supervisor {
     pub(super) fn install_seccomp_filter(&mut self, call: &mut Call) -> Result<()> {
@@ -79,6 +80,9 @@ fn filter(uses_traps: bool, pass: sock_filter) -> Vec<sock_filter> {
     filter.push(load_number);
     // Another rule for the same call may follow.
     filter.extend(when(BPF_JEQ, LOADS_LIBRARY.call as u32, &LOADS_LIBRARY.instructions(load_number)));
+    let file_requests = UNSUPPORTED_IOCTLS.map(|(request, _)| only(request.cast_signed()));
+    let file_ioctl = Rule { call: nr::ioctl, argument: 1, stops_if: &file_requests };
+    filter.extend(when(BPF_JEQ, file_ioctl.call as u32, &file_ioctl.instructions(load_number)));
     for rule in RULES.into_iter().chain(uses_traps.then_some(LOADS_CODE)) {
         // Some runtimes poll millions of times.
         let pass = if POLLS.contains(&rule.call) { PASS } else { pass };
@@ -91,7 +95,7 @@ fn filter(uses_traps: bool, pass: sock_filter) -> Vec<sock_filter> {
     filter
 }
 
-impl Rule {
+impl Rule<'_> {
     /// The argument replaces the number of the call in the accumulator, so `otherwise` must load it again or end the filter.
     fn instructions(&self, otherwise: sock_filter) -> Vec<sock_filter> {
         let mut instructions = vec![load(offset_of!(seccomp_data, args) + self.argument * size_of::<u64>())];

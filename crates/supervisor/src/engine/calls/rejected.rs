@@ -1,20 +1,23 @@
 //! Fails the calls that can't be simulated, and records them: a server that then fails may be correct.
 
+use std::mem::offset_of;
 use std::ops::RangeInclusive;
 
 use nix::errno::Errno;
+use nix::libc::clone_args;
 use rashomon_core::RejectedCall;
+use rashomon_disk::unsupported_attribute;
 
-use super::{Call, Handled, Supervisor, name, nr};
+use super::{Action, Call, Handled, Supervisor, name, nr, raw_error};
 use crate::HostId;
+use crate::engine::memory::Ptr;
 
 /// The numbers of the calls of recent kernels, most of which the table lacks. Later kernels continue in this range.
 const RECENT_CALLS: RangeInclusive<u64> = 451..=511;
 
 impl Supervisor {
     pub(super) fn reject(&mut self, call: &Call, errno: Errno) -> Handled {
-        // The C library tries these in each process, and works without them.
-        if matches!(call.number, nr::clone3 | nr::rseq) {
+        if has_fallback_in_libc(call) {
             return Err(errno);
         }
         self.reject_as(call, name(call.number), errno)
@@ -27,6 +30,23 @@ impl Supervisor {
         self.reject_as(call, format!("system call {}", call.number), Errno::ENOSYS)
     }
 
+    pub(super) fn access_attribute(&mut self, call: &mut Call) -> Handled {
+        let [_, name, ..] = call.registers.arguments();
+        match unsupported_attribute(&call.memory.read_string(Ptr::new(name))) {
+            Some(feature) => self.try_file_feature(call, feature),
+            None => Ok(Action::Pass),
+        }
+    }
+
+    /// Lets the kernel make the call, and records it if the file system lacks the feature.
+    pub(super) fn try_file_feature(&mut self, call: &mut Call, feature: &str) -> Handled {
+        let result = self.execute_unchanged(call)?;
+        match [Errno::EOPNOTSUPP, Errno::ENOTTY, Errno::ENOSYS].into_iter().find(|errno| raw_error(*errno) == result) {
+            Some(errno) => self.reject_as(call, feature.into(), errno),
+            None => Ok(Action::Return(result)),
+        }
+    }
+
     /// `description` also names the argument that is not supported.
     pub(super) fn reject_as(&mut self, call: &Call, description: String, errno: Errno) -> Handled {
         if call.host != HostId::FIRST {
@@ -35,5 +55,19 @@ impl Supervisor {
             self.rejected.add(call.process, RejectedCall::new(node, program, description, self.clock.now()));
         }
         Err(errno)
+    }
+}
+
+/// The C library tries these calls in each process, and works without them. So they must not excuse a crash.
+fn has_fallback_in_libc(call: &Call) -> bool {
+    match call.number {
+        // A program's own call also fails on Linux, once the C library has registered the thread.
+        nr::rseq => true,
+        // The C library always passes a stack. A program that makes the call itself uses it like `fork`.
+        nr::clone3 => {
+            let arguments = Ptr::<clone_args>::new(call.registers.arguments()[0]);
+            call.memory.read::<u64>(arguments.field(offset_of!(clone_args, stack))) != Ok(0)
+        }
+        _ => false,
     }
 }

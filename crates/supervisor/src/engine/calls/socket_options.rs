@@ -103,8 +103,11 @@ impl Supervisor {
         DONE
     }
 
-    /// The seccomp filter only stops the requests for which a Unix socket gives the wrong result.
+    /// The seccomp filter only stops the requests for which a Unix socket gives the wrong result, and those that our disk lacks.
     pub(super) fn ioctl(&mut self, call: &mut Call, fd: RawFd, request: u32, argument: Ptr<u8>) -> Handled {
+        if let Some(name) = rashomon_disk::unsupported_ioctl(request) {
+            return self.try_file_feature(call, name);
+        }
         let Some(id) = self.simulated_socket(call, fd)? else { return Ok(Action::Pass) };
         match libc::Ioctl::from(request) {
             libc::FIONREAD | libc::TIOCOUTQ if self.network.socket(id).is_listening() => return Err(Errno::EINVAL),

@@ -13,6 +13,7 @@ macro_rules! table {
         emulated { $($emulated:ident $emulated_number:literal,)* }
         ignored { $($ignored:ident $ignored_number:literal,)* }
         watched { $($watched:ident $watched_number:literal,)* }
+        attributes { $($attribute:ident $attribute_number:literal,)* }
         rejected { $($errno:ident: $($rejected:ident $rejected_number:literal),+;)* }
         unsupported { $($unsupported:ident $unsupported_number:literal,)* }
         passed { $($passed:ident $passed_number:literal,)* }
@@ -39,6 +40,7 @@ macro_rules! table {
                 $($emulated_number => stringify!($emulated),)*
                 $($ignored_number => stringify!($ignored),)*
                 $($watched_number => stringify!($watched),)*
+                $($attribute_number => stringify!($attribute),)*
                 $($($rejected_number => stringify!($rejected),)+)*
                 $($unsupported_number => stringify!($unsupported),)*
                 $($passed_number => stringify!($passed),)*
@@ -56,6 +58,7 @@ macro_rules! table {
                     $($emulated_number => Handler::invoke(Self::$emulated, self, call),)*
                     $($ignored_number)|* => DONE,
                     $($watched_number)|* => Ok(Action::Pass),
+                    $($attribute_number => self.access_attribute(call),)*
                     $($($rejected_number)|+ => self.reject(call, Errno::$errno),)*
                     $($unsupported_number)|* => {
                         self.unsupported(call, &format!("the system call {}", name(call.number)))
@@ -135,6 +138,10 @@ table! {
         execve 59, execveat 322, exit_group 231, openat2 437, access 21, faccessat 269, faccessat2 439, readlink 89,
         readlinkat 267, chdir 80,
     }
+    // The kernel makes them, but our file systems may lack the attribute.
+    attributes {
+        setxattr 188, lsetxattr 189, fsetxattr 190, getxattr 191, lgetxattr 192, fgetxattr 193,
+    }
     // Programs have another way if these fail, or are not allowed to make them in a container either.
     rejected {
         ENOSYS:
@@ -165,8 +172,8 @@ table! {
         sched_setparam 142, sched_getparam 143, sched_getscheduler 145, sched_get_priority_max 146,
         sched_get_priority_min 147, sched_rr_get_interval 148, mlock 149, munlock 150, mlockall 151, munlockall 152,
         modify_ldt 154, pivot_root 155, prctl 157, arch_prctl 158, setrlimit 160, chroot 161, mount 165, umount2 166,
-        sethostname 170, setdomainname 171, gettid 186, setxattr 188, lsetxattr 189, fsetxattr 190, getxattr 191,
-        lgetxattr 192, fgetxattr 193, listxattr 194, llistxattr 195, flistxattr 196, removexattr 197, lremovexattr 198,
+        sethostname 170, setdomainname 171, gettid 186,
+        listxattr 194, llistxattr 195, flistxattr 196, removexattr 197, lremovexattr 198,
         fremovexattr 199, set_thread_area 205, get_thread_area 211, epoll_create 213, remap_file_pages 216,
         getdents64 217, set_tid_address 218, restart_syscall 219, clock_getres 229, epoll_ctl 233, mbind 237,
         set_mempolicy 238, get_mempolicy 239, mq_open 240, mq_unlink 241, mq_getsetattr 245, add_key 248,
