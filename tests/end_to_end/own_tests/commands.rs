@@ -119,6 +119,24 @@ fn the_stub_library_of_an_image_swallows_no_assertion() {
 }
 
 #[test]
+fn a_program_may_call_the_stub_library_without_an_sdk() {
+    const PROGRAM: &str = "void fuzz_json_data(char *, long);
+        int main(int count, char **arguments) { fuzz_json_data(arguments[1], __builtin_strlen(arguments[1])); }";
+    const BUILD: &str = "mkdir -p root/usr/lib
+        echo 'void fuzz_json_data() {}' | cc -shared -xc -o root/usr/lib/libvoidstar.so -
+        cc report.c -o root/report -Lroot/usr/lib -lvoidstar -Wl,-rpath,/usr/local/lib
+        cp --parents $(ldd root/report | grep -o '/[^ ]*') root";
+    let server = r#"/report "$(assert always sorted false)""#;
+    let Some(project) = Project::new(server, "").filter(|_| has(&["busybox", "cc"])) else { return };
+    project.write("report.c", PROGRAM);
+    Command::new("sh").args(["-ec", BUILD]).current_dir(&project.0).finish().expect_code(0);
+    project.build_image();
+    let fields = "name = 'app'\nnodes = 1\nimage = './image.tar'\ncommand = ['/bin/server']";
+    project.write("app.toml", &format!("{fields}\ntest = [{{ command = ['sleep', '1'] }}]"));
+    project.test_with_image("--nemesis none --simulate").output.expect_printed(1, &["always: sorted"]);
+}
+
+#[test]
 fn a_series_must_run_each_template() {
     let Some(project) = Project::new("", FOLDER) else { return };
     for template in ["a", "b", "c"] {
