@@ -108,6 +108,7 @@ pub fn check_history(
             |operation: &Operation| operation.call.is_write() && operation.outcome.returned().is_some();
         result.lacks_data |= checked.model == Model::Custom && !operations.iter().any(is_acknowledged);
         let result = result.with_hidden_anomalies(&checked, check.parameters(), operations, &options);
+        let result = result.with_opaque_losses(&check, &checked, operations, &options);
         if is_simulated && checked.is_empty() {
             idle.push(result.checker);
         } else {

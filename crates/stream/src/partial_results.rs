@@ -5,7 +5,7 @@ use rashomon_checker::Options;
 use rashomon_checker::verify::Verification;
 use rashomon_history::Operation;
 use rashomon_verdict::{Failure, Verdict};
-use rashomon_workloads::{Alternative, Checked, Model, Parameters};
+use rashomon_workloads::{Alternative, Check, Checked, Model};
 
 use crate::extent::{Extent, describe};
 
@@ -49,7 +49,7 @@ impl PartialResults {
         checked: &Checked,
         operations: &[Operation],
         extent: Extent,
-        parameters: &Parameters,
+        check: &Check,
         options: &Options,
     ) {
         self.has_observations = self.has_observations || checked.has_observations(operations);
@@ -57,9 +57,10 @@ impl PartialResults {
         match verdict(checked) {
             Verdict::Invalid => {
                 let result = describe(checked.clone(), operations, extent);
-                let separated = result.clone().with_separate_losses(checked, parameters, operations, options);
+                let separated = result.clone().with_separate_losses(checked, check.parameters(), operations, options);
                 // A part of a history can't prove a further loss.
                 let result = if separated.failures.len() == result.failures.len() { separated } else { result };
+                let result = result.with_opaque_losses(check, checked, operations, options);
                 if self.violation.is_some() {
                     self.failures =
                         Failure::distinct(std::mem::take(&mut self.failures).into_iter().chain(result.failures));

@@ -74,7 +74,7 @@ impl CheckContext {
     /// Adds the final result of a part of the history.
     pub(crate) fn add_result(&mut self, checked: &Checked, operations: &[Operation], extent: Extent) {
         let had_violation = self.results.violation.is_some();
-        self.results.add(checked, operations, extent, self.check.parameters(), &self.limits.options);
+        self.results.add(checked, operations, extent, &self.check, &self.limits.options);
         if self.is_of_other_tool && !had_violation && self.results.violation.is_some() {
             self.results.alternatives = self.alternatives(operations);
         }

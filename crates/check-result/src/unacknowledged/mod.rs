@@ -3,12 +3,15 @@
 //! Both are violations, but a team may accept the second one as a known finding. So the check is repeated as if no client had
 //! read an unacknowledged write. A loss that disappears then gets a signature of its own.
 
+mod dirty_reads;
 mod relax;
+mod revisions;
 
 use rashomon_checker::Options;
+use rashomon_checker::transactions::Consistency;
 use rashomon_history::{Operation, Outcome};
 use rashomon_verdict::{Anomaly, Failure, Signature, Verdict};
-use rashomon_workloads::{Checked, Model, Parameters};
+use rashomon_workloads::{Check, Checked, Model, ModelReport, Parameters, RequestedConsistency};
 
 use crate::{CheckResult, signatures};
 
@@ -51,7 +54,7 @@ impl CheckResult {
             signatures::of_anomalies(check, &self, |anomaly| anomaly.may_be_loss() && is_gone(anomaly));
         for Failure { signature, .. } in &mut self.failures {
             if unacknowledged.contains(signature) && !remains(signature) {
-                *signature = Signature::new(format!("{LABEL}: {signature}"));
+                *signature = labeled(signature);
             }
         }
         let acknowledged = signatures::of_anomalies(&second_check, &second, Anomaly::may_be_loss);
@@ -60,6 +63,44 @@ impl CheckResult {
         self.failures = Failure::distinct(self.failures);
         self
     }
+
+    /// Separates the losses in the models whose results can't be traced to single writes. `checked` is the result of `check`.
+    #[must_use]
+    pub fn with_opaque_losses(
+        mut self,
+        check: &Check,
+        checked: &Checked,
+        history: &[Operation],
+        options: &Options,
+    ) -> Self {
+        if self.failures.is_empty() {
+            return self;
+        }
+        match checked.model {
+            Model::Etcd => self.failures.extend(revisions::acknowledged_loss(history)),
+            Model::Range | Model::RangeTxn | Model::Files | Model::KeyValue | Model::KeyValueWhole | Model::Custom
+                if respects_real_time(checked) && dirty_reads::explain_all(check, &self, history, options) =>
+            {
+                self.failures.iter_mut().for_each(|failure| failure.signature = labeled(&failure.signature));
+            }
+            _ => {}
+        }
+        self.failures = Failure::distinct(self.failures);
+        self
+    }
+}
+
+fn labeled(signature: &Signature) -> Signature {
+    if signature.is_case_of(&Signature::new(LABEL)) {
+        return signature.clone();
+    }
+    Signature::new(format!("{LABEL}: {signature}"))
+}
+
+/// At weaker levels, only the reads before a loss prove it, even if the write was acknowledged.
+fn respects_real_time(checked: &Checked) -> bool {
+    let strict = RequestedConsistency::Transactions(Consistency::StrictSerializable);
+    matches!(checked.result, ModelReport::Linearizability(_)) || checked.consistency.is_none_or(|level| level == strict)
 }
 
 fn is_unacknowledged_write(operation: &Operation) -> bool {

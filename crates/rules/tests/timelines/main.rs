@@ -1,6 +1,7 @@
 //! The verdicts of short [timelines](timeline). `UPDATE_EXPECT=1 make test-unit` renews the snapshots.
 
 mod known;
+mod losses;
 mod monitor;
 mod rejected_calls;
 mod timeline;
