@@ -1,7 +1,7 @@
 //! Faults, random fault schedules, and their execution.
 //!
 //! A [`Schedule`] lists [`Fault`]s with their times. It is plain data, generated from a random seed and saved in the plan of a
-//! run. Each kind of fault is one file in [`faults`].
+//! run. Each kind of fault is one file in [`faults`]. A plan may have [`rounds`] instead, whose faults react to the cluster.
 //!
 //! The [`Executor`] turns a schedule into [`FaultCommand`]s and events for the history. It does no I/O, so simulated and real
 //! clusters behave alike. [`Nemesis`] drives it in real time, and passes the commands to a [`FaultInjector`].
@@ -25,6 +25,7 @@ mod executor;
 mod fault_type;
 pub mod faults;
 mod grudge;
+pub mod rounds;
 #[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it runs in real time")]
 mod runner;
 mod schedule;

@@ -112,7 +112,8 @@ impl Event {
     }
 
     /// Completes "when n2 ...".
-    pub(crate) fn describe(&self) -> String {
+    #[must_use]
+    pub fn describe(&self) -> String {
         match self {
             Self::Log(text) => format!("logged {text:?}"),
             Self::LeaderChange => "became the leader".into(),

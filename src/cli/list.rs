@@ -1,10 +1,11 @@
-//! `rashomon list`: lists systems, workloads, faults, planted bugs and models.
+//! `rashomon list`: lists systems, workloads, faults, scenarios, planted bugs and models.
 
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::SystemRef;
+use rashomon_search::scenarios;
 use rashomon_server::BugDescription;
 use rashomon_workloads::Model;
 
@@ -24,6 +25,8 @@ enum Category {
     Workloads,
     /// Faults that can be injected
     Faults,
+    /// Ways to combine faults and requests
+    Scenarios,
     /// Bugs that can be planted with --bug
     Bugs,
     /// What `rashomon check` can check
@@ -76,6 +79,10 @@ impl Category {
             ),
             Self::Faults => {
                 ("Faults", FaultKind::ALL.iter().map(|kind| (kind.to_string(), fault_row(*kind))).collect())
+            }
+            Self::Scenarios => {
+                let rows = scenarios::ALL.iter().map(|scenario| (scenario.name.into(), scenario.description.into()));
+                ("Scenarios", rows.collect())
             }
             Self::Bugs => {
                 let rows = |system: SystemRef| {

@@ -60,7 +60,7 @@ fn the_seed_changes_nothing_that_the_user_has_chosen() {
     };
     for plan in plans(&chosen) {
         assert_eq!((plan.workload.name(), plan.settings.get("rewrite_size"), plan.burst), ("set", Some("64mb"), None));
-        assert_eq!(Some(Vec::from_iter(plan.schedule.kinds())), chosen.nemesis);
+        assert_eq!(Some(Vec::from_iter(plan.fault_kinds())), chosen.nemesis);
     }
 }
 
@@ -120,7 +120,7 @@ fn the_seed_chooses_among_the_safe_numbers_of_nodes() {
     assert_eq!(servers(options("consul")), [3].into());
     // One node would make this fault impossible.
     let nemesis = Some(vec!["partition".parse().unwrap()]);
-    assert_eq!(servers(TestOptions { nemesis, ..options("etcd") }), [3].into());
+    assert_eq!(servers(TestOptions { nemesis, ..options("etcd") }), [3, 5].into());
 }
 
 /// Runs the plan of this command with another value in one field.

@@ -26,7 +26,7 @@ fn every_kind_and_event_is_in_some_runs_but_no_file_is_damaged() {
     assert!(plans.iter().all(|plan| (300..=1500).contains(&(u64::from(plan.rate) * plan.time_limit_ms / 1000))));
     assert!(plans.iter().all(|plan| !plan.schedule.entries.is_empty()));
     for kind in options("etcd").all_faults().unwrap() {
-        let runs = plans.iter().filter(|plan| plan.schedule.kinds().contains(&kind)).count();
+        let runs = plans.iter().filter(|plan| plan.fault_kinds().contains(&kind)).count();
         assert!((8..240).contains(&runs), "{kind} is in {runs} of 300 runs");
     }
     let events: BTreeSet<String> =

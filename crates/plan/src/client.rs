@@ -163,6 +163,8 @@ pub struct ClientConfig {
     pub shared: SharedState,
     /// Whether the client must stay with its node, such as one for final reads.
     pub is_pinned: bool,
+    /// Whether the client may try other nodes if its own is not the leader. A round chooses the node of each request itself.
+    pub may_search_leader: bool,
     /// Whether the nodes are a part of an application. Their data belongs to it, so a health probe must not write.
     pub is_part: bool,
     /// The file for the standard error of programs that the client starts.
@@ -188,6 +190,7 @@ impl ClientConfig {
             pause_gate: Arc::new(NeverPaused),
             shared: SharedState::default(),
             is_pinned: true,
+            may_search_leader: true,
             is_part: false,
             log: PathBuf::new(),
         }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
+use rashomon_nemesis::ScheduleOptions;
 
 use crate::Plan;
 
@@ -51,6 +52,15 @@ impl Default for Sizes {
             fault_gap_ms: None,
             fault_interval_ms: None,
         }
+    }
+}
+
+impl Sizes {
+    /// The default duration of a fault, which is about that of a slow failover.
+    #[must_use]
+    pub fn failover_ms(&self) -> u64 {
+        let defaults = ScheduleOptions::new(self.nodes, Vec::new(), self.time_limit_ms);
+        self.fault_duration_ms.unwrap_or(defaults.duration_ms.max)
     }
 }
 

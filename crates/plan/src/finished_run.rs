@@ -8,7 +8,10 @@ use rashomon_history::{Call, History, Operation};
 use rashomon_verdict::lamport::Lamport;
 use rashomon_verdict::{Goal, Leadership, NodeEvent, PropertyResult, TrustProblem};
 
-use crate::{CheckResult, FinalState, NotRecovered, Plan, Stall, Streamed, UnrepeatedRequest, Violation};
+use crate::{
+    CheckResult, FinalState, NotRecovered, Plan, PlayedRound, Stall, StalledMajority, Streamed, UnrepeatedRequest,
+    Violation,
+};
 
 /// Everything that was observed in a run, before its history is checked. What an environment does not observe keeps its
 /// value from [`FinishedRun::new`].
@@ -70,6 +73,10 @@ pub struct Observations {
     pub unrecovered_survivors: Vec<NodeId>,
     /// The requests that made no progress while no fault was active.
     pub stalls: Vec<Stall>,
+    /// The rounds of the plan that have started, in order.
+    pub rounds: Vec<PlayedRound>,
+    /// The outage that has ended the rounds.
+    pub stalled_majority: Option<StalledMajority>,
     /// Of the requests that may have stalled but could not be sent again, the one with the most timeouts.
     pub unrepeated_request: Option<UnrepeatedRequest>,
     /// Servers that ended by themselves, each with what is known about it.

@@ -75,9 +75,12 @@ impl Plan {
         Duration::from_micros((PERIOD_SECONDS * 1_000_000).checked_div(self.requests_per_period()).unwrap_or(0))
     }
 
-    /// The number of requests within the time limit; zero if the rate is unlimited.
+    /// The number of requests within the time limit; zero if the rate is unlimited, or if rounds decide it.
     #[must_use]
     pub fn planned_requests(&self) -> u64 {
+        if !self.rounds.is_empty() {
+            return 0;
+        }
         self.requests_per_period().saturating_mul(self.time_limit_ms) / (PERIOD_SECONDS * 1000)
     }
 

@@ -42,6 +42,8 @@ impl Plan {
         matches!(self.environment, Environment::Sandbox | Environment::Hosts)
             // Their histories are short, and have no model.
             && !self.runs_test_commands()
+            // Rounds send few requests, and their time limit is only a bound.
+            && self.rounds.is_empty()
             && (self.time_limit_ms > LONGEST_SHORT_RUN_MS || self.long_run.disk_budget_bytes.is_some())
     }
 

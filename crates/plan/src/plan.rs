@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use rashomon_core::{KernelBehaviors, NodeId};
+use rashomon_core::{KernelBehaviors, NodeId, counted};
 use rashomon_history::Call;
+use rashomon_nemesis::rounds::Round;
 use rashomon_nemesis::{FaultKind, NodeSelector, Schedule, Selection};
 use rashomon_workloads::{Generator, Parameters, RequestedConsistency, Role, UnknownWorkload, WorkloadRef};
 use serde::{Deserialize, Serialize};
@@ -71,6 +72,12 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     pub long_run: LongRun,
     /// Which fault is injected when.
     pub schedule: Schedule,
+    /// Faults and requests that react to the cluster, instead of a schedule. The run ends after the last round.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rounds: Vec<Round>,
+    /// The name of the scenario that has chosen the schedule or the rounds. It has no effect on the run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scenario: Option<String>,
     /// Individual operations instead of the random ones of the workload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script: Option<Script>,
@@ -147,6 +154,8 @@ impl SavedPlan {
             faults,
             long_run: self.long_run,
             schedule,
+            rounds: self.rounds,
+            scenario: self.scenario,
             script,
             simulation,
             kernel: self.kernel,
@@ -368,6 +377,7 @@ impl Plan {
     pub fn rows(&self) -> Vec<(&'static str, String)> {
         let rate = match &self.script {
             Some(script) => format!("{} given operations", script.operations.len()),
+            None if !self.rounds.is_empty() => format!("requests in {}", counted(self.rounds.len(), "round")),
             None if self.rate == 0 => "as many requests as possible".into(),
             None => format!("{} requests/s", f64::from(self.rate) * f64::from(self.rate_percent()) / 100.0),
         };
@@ -382,6 +392,7 @@ impl Plan {
             ("clients", format!("{}, {rate}", self.clients)),
             ("time limit", format!("{} ms, {} ms per operation", self.time_limit_ms, self.operation_deadline_ms)),
         ];
+        rows.extend(self.scenario.clone().map(|name| ("scenario", name)));
         rows.extend(self.hosts.as_ref().map(|hosts| ("hosts", hosts.to_string())));
         rows.extend(self.max_keys.map(|max| ("keys", format!("at most {max} at a time"))));
         if self.script.is_none() {

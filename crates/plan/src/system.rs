@@ -86,6 +86,8 @@ pub struct SystemInfo<'a> {
     pub supports_access: bool,
     /// Whether nodes are expected to talk to each other, so that partitions that drop nothing make a run `unknown`. True by default.
     pub nodes_need_peers: bool,
+    /// Whether a majority of the nodes must accept writes within `ready_deadline` while the others are silent. False by default.
+    pub majority_serves: bool,
     /// Whether some nodes may only be consoles or exporters that connect to the servers, as in a compose file. False by default.
     pub may_include_tools: bool,
 }
@@ -105,6 +107,7 @@ impl Default for SystemInfo<'_> {
             may_hide_responder: true,
             supports_access: false,
             nodes_need_peers: true,
+            majority_serves: false,
             may_include_tools: false,
         }
     }

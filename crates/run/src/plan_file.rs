@@ -142,6 +142,7 @@ pub fn parse(text: &str, systems: &dyn Systems) -> Result<Plan> {
 pub fn check(plan: &Plan) -> Result<()> {
     check_system(plan)?;
     check_numbers(plan)?;
+    check_rounds(plan)?;
     check_faults(plan)
 }
 
@@ -243,6 +244,27 @@ fn check_script(plan: &Plan, script: &Script) -> Result<()> {
             "n{} is read from at the end, and {count} nodes can be read from",
             read.node
         );
+    }
+    Ok(())
+}
+
+fn check_rounds(plan: &Plan) -> Result<()> {
+    if plan.rounds.is_empty() {
+        return Ok(());
+    }
+    ensure!(plan.environment != Environment::Simulation, "rounds only work for real servers");
+    ensure!(
+        plan.schedule.entries.is_empty() && plan.script.is_none(),
+        "a plan with rounds can't have a schedule or a script"
+    );
+    for (number, round) in (1..).zip(&plan.rounds) {
+        plan.check_round(round).map_err(anyhow::Error::msg).with_context(|| format!("round {number}"))?;
+    }
+    if let Some(kind) = plan.fault_kinds().into_iter().find(|kind| !kind.works_in(plan.environment)) {
+        bail!("the fault {kind} only works in virtual time");
+    }
+    if let Some(event) = plan.awaited_events().find(|event| event.needs_virtual_time()) {
+        ensure!(plan.environment == Environment::VirtualTime, "the event {event} only works in virtual time");
     }
     Ok(())
 }

@@ -41,6 +41,7 @@ mod enter;
 mod error;
 mod excuses;
 mod free_space;
+mod gates;
 mod identity;
 mod init;
 mod iptables;
@@ -67,6 +68,7 @@ pub use enter::{
 pub use error::SandboxError;
 pub use excuses::{Cause, Excuses, RecordedEvent};
 pub use free_space::is_out_of_space;
+pub use gates::VirtualLinks;
 pub use iptables::IptablesError;
 pub use namespace::NetNamespace;
 pub use node::{MountNamespace, Node, NodeDisk, UnexpectedExit, exit_code, last_lines};

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use rashomon_core::{NodeId, list_nodes};
 use rashomon_supervisor::Control;
 
+use crate::gates::addresses;
 use crate::iptables::render_rules;
 use crate::virtual_time::{cut_links, failed};
 use crate::{Sandbox, SandboxError};
@@ -67,8 +68,7 @@ impl Sandbox {
     /// The number of packets of nodes that were ever dropped on these links. Those of clients are not counted.
     pub fn dropped_packets(&self, links: &Links) -> Result<u64, SandboxError> {
         if let Some(control) = Control::current() {
-            let addresses = links.iter().map(|(from, to)| (Self::address(*from), Self::address(*to)));
-            return control.affected_packets(addresses.collect()).map(|(dropped, _)| dropped).map_err(failed);
+            return control.affected_packets(addresses(links)).map(|(dropped, _)| dropped).map_err(failed);
         }
         let partitions = self.partitions.lock().unwrap_or_else(PoisonError::into_inner);
         let earlier: u64 = links.iter().filter_map(|link| partitions.dropped_earlier.get(link)).sum();

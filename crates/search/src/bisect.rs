@@ -47,6 +47,9 @@ pub fn bisect(
     tries: u64,
     progress: impl Fn(&BranchPoint),
 ) -> Result<Bisected, VariationError> {
+    if !plan.rounds.is_empty() {
+        return Err(anyhow::anyhow!("a run with rounds has no schedule to branch from; use `rashomon shrink`").into());
+    }
     if !backend.capabilities().can_branch {
         return Err(VariationError::CannotBranch);
     }
@@ -189,6 +192,7 @@ fn random_faults(plan: &Plan, seed: u64) -> Result<Vec<ScheduledFault>> {
         environment: plan.environment,
         settings: plan.settings.clone(),
         workload: Some(plan.workload),
+        scenario: Some(crate::scenarios::TIMED.name.into()),
         nemesis: Some(plan.nemesis.clone()),
         faults: FaultSettings { schedule_file: None, ..plan.faults.clone() },
         nodes: Some(plan.nodes - plan.system.sizes(plan.workload, &plan.settings).extra_nodes),

@@ -23,6 +23,7 @@ pub mod keep;
 mod kept_files;
 mod random_plan;
 mod rate;
+pub mod scenarios;
 mod sequence;
 mod series;
 pub mod shrink;
@@ -32,7 +33,7 @@ mod variation;
 
 pub use bisect::{Bisected, bisect};
 pub use comparison::{Comparison, compared_plan, comparison_verdict};
-pub use random_plan::random_plan;
+pub use random_plan::{random_plan, scenario_plan};
 pub use rashomon_plan::Rate;
 pub use rashomon_rules::{
     FaultSets, Finding, KnownFinding, KnownFindings, Occurrences, PropertyCounts, RunCounts, RunRecord, RunStatus,

@@ -11,7 +11,8 @@ use rashomon_plan::{Plan, TestOptions};
 use rashomon_run::{Capabilities, Keep, Location, RunRequest};
 
 use crate::kept_files::KeptFiles;
-use crate::{EndedRun, KnownFindings, RunRecord, RunStatus, SeriesSummary, Strategy, random_plan};
+use crate::scenarios::Scenario;
+use crate::{EndedRun, KnownFindings, RunRecord, RunStatus, SeriesSummary, Strategy, random_plan, scenario_plan};
 
 /// A swarm gives up if this many of its first runs have no verdict: its server never starts.
 const MAX_FIRST_ERRORS: u64 = 3;
@@ -26,6 +27,8 @@ pub struct Swarm {
     pub known: KnownFindings,
     /// The folder that gets a subfolder for each run whose files are kept. Its path must not contain links. By default no files are kept.
     pub folder: Option<PathBuf>,
+    /// A scenario of the caller, which all runs then have.
+    pub scenario: Option<Scenario>,
     options: TestOptions,
     seeds: Box<dyn Iterator<Item = u64> + Send>,
     summary: SeriesSummary,
@@ -52,6 +55,7 @@ impl Swarm {
             keep_going: false,
             known: KnownFindings::default(),
             folder: None,
+            scenario: None,
             kept: Arc::new(Mutex::new(KeptFiles::new(&options))),
             options,
             seeds: Box::new(seeds),
@@ -79,7 +83,11 @@ impl Swarm {
             return None;
         }
         let seed = self.seeds.next()?;
-        Some(match random_plan(&self.options, seed) {
+        let plan = match self.scenario {
+            Some(scenario) => scenario_plan(&self.options, scenario, seed),
+            None => random_plan(&self.options, seed),
+        };
+        Some(match plan {
             Ok(mut plan) => {
                 // A long run ends at its first violation, and can't tell whether that is known.
                 plan.long_run.keep_going |= plan.is_long() && !self.known.0.is_empty();

@@ -178,6 +178,11 @@ pub(crate) enum Request {
     MountDisk(HostId, PathBuf, PathBuf),
     Disk(HostId, DiskRequest),
     Cut(BTreeSet<Link>),
+    CloseGates(BTreeSet<Link>),
+    PassMessage(BTreeSet<Link>),
+    DropMessages(BTreeSet<Link>),
+    DeliveredMessages(BTreeSet<Link>),
+    Throttle(BTreeSet<Link>, Duration),
     Disturb(BTreeMap<Link, Disturbance>),
     AffectedPackets(BTreeSet<Link>),
     Connections,
@@ -284,12 +289,37 @@ impl Control {
         self.request(&Request::Cut(links))
     }
 
+    /// Holds the packets on exactly these links. The packets that other links have held arrive now.
+    pub fn close_gates(self, links: BTreeSet<Link>) -> io::Result<()> {
+        self.request(&Request::CloseGates(links))
+    }
+
+    /// Lets the oldest held message on these links arrive, and returns whether there was one. A message is what one call has sent.
+    pub fn pass_message(self, links: BTreeSet<Link>) -> io::Result<bool> {
+        self.request(&Request::PassMessage(links))
+    }
+
+    /// Drops the held messages on these links, and resets the sockets that send on them. TCP loses data in no other way.
+    pub fn drop_messages(self, links: BTreeSet<Link>) -> io::Result<()> {
+        self.request(&Request::DropMessages(links))
+    }
+
+    /// How many messages have ever arrived on these links.
+    pub fn delivered_messages(self, links: BTreeSet<Link>) -> io::Result<u64> {
+        self.request(&Request::DeliveredMessages(links))
+    }
+
+    /// Sets the minimum latency of these links. It does not count as a disturbance.
+    pub fn throttle(self, links: BTreeSet<Link>, latency: Duration) -> io::Result<()> {
+        self.request(&Request::Throttle(links, latency))
+    }
+
     /// Disturbs exactly these links.
     pub fn disturb(self, links: BTreeMap<Link, Disturbance>) -> io::Result<()> {
         self.request(&Request::Disturb(links))
     }
 
-    /// How many packets on these links were ever dropped by a cut, and how many were disturbed.
+    /// How many packets on these links were ever dropped by a cut or held by a gate, and how many were disturbed.
     pub fn affected_packets(self, links: BTreeSet<Link>) -> io::Result<(u64, u64)> {
         self.request(&Request::AffectedPackets(links))
     }

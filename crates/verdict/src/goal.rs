@@ -65,6 +65,8 @@ pub enum GoalId {
     Sent(String),
     /// Variations of a regression test in which each write was handled before its fault.
     TimelyWrites,
+    /// Rounds that reached their end with all awaited successes. In a regression test: variations in which all rounds did.
+    CompleteRounds,
     /// Variations that ran the check which found the kept failure.
     KeptCheck,
     /// Runs in which all nodes with damaged files recovered.
@@ -246,6 +248,7 @@ impl fmt::Display for GoalId {
             Self::Handled(requests) => write!(f, "accepted or rejected {requests}"),
             Self::Sent(name) => write!(f, "calls of {name}"),
             Self::TimelyWrites => f.write_str("runs in which each write was handled before its fault"),
+            Self::CompleteRounds => f.write_str("complete rounds"),
             Self::KeptCheck => f.write_str("runs with the check that found the kept failure"),
             Self::RecoveryFromDamage => f.write_str("runs in which the nodes with damaged files recovered"),
             Self::ResolvedTimeouts => f.write_str("runs without unresolved timeouts"),

@@ -322,6 +322,12 @@ impl ActiveFaults {
         self.faults.values().map(|active| (&active.fault, &active.targets))
     }
 
+    /// The fault with this number, if it is active.
+    #[must_use]
+    pub fn get(&self, number: u64) -> Option<&Fault> {
+        self.faults.get(&number).map(|active| &active.fault)
+    }
+
     /// The nodes that are certainly in one of these states.
     #[must_use]
     pub fn nodes_in(&self, states: &[NodeState]) -> BTreeSet<NodeId> {

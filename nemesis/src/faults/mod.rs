@@ -104,6 +104,8 @@ faults! {
 pub enum FaultCommand {
     /// Drop exactly these packets from now on.
     Cut(Grudge),
+    /// Hold exactly these packets from now on, and deliver the others that were held.
+    Gates(Grudge),
     /// Disturb exactly these links from now on, each from a sender to a receiver.
     Packets(BTreeMap<(NodeId, NodeId), LinkDisturbance>),
     /// Kill these processes.
@@ -179,6 +181,8 @@ impl fmt::Display for FaultCommand {
         match self {
             Self::Cut(grudge) if grudge.is_empty() => f.write_str("heal all partitions"),
             Self::Cut(grudge) => write!(f, "cut {grudge}"),
+            Self::Gates(grudge) if grudge.is_empty() => f.write_str("open all gates"),
+            Self::Gates(grudge) => write!(f, "hold messages: {grudge}"),
             Self::Packets(links) => {
                 list(f, "links", links.iter().map(|(link, bad)| format!("{} {bad}", Links([*link].into()))))
             }

@@ -44,6 +44,9 @@ pub struct Partition {
 pub enum Cut {
     /// The packets of this grudge.
     Grudge(Grudge),
+    /// The same, but they are held in order, and arrive when the fault ends. Only rounds in virtual time have it.
+    #[serde(skip_deserializing)]
+    Gate(Grudge),
     /// The packets between all nodes and the leader at the begin of the fault.
     Leader {
         /// Packets to the leader, from the leader, or both.
@@ -123,16 +126,16 @@ impl FaultType for Partition {
     }
 
     fn start(&self, targets: &Targets, others: &ActiveFaults) -> Result<Vec<FaultCommand>, String> {
-        Ok(vec![FaultCommand::Cut(grudge_of(others).union(&targets.grudge))])
+        Ok(vec![self.command(targets.grudge.clone(), others)])
     }
 
     fn end(&self, _targets: &Targets, others: &ActiveFaults) -> Vec<FaultCommand> {
-        vec![FaultCommand::Cut(grudge_of(others))]
+        vec![self.command(Grudge::default(), others)]
     }
 
     fn without(&self, gone: NodeId) -> Option<Fault> {
         let cut = match &self.cut {
-            Cut::Grudge(grudge) => {
+            Cut::Grudge(grudge) | Cut::Gate(grudge) => {
                 let grudge = grudge.renamed(|node| node.without(gone));
                 (!grudge.is_empty()).then_some(Cut::Grudge(grudge))?
             }
@@ -165,8 +168,28 @@ impl FaultType for Partition {
     }
 }
 
-fn grudge_of(faults: &ActiveFaults) -> Grudge {
-    faults.iter().fold(Grudge::default(), |all, (_, targets)| all.union(&targets.grudge))
+impl Partition {
+    /// Cuts off one of `count` nodes. Its packets are either held or dropped.
+    #[must_use]
+    pub fn around(node: NodeId, count: u16, direction: Direction, holds_packets: bool) -> Self {
+        let grudge = Grudge::around(&[node].into(), count, direction);
+        let shape = if direction == Direction::Both { Shape::OneNode } else { Shape::OneWay };
+        Self { shape, cut: if holds_packets { Cut::Gate(grudge) } else { Cut::Grudge(grudge) } }
+    }
+
+    fn is_gate(&self) -> bool {
+        matches!(self.cut, Cut::Gate(_))
+    }
+
+    /// The command for these packets, and for those of the other partitions that work in the same way.
+    fn command(&self, mut grudge: Grudge, others: &ActiveFaults) -> FaultCommand {
+        for (fault, targets) in others.iter() {
+            if matches!(fault, Fault::Partition(other) if other.is_gate() == self.is_gate()) {
+                grudge = grudge.union(&targets.grudge);
+            }
+        }
+        if self.is_gate() { FaultCommand::Gates(grudge) } else { FaultCommand::Cut(grudge) }
+    }
 }
 
 impl Selector for Cut {
@@ -176,7 +199,7 @@ impl Selector for Cut {
 
     fn resolve(&self, leader: Option<NodeId>, count: u16) -> Targets {
         let grudge = match self {
-            Self::Grudge(grudge) => grudge.clone(),
+            Self::Grudge(grudge) | Self::Gate(grudge) => grudge.clone(),
             Self::Leader { direction, otherwise } => {
                 Grudge::around(&[leader.unwrap_or(*otherwise)].into(), count, *direction)
             }
@@ -190,6 +213,7 @@ impl fmt::Display for Partition {
         let shape = self.shape.name();
         match &self.cut {
             Cut::Grudge(grudge) => write!(f, "{shape} ({grudge})"),
+            Cut::Gate(grudge) => write!(f, "{shape} ({grudge}), messages are held"),
             Cut::Leader { direction: Direction::Both, .. } => f.write_str("the leader is isolated"),
             Cut::Leader { direction: Direction::Deaf, .. } => write!(f, "{shape}, the leader receives nothing"),
             Cut::Leader { direction: Direction::Mute, .. } => write!(f, "{shape}, nothing arrives from the leader"),

@@ -1,5 +1,6 @@
 //! Drives the [`Executor`] in real time, and confirms each fault by what the system did while it was active.
 
+mod on_demand;
 mod stall_check;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -243,11 +244,7 @@ impl<'c> Nemesis<'c> {
             }
         }
         drop(poll);
-        // All faults are ended, even if some of them fail to end.
-        for number in self.executor.finish() {
-            first_error = first_error.and(self.check_for_stall(number, StepKind::End, &mut None).await.map(drop));
-            first_error = first_error.and(self.end(number).await);
-        }
+        first_error = first_error.and(self.finish().await);
         first_error.map(|()| self.executor.into_summary())
     }
 
@@ -323,7 +320,8 @@ impl<'c> Nemesis<'c> {
     }
 
     /// How long to wait before the next check; `None` if no fault waits for its confirmation.
-    fn next_check(&self) -> Option<Duration> {
+    #[must_use]
+    pub fn next_check(&self) -> Option<Duration> {
         let is_waiting = |number| {
             self.executor.active(number).is_some_and(|active| matches!(active.effect, Some(Effect::Missing(_))))
         };
@@ -333,7 +331,7 @@ impl<'c> Nemesis<'c> {
     }
 
     /// Checks all active faults, and records those that are confirmed or contradicted now.
-    async fn check_effects(&mut self) {
+    pub async fn check_effects(&mut self) {
         for (number, baseline) in self.baselines.clone() {
             let Some(active) = self.executor.active(number) else { continue };
             let effect = match (&active.effect, baseline.counter.zip(counter_texts(&active.fault))) {

@@ -6,7 +6,7 @@ mod staggered;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rashomon_core::{Deck, HoldSites, NodeId, Rng};
+use rashomon_core::{Deck, NodeId, Rng};
 use serde::{Deserialize, Serialize};
 
 pub use exact::{ExactFault, ExactTargets};
@@ -65,22 +65,6 @@ impl ScheduledFault {
 }
 
 impl Schedule {
-    /// Whether real servers need a disk that can fail and lose data for any of its faults.
-    #[must_use]
-    pub fn needs_disk(&self) -> bool {
-        self.entries.iter().any(|entry| entry.fault.needs_disk())
-    }
-
-    /// The kinds of places at which its faults hold threads, or wait for that.
-    pub fn hold_sites(&self) -> impl Iterator<Item = HoldSites> {
-        let of_faults = self.entries.iter().filter_map(|entry| match &entry.fault {
-            Fault::Hold(hold) => Some(hold.options),
-            _ => None,
-        });
-        let awaited = self.entries.iter().filter_map(|entry| entry.when.as_ref()?.event.hold_options());
-        of_faults.chain(awaited).map(|options| options.sites)
-    }
-
     /// Generates a random schedule. The same options and seed give the same schedule on every machine.
     ///
     /// All kinds are equally frequent, and each targets the leader at least once. All shapes and choices that the cluster supports

@@ -172,7 +172,7 @@ fn prepare(swarm: &SwarmSource, first_seed: u64) -> Result<()> {
     let seeds = (0..swarm.count.unwrap_or(u64::MAX).min(PREVIEWED_PLANS)).map(|number| first_seed.wrapping_add(number));
     let mut plans = seeds.filter_map(|seed| random_plan(&swarm.options, seed).ok());
     // Disks that can lose data need the most from the machine.
-    let plan = match plans.find(|plan| plan.schedule.needs_disk()) {
+    let plan = match plans.find(|plan| plan.needs_disk()) {
         Some(plan) => plan,
         None => random_plan(&swarm.options, first_seed)?,
     };

@@ -97,6 +97,9 @@ pub struct Description {
     /// Further numbers of nodes with which the system promises the same. `--simulate` chooses among them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub safe_nodes: Vec<u16>,
+    /// Promises that a majority of the nodes accepts writes within `ready_s`, while the other nodes are down or cut off.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub majority_serves: bool,
     /// The faults that make sense for it; all if left out. Those that it defines by commands need not be listed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<String>>")]

@@ -45,6 +45,7 @@ pub(crate) struct HttpClient {
     deferrable: BTreeSet<String>,
     nodes: Arc<[SocketAddr]>,
     assigned_address: SocketAddr,
+    may_search_leader: bool,
     values: Value,
     possible: Arc<PossibleResults>,
     pause_gate: Arc<dyn PauseGate>,
@@ -74,6 +75,7 @@ impl HttpClient {
             deferrable,
             nodes: Arc::clone(&config.nodes),
             assigned_address: config.nodes[config.assigned_node],
+            may_search_leader: config.may_search_leader,
             values: of_node(&config.nodes, config.assigned_node, &config.settings),
             possible: config.shared.get_or_create(PossibleResults::default),
             pause_gate: Arc::clone(&config.pause_gate),
@@ -165,7 +167,10 @@ impl HttpClient {
             let listed = listed.and_then(|status| listed_meaning(status, described, &self.api.status));
             is_searching = listed == Some(StatusMeaning::NotLeader)
                 || is_searching && matches!(response, Err(TransportFailure::NotSent(_)));
-            if is_searching && let Some(node) = others.next() {
+            if is_searching
+                && self.may_search_leader
+                && let Some(node) = others.next()
+            {
                 // Only URLs without a host refuse these.
                 let _ =
                     (ready.url.set_ip_host(self.nodes[node].ip()), ready.url.set_port(Some(self.nodes[node].port())));

@@ -237,6 +237,7 @@ impl System for DescribedSystem {
                 _ => ClientSource::Address,
             },
             nodes_need_peers: true,
+            majority_serves: self.description.majority_serves,
             may_include_tools: self.description.may_include_tools(),
             may_hide_responder: *protocol != Protocol::Http,
             supports_access: !has_custom_clients,

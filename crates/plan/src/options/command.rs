@@ -58,8 +58,10 @@ impl TestOptions {
         arguments.add_optional("workload", self.workload);
         // A schedule names its faults itself.
         if let (Some(kinds), None) = (&self.nemesis, &self.faults.schedule_file) {
-            arguments.add("nemesis", Selection { kinds: kinds.clone(), variants: self.faults.variants.clone() });
+            let named = Selection { kinds: kinds.clone(), variants: self.faults.variants.clone() };
+            arguments.add("nemesis", if self.has_all_faults { "all".into() } else { named.to_string() });
         }
+        arguments.add_optional("scenario", self.scenario.as_ref());
         if let Some(hosts) = &self.hosts {
             arguments.append(hosts.arguments());
         }

@@ -44,8 +44,12 @@ pub struct TestOptions {
     pub workload: Option<WorkloadRef>,
     /// What histories are checked against, if it is not what the system guarantees.
     pub consistency: Option<RequestedConsistency>,
+    /// The name of the scenario. By default the seed chooses one in virtual time, and faults are timed otherwise.
+    pub scenario: Option<String>,
     /// The kinds of faults.
     pub nemesis: Option<Vec<FaultKind>>,
+    /// Whether `nemesis` stands for `all`. In virtual time, scenarios then also use maintenance commands, and need not have each kind.
+    pub has_all_faults: bool,
     /// Further settings of the faults.
     pub faults: FaultSettings,
     /// The faults of [`FaultSettings::schedule_file`]; `nemesis` has their kinds.
@@ -83,7 +87,9 @@ impl TestOptions {
             bug: None,
             workload: None,
             consistency: None,
+            scenario: None,
             nemesis: None,
+            has_all_faults: false,
             faults: FaultSettings::default(),
             exact_faults: Vec::new(),
             kernel: None,
@@ -136,12 +142,18 @@ impl TestOptions {
         self.clock_start.or(of_test).map_or_else(ClockStart::by_default, Ok).map(Some)
     }
 
+    /// The fault kinds that the user has listed. `None` if the seed may choose among all.
+    #[must_use]
+    pub fn named_faults(&self) -> Option<&[FaultKind]> {
+        if self.has_all_faults { None } else { self.nemesis.as_deref() }
+    }
+
     /// The names of the chosen kinds of faults that must take effect in some run of a series.
     #[must_use]
     pub fn required_faults(&self) -> Vec<String> {
         // As in a single run, a partition need not drop packets of nodes that have no reason to talk to each other.
         let is_required = |kind: &&FaultKind| **kind != FaultKind::Partition || self.system.info().nodes_need_peers;
-        self.nemesis.iter().flatten().filter(is_required).map(ToString::to_string).collect()
+        self.named_faults().unwrap_or_default().iter().filter(is_required).map(ToString::to_string).collect()
     }
 
     /// The kinds of faults that are possible with these options.
@@ -218,6 +230,8 @@ impl TestOptions {
             nemesis,
             faults: self.faults.clone(),
             schedule: Schedule::default(),
+            rounds: Vec::new(),
+            scenario: None,
             script: None,
             simulation: None,
             kernel: self.kernel.clone().unwrap_or_default(),

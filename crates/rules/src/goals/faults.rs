@@ -40,7 +40,7 @@ fn is_random(plan: &Plan) -> bool {
     match plan.environment {
         Environment::Simulation => true,
         Environment::VirtualTime => plan.system.abilities().configuration.varies_defaults(),
-        Environment::Sandbox | Environment::Hosts => false,
+        Environment::Sandbox | Environment::Hosts => !plan.rounds.is_empty(),
     }
 }
 
@@ -98,10 +98,15 @@ pub(super) fn of_effects(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Goa
     let confirmed = Vec::from_iter(faults.iter().filter(|fault| fault.took_effect()));
     let mut goals = Vec::new();
     if is_random(plan) && !plan.nemesis.is_empty() {
-        goals.push(Goal::new(GoalId::AnyFault, Required::Always, confirmed.len(), plan.schedule.entries.len()));
+        goals.push(Goal::new(
+            GoalId::AnyFault,
+            Required::Always,
+            confirmed.len(),
+            plan.schedule.entries.len().max(faults.len()),
+        ));
     }
-    // The only fault of a regression test may be too short to meet a request.
-    if plan.script.is_none() && plan.kept_failure.is_none() && !confirmed.is_empty() {
+    // The only fault of a regression test may be too short to meet a request. Rounds have a goal of their own.
+    if plan.script.is_none() && plan.rounds.is_empty() && plan.kept_failure.is_none() && !confirmed.is_empty() {
         goals.push(operations_during(run, &confirmed));
     }
     if plan.runs_test_commands() {

@@ -7,6 +7,7 @@ mod gaps;
 mod not_tested;
 mod regression;
 mod requests;
+mod rounds;
 
 use rashomon_plan::{Environment, FinishedRun};
 use rashomon_verdict::statistics::FaultInterval;
@@ -33,6 +34,7 @@ pub(crate) fn of_activity(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Go
     }
     goals.extend_from_slice(&run.observed.programs.goals);
     goals.extend(faults::of_effects(run, faults));
+    goals.extend(rounds::goal(run));
     goals.extend(requests::of_groups(run));
     goals.extend(regression::awaited_events(run, faults));
     goals.extend(regression::timely_writes(run, faults));

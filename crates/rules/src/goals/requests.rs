@@ -18,7 +18,8 @@ pub fn min_successes(plan: &Plan) -> u64 {
     if !plan.sends_requests() || plan.runs_test_commands() {
         return 0;
     }
-    planned_successes(plan, plan.system.abilities().configuration.accepts_small_runs()).needed()
+    let has_few_rounds = plan.is_shrunk && !plan.rounds.is_empty();
+    planned_successes(plan, has_few_rounds || plan.system.abilities().configuration.accepts_small_runs()).needed()
 }
 
 /// The goal before anything has succeeded.

@@ -5,6 +5,7 @@
 
 mod backlog;
 mod keys;
+mod majority;
 mod monitor;
 mod outages;
 mod request;
@@ -35,6 +36,7 @@ pub(crate) fn checks(run: &FinishedRun) -> Vec<CheckResult> {
     {
         checks.extend(of_missing_recovery(&run.plan, problem));
     }
+    checks.extend(run.observed.stalled_majority.as_ref().and_then(majority::check));
     checks
 }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use rashomon_core::KernelBehaviors;
 use rashomon_nemesis::{Event, FaultKind, Selection};
-use rashomon_plan::{FaultInFile, FaultSettings, FaultTarget, FaultTrigger, TestOptions};
+use rashomon_plan::{Environment, FaultInFile, FaultSettings, FaultTarget, FaultTrigger, TestOptions};
 use serde::Deserialize;
 
 use super::deserialize::parsed;
@@ -22,6 +22,9 @@ pub struct FaultArgs {
     /// The default is partition,kill,pause. With --simulate, the seed chooses the faults.
     #[cfg_attr(feature = "clap", arg(long, help_heading = None, value_name = "FAULTS"))]
     pub nemesis: Option<String>,
+    /// How faults and requests are combined, such as relay (`rashomon list scenarios`) [default: timed; with --simulate, the seed chooses]
+    #[cfg_attr(feature = "clap", arg(long, value_name = "NAME"))]
+    pub scenario: Option<String>,
     /// Nodes to target: any, leader, one, minority, majority, all, rolling (one after the other), clients (their links), or a role of the system [default: any]
     #[cfg_attr(feature = "clap", arg(long, value_name = "NODES"))]
     #[serde(deserialize_with = "parsed")]
@@ -79,7 +82,10 @@ impl FaultArgs {
             upgrade_to: self.upgrade_to.as_deref().map(upgrade_target).transpose()?,
         };
         let mut options = TestOptions { faults, kernel: self.kernel_behavior.clone(), ..options };
+        options.scenario.clone_from(&self.scenario);
         if let Some(names) = &self.nemesis {
+            let is_virtual = options.environment == Environment::VirtualTime;
+            options.has_all_faults = names.trim() == "all" && is_virtual && self.upgrade_to.is_none();
             let selection = select_faults(names, &options)?;
             options.nemesis = Some(selection.kinds);
             options.faults.variants = selection.variants;
@@ -102,6 +108,7 @@ impl FaultArgs {
     /// The given options for the targets and the times of random faults.
     fn random_fault_options(&self) -> Vec<&'static str> {
         given([
+            ("scenario", self.scenario.is_some()),
             ("fault-target", self.fault_target.is_some()),
             ("fault-duration", self.fault_duration.is_some()),
             ("fault-gap", self.fault_gap.is_some()),

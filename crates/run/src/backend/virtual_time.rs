@@ -80,7 +80,7 @@ impl From<VirtualRun> for CheckedRun {
 
 /// A seed has the same plan on every machine, so faults that this one lacks are not left out silently.
 fn check_disks(plan: &Plan) -> Result<()> {
-    if !plan.schedule.needs_disk() {
+    if !plan.needs_disk() {
         return Ok(());
     }
     let Err(error) = File::options().read(true).write(true).open("/dev/fuse") else { return Ok(()) };

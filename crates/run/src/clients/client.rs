@@ -223,6 +223,10 @@ fn client_config(
         Arc::make_mut(&mut access).from = Some(client_address_for(node).into());
     }
     let LockSettings { ttl_ms, fencing, careful, .. } = LockSettings::of(&plan.settings);
+    // Readers have higher numbers.
+    let is_reader = number >= usize::from(plan.clients);
+    let rounds_reach_leader =
+        !plan.rounds.is_empty() && plan.has_stateless_clients() && plan.layout().client_nodes.len() == servers;
     ClientConfig {
         nodes: if servers == addresses.len() { Arc::clone(addresses) } else { addresses[..servers].into() },
         assigned_node: usize::from(assigned_node.0) - 1,
@@ -237,8 +241,8 @@ fn client_config(
         node_files: nodes.files.get(assigned_node.index()).map(|files| Arc::new(files.clone()) as _),
         pause_gate,
         shared: nodes.shared.clone(),
-        // Readers have higher numbers.
-        is_pinned: number >= usize::from(plan.clients),
+        is_pinned: is_reader,
+        may_search_leader: is_reader || !rounds_reach_leader,
         is_part: false,
         log: nodes.folder.join(assigned_node.to_string()).join(CLIENT_LOG),
     }

@@ -6,6 +6,7 @@
 mod acknowledged;
 mod burst;
 mod client;
+mod dispatcher;
 mod final_results;
 mod last_values;
 mod liveness;
@@ -24,6 +25,7 @@ pub use client::system_error;
 pub(crate) use client::{
     CLIENT_LOG, ClientPauses, Nodes, RunClient, config_of_test, health_probes, invariants, is_invalid, node_name,
 };
+pub(crate) use dispatcher::{Completion, Order};
 pub(crate) use final_results::hash_of_data;
 pub(crate) use rejections::rejection;
 pub use renamed_keys::{new_key_suffix, with_new_keys};

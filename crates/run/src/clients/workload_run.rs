@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use rashomon_core::{NodeId, Time};
 use rashomon_history::{Call, ErrorCode, Outcome, ProcessId, Recorder, Value};
+use rashomon_nemesis::rounds::Request;
 use rashomon_plan::{FinalRead, Plan};
 use rashomon_workloads::{Generator, Role};
 use tokio::sync::watch;
@@ -15,6 +16,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 use crate::clients::burst::BurstShare;
+use crate::clients::dispatcher::Dispatcher;
 use crate::clients::final_results::FinalResults;
 use crate::clients::last_values::LastValues;
 use crate::clients::liveness::Liveness;
@@ -22,7 +24,7 @@ use crate::clients::old_reads::OldReads;
 use crate::clients::pacer::{Pacer, RETRY_PAUSE};
 use crate::clients::rejections::Rejections;
 use crate::clients::written_keys::WrittenKeys;
-use crate::clients::{Acknowledged, RunClient, Stop, Traffic, is_invalid};
+use crate::clients::{Acknowledged, Order, RunClient, Stop, Traffic, is_invalid};
 
 /// The pause before a final read is repeated doubles up to this.
 const MAX_RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -30,6 +32,8 @@ const MAX_RETRY_PAUSE: Duration = Duration::from_millis(500);
 const INVALID_RESPONSES_MAX: u32 = 5;
 /// See [`Plan::read_timeout_ms`]. The other reads still observe late responses.
 const READS_PER_SHORT_READ: u64 = 3;
+/// How many calls of the generator are dropped to find the write that a round wants.
+const MAX_SKIPPED_CALLS: u32 = 50;
 /// Timers round up to whole milliseconds, and the times of a script were recorded after such a timer.
 const TIMER_ROUNDING_US: u64 = 999;
 
@@ -54,6 +58,9 @@ pub(crate) struct WorkloadRun {
     /// What the last fault has left in the registers.
     pub(crate) last_values: LastValues,
     has_leases: bool,
+    has_stateless_clients: bool,
+    /// Passes the requests of rounds to the clients.
+    pub(crate) dispatcher: Dispatcher,
     /// Shows which nodes are followers that serve no clients.
     pub(crate) rejections: Rejections,
     /// The keys that must accept writes in the end.
@@ -104,6 +111,8 @@ impl WorkloadRun {
             liveness: Liveness::new(plan),
             last_values: LastValues::default(),
             has_leases: plan.workload.has_leases(),
+            has_stateless_clients: plan.has_stateless_clients(),
+            dispatcher: Dispatcher::new(plan),
             rejections: Rejections::default(),
             written_keys: WrittenKeys::default(),
             final_results: FinalResults::default(),
@@ -321,6 +330,7 @@ impl WorkloadRun {
             self.generate(|generator| generator.exclude(call.type_name()))?;
         }
         self.counts.count(&outcome);
+        self.dispatcher.complete(client.node_id(), call, sent_at, &outcome);
         self.rejections.record(client.node_id(), call, &outcome);
         self.written_keys.record(call, &outcome);
         if let Some(result) = outcome.returned().filter(|_| is_final && Some(call) != self.copy_read.as_ref()) {
@@ -412,11 +422,25 @@ impl ClientLoop {
         }
     }
 
+    async fn send_ordered(&mut self, workload: &WorkloadRun, order: Order) -> Result<()> {
+        let call = workload.generate(|generator| match order.request {
+            Request::Read => generator.next_call(self.number, Role::Reader),
+            Request::Write => {
+                let mut calls = (0..MAX_SKIPPED_CALLS).map(|_| generator.next_call(self.number, Role::Writer));
+                calls.find(Call::is_write).unwrap_or_else(|| generator.next_call(self.number, Role::Writer))
+            }
+        })?;
+        let outcome = workload.operation(&mut self.process, &mut self.client, &call, order.timeout, false).await?;
+        workload.generate(|generator| generator.observe(self.number, &call, &outcome))
+    }
+
     async fn run(mut self, workload: Arc<WorkloadRun>, stop: Stop) -> Result<()> {
         let mut reads = 0;
         loop {
+            workload.dispatcher.set_idle(self.number);
+            let mut is_due = true;
             let next_call = match &self.calls {
-                Calls::Generated { pacer, .. } => Some(pacer.due),
+                Calls::Generated { pacer, .. } => workload.dispatcher.has_steady_load().then_some(pacer.due),
                 Calls::Scripted(calls) => calls.front().map(|(due, _)| *due),
             };
             let may_end = self.resend_time.is_none() || next_call.is_none();
@@ -427,12 +451,24 @@ impl ClientLoop {
                     _ = self.ended.wait_for(|ended| *ended), if may_end => return Ok(()),
                     // After its script, a client keeps its connection, as it did in the recorded run.
                     () = sleep_until(next_call.unwrap_or_else(Instant::now)), if next_call.is_some() => {}
+                    () = workload.dispatcher.changed(self.number) => is_due = false,
                 }
             }
             if stop.is_requested() || (may_end && *self.ended.borrow()) {
                 return Ok(());
             }
+            let order = workload.dispatcher.take_order(self.number);
+            if order.is_none() && !is_due {
+                continue;
+            }
             self.client.pass().await;
+            // Other clients just send their next call early.
+            if let Some(order) = order
+                && workload.has_stateless_clients
+            {
+                self.send_ordered(&workload, order).await?;
+                continue;
+            }
             let call = match &mut self.calls {
                 Calls::Generated { role, .. } => {
                     workload.generate(|generator| generator.next_call(self.number, *role))?
@@ -446,7 +482,9 @@ impl ClientLoop {
             let outcome = self.send(&workload, &call, timeout, &stop).await?;
             if let Calls::Generated { pacer, .. } = &mut self.calls {
                 workload.generate(|generator| generator.observe(self.number, &call, &outcome))?;
-                pacer.advance(&outcome);
+                if is_due {
+                    pacer.advance(&outcome);
+                }
             }
             if let Some(read) = self.old_reads.as_mut().and_then(|reads| reads.after(call, &outcome)) {
                 workload.operation(&mut self.process, &mut self.client, &read, self.timeout, false).await?;

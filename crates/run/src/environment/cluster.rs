@@ -48,7 +48,7 @@ impl RunningCluster {
         if let Some(hosts) = &plan.hosts {
             let addresses = connect(hosts)?;
             let access = Arc::new(access(hosts, &addresses)?);
-            let drivers = HostDrivers::start(hosts, &addresses, plan.schedule.kinds())?;
+            let drivers = HostDrivers::start(hosts, &addresses, plan.fault_kinds())?;
             let shared = SharedState::default();
             let nodes = Nodes {
                 addresses: addresses.into(),
@@ -127,7 +127,7 @@ impl RunningCluster {
         Ok(match &self.servers {
             Servers::Started { sandbox, hosts, injector, .. } => {
                 ensure!(
-                    sandbox.is_traced() || !plan.schedule.kinds().contains(&FaultKind::Clock),
+                    sandbox.is_traced() || !plan.fault_kinds().contains(&FaultKind::Clock),
                     "the fault clock needs ptrace: remove `trace = false` from the description, or leave out the fault"
                 );
                 // A cluster is installed long before it is used, so nothing of its setup is lost.

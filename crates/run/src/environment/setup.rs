@@ -12,7 +12,7 @@ use crate::process::{THIS_PROGRAM, program};
 use anyhow::{Context, Result, bail};
 use futures_util::future::try_join_all;
 use rashomon_core::NodeId;
-use rashomon_nemesis::{Event, FaultKind, ScheduledFault};
+use rashomon_nemesis::{Event, FaultKind};
 use rashomon_plan::{
     Access, Cluster, Environment, Host, Plan, SetupCommand, StartAction, StartTask, http_client, version_in,
 };
@@ -32,16 +32,16 @@ const MAX_VERSION_BYTES: u64 = 4096;
 
 /// Sets up what the faults of the plan need. A fault that this machine can't inject is an error now, before any server runs.
 pub(super) fn prepare_faults(plan: &Plan, sandbox: &Sandbox) -> Result<()> {
-    let waits_for_sync = |entry: &ScheduledFault| match entry.when.as_ref().map(|when| &when.event) {
+    let waits_for_sync = |event: &Event| match event {
         // In virtual time, the supervisor sees syncs without a disk.
-        Some(Event::Sync) => plan.environment != Environment::VirtualTime,
-        Some(Event::LargeSync) => true,
+        Event::Sync => plan.environment != Environment::VirtualTime,
+        Event::LargeSync => true,
         _ => false,
     };
-    if plan.schedule.entries.iter().any(|entry| entry.fault.needs_disk() || waits_for_sync(entry)) {
+    if plan.needs_disk() || plan.awaited_events().any(waits_for_sync) {
         sandbox.nodes().try_for_each(|node| sandbox.node(node)?.mount_disk())?;
     }
-    let kinds = plan.schedule.kinds();
+    let kinds = plan.fault_kinds();
     if plan.environment == Environment::VirtualTime {
         return Ok(());
     }

@@ -58,11 +58,16 @@ impl Limits {
     fn of(plan: &Plan) -> Self {
         let nodes = u32::try_from(plan.layout().client_nodes.len()).unwrap_or(1);
         let for_requests = plan.request_interval() * nodes * REQUESTS_PER_NODE;
+        let cluster = plan.system.info().ready_deadline;
+        if !plan.rounds.is_empty() {
+            // The time limit is only a bound, and most nodes are former leaders that may not serve again.
+            return Self { work: for_requests.min(MAX_WORK_TIME), cluster, node: Duration::ZERO };
+        }
         let part_ms = (plan.time_limit_ms / TIME_LIMIT_PART).min(AFTER_LAST_FAULT_MS);
         let work = Duration::from_millis(part_ms).max(for_requests.min(MAX_WORK_TIME));
         // The clients of a node may still wait for a response that the fault has destroyed.
         let node = Duration::from_millis(plan.operation_deadline_ms) + work;
-        Self { work, cluster: plan.system.info().ready_deadline, node }
+        Self { work, cluster, node }
     }
 }
 

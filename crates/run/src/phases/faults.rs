@@ -13,6 +13,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::rounds::Player;
 use super::stalls::StallWatch;
 use super::test_commands::Tests;
 use super::working_nodes::WorkingNodes;
@@ -66,9 +67,18 @@ impl Run<'_> {
         let (end, ended) = watch::channel(false);
         let end_faults = &Stop::default();
         let long_enough = async move {
-            self.reach_time_limit(&delay, stalls).await;
+            tokio::select! {
+                () = self.reach_time_limit(&delay, stalls) => {}
+                // The last round has ended.
+                () = end_faults.requested() => {}
+            }
             end_faults.request();
-            if let Ok(Some(ended_at)) = last_fault_end.await
+            let last_fault_end = last_fault_end.await;
+            // A livelock would make each further second expensive, and the recovery is still checked.
+            if self.round_log.borrow().stalled_majority.is_some() {
+                return;
+            }
+            if let Ok(Some(ended_at)) = last_fault_end
                 && plan.works_after_faults()
             {
                 self.work_after_faults(ended_at.into_std()).await;
@@ -104,8 +114,15 @@ impl Run<'_> {
             // Without its clients, the run shows nothing more.
             driven.inspect_err(|_| stop.request())
         };
+        let breaking = async {
+            if !plan.rounds.is_empty() {
+                return Player::new(self, nemesis, end_faults).play().await;
+            }
+            nemesis.run(leader, |event, targets| self.watch_for(event, targets), end_faults.requested()).await?;
+            Ok(())
+        };
         let (broken, driven, repeated, (), stopped_at) = tokio::join!(
-            nemesis.run(leader, |event, targets| self.watch_for(event, targets), end_faults.requested()),
+            breaking,
             driving,
             async { stalls.run(&ended).await.inspect_err(|_| stop.request()) },
             follow_faults,

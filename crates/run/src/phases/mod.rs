@@ -23,6 +23,7 @@ mod recovery;
 mod repeated_requests;
 mod replicas;
 mod retries;
+mod rounds;
 mod server_checks;
 mod set_up;
 mod signatures;
@@ -58,6 +59,7 @@ pub use long::VerdictSoFar;
 pub(crate) use observations::ObservedRun;
 pub(crate) use observations::UncheckedRun;
 pub use progress::Progress;
+use rounds::RoundLog;
 use server_checks::Inspection;
 use test_commands::Tests;
 use watch_nodes::Watch;
@@ -81,6 +83,7 @@ struct Run<'a> {
     violated: Stop,
     /// Whether requests were proven to hang when the workload ended.
     is_stalled: Cell<bool>,
+    round_log: RefCell<RoundLog>,
     progress: &'a Progress,
 }
 
@@ -217,7 +220,8 @@ pub(crate) async fn observe(
     tests.into_iter().for_each(|tests| tests.add_results_to(&mut programs));
 
     progress.phase("tear down");
-    let Run { cluster, used_nodes, watch, log_watch, workload, .. } = run;
+    let Run { cluster, used_nodes, watch, log_watch, workload, round_log, .. } = run;
+    let RoundLog { rounds, mut stalled_majority } = round_log.into_inner();
     // What servers log while they are stopped is caused by the teardown, so it is no evidence.
     let logs = log_watch.finish(&workload.recorder());
     let mut violation = None;
@@ -242,6 +246,7 @@ pub(crate) async fn observe(
     let is_disk_full = server_checks::blame_full_disk(folder, &mut exits, harness_error.as_ref());
     if is_disk_full {
         // A server may wait for space.
+        stalled_majority = None;
         not_recovered.iter_mut().for_each(|problem| problem.is_violation = false);
         unrecovered_survivors.clear();
         stalls.iter_mut().for_each(|stall| stall.excuse = Some(StallExcuse::FullMachine));
@@ -269,6 +274,8 @@ pub(crate) async fn observe(
         not_recovered,
         unrecovered_survivors,
         stalls,
+        rounds,
+        stalled_majority,
         unrepeated_request,
         unexpected_exits: exits.iter().map(|exit| server_checks::with_cause(plan, exit)).collect(),
         exits_and_restarts: server_checks::exits_and_restarts(&cluster, &workload.recorder()),

@@ -7,17 +7,10 @@ use std::time::Duration;
 use anyhow::Result;
 use rashomon_core::NodeId;
 use rashomon_history::{Call, MicroOp, ProcessId, Value};
-use rashomon_plan::Plan;
-use rashomon_workloads::{
-    APPEND, APPEND_TXN, BANK, COUNTER, DELETE, MIXED, QUEUE, REGISTER, RW_TXN, SET, TOTAL_QUEUE, WorkloadRef,
-};
+use rashomon_plan::{Plan, STATELESS_WORKLOADS};
 
 use super::Run;
 use crate::clients::RunClient;
-
-/// Their checks accept one more write to any key, as long as its value is new.
-const WORKLOADS: [WorkloadRef; 11] =
-    [REGISTER, DELETE, APPEND, SET, MIXED, APPEND_TXN, RW_TXN, QUEUE, TOTAL_QUEUE, COUNTER, BANK];
 
 /// Values that no workload reaches, and that fit into 32 bits.
 pub(super) struct NewValues {
@@ -70,7 +63,7 @@ pub(super) fn can_repeat(plan: &Plan, call: &Call) -> bool {
     // The reads of a lock client depend on what it holds.
     let is_plain_read = call.only_reads() && !plan.workload.has_leases();
     let mut values = NewValues::DURING_WORKLOAD;
-    is_plain_read || (WORKLOADS.contains(&plan.workload) && values.renew(call).is_some())
+    is_plain_read || (STATELESS_WORKLOADS.contains(&plan.workload) && values.renew(call).is_some())
 }
 
 /// Has its own connections, so that a stuck client is not mistaken for a stuck server.

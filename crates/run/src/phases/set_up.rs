@@ -73,6 +73,7 @@ impl<'a> Run<'a> {
             workload,
             stop,
             violated,
+            round_log: Default::default(),
             is_stalled: false.into(),
             progress,
         };

@@ -197,7 +197,7 @@ impl<'a> StallWatch<'a> {
 }
 
 /// Whether requests should still get a response during this fault, if a little later.
-fn only_delays(fault: &Fault) -> bool {
+pub(super) fn only_delays(fault: &Fault) -> bool {
     match fault {
         Fault::Hold(_) | Fault::Clock(_) => true,
         Fault::Disk(disk) => matches!(disk.failure, DiskFailure::SlowSync { us } if us <= MAX_MILD_DELAY_US),
@@ -268,7 +268,10 @@ impl StallCheck for StallWatch<'_> {
                 }
             }
             self.are_disks_repaired.set(true);
+            // A proof needs further requests, also in the middle of a round.
+            let had_steady_load = self.run.workload.dispatcher.set_steady_load(true);
             self.wait_while_suspected(checkpoint(step)).await;
+            self.run.workload.dispatcher.set_steady_load(had_steady_load);
             self.are_disks_repaired.set(false);
         })
     }

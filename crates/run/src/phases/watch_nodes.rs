@@ -11,6 +11,7 @@ use rashomon_history::Recorder;
 use rashomon_plan::{HealthProbe, NodeRole, NodeStatus};
 use rashomon_report::Leadership;
 use rashomon_sandbox::{Excuses, is_in_virtual_time};
+use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
@@ -20,6 +21,10 @@ const VIRTUAL_POLL_EVERY: Duration = Duration::from_millis(250);
 /// While the last checks wait for a late job, the interval is this part of their time so far, up to a limit.
 const IDLE_POLL_DIVISOR: u32 = 4;
 const MAX_IDLE_POLL_EVERY: Duration = Duration::from_secs(10);
+/// Rounds ask for the leader when they need it.
+const ON_DEMAND_POLL_EVERY: Duration = Duration::from_secs(3);
+/// A probe that began before the node was paused or cut off may still be waiting.
+const LEADER_DEADLINE: Duration = Duration::from_millis(200);
 /// Some probes send requests to several servers.
 const PROBE_DEADLINE: Duration = Duration::from_secs(1);
 
@@ -33,12 +38,17 @@ struct Observed {
     retired: BTreeSet<usize>,
     /// See [`Watch::slow_down`].
     idle_since: Option<Instant>,
+    /// See [`Watch::poll_on_demand`].
+    is_on_demand: bool,
 }
 
 impl Observed {
     fn poll_interval(&self) -> Duration {
         if !is_in_virtual_time() {
             return POLL_EVERY;
+        }
+        if self.is_on_demand {
+            return ON_DEMAND_POLL_EVERY;
         }
         let idle_time = self.idle_since.map(|since| since.elapsed()).unwrap_or_default();
         (idle_time / IDLE_POLL_DIVISOR).clamp(VIRTUAL_POLL_EVERY, MAX_IDLE_POLL_EVERY)
@@ -64,19 +74,30 @@ impl Observed {
 pub(crate) struct Watch {
     observed: Arc<Mutex<Observed>>,
     tasks: Vec<JoinHandle<()>>,
+    /// By node.
+    signals: Vec<Arc<PollSignals>>,
+}
+
+#[derive(Default)]
+struct PollSignals {
+    wanted: Notify,
+    /// When the last complete poll began.
+    polled_at: watch::Sender<Option<Instant>>,
 }
 
 impl Watch {
     pub(crate) fn start(probes: Vec<Box<dyn HealthProbe>>, recorder: &Arc<Recorder>, excuses: &Excuses) -> Self {
         let observed = Arc::new(Mutex::new(Observed { latest: vec![None; probes.len()], ..Observed::default() }));
+        let signals = Vec::from_iter(probes.iter().map(|_| Arc::default()));
         let tasks = probes
             .into_iter()
             .enumerate()
             .map(|(node, probe)| {
-                tokio::spawn(poll(node, probe, Arc::clone(&observed), Arc::clone(recorder), excuses.clone()))
+                let signals = Arc::clone(&signals[node]);
+                tokio::spawn(poll(node, probe, signals, Arc::clone(&observed), Arc::clone(recorder), excuses.clone()))
             })
             .collect();
-        Self { observed, tasks }
+        Self { observed, tasks, signals }
     }
 
     pub(crate) fn latest(&self) -> Vec<Option<NodeStatus>> {
@@ -86,6 +107,30 @@ impl Watch {
     /// Polls less and less often in virtual time. Otherwise the polls would be the main cost of a long wait.
     pub(crate) fn slow_down(&self) {
         self.observed.lock().unwrap_or_else(PoisonError::into_inner).idle_since = Some(Instant::now());
+    }
+
+    /// While it is on, nodes in virtual time are rarely polled, except by [`current_leader`](Self::current_leader).
+    pub(crate) fn poll_on_demand(&self, is_on: bool) {
+        self.observed.lock().unwrap_or_else(PoisonError::into_inner).is_on_demand = is_on;
+        if !is_on {
+            self.signals.iter().for_each(|signals| signals.wanted.notify_one());
+        }
+    }
+
+    /// Polls these nodes now, and returns the one that leads.
+    pub(crate) async fn current_leader(&self, nodes: &[NodeId]) -> Option<NodeId> {
+        let now = Instant::now();
+        nodes.iter().for_each(|node| self.signals[node.index()].wanted.notify_one());
+        let mut polled = Vec::new();
+        for node in nodes {
+            let mut polled_at = self.signals[node.index()].polled_at.subscribe();
+            let remaining = LEADER_DEADLINE.saturating_sub(now.elapsed());
+            if timeout(remaining, polled_at.wait_for(|time| *time >= Some(now))).await.is_ok() {
+                polled.push(node.index());
+            }
+        }
+        let leader = self.leader_among(|index| polled.contains(&index))?;
+        nodes.iter().copied().find(|node| node.index() == leader)
     }
 
     /// From now on, the node counts as ready.
@@ -102,10 +147,14 @@ impl Watch {
 
     /// The index of the leader of the latest term among the nodes that answered the last poll.
     pub(crate) fn leader(&self) -> Option<usize> {
+        self.leader_among(|_| true)
+    }
+
+    fn leader_among(&self, is_candidate: impl Fn(usize) -> bool) -> Option<usize> {
         let latest = self.latest();
         let leads = |(node, status): (usize, &Option<NodeStatus>)| {
             let status = status.filter(|status| matches!(status.role, NodeRole::Leader | NodeRole::Coordinator))?;
-            Some((status.term, node))
+            is_candidate(node).then_some((status.term, node))
         };
         latest.iter().enumerate().filter_map(leads).max_by_key(|(term, _)| *term).map(|(_, node)| node)
     }
@@ -176,12 +225,14 @@ impl Drop for Watch {
 async fn poll(
     node: usize,
     mut probe: Box<dyn HealthProbe>,
+    signals: Arc<PollSignals>,
     observed: Arc<Mutex<Observed>>,
     recorder: Arc<Recorder>,
     excuses: Excuses,
 ) {
     let id = NodeId(u16::try_from(node + 1).unwrap_or(u16::MAX));
     loop {
+        let started_at = Instant::now();
         let status = timeout(PROBE_DEADLINE, probe.status()).await.ok().flatten();
         excuses.set_ready(id, status.is_some_and(is_ready));
         {
@@ -200,7 +251,9 @@ async fn poll(
             observed.settled_at = observed.is_settled().then(|| observed.settled_at.unwrap_or_else(Instant::now));
         }
         let interval = observed.lock().unwrap_or_else(PoisonError::into_inner).poll_interval();
-        tokio::time::sleep(interval).await;
+        signals.polled_at.send_replace(Some(started_at));
+        // The next poll is due either way.
+        let _ = timeout(interval, signals.wanted.notified()).await;
     }
 }
 

@@ -137,7 +137,7 @@ fn with_system(saved: SavedPlan, system: SystemRef, overrides: &Overrides) -> Re
         // The certificates of the current checkout may be much newer than the test.
         plan.clock_start = Some(ClockStart::by_default()?);
     }
-    plan.nemesis = plan.schedule.kinds().into_iter().collect();
+    plan.nemesis = plan.fault_kinds().into_iter().collect();
     let triggers = plan.simulation.iter().flat_map(|simulation| &simulation.triggers);
     for kind in Vec::from_iter(triggers.map(|trigger| trigger.kind)) {
         if !plan.nemesis.contains(&kind) {
@@ -158,7 +158,7 @@ fn check_fit(file: &RegressionFile, plan: &Plan) -> Result<()> {
 }
 
 fn check_faults_and_operations(plan: &Plan) -> Result<()> {
-    for kind in plan.schedule.kinds() {
+    for kind in plan.fault_kinds() {
         let possible = plan.system.abilities().configuration.faults(plan.workload, plan.environment);
         ensure!(possible.contains(&kind), "the system does not allow the fault {kind}");
     }

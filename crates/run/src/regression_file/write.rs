@@ -101,11 +101,17 @@ impl KeptFailure<'_> {
 fn plan_table(name: &str, mut plan: PlanFields) -> Result<String> {
     let schedule = plan.remove("schedule").unwrap_or_default();
     let script = plan.remove("script");
+    let rounds = plan.remove("rounds").unwrap_or_default();
     let mut text = format!("\n[{name}]\n");
     for (key, value) in plan {
         add_key(&mut text, &key, value)?;
     }
     add_list(&mut text, "schedule", schedule.as_array().into_iter().flatten().cloned())?;
+    for round in rounds.as_array().into_iter().flatten() {
+        writeln!(text, "\n[[{name}.rounds]]")?;
+        add_key(&mut text, "seed", &round["seed"])?;
+        add_list(&mut text, "steps", round["steps"].as_array().into_iter().flatten().cloned())?;
+    }
     if let Some(script) = script {
         let items = |key: &str| script[key].as_array().into_iter().flatten().cloned();
         writeln!(text, "\n[{name}.script]")?;

@@ -251,7 +251,7 @@ fn supervisor_job(children: &ChildRuns, plan: &Plan, options: &RunOptions, folde
     rashomon_description::provide_python_package(&mut Command::new("python3"));
     let spin_loops: Result<_, String> = plan.spin_loops.iter().map(|site| site.parse()).collect();
     let spin_loops = spin_loops.map_err(anyhow::Error::msg).context("reading spin_loops of the plan")?;
-    let hold_sites = Vec::from_iter(plan.schedule.hold_sites());
+    let hold_sites = Vec::from_iter(plan.hold_sites());
     Ok(Job {
         plan: match &children.restart {
             Some(restart) => serde_json::to_string(&(plan, OsStr::new(RUN_FOLDER), &restart.state))?,

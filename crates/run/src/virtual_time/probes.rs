@@ -72,7 +72,7 @@ impl Experiment<'_> {
 
     /// No run has the same holds without their breakpoints. So this tests whether breakpoints alone break the server.
     fn rule_out_holds(&self, run: VirtualRun, options: &RunOptions) -> Result<VirtualRun> {
-        let has_holds_in_code = self.plan.schedule.hold_sites().any(|sites| sites.are_in_code());
+        let has_holds_in_code = self.plan.hold_sites().any(|sites| sites.are_in_code());
         if !has_holds_in_code || !run.has_probes || !has_outage(&run) {
             return Ok(run);
         }

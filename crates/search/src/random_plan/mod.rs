@@ -6,9 +6,9 @@ mod consensus;
 mod faults;
 mod hardware;
 mod load;
+mod real_servers;
 mod tuning;
 mod variation;
-mod virtual_time;
 
 use rashomon_core::Rng;
 use rashomon_nemesis::{FaultKind, Schedule, ScheduleOptions};
@@ -17,6 +17,7 @@ use rashomon_plan::{
     TestOptions,
 };
 
+use crate::scenarios::Scenario;
 use consensus::random_consensus;
 use faults::{last_partition, random_aim, random_kinds, random_times, random_triggers};
 use hardware::{
@@ -44,10 +45,21 @@ pub fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
     }
     match options.environment {
         Environment::Simulation => simulation_plan(options, seed),
-        Environment::VirtualTime => virtual_time::random_plan(options, seed),
-        // Runs in real time are few and long, so they keep the defaults of their system.
-        Environment::Sandbox | Environment::Hosts => options.plan(seed),
+        Environment::VirtualTime | Environment::Sandbox | Environment::Hosts => {
+            let scenario = options.scenario.as_deref().map(Scenario::named).transpose()?;
+            real_servers::random_plan(options, scenario, seed)
+        }
     }
+}
+
+/// Like [`random_plan`], with a scenario of the caller. The command line does not know it, so only the saved plan repeats the run.
+///
+/// # Errors
+/// The options conflict with each other or with the scenario.
+pub fn scenario_plan(options: &TestOptions, scenario: Scenario, seed: u64) -> Result<Plan, PlanError> {
+    let options = TestOptions { scenario: Some(scenario.name.into()), ..options.clone() };
+    options.check()?;
+    real_servers::random_plan(&options, Some(scenario), seed)
 }
 
 fn simulation_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
@@ -126,6 +138,8 @@ fn simulation_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
         nemesis,
         faults: options.faults.clone(),
         schedule,
+        rounds: Vec::new(),
+        scenario: None,
         script: None,
         simulation: Some(Simulation { network, disk, consensus, traffic, worst_majority, tuning, triggers, batch_us }),
         kernel: rashomon_core::KernelBehaviors::default(),

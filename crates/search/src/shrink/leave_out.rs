@@ -25,7 +25,7 @@ const MAX_FOR_PAIRS: usize = 40;
 const RACE_EFFORT: u64 = 12;
 
 /// Shrinks a list that is part of a plan; `with` replaces the list.
-fn part<T: Clone + Sync>(
+pub(super) fn part<T: Clone + Sync>(
     plan: &mut Plan,
     search: &mut Search<'_>,
     items: Vec<T>,
@@ -266,8 +266,7 @@ pub(super) fn all_but_two_operations(plan: &mut Plan, search: &mut Search<'_>) {
 /// Removes nodes.
 pub(super) fn nodes(plan: &mut Plan, search: &mut Search<'_>) {
     loop {
-        let min_nodes =
-            plan.schedule.kinds().into_iter().map(|kind| kind.min_nodes(plan.environment)).max().unwrap_or(1);
+        let min_nodes = plan.fault_kinds().into_iter().map(|kind| kind.min_nodes(plan.environment)).max().unwrap_or(1);
         let expendable = plan.layout().expendable;
         if plan.nodes <= min_nodes {
             return;

@@ -20,6 +20,7 @@ const READABLE_OPERATIONS: usize = 8;
 /// With slow runs, a round that reaches this size is the last one.
 const FEW_OPERATIONS: usize = 5;
 const FEW_FAULTS: usize = 2;
+const FEW_SCENARIO_ROUNDS: usize = 5;
 /// Fewer operations are not worth many slow runs.
 const TOLERABLE_OPERATIONS: usize = 20;
 
@@ -62,6 +63,9 @@ impl Method {
 
     /// Whether another round is not worth its runs, although the last one has removed something.
     pub(super) fn is_small_enough(self, size: &Size) -> bool {
+        if size.rounds > 0 {
+            return size.rounds <= FEW_SCENARIO_ROUNDS;
+        }
         let has_few_operations = size.operations.is_some_and(|operations| operations <= FEW_OPERATIONS);
         self == Self::Guided && has_few_operations && size.faults <= FEW_FAULTS
     }

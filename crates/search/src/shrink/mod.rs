@@ -15,6 +15,7 @@ mod leave_out;
 mod method;
 mod numbers;
 mod record;
+mod rounds;
 mod search;
 mod simplify;
 mod simulated;
@@ -142,7 +143,7 @@ fn repeat_steps(plan: &mut Plan, search: &mut Search<'_>) {
     let mut effort_increases = 0;
     while !search.is_over() {
         let before_round = search.size(plan);
-        for step in steps::of(search.method) {
+        for step in steps::of(search.method, !plan.rounds.is_empty()) {
             let before_step = search.size(plan);
             step(plan, search);
             let size = search.size(plan);

@@ -39,7 +39,7 @@ pub(super) fn nodes(plan: &mut Plan, search: &mut Search<'_>) {
     if plan.hosts.is_some() {
         return;
     }
-    let for_faults = plan.schedule.kinds().into_iter().map(|kind| kind.min_nodes(plan.environment)).max().unwrap_or(1);
+    let for_faults = plan.fault_kinds().into_iter().map(|kind| kind.min_nodes(plan.environment)).max().unwrap_or(1);
     // Any system may lose data that is damaged on a majority.
     let lasting = plan.schedule.entries.iter().filter(|entry| entry.fault.is_lasting());
     let damaged = lasting.map(|entry| entry.fault.targets(None, plan.nodes).nodes.len() as u16).max().unwrap_or(0);

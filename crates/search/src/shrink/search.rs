@@ -104,7 +104,7 @@ impl<'a> Search<'a> {
             let mut plan = candidates(index);
             // The goals ask for a fault of each kind. Fast runs have a step for this, since it may change them.
             if method != Method::Exhaustive {
-                plan.nemesis = plan.schedule.kinds().into_iter().collect();
+                plan.nemesis = plan.fault_kinds().into_iter().collect();
             }
             plan.is_shrunk |= method == Method::Guided;
             plan

@@ -30,7 +30,7 @@ const SIMPLIFICATIONS: [fn(&mut Plan, &mut Simulation); 21] = [
     |_, simulation| simulation.network.in_order = true,
     |_, simulation| simulation.network.latency_extra_us = 0,
     |_, simulation| simulation.disk.sync_extra_us = 0,
-    |plan, _| plan.nemesis = plan.schedule.kinds().into_iter().collect(),
+    |plan, _| plan.nemesis = plan.fault_kinds().into_iter().collect(),
 ];
 
 /// Tries each simplification once. The remaining run depends less on chance, so more

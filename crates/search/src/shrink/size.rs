@@ -17,6 +17,9 @@ pub struct Size {
     pub(super) readers: usize,
     /// Faults of the schedule, and those that wait for an event.
     pub(super) faults: usize,
+    pub(super) rounds: usize,
+    /// Of all rounds together.
+    steps: usize,
     nodes: u16,
     time_limit_ms: u64,
     /// The limits of the generator, if it is used and has them.
@@ -32,13 +35,15 @@ impl Size {
     pub(crate) fn of(plan: &Plan, run: Option<&FinishedRun>) -> Self {
         let final_reads = plan.script.iter().flat_map(|script| &script.final_reads);
         let triggers = plan.simulation.as_ref().map_or(0, |simulation| simulation.triggers.len());
-        let is_generated = plan.script.is_none();
+        let is_generated = plan.script.is_none() && plan.rounds.is_empty();
         Self {
             operations: scripted_calls(plan).or(run.map(|run| run.operations().len())),
             clients: plan.clients.into(),
             readers: BTreeSet::from_iter(final_reads.map(|read| read.node)).len(),
             faults: plan.schedule.entries.len() + triggers,
             kernel: plan.kernel.clone(),
+            rounds: plan.rounds.len(),
+            steps: plan.rounds.iter().map(|round| round.steps.len()).sum(),
             nodes: plan.nodes,
             time_limit_ms: plan.time_limit_ms,
             keys: plan.max_keys.filter(|_| is_generated),
@@ -52,9 +57,13 @@ impl fmt::Display for Size {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts = Vec::from_iter(self.operations.map(|operations| counted(operations, "operation")));
         parts.push(counted(self.nodes.into(), "node"));
-        parts.push(counted(self.clients, "client"));
-        parts.push(counted(self.faults, "fault"));
-        parts.push(duration(self.time_limit_ms.saturating_mul(1_000_000)));
+        if self.rounds > 0 {
+            parts.push(format!("{} with {}", counted(self.rounds, "round"), counted(self.steps, "step")));
+        } else {
+            parts.push(counted(self.clients, "client"));
+            parts.push(counted(self.faults, "fault"));
+            parts.push(duration(self.time_limit_ms.saturating_mul(1_000_000)));
+        }
         parts.extend(self.keys.map(|keys| counted(keys.into(), "key")));
         parts.extend(self.rate.map(|rate| format!("{rate} requests/s")));
         parts.extend_from_slice(&self.settings);

@@ -4,7 +4,7 @@ use rashomon_plan::Plan;
 
 use super::method::Method;
 use super::search::Search;
-use super::{holds, leave_out, numbers, record, simplify, times, witness};
+use super::{holds, leave_out, numbers, record, rounds, simplify, times, witness};
 
 /// A step leaves a plan that still fails, and that is rarely larger in any way.
 type Step = fn(&mut Plan, &mut Search<'_>);
@@ -65,7 +65,17 @@ const STEPS: &[(&[Method], Step)] = &[
     (SLOW, simplify::settings),
 ];
 
+/// The same for a plan with the rounds of a scenario, which has no times and no single operations.
+const SCENARIO_STEPS: &[(&[Method], Step)] = &[
+    (GUIDED, rounds::later_rounds),
+    (SLOW, rounds::other_rounds),
+    (GUIDED, leave_out::kernel_behaviors),
+    (SLOW, simplify::settings),
+    (GUIDED, rounds::steps),
+];
+
 /// The steps of a round with this method.
-pub(super) fn of(method: Method) -> impl Iterator<Item = Step> {
-    STEPS.iter().filter(move |(methods, _)| methods.contains(&method)).map(|(_, step)| *step)
+pub(super) fn of(method: Method, has_scenario_rounds: bool) -> impl Iterator<Item = Step> {
+    let table = if has_scenario_rounds { SCENARIO_STEPS } else { STEPS };
+    table.iter().filter(move |(methods, _)| methods.contains(&method)).map(|(_, step)| *step)
 }

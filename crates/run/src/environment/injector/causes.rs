@@ -14,7 +14,9 @@ impl Faults {
     /// Each of these commands replaces the one before it, so the cause ends on all other nodes.
     pub(super) fn report_disturbance(&self, command: &FaultCommand) {
         let (cause, nodes): (Cause, BTreeSet<NodeId>) = match command {
-            FaultCommand::Cut(grudge) => (Cause::Partition, grudge.edges().flat_map(<[NodeId; 2]>::from).collect()),
+            FaultCommand::Cut(grudge) | FaultCommand::Gates(grudge) => {
+                (Cause::Partition, grudge.edges().flat_map(<[NodeId; 2]>::from).collect())
+            }
             FaultCommand::Packets(links) => {
                 (Cause::Packets, links.keys().copied().flat_map(<[NodeId; 2]>::from).collect())
             }

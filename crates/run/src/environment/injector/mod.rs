@@ -16,7 +16,7 @@ use rashomon_core::{HoldOptions, NodeId, Rng, counted, list_nodes};
 use rashomon_nemesis::faults::packet::LinkDisturbance;
 use rashomon_nemesis::{Fault, FaultCommand, FaultInjector, FaultKind, InjectError, Links, NoEffect, Targets};
 use rashomon_plan::Membership;
-use rashomon_sandbox::{Cause, Disturbance, HostLink, Node, Sandbox, SandboxError, WallClock};
+use rashomon_sandbox::{Cause, Disturbance, HostLink, Node, Sandbox, SandboxError, VirtualLinks, WallClock};
 
 use super::administrator::Administrator;
 use super::damage::DamagedFile;
@@ -137,6 +137,9 @@ impl Faults {
         self.report_disturbance(command);
         match command {
             FaultCommand::Cut(grudge) => return Ok(self.sandbox.drop_packets(&grudge.edges().collect())?),
+            FaultCommand::Gates(grudge) => {
+                VirtualLinks::current().ok_or(SandboxError::RealTime)?.close_gates(&grudge.edges().collect())?;
+            }
             FaultCommand::Kill(nodes) => return self.kill(nodes),
             FaultCommand::Stop(nodes) => return self.stop(nodes),
             FaultCommand::Start(nodes) => return self.start(nodes),

@@ -127,6 +127,10 @@ impl Tests<'_> {
     /// Whether the driver met a fault, and was killed before the servers had to be ready again. The times are those of the schedule.
     fn fault_explains_kill(&self, started_at: Duration, killed_at: Duration) -> bool {
         let plan = self.run.plan;
+        // Rounds have no times, and hardly a moment without a fault.
+        if !plan.rounds.is_empty() {
+            return true;
+        }
         let from = started_at.max(killed_at.saturating_sub(plan.system.info().ready_deadline));
         let mut begun = plan.schedule.entries.iter().filter(|entry| Duration::from_millis(entry.at_ms) <= killed_at);
         // The plan only has the earliest time of a fault that waits for an event.
@@ -145,6 +149,9 @@ impl Tests<'_> {
 
     /// A fault that waits for a hold disturbs the servers before the history shows it, so its planned time counts.
     fn past_faults(&self, elapsed: Duration) -> PastFaults {
+        if !self.run.plan.rounds.is_empty() {
+            return PastFaults::Other;
+        }
         let entries = &self.run.plan.schedule.entries;
         let mut max_duration = None;
         for entry in entries.iter().filter(|entry| Duration::from_millis(entry.at_ms) <= elapsed) {

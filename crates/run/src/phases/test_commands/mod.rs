@@ -176,6 +176,7 @@ impl<'a> Tests<'a> {
             Outcome::Fail(execution.describe())
         };
         workload.counts.count(&outcome);
+        workload.dispatcher.complete(node, &call, started_at, &outcome);
         if let Some(request) = &request {
             workload.liveness.complete(request, &outcome, recorder.now());
         }

@@ -118,6 +118,20 @@ impl Supervisor {
                 self.network.links.cut = links;
                 response.send(Ok(()))
             }
+            Request::CloseGates(links) => {
+                self.network.close_gates(links);
+                response.send(Ok(()))
+            }
+            Request::PassMessage(links) => response.send(Ok(self.network.pass_message(&links))),
+            Request::DropMessages(links) => {
+                self.network.drop_messages(&links);
+                response.send(Ok(()))
+            }
+            Request::DeliveredMessages(links) => response.send(Ok(self.network.links.delivered_messages(&links))),
+            Request::Throttle(links, latency) => {
+                self.network.links.throttle(links, latency);
+                response.send(Ok(()))
+            }
             Request::Disturb(links) => {
                 self.network.links.disturbances = links;
                 response.send(Ok(()))

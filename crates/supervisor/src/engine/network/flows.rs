@@ -67,8 +67,12 @@ impl Network {
 
     /// The receiver of a flow has space again, or is gone.
     pub(super) fn resume_flow(&mut self, id: SocketId) {
+        self.clear_obstacle(id, Obstacle::FullWindow);
+    }
+
+    pub(super) fn clear_obstacle(&mut self, id: SocketId, obstacle: Obstacle) {
         let first = self.flows.get_mut(&id).and_then(|flow| flow.packets.front_mut());
-        if let Some(first) = first.filter(|first| first.obstacle == Some(Obstacle::FullWindow)) {
+        if let Some(first) = first.filter(|first| first.obstacle == Some(obstacle)) {
             first.obstacle = None;
             first.gives_up_at = Time::MAX;
             first.arrives_at = self.now;
@@ -82,6 +86,9 @@ impl Network {
         if self.now >= packet.gives_up_at {
             self.change_flow(id, |flow| flow.packets.clear());
             return self.fail(id, Errno::ETIMEDOUT);
+        }
+        if self.meets_gate(&packet) {
+            return self.wait_at_gate(id, packet);
         }
         if self.is_lost(&packet) {
             return self.retransmit(id, packet);
@@ -99,6 +106,11 @@ impl Network {
                 let rest = packet.split_off(window);
                 self.change_flow(id, |flow| flow.packets.push_front(rest));
             }
+        }
+        if let Some(link) = packet.route.link()
+            && !packet.is_continuation
+        {
+            self.links.count_delivered(link);
         }
         self.acknowledge(id, &packet);
         self.schedule_flow(id);

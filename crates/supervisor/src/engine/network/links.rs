@@ -1,6 +1,7 @@
 //! The latency and the faults of each link between two hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use rashomon_core::{Rng, Time};
 
@@ -14,6 +15,7 @@ const US_PER_BYTE_AT_ONE_KBIT: u64 = 8000;
 
 pub(in crate::engine) struct Links {
     pub(in crate::engine) cut: BTreeSet<Link>,
+    pub(super) gated: BTreeSet<Link>,
     pub(in crate::engine) disturbances: BTreeMap<Link, Disturbance>,
     /// See [`Control::connections`](crate::Control::connections).
     pub(in crate::engine) connections: BTreeSet<Link>,
@@ -28,6 +30,9 @@ struct LinkState {
     rng: Option<Rng>,
     /// When all earlier packets will have passed the limit of the bandwidth.
     busy_until: Time,
+    min_latency: Duration,
+    delivered: u64,
+    /// Including the packets that a gate has held.
     dropped: u64,
     disturbed: u64,
 }
@@ -36,6 +41,7 @@ impl Links {
     pub(super) fn new(seed: u64) -> Self {
         let mut links = Self {
             cut: BTreeSet::new(),
+            gated: BTreeSet::new(),
             disturbances: BTreeMap::new(),
             connections: BTreeSet::new(),
             seed,
@@ -63,6 +69,24 @@ impl Links {
             disturbed += state.disturbed;
         }
         (dropped, disturbed)
+    }
+
+    pub(in crate::engine) fn delivered_messages(&self, links: &BTreeSet<Link>) -> u64 {
+        links.iter().filter_map(|link| self.states.get(link)).map(|state| state.delivered).sum()
+    }
+
+    pub(in crate::engine) fn throttle(&mut self, links: BTreeSet<Link>, latency: Duration) {
+        for link in links {
+            self.states.entry(link).or_default().min_latency = latency;
+        }
+    }
+
+    pub(super) fn count_delivered(&mut self, link: Link) {
+        self.states.entry(link).or_default().delivered += 1;
+    }
+
+    pub(super) fn count_blocked(&mut self, link: Link) {
+        self.states.entry(link).or_default().dropped += 1;
     }
 
     fn rng(&mut self, link: Link) -> &mut Rng {
@@ -99,14 +123,14 @@ impl Links {
             let sending_us = (len as u64 + HEADER_BYTES) * US_PER_BYTE_AT_ONE_KBIT / u64::from(kbit_per_s);
             state.busy_until = state.busy_until.max(now).plus_micros(sending_us);
         }
-        Time(state.busy_until.plus_micros(delay_us).0 + latency_ns)
+        Time(state.busy_until.plus_micros(delay_us).0 + latency_ns.max(state.min_latency.as_nanos() as u64))
     }
 
     /// Returns whether the link is cut, and counts a dropped packet if so.
     pub(super) fn drop_if_cut(&mut self, link: Link) -> bool {
         let is_cut = self.cut.contains(&link);
         if is_cut {
-            self.states.entry(link).or_default().dropped += 1;
+            self.count_blocked(link);
         }
         is_cut
     }

@@ -12,6 +12,7 @@ mod data;
 mod datagrams;
 mod doorbell;
 mod flows;
+mod gates;
 mod links;
 mod listener_table;
 mod listeners;

@@ -62,6 +62,8 @@ pub(super) struct Packet {
     pub(super) gives_up_at: Time,
     /// Whether random faults have had their chance. They hit a write equally often, however it is split.
     pub(super) is_continuation: bool,
+    /// Whether it was released while its gate stays closed.
+    pub(super) passes_gate: bool,
     /// The recorded message that is complete with it.
     pub(super) message: Option<MessageEnd>,
 }
@@ -71,6 +73,7 @@ pub(super) struct Packet {
 pub(super) enum Obstacle {
     Lost,
     FullWindow,
+    Gate,
 }
 
 impl Endpoint {
@@ -154,6 +157,7 @@ impl Network {
             obstacle: None,
             gives_up_at: Time::MAX,
             is_continuation: false,
+            passes_gate: false,
             message: None,
         }
     }

@@ -2,7 +2,7 @@
 
 use rashomon_nemesis::{ExactTargets, NodeGroup, NodeSelector};
 
-use super::draft::{Draft, only};
+use crate::scenarios::draft::{Draft, only};
 
 /// The share of the runs with maintenance, if the system has some.
 const MAINTENANCE_PERCENT: u32 = 50;

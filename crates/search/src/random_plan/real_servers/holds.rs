@@ -5,10 +5,8 @@ use rashomon_nemesis::faults::hold::Hold;
 use rashomon_nemesis::{Event, Fault, FaultKind, NodeGroup, NodeSelector, ScheduledFault, Trigger};
 use rashomon_plan::{ClientSource, Plan};
 
-use super::shapes::Shape;
+use crate::scenarios::timing::Timing;
 
-/// The share of the runs whose kills and power losses wait for a hold.
-const AT_CRASHES_PERCENT: u32 = 50;
 /// The share of the runs with other faults that have holds on all nodes from start to end. One hold rarely hits the place of a race.
 const THROUGHOUT_PERCENT: u32 = 20;
 /// Such a run has so many periods, each with its own kind of places and its own duration.
@@ -36,21 +34,8 @@ const SITES_THROUGHOUT: &[HoldSites] = {
 };
 
 /// May let the kills and power losses wait for a hold.
-pub(super) fn add_holds_at_crashes(plan: &mut Plan, shape: Option<Shape>, rng: &mut Rng) {
-    let is_chosen = match shape {
-        Some(Shape::HeldCrashes) => true,
-        // These need their times.
-        Some(
-            Shape::LongOutage
-            | Shape::Degraded
-            | Shape::MixedRounds
-            | Shape::DiskErrors
-            | Shape::TornWrites
-            | Shape::Races,
-        ) => false,
-        Some(Shape::CrashInRecovery | Shape::QuickCrashes) | None => rng.chance(AT_CRASHES_PERCENT),
-    };
-    if !is_chosen {
+pub(super) fn add_holds_at_crashes(plan: &mut Plan, timing: Timing, rng: &mut Rng) {
+    if !rng.chance(timing.held_crash_percent) {
         return;
     }
     let sites = if plan.layout().servers == 1 { SITES_AT_CRASHES_OF_ONE_NODE } else { SITES_AT_CRASHES_IN_CLUSTERS };
@@ -64,9 +49,9 @@ pub(super) fn add_holds_at_crashes(plan: &mut Plan, shape: Option<Shape>, rng: &
 }
 
 /// May hold one thread after the other, from the start to the end.
-pub(super) fn add_holds_throughout(plan: &mut Plan, shape: Option<Shape>, rng: &mut Rng) {
-    if shape == Some(Shape::Races) || rng.chance(THROUGHOUT_PERCENT) {
-        hold_throughout(plan, shape == Some(Shape::Races) && plan.rate > 0, rng);
+pub(super) fn add_holds_throughout(plan: &mut Plan, timing: Timing, rng: &mut Rng) {
+    if timing.is_about_races || rng.chance(THROUGHOUT_PERCENT) {
+        hold_throughout(plan, timing.is_about_races && plan.rate > 0, rng);
         // A client of locks would lose its session, and a client program has one timeout for all calls.
         let has_programs = matches!(plan.system.info().client_source, ClientSource::Namespace);
         plan.read_timeout_ms = rng.pick(&READ_TIMEOUTS_MS).filter(|_| !plan.workload.has_leases() && !has_programs);
@@ -86,12 +71,12 @@ fn hold_throughout(plan: &mut Plan, is_short: bool, rng: &mut Rng) {
         plan.schedule.entries.push(ScheduledFault::new(period * period_ms, period_ms, Fault::Hold(hold)));
     }
     plan.schedule.entries.sort_by_key(|entry| entry.at_ms);
-    plan.nemesis = FaultKind::ALL.into_iter().filter(|kind| plan.schedule.kinds().contains(kind)).collect();
+    plan.nemesis = FaultKind::ALL.into_iter().filter(|kind| plan.fault_kinds().contains(kind)).collect();
 }
 
 /// On one core, runtimes such as Go and tokio run all tasks in one thread, and a hold would stop all of them.
 pub(super) fn with_cores(mut kernel: KernelBehaviors, plan: &Plan) -> KernelBehaviors {
-    if plan.schedule.hold_sites().any(|sites| sites != HoldSites::File) {
+    if plan.hold_sites().any(|sites| sites != HoldSites::File) {
         kernel.0.insert(KernelBehavior::ManyCores);
     }
     kernel

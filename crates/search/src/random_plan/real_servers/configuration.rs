@@ -3,15 +3,19 @@
 use std::mem::discriminant;
 
 use rashomon_core::Rng;
-use rashomon_plan::{PlanError, TestOptions};
+use rashomon_plan::{PlanError, Setting, TestOptions, VALUE_BYTES, parse_duration};
 use rashomon_workloads::WorkloadRef;
 
 use super::stream;
+use crate::scenarios::Scenario;
 
 /// In this share of the runs, the first safe workload stays first. Its author considers it the most important one.
 const FIRST_WORKLOAD_PERCENT: u32 = 20;
-/// The share of the settings that a run changes. Some bugs need several tiny thresholds at once, and others need none.
+/// The share of the settings that a run changes. Some bugs need several changes at once, and others need none.
 const CHANGED_PERCENTS: [u32; 5] = [0, 30, 60, 60, 90];
+/// The share of the runs in which all thresholds are as small as is safe. Rounds send too few requests to reach larger ones.
+const SMALL_PERCENT: u32 = 10;
+const SMALL_PERCENT_WITH_ROUNDS: u32 = 40;
 
 /// The workloads that the system promises to pass with the settings of the user.
 pub(super) fn shuffled_workloads(options: &TestOptions, rng: &mut Rng) -> Result<Vec<WorkloadRef>, PlanError> {
@@ -35,18 +39,39 @@ pub(super) fn shuffled_workloads(options: &TestOptions, rng: &mut Rng) -> Result
 }
 
 /// The options with this workload, and with safe values for some settings that the user has left open.
-pub(super) fn with_safe_settings(options: &TestOptions, workload: WorkloadRef, seed: u64) -> TestOptions {
+pub(super) fn with_safe_settings(
+    options: &TestOptions,
+    workload: WorkloadRef,
+    scenario: &Scenario,
+    seed: u64,
+) -> TestOptions {
     let configuration = options.system.abilities().configuration;
     let percent = stream(seed, "settings").pick(&CHANGED_PERCENTS);
+    let has_rounds = scenario.timing.is_none();
+    let are_all_small =
+        stream(seed, "thresholds").chance(if has_rounds { SMALL_PERCENT_WITH_ROUNDS } else { SMALL_PERCENT });
     let mut settings = options.settings.clone();
     for setting in configuration.settings() {
         let name = &setting.name;
         // With a stream for each setting, a `--set` does not change the others.
         let mut rng = stream(seed, &format!("setting {name}"));
         let is_open = !setting.safe.is_empty() && settings.get(name).is_none();
-        if is_open && rng.chance(percent) && configuration.uses_setting(name, workload) {
+        // Large values make elections slower, but no different.
+        if !is_open || !configuration.uses_setting(name, workload) || (has_rounds && name == VALUE_BYTES) {
+            continue;
+        }
+        if are_all_small && let Some(smallest) = smallest_value(&setting) {
+            settings.set(name, smallest);
+        } else if rng.chance(percent) {
             settings.set(name, &setting.safe[rng.below(setting.safe.len())]);
         }
     }
     TestOptions { workload: Some(workload), settings, ..options.clone() }
+}
+
+/// `None` unless the setting is a number or a duration, and has a safe value below its default.
+fn smallest_value(setting: &Setting) -> Option<&str> {
+    let amount = |value: &str| value.parse::<u128>().ok().or_else(|| Some(parse_duration(value).ok()?.as_micros()));
+    let (min, value) = setting.safe.iter().filter_map(|value| Some((amount(value)?, value))).min()?;
+    (min < amount(&setting.default)?).then_some(value)
 }

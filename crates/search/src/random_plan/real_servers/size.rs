@@ -4,10 +4,12 @@
 //! expensive ones.
 
 use rashomon_core::Rng;
-use rashomon_plan::{Sizes, TestOptions};
+use rashomon_nemesis::FaultKind;
+use rashomon_plan::{Environment, Sizes, TestOptions};
 
-use super::draft::{MIN_FAILOVERS, default_failover_ms};
-use super::shapes::Shape;
+use super::pins;
+use crate::scenarios::draft::MIN_FAILOVERS;
+use crate::scenarios::timing::Timing;
 
 /// Requests per second.
 const RATE: u32 = 50;
@@ -23,7 +25,6 @@ const MIN_TIME_MS: u64 = 4_000;
 /// A number of nodes has this weight, divided by that number. So each gets about the same processor time.
 const NODE_WEIGHT: usize = 15;
 
-/// The nodes of a run whose faults the user has chosen.
 pub(super) fn default_nodes(sizes: &Sizes) -> u16 {
     // Three nodes have a majority and a minority, too.
     if sizes.nodes == 5 { sizes.min_nodes.max(3) } else { sizes.nodes }
@@ -31,19 +32,29 @@ pub(super) fn default_nodes(sizes: &Sizes) -> u16 {
 
 pub(super) fn random_nodes(options: &TestOptions, sizes: &Sizes, rng: &mut Rng) -> u16 {
     let default = default_nodes(sizes);
-    let safe = options.system.abilities().configuration.safe_nodes();
+    // Targets and times are meant for one size of the cluster.
+    if options.environment != Environment::VirtualTime || pins::placement(options).is_some() {
+        return default;
+    }
+    let mut safe = options.system.abilities().configuration.safe_nodes().to_vec();
+    // A disk fault may damage files, and then another node must have the data.
+    let needs_peers =
+        |kind: &FaultKind| kind.min_nodes(options.environment) > 1 || kind.info().is_opt_in || *kind == FaultKind::Disk;
+    if options.faults.cuts_clients || options.nemesis.iter().flatten().any(needs_peers) {
+        safe.retain(|nodes| *nodes >= default);
+    }
     // Most code and most bugs need the default, so it counts several times.
     let counts = safe.iter().copied().chain([default; 4]);
     let weighted = counts.flat_map(|nodes| std::iter::repeat_n(nodes, NODE_WEIGHT.div_ceil(nodes.into())));
     rng.pick(&Vec::from_iter(weighted))
 }
 
-pub(super) fn random_time_limit_ms(sizes: &Sizes, nodes: u16, shape: Option<Shape>, rng: &mut Rng) -> u64 {
-    let (percent, min_ms) = match shape {
-        Some(Shape::Races) => (TIME_OF_RACES, MIN_TIME_MS),
-        Some(Shape::LongOutage | Shape::Degraded) => return sizes.time_limit_ms,
-        _ if nodes == 1 => (rng.pick(&TIMES_OF_ONE_NODE), MIN_TIME_MS),
-        _ => (rng.pick(&TIMES_OF_CLUSTERS), default_failover_ms(sizes) * MIN_FAILOVERS),
+pub(super) fn random_time_limit_ms(sizes: &Sizes, nodes: u16, timing: Timing, rng: &mut Rng) -> u64 {
+    let (percent, min_ms) = match nodes {
+        _ if timing.is_about_races => (TIME_OF_RACES, MIN_TIME_MS),
+        _ if timing.needs_full_time => return sizes.time_limit_ms,
+        1 => (rng.pick(&TIMES_OF_ONE_NODE), MIN_TIME_MS),
+        _ => (rng.pick(&TIMES_OF_CLUSTERS), sizes.failover_ms() * MIN_FAILOVERS),
     };
     (sizes.time_limit_ms * percent / 100).max(min_ms).min(sizes.time_limit_ms)
 }
@@ -52,11 +63,15 @@ pub(super) fn default_rate(sizes: &Sizes) -> u32 {
     limited(RATE, sizes)
 }
 
-pub(super) fn random_rate(sizes: &Sizes, nodes: u16, shape: Option<Shape>, rng: &mut Rng) -> u32 {
-    let rate = match shape {
-        Some(Shape::Races) => RATE_OF_RACES,
-        Some(Shape::HeldCrashes) => RATE,
-        _ if nodes == 1 => RATE,
+pub(super) fn low_rate(sizes: &Sizes) -> u32 {
+    limited(LOW_RATE, sizes)
+}
+
+pub(super) fn random_rate(sizes: &Sizes, nodes: u16, timing: Timing, rng: &mut Rng) -> u32 {
+    let rate = match nodes {
+        _ if timing.is_about_races => RATE_OF_RACES,
+        _ if !timing.allows_low_rate => RATE,
+        1 => RATE,
         _ => rng.pick(&[LOW_RATE, RATE]),
     };
     limited(rate, sizes)

@@ -6,10 +6,10 @@ use rashomon_nemesis::{Event, ExactTargets, Links};
 use super::draft::{ALL_NODES, Draft, TEAR, only};
 
 /// Gets the time of its start, and returns that of its end.
-pub(super) type Round = fn(&mut Draft, u64) -> u64;
+pub(super) type Sequence = fn(&mut Draft, u64) -> u64;
 
 /// Each as often as it should be chosen.
-const FOR_CLUSTERS: [Round; 13] = [
+const FOR_CLUSTERS: [Sequence; 13] = [
     failover,
     failover,
     short_lived_leaders,
@@ -24,7 +24,7 @@ const FOR_CLUSTERS: [Round; 13] = [
     total_crash,
     disk_error,
 ];
-/// Many bugs show in the first round of the right kind, so a run should have several kinds. Others need one kind again and again.
+/// Many bugs show in the first sequence of the right kind, so a run should have several kinds. Others need one kind again and again.
 const KINDS_PER_RUN: [usize; 4] = [1, 2, 3, 4];
 /// On a slow network, each leader leaves more unfinished work to the next.
 const SLOW_NETWORK_PERCENT: u32 = 35;
@@ -34,38 +34,38 @@ const OUTAGES: [&str; 4] = ["partition", "partition", "pause", "pause"];
 const LATE_MESSAGES_PERCENT: u32 = 15;
 /// A node catches up within milliseconds. It only lags in an election if the leader has failed before its return.
 const BEFORE_RETURN_PERCENT: u32 = 70;
-/// The shortest and the longest time between two rounds, in percent of a failover.
+/// The shortest and the longest time between two sequences, in percent of a failover.
 const GAP: (u64, u64) = (10, 45);
 /// After a restart, a single node may have to elect itself. With short gaps it would never serve again.
 const LONG_GAP: (u64, u64) = (50, 100);
 /// None of them damages what was synced.
-const DISK_ERRORS: [&str; 4] = ["disk:full", "disk:io-error", "disk:sync-error", "disk:sync-error-once"];
+pub(super) const DISK_ERRORS: [&str; 4] = ["disk:full", "disk:io-error", "disk:sync-error", "disk:sync-error-once"];
 /// The limit of the fault `packet:delay`.
 const MAX_DELAY_MS: u64 = 10_000;
 
-/// Fills the run with rounds of a few random kinds.
-pub(super) fn mixed_rounds(draft: &mut Draft) {
+/// Fills the run with sequences of a few random kinds.
+pub(super) fn mixed_sequences(draft: &mut Draft) {
     draft.vary_speed();
     if draft.rng.chance(SLOW_NETWORK_PERCENT) {
         let delay_ms = draft.failover_ms / draft.rng.pick(&[30, 100]);
         draft.add(&delay(delay_ms), &ALL_NODES, 0, draft.time_limit_ms);
     }
-    let mut rounds = FOR_CLUSTERS;
-    draft.rng.shuffle(&mut rounds);
+    let mut sequences = FOR_CLUSTERS;
+    draft.rng.shuffle(&mut sequences);
     let kinds = draft.rng.pick(&KINDS_PER_RUN);
-    repeat(draft, &rounds[..kinds]);
+    repeat(draft, &sequences[..kinds]);
 }
 
-/// Fills the run with these rounds, in turn.
-pub(super) fn repeat(draft: &mut Draft, rounds: &[Round]) {
+/// Fills the run with these sequences, in turn.
+pub(super) fn repeat(draft: &mut Draft, sequences: &[Sequence]) {
     let is_slow = draft.servers == 1 && draft.rng.chance(50);
     let (min_gap, max_gap) = if is_slow { LONG_GAP } else { GAP };
     let mut at_ms = draft.time_ms(min_gap, max_gap);
-    for round in rounds.iter().cycle() {
+    for sequence in sequences.iter().cycle() {
         if at_ms >= draft.time_limit_ms {
             break;
         }
-        at_ms = round(draft, at_ms) + draft.time_ms(min_gap, max_gap);
+        at_ms = sequence(draft, at_ms) + draft.time_ms(min_gap, max_gap);
     }
 }
 

@@ -4,15 +4,10 @@ use rashomon_core::Rng;
 use rashomon_plan::{Burst, Plan, Sizes, TestOptions, max_value_bytes};
 use rashomon_workloads::{Interface, WorkloadRef};
 
-use super::shapes::Shape;
 use super::stream;
+use crate::scenarios::timing::Timing;
 
-/// A run with a burst costs several times as much as the others.
-const BURST_PERCENT: u32 = 6;
-/// The same share among the runs with a long outage. A node only needs a snapshot if it has missed many writes.
-const OUTAGE_BURST_PERCENT: u32 = 50;
-const RACES_BURST_PERCENT: u32 = 25;
-/// The share of the other runs for races or with transactions that have many clients or short-lived keys, as bursts do.
+/// The share of the runs for races or with transactions that have many clients or short-lived keys, as bursts do.
 const CONTENTION_PERCENT: u32 = 50;
 const BURST_REQUESTS: [u64; 6] = [1_000, 1_000, 1_000, 3_000, 3_000, 10_000];
 /// A user who asks for shorter runs wants them to be cheap.
@@ -37,20 +32,15 @@ impl Load {
         options: &TestOptions,
         workload: WorkloadRef,
         sizes: &Sizes,
-        shape: Option<Shape>,
+        timing: Timing,
         rng: &mut Rng,
     ) -> Self {
         let is_short = options.time_limit_ms.unwrap_or(sizes.time_limit_ms) < MIN_TIME_FOR_BURST_MS;
         let is_fixed = options.rate.is_some() || options.faults.schedule_file.is_some();
         // Clients of locks mostly wait, and models of the user are too slow for long histories.
         let is_slow = workload.has_leases() || workload.runs_programs();
-        let percent = match shape {
-            Some(Shape::LongOutage) => OUTAGE_BURST_PERCENT,
-            Some(Shape::Races) => RACES_BURST_PERCENT,
-            _ => BURST_PERCENT,
-        };
-        let has_burst = rng.chance(percent);
-        let is_about_conflicts = shape == Some(Shape::Races) || workload.has_transactions();
+        let has_burst = rng.chance(timing.burst_percent);
+        let is_about_conflicts = timing.is_about_races || workload.has_transactions();
         let has_contention = has_burst || (is_about_conflicts && rng.chance(CONTENTION_PERCENT));
         if is_short || is_fixed || is_slow {
             return Self::default();
@@ -79,14 +69,14 @@ impl Load {
         rng.between(min_clients.into(), sizes.clients.into()) as u16
     }
 
-    /// Adds the keys and the burst to a plan whose schedule has this shape.
-    pub(super) fn apply(&self, plan: &mut Plan, shape: Option<Shape>) {
+    /// Adds the keys and the burst to a plan that has its schedule.
+    pub(super) fn apply(&self, plan: &mut Plan, timing: Timing) {
         // With few keys, clients conflict more often.
         plan.max_keys = stream(plan.seed, "keys").pick(&[None, None, Some(1), Some(2)]);
         plan.lockstep = self.lockstep;
         plan.max_calls_per_key = self.max_calls_per_key;
         let at_ms = match plan.schedule.entries.first() {
-            Some(outage) if shape == Some(Shape::LongOutage) => outage.at_ms,
+            Some(outage) if timing.bursts_at_first_fault => outage.at_ms,
             _ => stream(plan.seed, "burst").between(0, plan.time_limit_ms / 2),
         };
         plan.burst = self.burst_requests.map(|requests| Burst { at_ms, requests });

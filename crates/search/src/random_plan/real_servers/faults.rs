@@ -55,7 +55,11 @@ fn restarts(plan: &Plan) -> u64 {
 
 /// A system may never have the event that the seed has chosen: it need not sync, for example. The run must still have faults.
 fn limit_waits(plan: &mut Plan) {
-    let timeout_ms = plan.time_limit_ms * MAX_WAIT_PERCENT / 100;
+    let mut timeout_ms = plan.time_limit_ms * MAX_WAIT_PERCENT / 100;
+    // Faults that wait take turns, so a longer wait would make them rarer than the user wants.
+    if plan.faults.min_time_ms() > 0 {
+        timeout_ms = timeout_ms.min(plan.faults.min_gap_ms() / 2);
+    }
     let triggers = plan.schedule.entries.iter_mut().filter_map(|entry| entry.when.as_mut());
     // Elections are rare, and such a run has other faults that cause them.
     for trigger in triggers.filter(|trigger| trigger.event != Event::LeaderChange) {
@@ -64,16 +68,16 @@ fn limit_waits(plan: &mut Plan) {
 }
 
 /// May slow down the syncs of all nodes for the whole run. Otherwise a crash rarely hits between two steps.
-pub(super) fn widen_gaps(plan: &mut Plan, all: &[FaultKind], rng: &mut Rng) {
+pub(super) fn widen_gaps(plan: &mut Plan, rng: &mut Rng) {
     let nodes = NodeSelector { group: NodeGroup::All, nodes: NodeId::all(plan.layout().servers).collect() };
     let has_power = plan.nemesis.contains(&FaultKind::Power);
-    if !has_power || !all.contains(&FaultKind::Disk) || !rng.chance(50) {
+    if !has_power || !rng.chance(50) {
         return;
     }
     plan.faults.variants.extend("disk:slow-sync".parse().ok().filter(|slow| !plan.faults.variants.contains(slow)));
     let fault = Fault::Disk(Disk { nodes, failure: DiskFailure::SlowSync { us: rng.pick(&[10_000, 30_000]) } });
     plan.schedule.entries.insert(0, ScheduledFault::new(0, plan.time_limit_ms, fault));
-    plan.nemesis = FaultKind::ALL.into_iter().filter(|kind| plan.schedule.kinds().contains(kind)).collect();
+    plan.nemesis = FaultKind::ALL.into_iter().filter(|kind| plan.fault_kinds().contains(kind)).collect();
 }
 
 /// Chooses the kinds, variants, targets and events that the user has left open.

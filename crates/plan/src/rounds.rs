@@ -1,0 +1,166 @@
+//! What follows from the [rounds](rashomon_nemesis::rounds) of a plan, and what a run records about them.
+
+use std::collections::BTreeSet;
+
+use rashomon_core::{HoldSites, NodeId, Time};
+use rashomon_nemesis::faults::partition::Partition;
+use rashomon_nemesis::rounds::{NodeChoice, Round, RoundStep};
+use rashomon_nemesis::{Event, ExactTargets, Fault, FaultKind, NodeGroup, ScheduleError, ScheduleOptions};
+use rashomon_workloads::{
+    APPEND, APPEND_TXN, BANK, COUNTER, DELETE, MIXED, QUEUE, REGISTER, RW_TXN, SET, TOTAL_QUEUE, WorkloadRef,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{Environment, Plan};
+
+/// The built-in workloads in which any client may send any call at any time.
+pub const STATELESS_WORKLOADS: [WorkloadRef; 11] =
+    [REGISTER, DELETE, APPEND, SET, MIXED, APPEND_TXN, RW_TXN, QUEUE, TOTAL_QUEUE, COUNTER, BANK];
+
+/// What has happened in one round.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct PlayedRound {
+    /// In the time of the history.
+    pub started_at: Time,
+    /// The steps that had an effect, each with its time: `cut off n2`.
+    pub steps: Vec<(Time, String)>,
+    /// Whether it reached its last step, and all awaited requests succeeded before their faults had to end.
+    pub is_complete: bool,
+}
+
+/// A connected majority that accepted no write for `ready_s`, although the system promises that.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct StalledMajority {
+    /// The nodes that were running, and could reach each other.
+    pub nodes: BTreeSet<NodeId>,
+    /// When the first write was sent.
+    pub from: Time,
+    /// When Rashomon gave up.
+    pub until: Time,
+    /// The number of requests that failed in this period.
+    pub attempts: u64,
+    /// The error of the last one.
+    pub last_error: String,
+    /// The number of messages between the nodes in this period, if it is far more than any catch-up needs.
+    pub endless_messages: Option<u64>,
+}
+
+impl Plan {
+    /// The faults of the schedule and of the rounds. The latter only get their nodes during the run, so n1 stands in.
+    #[must_use]
+    pub fn planned_faults(&self) -> Vec<Fault> {
+        let mut faults = Vec::from_iter(self.schedule.entries.iter().map(|entry| entry.fault.clone()));
+        for round in &self.rounds {
+            // Reading a plan reports the errors.
+            faults.extend(round.steps.iter().filter_map(|step| self.fault_of_step(round, step, NodeId(1)).ok()?));
+        }
+        faults
+    }
+
+    /// The kinds of the [planned faults](Self::planned_faults).
+    #[must_use]
+    pub fn fault_kinds(&self) -> BTreeSet<FaultKind> {
+        self.planned_faults().iter().map(Fault::kind).collect()
+    }
+
+    /// The events that faults or rounds wait for.
+    pub fn awaited_events(&self) -> impl Iterator<Item = &Event> {
+        let of_schedule = self.schedule.entries.iter().filter_map(|entry| Some(&entry.when.as_ref()?.event));
+        let steps = self.rounds.iter().flat_map(|round| &round.steps);
+        of_schedule.chain(steps.filter_map(|step| match step {
+            RoundStep::AwaitEvent { event, .. } => Some(event),
+            _ => None,
+        }))
+    }
+
+    /// Whether real servers need a disk that can fail and lose data.
+    #[must_use]
+    pub fn needs_disk(&self) -> bool {
+        self.planned_faults().iter().any(|fault| fault.needs_disk())
+    }
+
+    /// Where its faults hold threads, or wait for that.
+    pub fn hold_sites(&self) -> impl Iterator<Item = HoldSites> {
+        let of_faults = self.planned_faults().into_iter().filter_map(|fault| match fault {
+            Fault::Hold(hold) => Some(hold.options),
+            _ => None,
+        });
+        of_faults.chain(self.awaited_events().filter_map(Event::hold_options)).map(|options| options.sites)
+    }
+
+    /// The fault that a step starts, if its name stands for this node.
+    ///
+    /// # Errors
+    /// The fault does not fit the cluster.
+    pub fn fault_of_step(&self, round: &Round, step: &RoundStep, node: NodeId) -> Result<Option<Fault>, ScheduleError> {
+        match step {
+            RoundStep::Gate { gate, .. } => {
+                let holds = self.environment == Environment::VirtualTime;
+                let partition = |direction| Partition::around(node, self.layout().servers, direction, holds);
+                Ok(gate.direction().map(partition).map(Fault::Partition))
+            }
+            RoundStep::Inject { fault, node: name } => {
+                let mut options = ScheduleOptions::new(self.layout().servers, Vec::new(), self.time_limit_ms);
+                options.is_real = true;
+                if fault.0.kinds.contains(&FaultKind::Custom) {
+                    options.custom = self.maintenance();
+                }
+                let targets = match name {
+                    Some(_) => ExactTargets::Nodes([node].into()),
+                    None => ExactTargets::Group(NodeGroup::All),
+                };
+                round.fault(fault, targets, &options).map(Some)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// The nodes among which rounds look for a majority: those of the largest role, or all servers.
+    #[must_use]
+    pub fn voters(&self) -> Vec<NodeId> {
+        let roles = self.system.abilities().configuration.roles(self);
+        let layout = self.layout();
+        // Among equals, a backend is more likely to vote than the servers in front of it.
+        let is_backend = |nodes: &[NodeId]| nodes.iter().all(|node| !layout.client_nodes.contains(node));
+        let largest = roles.into_values().max_by_key(|nodes| (nodes.len(), is_backend(nodes)));
+        largest.unwrap_or_else(|| NodeId::all(layout.servers).collect())
+    }
+
+    /// The default duration of a fault, which is about that of a slow failover.
+    #[must_use]
+    pub fn default_failover_ms(&self) -> u64 {
+        self.system.sizes(self.workload, &self.settings).failover_ms()
+    }
+
+    /// Whether clients can stay idle until a round wants a read or a write. Those with sessions, locks or watches must keep working.
+    #[must_use]
+    pub fn has_stateless_clients(&self) -> bool {
+        STATELESS_WORKLOADS.contains(&self.workload) || self.workload.has_independent_calls()
+    }
+
+    /// Checks a round that may come from a file.
+    ///
+    /// # Errors
+    /// What is wrong with it.
+    pub fn check_round(&self, round: &Round) -> Result<(), String> {
+        let mut picked = BTreeSet::new();
+        for step in &round.steps {
+            if let Some(name) = step.node().filter(|name| !picked.contains(name)) {
+                return Err(format!("it uses the node `{name}` before it has picked one"));
+            }
+            if matches!(step, RoundStep::Inject { fault, .. } if fault.0.kinds.contains(&FaultKind::Partition)) {
+                return Err("it injects a partition; use the step `gate` instead".into());
+            }
+            self.fault_of_step(round, step, NodeId(1)).map_err(|error| error.to_string())?;
+            let RoundStep::Pick { node, choice } = step else { continue };
+            picked.insert(node);
+            let servers = self.layout().servers;
+            if let NodeChoice::Node(id) = choice
+                && !(1..=servers).contains(&id.0)
+            {
+                return Err(format!("it picks {id}, but there are {servers} nodes"));
+            }
+        }
+        Ok(())
+    }
+}

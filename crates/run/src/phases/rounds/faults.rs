@@ -1,0 +1,110 @@
+//! The steps that start and end faults.
+
+use anyhow::Result;
+use rashomon_core::NodeId;
+use rashomon_nemesis::rounds::{Gate, Round, RoundStep};
+use rashomon_nemesis::{Fault, NodeState};
+use rashomon_sandbox::{Links, VirtualLinks};
+
+use super::Player;
+use super::waits::ReachedEvent;
+
+impl Player<'_> {
+    /// Without a node, the fault hits all nodes.
+    pub(super) async fn inject(
+        &mut self,
+        round: &Round,
+        step: &RoundStep,
+        node: Option<NodeId>,
+        reached: &mut Option<ReachedEvent<'_>>,
+    ) -> Result<()> {
+        let plan = self.run.plan;
+        let Some(fault) = plan.fault_of_step(round, step, node.unwrap_or(NodeId(1)))? else { return Ok(()) };
+        let targets = fault.targets(None, plan.layout().servers);
+        if let Fault::Custom(custom) = &fault {
+            // On a node of another role, a command may break any system.
+            let maintenance = plan.maintenance();
+            if !maintenance.get(&custom.name).is_some_and(|allowed| targets.nodes.is_subset(&allowed.nodes)) {
+                return Ok(());
+            }
+        }
+        let description = fault.describe(&targets);
+        self.has_lasting_faults |= fault.is_lasting();
+        self.is_settled = false;
+        let cause = reached.as_mut().and_then(|reached| reached.cause.take());
+        let number = self.nemesis.inject(fault, cause).await?;
+        self.injected.extend(node.map(|node| (number, node)));
+        self.log(description);
+        Ok(())
+    }
+
+    pub(super) async fn restore(&mut self, node: NodeId) -> Result<()> {
+        let numbers = self.injected.iter().filter(|(_, target)| **target == node).map(|(number, _)| *number);
+        for number in Vec::from_iter(numbers) {
+            let Some(fault) = self.nemesis.active_faults().get(number) else { continue };
+            let description = match fault.node_state() {
+                Some(NodeState::Paused) => format!("resume {node}"),
+                Some(NodeState::Removed) => format!("add {node} again"),
+                Some(NodeState::Down | NodeState::PoweredOff | NodeState::MayExit) => format!("restart {node}"),
+                None => format!("end the {} fault on {node}", fault.kind()),
+            };
+            self.is_settled = false;
+            self.nemesis.withdraw(number).await?;
+            self.log(description);
+        }
+        Ok(())
+    }
+
+    pub(super) async fn heal(&mut self) -> Result<()> {
+        if self.nemesis.active_faults().iter().next().is_some() {
+            self.is_settled = false;
+            self.nemesis.withdraw_all().await?;
+            self.log("end all faults".into());
+        }
+        Ok(())
+    }
+
+    pub(super) async fn set_gate(&mut self, round: &Round, step: &RoundStep, node: NodeId, gate: Gate) -> Result<()> {
+        if self.gate_of(node) == gate {
+            return Ok(());
+        }
+        self.is_settled = false;
+        let before = self.gates.remove(&node);
+        // The new fault starts first, so that no message slips through.
+        if let Some(fault) = self.run.plan.fault_of_step(round, step, node)? {
+            let number = self.nemesis.inject(fault, None).await?;
+            self.gates.insert(node, (gate, number));
+        }
+        if let Some((_, number)) = before {
+            self.nemesis.withdraw(number).await?;
+        }
+        self.log(match gate {
+            Gate::Open => format!("reconnect {node}"),
+            Gate::Deaf => format!("{node} can send, but receives nothing"),
+            Gate::Mute => format!("{node} can receive, but its messages don't arrive"),
+            Gate::Closed | Gate::Lagging => format!("cut off {node}"),
+        });
+        Ok(())
+    }
+
+    pub(super) fn pass_message(&mut self, node: NodeId) -> Result<()> {
+        let Some(network) = VirtualLinks::current() else { return Ok(()) };
+        let incoming: Links = self.connected().into_iter().map(|peer| (peer, node)).collect();
+        if network.pass_message(&incoming)? {
+            self.log(format!("one delayed message reaches {node}"));
+        }
+        Ok(())
+    }
+
+    pub(super) fn drop_messages(&mut self, node: NodeId) -> Result<()> {
+        // Without a partition, nothing in the history would explain the reset.
+        if self.gate_of(node) == Gate::Open {
+            return Ok(());
+        }
+        let Some(network) = VirtualLinks::current() else { return Ok(()) };
+        let links: Links = self.connected().into_iter().flat_map(|peer| [(peer, node), (node, peer)]).collect();
+        network.drop_messages(&links)?;
+        self.log(format!("reset the connections of {node}"));
+        Ok(())
+    }
+}

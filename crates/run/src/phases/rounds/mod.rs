@@ -1,0 +1,178 @@
+//! Plays the [rounds](rashomon_nemesis::rounds) of a plan: one task injects faults, sends requests and waits for their results.
+
+mod faults;
+mod majority;
+mod nodes;
+mod requests;
+mod waits;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use anyhow::Result;
+use rashomon_core::{NodeId, Time};
+use rashomon_nemesis::Nemesis;
+use rashomon_nemesis::rounds::{Gate, NodeName, Round, RoundStep};
+use rashomon_plan::{PlayedRound, StalledMajority};
+use tokio::time::Instant;
+
+use super::Run;
+use crate::clients::Stop;
+use waits::{Failovers, ReachedEvent};
+
+/// What the rounds add to the observations of a run.
+#[derive(Default)]
+pub(super) struct RoundLog {
+    pub(super) rounds: Vec<PlayedRound>,
+    pub(super) stalled_majority: Option<StalledMajority>,
+}
+
+pub(super) struct Player<'a> {
+    run: &'a Run<'a>,
+    nemesis: Nemesis<'a>,
+    /// Requested at the time limit, by Ctrl-C, and when further rounds would show nothing.
+    end: &'a Stop,
+    voters: Vec<NodeId>,
+    /// The nodes that the current round has picked.
+    names: BTreeMap<NodeName, NodeId>,
+    /// The last gate of each node, with the number of its fault. The nemesis may have ended that fault to check for a stall.
+    gates: BTreeMap<NodeId, (Gate, u64)>,
+    /// By number: the other faults that were injected into a single node.
+    injected: BTreeMap<u64, NodeId>,
+    /// Whether a fault has destroyed data, so that a running node may be of no use.
+    has_lasting_faults: bool,
+    /// The node that served the last awaited request.
+    responder: Option<NodeId>,
+    /// Whether no fault has started or ended since then.
+    is_settled: bool,
+    has_written: bool,
+    failovers: Failovers,
+    /// Set by the previous step.
+    reached_event: Option<ReachedEvent<'a>>,
+    /// When the nemesis last looked for the effects of its faults.
+    checked_at: Instant,
+    current: PlayedRound,
+}
+
+impl<'a> Player<'a> {
+    pub(super) fn new(run: &'a Run<'a>, nemesis: Nemesis<'a>, end: &'a Stop) -> Self {
+        Self {
+            run,
+            nemesis,
+            end,
+            voters: run.plan.voters(),
+            names: BTreeMap::new(),
+            gates: BTreeMap::new(),
+            injected: BTreeMap::new(),
+            has_lasting_faults: false,
+            responder: None,
+            is_settled: false,
+            has_written: false,
+            failovers: Failovers::new(Duration::from_millis(run.plan.default_failover_ms())),
+            reached_event: None,
+            checked_at: Instant::now(),
+            current: PlayedRound::default(),
+        }
+    }
+
+    /// Afterwards no fault is active, and the clients send requests at the rate of the plan.
+    pub(super) async fn play(mut self) -> Result<()> {
+        self.run.watch.poll_on_demand(true);
+        let played = self.play_rounds().await;
+        self.reached_event = None;
+        self.run.watch.poll_on_demand(false);
+        self.run.workload.dispatcher.set_steady_load(true);
+        let healed = self.nemesis.finish().await;
+        self.end.request();
+        played.and(healed.map_err(Into::into))
+    }
+
+    async fn play_rounds(&mut self) -> Result<()> {
+        for round in &self.run.plan.rounds {
+            if self.is_over() {
+                break;
+            }
+            self.names.clear();
+            self.current = PlayedRound { started_at: self.now(), steps: Vec::new(), is_complete: true };
+            let played = self.play_round(round).await;
+            self.current.is_complete &= played.is_ok() && !self.is_over();
+            self.run.round_log.borrow_mut().rounds.push(std::mem::take(&mut self.current));
+            played?;
+        }
+        Ok(())
+    }
+
+    async fn play_round(&mut self, round: &Round) -> Result<()> {
+        for step in &round.steps {
+            if self.end.is_requested() {
+                break;
+            }
+            // Dropping it lets the node go on.
+            let mut reached = self.reached_event.take();
+            match step.node().map(|name| self.names.get(name).copied()) {
+                None => self.take_step(round, step, &mut reached).await?,
+                Some(Some(node)) => self.take_step_at(node, round, step, &mut reached).await?,
+                Some(None) => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes a step that needs no picked node.
+    async fn take_step(
+        &mut self,
+        round: &Round,
+        step: &RoundStep,
+        reached: &mut Option<ReachedEvent<'_>>,
+    ) -> Result<()> {
+        match step {
+            RoundStep::Pick { node, choice } => self.pick(round, node, *choice).await,
+            RoundStep::SteadyLoad { on } => _ = self.run.workload.dispatcher.set_steady_load(*on),
+            RoundStep::AwaitSuccesses { request, count } => self.await_successes(*request, *count).await?,
+            RoundStep::Sleep { time } => self.sleep(self.failovers.duration_of(*time)).await,
+            RoundStep::Inject { .. } => self.inject(round, step, None, reached).await?,
+            RoundStep::Heal => self.heal().await?,
+            _ => unreachable!("the other steps have a node"),
+        }
+        Ok(())
+    }
+
+    async fn take_step_at(
+        &mut self,
+        node: NodeId,
+        round: &Round,
+        step: &RoundStep,
+        reached: &mut Option<ReachedEvent<'_>>,
+    ) -> Result<()> {
+        match step {
+            RoundStep::Send { request, count, .. } => self.send(*request, node, *count).await,
+            RoundStep::AwaitEvent { event, timeout, .. } => {
+                // A node has only one breakpoint.
+                *reached = None;
+                self.await_event(event, node, *timeout).await;
+            }
+            RoundStep::Inject { .. } => self.inject(round, step, Some(node), reached).await?,
+            RoundStep::Restore { .. } => self.restore(node).await?,
+            RoundStep::Gate { gate, .. } => self.set_gate(round, step, node, *gate).await?,
+            RoundStep::PassMessage { .. } => self.pass_message(node)?,
+            RoundStep::DropMessages { .. } => self.drop_messages(node)?,
+            _ => unreachable!("the other steps have no node"),
+        }
+        Ok(())
+    }
+
+    /// After a crash, the verdict is certain.
+    fn is_over(&self) -> bool {
+        self.end.is_requested() || self.run.is_broken()
+    }
+
+    fn now(&self) -> Time {
+        self.run.workload.recorder().now()
+    }
+
+    /// Describes a step for the report.
+    fn log(&mut self, description: String) {
+        let now = self.now();
+        self.current.steps.push((now, description));
+    }
+}

@@ -1,0 +1,66 @@
+//! Which nodes are connected, and which of them a round means.
+
+use std::collections::BTreeSet;
+
+use rashomon_core::NodeId;
+use rashomon_nemesis::rounds::{Gate, NodeChoice, NodeName, Round};
+
+use super::Player;
+
+impl Player<'_> {
+    pub(super) async fn pick(&mut self, round: &Round, name: &NodeName, choice: NodeChoice) {
+        let candidates = self.candidates(choice).await;
+        match round.choose(name, &candidates) {
+            Some(node) => self.names.insert(name.clone(), node),
+            None => self.names.remove(name),
+        };
+    }
+
+    async fn candidates(&mut self, choice: NodeChoice) -> Vec<NodeId> {
+        let (absent, connected): (Vec<_>, Vec<_>) = self.voters.iter().partition(|node| self.is_absent(**node));
+        match choice {
+            NodeChoice::Leader => self.leader(&connected).await.map_or(connected, |leader| vec![leader]),
+            NodeChoice::Follower => {
+                let leader = self.leader(&connected).await;
+                connected.into_iter().filter(|node| Some(*node) != leader).collect()
+            }
+            NodeChoice::Connected => connected,
+            NodeChoice::Replacement if self.is_majority(connected.len().saturating_sub(1)) => Vec::new(),
+            NodeChoice::Absent | NodeChoice::Replacement => absent,
+            NodeChoice::Responder => Vec::from_iter(self.responder),
+            NodeChoice::Node(node) => vec![node],
+        }
+    }
+
+    async fn leader(&mut self, connected: &[NodeId]) -> Option<NodeId> {
+        if self.run.plan.system.abilities().health.reports_leader()
+            && let Some(leader) = self.run.watch.current_leader(connected).await
+        {
+            self.log(format!("{leader} is the leader"));
+            return Some(leader);
+        }
+        // If followers forward requests, the leader still tends to respond first.
+        self.responder.filter(|node| connected.contains(node))
+    }
+
+    pub(super) fn is_majority(&self, voters: usize) -> bool {
+        voters * 2 > self.voters.len()
+    }
+
+    pub(super) fn gate_of(&self, node: NodeId) -> Gate {
+        let active = self.gates.get(&node).filter(|(_, number)| self.nemesis.active_faults().get(*number).is_some());
+        active.map_or(Gate::Open, |(gate, _)| *gate)
+    }
+
+    pub(super) fn is_absent(&self, node: NodeId) -> bool {
+        let active = self.nemesis.active_faults();
+        let is_halted =
+            active.iter().any(|(fault, targets)| fault.node_state().is_some() && targets.nodes.contains(&node));
+        is_halted || self.gate_of(node) != Gate::Open
+    }
+
+    /// The servers of all roles that are not absent.
+    pub(super) fn connected(&self) -> BTreeSet<NodeId> {
+        NodeId::all(self.run.plan.layout().servers).filter(|node| !self.is_absent(*node)).collect()
+    }
+}

@@ -1,0 +1,224 @@
+//! The steps that send requests.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use anyhow::Result;
+use rashomon_core::{NodeId, Time, counted};
+use rashomon_nemesis::rounds::{Gate, Request};
+use tokio::sync::broadcast;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::Player;
+use super::majority::PeerMessages;
+use crate::clients::{Completion, Order};
+
+/// The time in which a request reaches its node.
+const DELIVERY_TIME: Duration = Duration::from_millis(5);
+/// An absent node keeps this many clients for the time of its return. Further requests are given up soon.
+const RESERVED_CLIENTS: usize = 3;
+const SHORT_TIMEOUT: Duration = Duration::from_millis(15);
+/// The other requests stay open for this many failovers, because a node may respond to them when it returns.
+const OPEN_FAILOVERS: u32 = 3;
+/// Without a promise, the connected nodes get this many times the default duration of a fault.
+const AWAITED_FAILOVERS: u32 = 4;
+/// A wait is checked this many times during a failover, and less often the longer it lasts.
+const POLLS_PER_FAILOVER: u32 = 16;
+
+/// The wait for one success.
+pub(super) struct Wait {
+    request: Request,
+    started: Instant,
+    pub(super) started_at: Time,
+    results: broadcast::Receiver<Completion>,
+    /// The connected nodes that have clients, each with its last request.
+    attempts: BTreeMap<NodeId, Option<Attempt>>,
+    pub(super) messages: PeerMessages,
+    pub(super) errors: u64,
+    pub(super) last_error: String,
+}
+
+#[derive(Clone, Copy)]
+struct Attempt {
+    sent: Instant,
+    /// The messages between the connected nodes until then. `None` if the node may serve without any.
+    messages: Option<u64>,
+    is_open: bool,
+}
+
+impl Attempt {
+    /// A node that has received no message since would only reject the request again.
+    fn is_worth_repeating(self, messages: Option<u64>, failover: Duration) -> bool {
+        let has_news = self.messages.is_none() || self.messages != messages;
+        let pause = match (has_news, self.is_open) {
+            (true, false) => Duration::ZERO,
+            // A follower may have forwarded it to the old leader.
+            (true, true) => failover / 3,
+            (false, _) => failover * 2,
+        };
+        self.sent.elapsed() >= pause
+    }
+}
+
+impl Wait {
+    /// The node of the first success before the deadline.
+    async fn next_success(&mut self, deadline: Instant) -> Option<NodeId> {
+        loop {
+            let Ok(result) = timeout_at(deadline, self.results.recv()).await.ok()? else { continue };
+            let is_awaited = result.is_write || self.request == Request::Read;
+            let Some(attempt) = self.attempts.get_mut(&result.node) else { continue };
+            if result.sent_at < self.started_at {
+                continue;
+            }
+            if let Some(attempt) = attempt {
+                attempt.is_open = false;
+                if !result.was_sent || result.error.is_none() {
+                    attempt.messages = None;
+                }
+            }
+            match result.error {
+                None if is_awaited => return Some(result.node),
+                None => {}
+                Some(error) => {
+                    self.errors += 1;
+                    self.last_error = error;
+                }
+            }
+        }
+    }
+}
+
+impl Player<'_> {
+    pub(super) async fn send(&mut self, request: Request, node: NodeId, count: u16) {
+        let dispatcher = &self.run.workload.dispatcher;
+        let started_at = self.now();
+        let mut sent = 0;
+        for _ in 0..count {
+            let is_short = self.is_absent(node) && dispatcher.idle_clients(node) <= RESERVED_CLIENTS;
+            let timeout = if is_short { SHORT_TIMEOUT } else { self.timeout(self.failovers.median() * OPEN_FAILOVERS) };
+            if self.end.is_requested() || !dispatcher.send(node, Order { request, timeout }) {
+                break;
+            }
+            sent += 1;
+            if is_short {
+                sleep(SHORT_TIMEOUT + DELIVERY_TIME).await;
+            }
+        }
+        if sent > 0 {
+            self.current.steps.push((started_at, format!("send {} to {node}", counted(sent, request.name()))));
+            sleep(DELIVERY_TIME).await;
+        }
+    }
+
+    pub(super) async fn await_successes(&mut self, request: Request, count: u16) -> Result<()> {
+        for _ in 0..count {
+            let mut wait = self.start_wait(request)?;
+            if !self.serve(&mut wait, self.failovers.assumed * AWAITED_FAILOVERS).await? {
+                return self.handle_outage(wait).await;
+            }
+        }
+        if let Some(node) = self.responder {
+            self.log(format!("{node} served {}", counted(count.into(), request.name())));
+        }
+        Ok(())
+    }
+
+    /// The connected nodes have served nothing in the expected time.
+    async fn handle_outage(&mut self, wait: Wait) -> Result<()> {
+        let ready_deadline = self.run.plan.system.info().ready_deadline;
+        if self.must_serve() {
+            let mut wait = if wait.request == Request::Write { wait } else { self.start_wait(Request::Write)? };
+            if self.serve(&mut wait, ready_deadline).await? {
+                self.log("a write succeeded after a long wait".into());
+                return Ok(());
+            }
+            self.report_stalled_majority(wait);
+        }
+        self.current.is_complete = false;
+        if self.is_over() {
+            self.end.request();
+            return Ok(());
+        }
+        self.log("the connected nodes serve nothing".into());
+        // The next fault could hide a stall. With a steady load and without faults, the liveness rule decides.
+        self.heal().await?;
+        let had_steady_load = self.run.workload.dispatcher.set_steady_load(true);
+        let mut wait = self.start_wait(Request::Write)?;
+        if !self.serve(&mut wait, ready_deadline).await? {
+            self.end.request();
+        }
+        self.run.workload.dispatcher.set_steady_load(had_steady_load);
+        Ok(())
+    }
+
+    fn start_wait(&self, request: Request) -> Result<Wait> {
+        let connected = self.connected();
+        let client_nodes = self.run.plan.layout().client_nodes;
+        Ok(Wait {
+            request,
+            started: Instant::now(),
+            started_at: self.now(),
+            results: self.run.workload.dispatcher.subscribe(),
+            attempts: client_nodes
+                .into_iter()
+                .filter(|node| connected.contains(node))
+                .map(|node| (node, None))
+                .collect(),
+            messages: PeerMessages::new(&connected, self.run.workload.counts.read().iter().sum())?,
+            errors: 0,
+            last_error: String::new(),
+        })
+    }
+
+    /// Repeats the request until it succeeds, or until the wait has lasted for `limit`. Returns whether it has succeeded.
+    async fn serve(&mut self, wait: &mut Wait, limit: Duration) -> Result<bool> {
+        let failover = self.failovers.median();
+        let mut passed_at = Instant::now();
+        loop {
+            self.repeat_request(wait);
+            let pause = failover.max(wait.started.elapsed()) / POLLS_PER_FAILOVER;
+            if let Some(node) = wait.next_success(Instant::now() + pause).await {
+                if !self.is_settled {
+                    self.failovers.add(wait.started.elapsed());
+                }
+                self.responder = Some(node);
+                self.is_settled = true;
+                self.has_written |= wait.request == Request::Write;
+                wait.messages.end_throttling()?;
+                return Ok(true);
+            }
+            if wait.started.elapsed() >= limit || self.is_over() {
+                return Ok(false);
+            }
+            if wait.messages.update()? {
+                self.log("the connected nodes exchange messages without end, so their links are slowed down".into());
+            }
+            if passed_at.elapsed() >= failover / 2 {
+                passed_at = Instant::now();
+                let lagging = self.gates.keys().copied().filter(|node| self.gate_of(*node) == Gate::Lagging);
+                Vec::from_iter(lagging).into_iter().try_for_each(|node| self.pass_message(node))?;
+            }
+            self.check_effects().await;
+        }
+    }
+
+    fn repeat_request(&self, wait: &mut Wait) {
+        let failover = self.failovers.median();
+        let is_first = wait.attempts.values().all(Option::is_none) && wait.started.elapsed() < DELIVERY_TIME;
+        let only_node = if is_first && self.is_settled { self.responder } else { None };
+        // A slow server must get its chance, so the timeout grows.
+        let order = Order { request: wait.request, timeout: self.timeout(wait.started.elapsed()) };
+        let messages = wait.messages.count();
+        for (node, attempt) in &mut wait.attempts {
+            let is_due = attempt.is_none_or(|attempt| attempt.is_worth_repeating(messages, failover));
+            let is_wanted = only_node.is_none_or(|only| only == *node);
+            if is_due && is_wanted && self.run.workload.dispatcher.send(*node, order) {
+                *attempt = Some(Attempt { sent: Instant::now(), messages, is_open: true });
+            }
+        }
+    }
+
+    fn timeout(&self, min: Duration) -> Duration {
+        min.max(Duration::from_millis(self.run.plan.operation_deadline_ms))
+    }
+}

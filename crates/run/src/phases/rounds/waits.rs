@@ -1,0 +1,91 @@
+//! The steps that wait for a time or an event.
+
+use std::time::Duration;
+
+use rashomon_core::NodeId;
+use rashomon_nemesis::rounds::Delay;
+use rashomon_nemesis::{Event, EventPoll, EventSource, Targets};
+use tokio::time::{Instant, timeout};
+
+use super::Player;
+
+/// A shorter wait for a success had no election.
+const MIN_FAILOVER: Duration = Duration::from_millis(50);
+/// A node stays at its breakpoint for much longer.
+const EVENT_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// How long the cluster has needed to serve again after a fault.
+pub(super) struct Failovers {
+    /// The default duration of a fault, which is enough for a slow failover.
+    pub(super) assumed: Duration,
+    /// Sorted.
+    measured: Vec<Duration>,
+}
+
+impl Failovers {
+    pub(super) fn new(assumed: Duration) -> Self {
+        Self { assumed, measured: vec![MIN_FAILOVER.max(assumed / 2)] }
+    }
+
+    pub(super) fn add(&mut self, wait: Duration) {
+        if wait >= MIN_FAILOVER {
+            self.measured.push(wait);
+            self.measured.sort_unstable();
+        }
+    }
+
+    pub(super) fn median(&self) -> Duration {
+        self.measured[(self.measured.len() - 1) / 2]
+    }
+
+    pub(super) fn duration_of(&self, delay: Delay) -> Duration {
+        match delay {
+            Delay::Ms(ms) => Duration::from_millis(ms.into()),
+            Delay::FailoverPercent(percent) => self.median() * percent.into() / 100,
+        }
+    }
+}
+
+/// Keeps a node at its breakpoint until it is dropped.
+pub(super) struct ReachedEvent<'a> {
+    _poll: EventPoll<'a>,
+    /// For the history.
+    pub(super) cause: Option<(Event, EventSource)>,
+}
+
+impl Player<'_> {
+    pub(super) async fn sleep(&mut self, time: Duration) {
+        let deadline = Instant::now() + time;
+        while Instant::now() < deadline && !self.end.is_requested() {
+            let remaining = deadline - Instant::now();
+            let pause = self.nemesis.next_check().map_or(remaining, |interval| interval.min(remaining));
+            // The loop checks why the wait has ended.
+            let _ = timeout(pause, self.end.requested()).await;
+            self.check_effects().await;
+        }
+    }
+
+    /// Confirms the faults that have taken effect by now. That also advances maintenance commands.
+    pub(super) async fn check_effects(&mut self) {
+        if self.nemesis.next_check().is_some_and(|interval| self.checked_at.elapsed() >= interval) {
+            self.nemesis.check_effects().await;
+            self.checked_at = Instant::now();
+        }
+    }
+
+    pub(super) async fn await_event(&mut self, event: &Event, node: NodeId, limit: Delay) {
+        let deadline = Instant::now() + self.failovers.duration_of(limit);
+        let run = self.run;
+        run.watch.poll_on_demand(*event != Event::LeaderChange);
+        let mut poll = run.watch_for(event, Some(Targets { nodes: [node].into(), ..Targets::default() }));
+        while Instant::now() < deadline && !self.end.is_requested() {
+            self.sleep(EVENT_POLL_INTERVAL).await;
+            if let Some(source) = poll() {
+                self.log(format!("{} {}", source.node, event.describe()));
+                self.reached_event = Some(ReachedEvent { _poll: poll, cause: Some((event.clone(), source)) });
+                break;
+            }
+        }
+        run.watch.poll_on_demand(true);
+    }
+}

@@ -1,0 +1,50 @@
+//! What only virtual time can do to the links between nodes: hold, release, drop and count their messages.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use rashomon_supervisor::{Control, Link};
+
+use crate::virtual_time::{cut_links, failed};
+use crate::{Links, Sandbox, SandboxError};
+
+/// The network of a run in virtual time. A message is what one system call has sent.
+#[derive(Clone, Copy)]
+pub struct VirtualLinks(Control);
+
+impl VirtualLinks {
+    /// `None` in real time.
+    #[must_use]
+    pub fn current() -> Option<Self> {
+        Control::current().map(Self)
+    }
+
+    /// Holds the messages on exactly these links. They count as [dropped](Sandbox::dropped_packets).
+    pub fn close_gates(self, links: &Links) -> Result<(), SandboxError> {
+        self.0.close_gates(cut_links(links)).map_err(failed)
+    }
+
+    /// Lets the oldest held message on these links arrive. Returns whether there was one.
+    pub fn pass_message(self, links: &Links) -> Result<bool, SandboxError> {
+        self.0.pass_message(addresses(links)).map_err(failed)
+    }
+
+    /// Drops the held messages, and resets the connections. `links` must have both directions.
+    pub fn drop_messages(self, links: &Links) -> Result<(), SandboxError> {
+        self.0.drop_messages(addresses(links)).map_err(failed)
+    }
+
+    /// The number of messages that have ever arrived on these links.
+    pub fn delivered_messages(self, links: &Links) -> Result<u64, SandboxError> {
+        self.0.delivered_messages(addresses(links)).map_err(failed)
+    }
+
+    /// Sets the minimum latency of these links.
+    pub fn throttle(self, links: &Links, latency: Duration) -> Result<(), SandboxError> {
+        self.0.throttle(addresses(links), latency).map_err(failed)
+    }
+}
+
+pub(crate) fn addresses(links: &Links) -> BTreeSet<Link> {
+    links.iter().map(|(from, to)| (Sandbox::address(*from), Sandbox::address(*to))).collect()
+}

@@ -1,0 +1,80 @@
+//! The plan of a scenario that has rounds.
+
+use rashomon_core::Rng;
+use rashomon_nemesis::rounds::{Delay, RoundStep};
+use rashomon_plan::{ClientSource, Plan, PlanError, TestOptions};
+
+use super::size::low_rate;
+use super::{plan_without_faults, sizes_of};
+use crate::scenarios::{Draft, Scenario};
+
+/// Each open request needs a client, and idle ones cost nothing.
+const CLIENTS_PER_NODE: usize = 8;
+/// Unless they are programs, or must keep working.
+const COSTLY_CLIENTS_PER_NODE: usize = 3;
+/// The time limit gives each round this many slow failovers, besides its own pauses.
+const FAILOVERS_PER_ROUND: u64 = 2;
+/// A round takes about this part of a slow failover.
+const ROUNDS_PER_FAILOVER: u64 = 4;
+const MAX_ROUNDS: u64 = 2_000;
+
+pub(super) fn plan(scenario: &Scenario, options: &TestOptions, seed: u64, rng: Rng) -> Result<Plan, PlanError> {
+    let sizes = sizes_of(options)?;
+    let mut plan = plan_without_faults(options, seed)?;
+    plan.rate = options.rate.unwrap_or(low_rate(&sizes));
+    plan.clients = options.clients.unwrap_or(default_clients(&plan));
+    // A read must be for the key that was just written.
+    plan.max_keys = Some(if plan.workload.has_transactions() { 2 } else { 1 });
+    let impossible = |problem: &str| PlanError::Impossible(format!("the scenario {}: {problem}", scenario.name));
+    if usize::from(plan.clients) < plan.layout().client_nodes.len() && !plan.runs_test_commands() {
+        return Err(impossible("each node needs a client; increase --clients"));
+    }
+
+    let mut draft = Draft::new(options, &plan, rng)?;
+    // A time limit of the user must be filled.
+    let min_rounds =
+        options.time_limit_ms.unwrap_or(0).saturating_mul(ROUNDS_PER_FAILOVER) / sizes.failover_ms().max(1);
+    (scenario.build)(&mut draft);
+    while (1..min_rounds.min(MAX_ROUNDS)).contains(&(draft.rounds.len() as u64)) {
+        (scenario.build)(&mut draft);
+    }
+    draft.add_to(&mut plan)?;
+    if let Some(first) = plan.rounds.first_mut()
+        && options.rate.is_some()
+    {
+        first.steps.insert(0, RoundStep::SteadyLoad { on: true });
+    }
+    for round in &plan.rounds {
+        plan.check_round(round).map_err(|problem| impossible(&problem))?;
+    }
+    plan.time_limit_ms = options.time_limit_ms.unwrap_or(time_limit_ms(&plan));
+    Ok(plan)
+}
+
+fn default_clients(plan: &Plan) -> u16 {
+    if plan.runs_test_commands() {
+        return plan.clients;
+    }
+    let are_programs = plan.system.info().client_source == ClientSource::Namespace;
+    let per_node =
+        if plan.has_stateless_clients() && !are_programs { CLIENTS_PER_NODE } else { COSTLY_CLIENTS_PER_NODE };
+    u16::try_from(plan.layout().client_nodes.len() * per_node).unwrap_or(plan.clients)
+}
+
+fn time_limit_ms(plan: &Plan) -> u64 {
+    // Clients that keep working would make a long run expensive.
+    if !plan.has_stateless_clients() {
+        return plan.time_limit_ms;
+    }
+    let failover_ms = plan.default_failover_ms();
+    let pauses = plan.rounds.iter().flat_map(|round| &round.steps).map(|step| match step {
+        RoundStep::Sleep { time } | RoundStep::AwaitEvent { timeout: time, .. } => match *time {
+            Delay::Ms(ms) => ms.into(),
+            Delay::FailoverPercent(percent) => failover_ms * u64::from(percent) / 100,
+        },
+        _ => 0,
+    });
+    // The last round may have to prove a stall.
+    let proof_ms = plan.system.info().ready_deadline.as_millis() as u64;
+    pauses.sum::<u64>() + plan.rounds.len() as u64 * FAILOVERS_PER_ROUND * failover_ms + proof_ms
+}

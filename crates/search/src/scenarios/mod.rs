@@ -1,0 +1,119 @@
+//! Scenarios: the ways in which a run of real servers combines faults and requests.
+//!
+//! To add one, write a file with a [`Scenario`], and list it in [`ALL`]. A program can also pass its own to
+//! [`Swarm::scenario`](crate::Swarm::scenario).
+
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
+
+mod crashes;
+pub(crate) mod draft;
+mod outages;
+mod redelivery;
+mod relay;
+mod sequences;
+pub(crate) mod timing;
+
+use rashomon_nemesis::FaultKind;
+use rashomon_plan::PlanError;
+
+pub(crate) use crashes::maybe_add_early_crash;
+pub use draft::Draft;
+pub use rashomon_nemesis::Event;
+pub use rashomon_nemesis::rounds::{Delay, FaultName, Gate, NodeChoice, NodeName, Request, Round};
+use timing::Timing;
+
+/// The built-in scenarios.
+pub static ALL: [Scenario; 12] = [
+    TIMED,
+    relay::RELAY,
+    outages::FAILOVERS,
+    outages::LONG_OUTAGE,
+    outages::DEGRADED,
+    crashes::QUICK_CRASHES,
+    crashes::HELD_CRASHES,
+    crashes::CRASH_IN_RECOVERY,
+    crashes::DISK_ERRORS,
+    crashes::TORN_WRITES,
+    RACES,
+    redelivery::REDELIVERY,
+];
+
+/// It follows all options for faults, and so fits every run.
+pub(crate) const TIMED: Scenario = Scenario::new(
+    "timed",
+    "independent faults at random times, under a steady load",
+    |draft| if draft.servers == 1 { 25 } else { 20 },
+    |_| {},
+)
+.with_timing(Timing { has_independent_faults: true, held_crash_percent: 50, ..Timing::DEFAULT });
+
+const RACES: Scenario = Scenario::new(
+    "races",
+    "many requests in a short time, while threads are held",
+    |draft| match draft.servers {
+        _ if !draft.allows(FaultKind::Hold) => 0,
+        1 => 21,
+        _ => 5,
+    },
+    |_| {},
+)
+.with_timing(Timing::RACES);
+
+/// 2^64 divided by the golden ratio. Its multiples are spread more evenly than random numbers.
+const GOLDEN_STEP: u64 = 0x9e37_79b9_7f4a_7c15;
+
+/// Chooses the faults and requests of a run. It only runs while the plan is made, so a saved plan does not need it.
+#[derive(Clone, Copy)]
+pub struct Scenario {
+    /// The name for `--scenario` and in summaries.
+    pub name: &'static str,
+    /// One line for `rashomon list scenarios`.
+    pub description: &'static str,
+    pub(crate) weight: fn(&Draft) -> u32,
+    pub(crate) build: fn(&mut Draft),
+    /// `None` if it has rounds instead of a schedule.
+    pub(crate) timing: Option<Timing>,
+}
+
+impl Scenario {
+    /// `weight` returns about the percentage of the seeds that the scenario should get, or 0 if it does not fit the system.
+    /// `build` [adds the rounds](Draft::add_round), and must take all its random choices from the draft.
+    #[must_use]
+    pub const fn new(
+        name: &'static str,
+        description: &'static str,
+        weight: fn(&Draft) -> u32,
+        build: fn(&mut Draft),
+    ) -> Self {
+        Self { name, description, weight, build, timing: None }
+    }
+
+    const fn with_timing(self, timing: Timing) -> Self {
+        Self { timing: Some(timing), ..self }
+    }
+
+    pub(crate) fn named(name: &str) -> Result<Self, PlanError> {
+        ALL.into_iter().find(|scenario| scenario.name == name).ok_or_else(|| {
+            let known = ALL.map(|scenario| scenario.name).join(", ");
+            PlanError::Impossible(format!("there is no scenario {name:?}; use one of {known}"))
+        })
+    }
+
+    /// A few consecutive seeds already have each scenario about as often as its weight says. Seed 1 has the first one.
+    pub(crate) fn of_seed(draft: &Draft, seed: u64) -> Self {
+        let weights = ALL.map(|scenario| u128::from((scenario.weight)(draft)));
+        let fraction = seed.wrapping_sub(1).wrapping_mul(GOLDEN_STEP);
+        let mut position = (u128::from(fraction) * weights.iter().sum::<u128>()) >> u64::BITS;
+        for (scenario, weight) in ALL.into_iter().zip(weights) {
+            if position < weight {
+                return scenario;
+            }
+            position -= weight;
+        }
+        TIMED
+    }
+
+    pub(crate) fn has_independent_faults(&self) -> bool {
+        self.timing.is_some_and(|timing| timing.has_independent_faults)
+    }
+}

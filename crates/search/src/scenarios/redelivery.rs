@@ -1,0 +1,81 @@
+//! For job queues and leases: a node fails with unfinished work, stays away until the system's own timers have expired, and fails
+//! again while it repeats that work.
+//!
+//! Such timers take up to minutes. With few requests, that wait is cheap in virtual time.
+
+use rashomon_core::NodeId;
+use rashomon_plan::LockSettings;
+use rashomon_workloads::{QUEUE, TOTAL_QUEUE};
+
+use super::Request::{Read, Write};
+use super::{Delay, Draft, NodeChoice, Scenario};
+
+pub(super) const REDELIVERY: Scenario = Scenario::new(
+    "redelivery",
+    "few requests; a node stays down beyond the system's timers, and crashes again while it repeats its work",
+    weight,
+    build,
+);
+
+/// Each is a little longer than a common default for a lock, a session or a visibility timeout.
+const OUTAGES_MS: [u32; 5] = [12_000, 35_000, 35_000, 70_000, 130_000];
+/// How long a node may work before the next crash. Nobody knows how long its jobs take.
+const WORK_TIMES_MS: [u32; 4] = [100, 400, 1_000, 2_500];
+const PAUSE_PERCENT: u32 = 20;
+
+fn weight(draft: &Draft) -> u32 {
+    let plan = &draft.plan;
+    // The other clients would send requests during the whole wait.
+    let can_wait = plan.has_stateless_clients() && !draft.has_fixed_load;
+    if draft.crash().is_none() || draft.has_fixed_time || !(can_wait || plan.workload.has_leases()) {
+        0
+    } else if plan.has_invariants() && !backends(draft).is_empty() {
+        40
+    } else if plan.has_invariants() || plan.workload.has_leases() || [QUEUE, TOTAL_QUEUE].contains(&plan.workload) {
+        8
+    } else {
+        0
+    }
+}
+
+/// Workers and brokers.
+fn backends(draft: &Draft) -> Vec<NodeId> {
+    let client_nodes = draft.plan.layout().client_nodes;
+    NodeId::all(draft.servers).filter(|node| !client_nodes.contains(node)).collect()
+}
+
+fn random_victim(draft: &mut Draft) -> NodeId {
+    let plan = &draft.plan;
+    let backends = backends(draft);
+    // A node without a port can only be a worker.
+    let workers = Vec::from_iter(backends.iter().copied().filter(|node| plan.system.port(plan, *node) == 0));
+    for group in [workers, backends] {
+        if !group.is_empty() && draft.rng.chance(70) {
+            return draft.rng.pick(&group);
+        }
+    }
+    draft.node()
+}
+
+fn build(draft: &mut Draft) {
+    let pause = if draft.rng.chance(PAUSE_PERCENT) { draft.fault(&["pause"]) } else { None };
+    let Some(fault) = pause.or(draft.crash()) else { return };
+    let victim = random_victim(draft);
+    let work_ms = draft.rng.pick(&WORK_TIMES_MS);
+    let outage_ms = if draft.plan.workload.has_leases() {
+        u32::try_from(LockSettings::of(&draft.plan.settings).ttl_ms.saturating_mul(2)).unwrap_or(u32::MAX)
+    } else {
+        draft.rng.pick(&OUTAGES_MS)
+    };
+    for _ in 0..draft.rng.between(3, 6) {
+        draft.add_round(|draft, round| {
+            let node = round.pick("victim", NodeChoice::Node(victim));
+            round.await_successes(Write, 2);
+            round.await_successes(Read, 1);
+            round.sleep(Delay::Ms(draft.rng.between((work_ms / 2).into(), work_ms.into()) as u32));
+            round.inject(&fault, &node);
+            round.sleep(Delay::Ms(outage_ms));
+            round.restore(&node);
+        });
+    }
+}

@@ -1,0 +1,83 @@
+//! Removes rounds and their steps.
+
+use std::collections::BTreeSet;
+
+use rashomon_nemesis::rounds::{Round, RoundStep};
+use rashomon_plan::Plan;
+
+use super::leave_out::part;
+use super::search::Search;
+use crate::variation::witness_times;
+
+/// Each is a number of last rounds that is tried alone.
+const FEW_ROUNDS: [usize; 5] = [1, 2, 3, 5, 8];
+/// Each change gives the run other election timeouts, so a plan gets this many seeds.
+const MIN_EFFORT: u64 = 3;
+/// With more rounds, removing single steps would take too many runs.
+const MAX_ROUNDS_FOR_STEPS: usize = 6;
+
+fn with_rounds(plan: &Plan, rounds: Vec<Round>) -> Plan {
+    // Without any round, the clients would send requests until the time limit.
+    let rounds = if rounds.is_empty() { vec![Round::new(0)] } else { rounds };
+    Plan { rounds, ..plan.clone() }
+}
+
+/// Removes the rounds after the violation.
+pub(super) fn later_rounds(plan: &mut Plan, search: &mut Search<'_>) {
+    let (Some(checked), Some(run)) = (search.checked_run(), search.recorded_run()) else { return };
+    let played = &run.observed.rounds;
+    // A read may only show later what an earlier round has lost, so each time of the witness is tried.
+    let times = witness_times(&checked.verdict, &search.signature);
+    let counts = times.into_iter().map(|time| played.partition_point(|round| round.started_at <= time));
+    let counts = BTreeSet::from_iter(counts.chain([played.len()]));
+    let fewer = counts.range(..plan.rounds.len()).map(|count| with_rounds(plan, plan.rounds[..*count].to_vec()));
+    let fewer = Vec::from_iter(fewer);
+    search.replace_by_first(plan, &fewer);
+}
+
+/// Tries the first round, which sets the run up, with only the last ones. Then removes any rounds.
+pub(super) fn other_rounds(plan: &mut Plan, search: &mut Search<'_>) {
+    let Some((first, others @ [_, ..])) = plan.rounds.split_first() else { return };
+    search.effort = search.effort.max(MIN_EFFORT);
+    let mut shorter = Vec::new();
+    for count in FEW_ROUNDS.into_iter().filter(|count| *count < others.len()) {
+        let last = &others[others.len() - count..];
+        shorter.push(with_rounds(plan, [std::slice::from_ref(first), last].concat()));
+    }
+    search.replace_by_first(plan, &shorter);
+    part(plan, search, plan.rounds.clone(), with_rounds);
+}
+
+/// Removes steps. The waits stay, because they let the plan fail with other timing, too.
+pub(super) fn steps(plan: &mut Plan, search: &mut Search<'_>) {
+    if plan.rounds.len() > MAX_ROUNDS_FOR_STEPS {
+        return;
+    }
+    for index in 0..plan.rounds.len() {
+        let round = plan.rounds[index].clone();
+        let optional = (0..round.steps.len()).filter(|position| !is_structural(&round.steps[*position]));
+        part(plan, search, optional.collect(), |plan, kept| {
+            let mut smaller = plan.clone();
+            smaller.rounds[index] = with_steps(&round, &kept);
+            smaller
+        });
+    }
+}
+
+/// Without the steps that end faults, a correct system could never complete the rounds.
+fn is_structural(step: &RoundStep) -> bool {
+    use RoundStep::{AwaitSuccesses, Gate, Heal, Pick, Restore};
+    match step {
+        Gate { gate, .. } => gate.direction().is_none(),
+        _ => matches!(step, Pick { .. } | AwaitSuccesses { .. } | Restore { .. } | Heal),
+    }
+}
+
+fn with_steps(round: &Round, kept: &[usize]) -> Round {
+    let steps =
+        round.steps.iter().enumerate().filter(|(position, step)| is_structural(step) || kept.contains(position));
+    let mut steps = Vec::from_iter(steps.map(|(_, step)| step.clone()));
+    let used = BTreeSet::from_iter(steps.iter().filter_map(RoundStep::node).cloned());
+    steps.retain(|step| !matches!(step, RoundStep::Pick { node, .. } if !used.contains(node)));
+    Round { seed: round.seed, steps }
+}

@@ -1,0 +1,284 @@
+//! Rounds: faults and requests that follow what the cluster does, instead of a clock.
+//!
+//! A round is plain data, so it can be saved, replayed and shrunk. Any selection of rounds and steps is valid: a step whose node
+//! does not exist is skipped, and every wait has a bound.
+
+use std::fmt;
+
+use rashomon_core::{NodeId, Rng};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Direction, Event, ExactFault, ExactTargets, Fault, Schedule, ScheduleError, ScheduleOptions, Selection,
+    SelectionError,
+};
+
+/// A short sequence of steps. Its faults last until a step ends them, which may be in a later round.
+///
+/// ```
+/// use rashomon_nemesis::rounds::{Gate, NodeChoice, Request, Round};
+///
+/// let mut round = Round::new(1);
+/// let old = round.pick("old", NodeChoice::Leader);
+/// round.gate(&old, Gate::Closed);
+/// round.send(Request::Write, &old, 1);
+/// round.await_successes(Request::Write, 1);
+/// round.send(Request::Read, &old, 1);
+/// round.heal();
+/// ```
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Round {
+    /// Chooses among equal nodes, and the fault parameters that the steps leave open.
+    pub seed: u32,
+    /// In order.
+    pub steps: Vec<RoundStep>,
+}
+
+/// The name that a [`RoundStep::Pick`] gives to a node, until the end of its round.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct NodeName(String);
+
+/// One step of a round.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
+#[expect(missing_docs, reason = "the methods of `Round` explain them")]
+pub enum RoundStep {
+    Pick { node: NodeName, choice: NodeChoice },
+    Send { request: Request, node: NodeName, count: u16 },
+    SteadyLoad { on: bool },
+    AwaitSuccesses { request: Request, count: u16 },
+    AwaitEvent { event: Event, node: NodeName, timeout: Delay },
+    Sleep { time: Delay },
+    Inject { fault: FaultName, node: Option<NodeName> },
+    Restore { node: NodeName },
+    Gate { node: NodeName, gate: Gate },
+    PassMessage { node: NodeName },
+    DropMessages { node: NodeName },
+    Heal,
+}
+
+/// Selects a node when the step is due. A node is *absent* while a fault cuts it off, halts it or removes it, and otherwise
+/// *connected*. If the system has roles, the choices are among the nodes that vote.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum NodeChoice {
+    /// The leader among the connected nodes. Without a `leader` probe, it is the node that served the last awaited request.
+    Leader,
+    /// Another connected node.
+    Follower,
+    /// Any connected node.
+    Connected,
+    /// Any absent node.
+    Absent,
+    /// An absent node, but only if the connected ones would lose their majority when one more leaves.
+    Replacement,
+    /// The node that served the last awaited request.
+    Responder,
+    /// The node with this number.
+    Node(NodeId),
+}
+
+/// The workload chooses the call. If its calls depend on each other, as with locks and watches, a client sends its next one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Request {
+    /// What a reading client of the workload sends.
+    Read,
+    /// A call that changes data.
+    Write,
+}
+
+/// The state of the links between one node and all others. In virtual time, a closed link holds its messages in order. In real
+/// time it drops packets, and TCP sends them again within a second after it has opened.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Gate {
+    /// Messages pass, unless the gate of the peer stops them.
+    Open,
+    /// The node receives nothing.
+    Deaf,
+    /// Nothing arrives from the node.
+    Mute,
+    /// Both.
+    Closed,
+    /// Closed, but while the round waits for a success, one old message reaches the node now and then.
+    Lagging,
+}
+
+/// A duration.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Delay {
+    /// Milliseconds.
+    Ms(u32),
+    /// A share of the median failover that the run has measured so far.
+    FailoverPercent(u16),
+}
+
+/// One fault kind or variant, written as in `--nemesis`: `kill`, `packet:delay=5ms`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub struct FaultName(pub Selection);
+
+impl Round {
+    /// A round without steps.
+    #[must_use]
+    pub fn new(seed: u32) -> Self {
+        Self { seed, steps: Vec::new() }
+    }
+
+    /// Selects a node for later steps. If there is no such node, they are skipped.
+    pub fn pick(&mut self, name: &str, choice: NodeChoice) -> NodeName {
+        let node = NodeName(name.into());
+        self.steps.push(RoundStep::Pick { node: node.clone(), choice });
+        node
+    }
+
+    /// Sends requests to a node, as far as it has idle clients. They stay open during the next steps.
+    pub fn send(&mut self, request: Request, node: &NodeName, count: u16) {
+        if count > 0 {
+            self.steps.push(RoundStep::Send { request, node: node.clone(), count });
+        }
+    }
+
+    /// Starts or stops the requests that clients send at the rate of the plan. At first there are none.
+    pub fn steady_load(&mut self, on: bool) {
+        self.steps.push(RoundStep::SteadyLoad { on });
+    }
+
+    /// Sends requests to the connected nodes until this many have succeeded. If they serve nothing, all faults end.
+    pub fn await_successes(&mut self, request: Request, count: u16) {
+        if count > 0 {
+            self.steps.push(RoundStep::AwaitSuccesses { request, count });
+        }
+    }
+
+    /// Waits for an event at a node. At a sync or a hold, the node stays there during the next step.
+    pub fn await_event(&mut self, event: Event, node: &NodeName, timeout: Delay) {
+        self.steps.push(RoundStep::AwaitEvent { event, node: node.clone(), timeout });
+    }
+
+    /// Lets time pass.
+    pub fn sleep(&mut self, time: Delay) {
+        self.steps.push(RoundStep::Sleep { time });
+    }
+
+    /// Starts a fault on a node.
+    pub fn inject(&mut self, fault: &FaultName, node: &NodeName) {
+        self.steps.push(RoundStep::Inject { fault: fault.clone(), node: Some(node.clone()) });
+    }
+
+    /// Starts a fault on all nodes. Only [`heal`](Self::heal) ends it.
+    pub fn inject_everywhere(&mut self, fault: &FaultName) {
+        self.steps.push(RoundStep::Inject { fault: fault.clone(), node: None });
+    }
+
+    /// Ends the faults that were injected into a node, for example by restarting it. Its gate stays as it is.
+    pub fn restore(&mut self, node: &NodeName) {
+        self.steps.push(RoundStep::Restore { node: node.clone() });
+    }
+
+    /// Opens or closes the links of a node. In the history, a closed gate is a partition.
+    pub fn gate(&mut self, node: &NodeName, gate: Gate) {
+        self.steps.push(RoundStep::Gate { node: node.clone(), gate });
+    }
+
+    /// Lets the oldest held message of a connected node reach this node. It does nothing in real time.
+    pub fn pass_message(&mut self, node: &NodeName) {
+        self.steps.push(RoundStep::PassMessage { node: node.clone() });
+    }
+
+    /// Drops the messages that wait at the gate of a node, and so resets its connections. It does nothing in real time.
+    pub fn drop_messages(&mut self, node: &NodeName) {
+        self.steps.push(RoundStep::DropMessages { node: node.clone() });
+    }
+
+    /// Ends all faults, and opens all gates.
+    pub fn heal(&mut self) {
+        self.steps.push(RoundStep::Heal);
+    }
+
+    /// One of these nodes, for the step that picks this name. It does not depend on the other steps, which shrinking may remove.
+    #[must_use]
+    pub fn choose(&self, name: &NodeName, candidates: &[NodeId]) -> Option<NodeId> {
+        (!candidates.is_empty()).then(|| Rng::stream(self.seed.into(), &name.0).pick(candidates))
+    }
+
+    /// The fault of a [`RoundStep::Inject`], with all its parameters.
+    ///
+    /// # Errors
+    /// It does not fit the cluster, or can't have these targets.
+    pub fn fault(
+        &self,
+        name: &FaultName,
+        targets: ExactTargets,
+        options: &ScheduleOptions,
+    ) -> Result<Fault, ScheduleError> {
+        let selection = name.0.clone();
+        let exact = ExactFault { at_ms: 0, duration_ms: 0, selection, targets: Some(targets), when: None };
+        let mut schedule = Schedule::exact(&[exact], options, self.seed.into())?;
+        Ok(schedule.entries.remove(0).fault)
+    }
+}
+
+impl RoundStep {
+    /// The node that an earlier step must have picked.
+    #[must_use]
+    pub fn node(&self) -> Option<&NodeName> {
+        match self {
+            Self::Send { node, .. }
+            | Self::AwaitEvent { node, .. }
+            | Self::Restore { node }
+            | Self::Gate { node, .. }
+            | Self::PassMessage { node }
+            | Self::DropMessages { node } => Some(node),
+            Self::Inject { node, .. } => node.as_ref(),
+            Self::Pick { .. } | Self::SteadyLoad { .. } | Self::AwaitSuccesses { .. } => None,
+            Self::Sleep { .. } | Self::Heal => None,
+        }
+    }
+}
+
+impl Gate {
+    /// The directions that are closed.
+    #[must_use]
+    pub fn direction(self) -> Option<Direction> {
+        match self {
+            Self::Open => None,
+            Self::Deaf => Some(Direction::Deaf),
+            Self::Mute => Some(Direction::Mute),
+            Self::Closed | Self::Lagging => Some(Direction::Both),
+        }
+    }
+}
+
+impl Request {
+    /// The noun in reports.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Read => "read",
+            Self::Write => "write",
+        }
+    }
+}
+
+impl fmt::Display for NodeName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl From<FaultName> for String {
+    fn from(name: FaultName) -> Self {
+        name.0.to_string()
+    }
+}
+
+impl TryFrom<String> for FaultName {
+    type Error = SelectionError;
+
+    fn try_from(text: String) -> Result<Self, SelectionError> {
+        Selection::parse(&text, &[]).map(Self)
+    }
+}
