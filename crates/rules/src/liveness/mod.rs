@@ -59,6 +59,16 @@ pub(crate) fn of_survivors(run: &FinishedRun) -> Option<CheckResult> {
     Some(result.with_signatures([Signature::new(format!("{CHECK_NAME}: no response after another node crashed"))]))
 }
 
+/// Whether the workload has ended with requests that may only be slow. Without any success, the speed of the server is unknown.
+fn may_have_backlog(run: &FinishedRun) -> bool {
+    let has_worked = run.operations().iter().any(|operation| operation.outcome.returned().is_some());
+    run.observed.stalls.iter().filter(|stall| stall.is_ongoing).any(|stall| match stall.excuse {
+        Some(StallExcuse::SlowRequests) => true,
+        Some(StallExcuse::NeverWorked) => !has_worked,
+        _ => false,
+    })
+}
+
 /// The stalls and the missing recovery for which the system may not be to blame.
 pub(crate) fn doubts(run: &FinishedRun) -> Vec<TrustProblem> {
     let mut problems = Vec::new();
