@@ -37,8 +37,8 @@ def is_stalled(method, key):
 
 def handle(method, key, value):
     """Returns the status and the body, or None for no response."""
-    if STALL == "slow":
-        time.sleep(0.3)
+    if STALL.startswith("sleep="):
+        time.sleep(float(STALL.partition("=")[2]))
     if is_stalled(method, key):
         return (500, "") if STALL.endswith("errors") else None
     if method != "GET":

@@ -132,9 +132,10 @@ fn a_kill_does_not_hide_a_key_that_only_returns_errors() {
 
 #[test]
 fn a_backlog_is_no_stall() {
-    if can_run() {
+    // The slower server never responds in time.
+    for delay in ["sleep=0.1", "sleep=0.3"].into_iter().filter(|_| can_run()) {
         let project = tempfile::tempdir_in("/var/tmp").unwrap();
-        let run = run(&project, SET, "slow", &[KILL]);
+        let run = run(&project, SET, delay, &[KILL]);
         assert_ne!(run.verdict()["verdict"], "invalid", "{}", run.output);
     }
 }

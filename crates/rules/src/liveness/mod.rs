@@ -33,6 +33,7 @@ pub(crate) fn checks(run: &FinishedRun) -> Vec<CheckResult> {
     checks.dedup_by(|next, first| next.failures[0].signature == first.failures[0].signature);
     if let Some(problem) = &run.observed.not_recovered
         && problem.is_violation
+        && !(problem.may_need_time && may_have_backlog(run))
     {
         checks.extend(of_missing_recovery(&run.plan, problem));
     }
