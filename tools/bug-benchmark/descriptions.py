@@ -1,0 +1,37 @@
+"""Adapts descriptions to an older baseline, which would reject the fields that were added since."""
+
+import functools
+import json
+import re
+import subprocess
+import tomllib
+from dataclasses import replace
+
+from cases import ROOT
+
+
+def adapt(case, binary):
+    if binary.side != "baseline":
+        return case
+    system, *options = case.arguments
+    return replace(case, arguments=[without_unknown_fields(system, binary.path), *options])
+
+
+@functools.cache
+def without_unknown_fields(system, binary):
+    """Only handles top-level fields of one line. The copy is next to the original, so that its relative paths work."""
+    file, separator, version = system.partition("@")
+    path = ROOT / file
+    if path.suffix != ".toml":
+        return system
+    text = path.read_text()
+    schema = json.loads(subprocess.check_output([binary, "schema"]))
+    unknown = sorted(set(tomllib.loads(text)) - set(schema["properties"]))
+    if not unknown:
+        return system
+    print(f"the baseline runs {file} without {', '.join(unknown)}", flush=True)
+    for field in unknown:
+        text = re.sub(rf"^{field} = .*\n", "", text, count=1, flags=re.MULTILINE)
+    copy = path.with_suffix(".baseline.toml")
+    copy.write_text(text)
+    return f"{copy}{separator}{version}"
