@@ -50,13 +50,16 @@ fn a_failure_of_a_swarm_repeats_exactly_and_a_changed_run_is_noticed() {
 fn a_valid_swarm_keeps_only_its_summary() {
     if can_simulate_redis() {
         let swarm = Run::in_virtual_time(&format!(
-            "redis --nemesis kill,hold --fault-when kill=after-response {SMALL} --count 2 --json"
+            "redis --nemesis kill,hold --fault-when kill=after-response {SMALL} --count 2 --for 1h --json"
         ));
         swarm.output.expect_printed(0, &[r#""count":2"#, r#""thin":0"#]);
         assert_eq!(
             read_json(&swarm.folder().join("summary.json")),
             swarm.output.stdout.parse::<serde_json::Value>().unwrap()
         );
+        let combination = &read_json(&swarm.folder().join("summary.json"))["combinations"][0];
+        assert_eq!(combination["scenarios"]["timed"]["runs"], 2);
+        assert!(combination["skips_seeds"].is_null(), "--count runs each of its seeds");
         let runs = fs::read_dir(swarm.folder().join("runs")).unwrap().next().unwrap().unwrap();
         assert_eq!(fs::read_dir(runs.path()).unwrap().count(), 0);
     }

@@ -10,6 +10,9 @@ from cases import REAL_SYSTEMS, ROOT
 from table import print_result
 from tries import Try
 
+# With a count, a swarm skips no seeds, so a proof has the same runs each time.
+MAX_RUNS = 1_000_000
+
 
 def prove(case, binary, out):
     """Yields the results of the proofs that are swarms. A script prints its own result."""
@@ -24,6 +27,8 @@ def prove(case, binary, out):
             continue
         proof = case if case.is_control else replace(case, targets=[bug["id"]])
         arguments = [*shlex.split(bug["hints"]), "--seed", "1"]
+        if "--count" not in bug["hints"]:
+            arguments += ["--count", str(MAX_RUNS)]
         result = Try(proof, binary, arguments, out / case.name / bug["id"]).run(may_resume=False)
         print_result(result)
         yield result

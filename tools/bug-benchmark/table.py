@@ -5,9 +5,14 @@ import math
 import statistics
 
 
+def describe_find(bug, find):
+    scenario = f", scenario {find['scenario']}" if find["scenario"] else ""
+    return f"found {bug} after {find['cpu_s']:.1f} s (seed {find['seed']}{scenario}, {find['signature']})"
+
+
 def print_result(result):
     runs = ", ".join(f"{count} {outcome}" for outcome, count in result.outcomes.most_common()) or "none finished"
-    finds = [f"found {bug} after {find['cpu_s']:.1f} s (seed {find['seed']}, {find['signature']})" for bug, find in result.found.items()]
+    finds = [describe_find(bug, find) for bug, find in result.found.items()]
     lines = [f"{result.case.name}, {result.side}: {'; '.join(finds) or 'found nothing'}. {result.cpu_s:.1f} CPU s, runs: {runs}"]
     lines += [f"    other failure: {signature}" for signature in sorted(result.other_signatures)]
     lines += [f"    error: {error}" for error in result.errors]
@@ -28,7 +33,10 @@ def describe_finds(bug, results):
         return "not run"
     finds = f"{sum(bug in result.found for result in results)} of {len(results)}"
     median = median_cpu_s(bug, results)
-    return finds if median == math.inf else f"{finds}, {median:.1f} s"
+    if median < math.inf:
+        finds += f", {median:.1f} s"
+    scenarios = {result.found[bug]["scenario"] for result in results if bug in result.found} - {None}
+    return f"{finds} ({', '.join(sorted(scenarios))})" if scenarios else finds
 
 
 def print_totals(side, results):

@@ -48,7 +48,12 @@ class Result:
         if bug is None:
             self.other_signatures.add(signature)
         elif bug in self.missing():
-            self.found[bug] = {"cpu_s": run.record["cpu_s"], "seed": run.record["seed"], "signature": signature}
+            self.found[bug] = {
+                "cpu_s": run.record["cpu_s"],
+                "seed": run.record["seed"],
+                "scenario": run.record.get("scenario"),
+                "signature": signature,
+            }
             if self.case.is_control:
                 self.errors.append(f"a control has a finding: {run.record['command']}")
 

@@ -1,5 +1,6 @@
 //! One combination of the matrix: the options of a run, and how many seeds to run.
 
+use std::collections::HashSet;
 use std::fmt;
 use std::path::PathBuf;
 
@@ -44,6 +45,9 @@ pub struct Combination {
     /// Whether it is complete when its time is up. `count` is then only a maximum.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_timed: bool,
+    /// Whether it [skips seeds](rashomon_search::Swarm::skips_seeds) to make better use of its time.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skips_seeds: bool,
     /// The kinds of faults that the options name. Each must take effect in some run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub requested_faults: Vec<String>,
@@ -150,6 +154,7 @@ impl Combination {
             first_seed: 0,
             count: 1,
             is_timed: false,
+            skips_seeds: false,
             requested_faults: Vec::new(),
             reproduced: None,
             in_other_shards: 0,
@@ -184,10 +189,16 @@ impl Combination {
         ["runs", &self.id].iter().collect()
     }
 
-    /// The seeds of all runs.
-    pub fn seeds(&self) -> impl Iterator<Item = u64> + use<> {
+    /// The seeds that are left to run if these are finished.
+    pub fn remaining_seeds(&self, finished: HashSet<u64>) -> impl Iterator<Item = u64> + use<> {
         let first = self.first_seed;
-        (0..self.count).map(move |number| first.wrapping_add(number))
+        let last_finished = finished.iter().map(|seed| seed.wrapping_sub(first)).max();
+        let start = match last_finished {
+            // The gaps are mostly seeds that were skipped on purpose.
+            Some(number) if self.skips_seeds => number.saturating_add(1),
+            _ => 0,
+        };
+        (start..self.count).map(move |number| first.wrapping_add(number)).filter(move |seed| !finished.contains(seed))
     }
 
     /// Whether one of the runs has this seed.

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use rashomon_report::describe::counted;
 use rashomon_report::statistics::{FaultCounts, OutcomeCounts};
 use rashomon_report::{Failure, KnownKind, LostWrites, Untrusted, Verdict};
-use rashomon_search::{Finding, KnownFindings, Occurrences, PropertyCounts, RunCounts, RunRecord, SeriesSummary};
+use rashomon_search::{
+    Finding, KnownFindings, Occurrences, PropertyCounts, RunCounts, RunRecord, ScenarioTotals, SeriesSummary,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::records::UNOBSERVED_FILES;
@@ -50,6 +52,9 @@ pub struct CombinationSummary {
     /// The faults of all runs, by kind.
     #[serde(default)]
     pub faults: BTreeMap<String, FaultCounts>,
+    /// The runs, the time and the findings of each scenario.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub scenarios: BTreeMap<String, ScenarioTotals>,
     /// The runs whose observation was broken, by the kind of problem.
     #[serde(default)]
     pub trust_problems: BTreeMap<Untrusted, Occurrences>,
@@ -104,6 +109,7 @@ impl CombinationSummary {
             code: records.coverage(combination).map(|coverage| coverage.summary().clone()),
             operations: series.operations,
             faults: series.faults,
+            scenarios: series.scenarios,
             trust_problems: series.trust_problems,
             findings: series.findings,
             seconds: series.seconds,

@@ -363,7 +363,7 @@ fn shards_have_the_same_size_and_together_all_runs() {
     let runs = |plan: &CampaignPlan| -> Vec<(String, u64)> {
         let of = |combination: &crate::Combination| {
             let id = combination.id.clone();
-            combination.seeds().map(move |seed| (id.clone(), seed)).collect::<Vec<_>>()
+            combination.remaining_seeds([].into()).map(move |seed| (id.clone(), seed)).collect::<Vec<_>>()
         };
         plan.combinations.iter().flat_map(of).collect()
     };
@@ -451,4 +451,13 @@ fn defaults_do_not_silence_a_regression_test() {
     let test = &parse("'kept.toml'").unwrap().combinations[0];
     assert_eq!((test.expect, test.options.len()), (Expectation::Valid, 0));
     assert!(parse("['kept.toml', 'redis']").unwrap_err().to_string().contains("their own block"));
+}
+
+#[test]
+fn a_continued_search_does_not_return_to_skipped_seeds() {
+    for (skips_seeds, expected) in [(false, vec![0, 2, 3]), (true, vec![2, 3])] {
+        let redis = crate::Combination::new("redis".into(), Vec::new(), 0);
+        let combination = crate::Combination { first_seed: u64::MAX, count: 5, skips_seeds, ..redis };
+        assert_eq!(Vec::from_iter(combination.remaining_seeds([u64::MAX, 1].into())), expected);
+    }
 }

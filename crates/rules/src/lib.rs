@@ -25,5 +25,5 @@ pub use rejected_calls::UNSERVED_TEST;
 pub use run_verdict::{RunVerdict, check_history};
 pub use series::{
     FaultSets, Finding, KnownFinding, KnownFindings, Occurrences, PropertyCounts, Rank, RunCounts, RunRecord,
-    RunStatus, SeriesSummary,
+    RunStatus, ScenarioTotals, SeriesSummary,
 };

@@ -21,6 +21,7 @@ impl EndedRun {
             },
             RunOutcome::Interrupted => return None,
         };
+        record.scenario.clone_from(&self.plan.scenario);
         record.seconds = self.duration.as_secs_f64();
         if record.outcome == RunStatus::Invalid {
             record.settings = settings(&self.plan);
@@ -40,7 +41,7 @@ fn of_checked(seed: u64, run: &CheckedRun) -> RunRecord {
     }
 }
 
-fn settings(plan: &Plan) -> BTreeSet<String> {
+pub(crate) fn settings(plan: &Plan) -> BTreeSet<String> {
     let mut settings = BTreeSet::from([format!("workload={}", plan.workload), format!("nodes={}", plan.nodes)]);
     settings.extend(plan.bug.iter().map(|bug| format!("bug={bug}")));
     settings.extend(plan.changed_settings().into_iter().map(|(name, value)| format!("{name}={value}")));

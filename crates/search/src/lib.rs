@@ -17,6 +17,7 @@
 //! ```
 
 mod bisect;
+mod budget;
 mod comparison;
 mod ended_run;
 pub mod keep;
@@ -37,7 +38,7 @@ pub use random_plan::{random_plan, scenario_plan};
 pub use rashomon_plan::Rate;
 pub use rashomon_rules::{
     FaultSets, Finding, KnownFinding, KnownFindings, Occurrences, PropertyCounts, RunCounts, RunRecord, RunStatus,
-    SeriesSummary,
+    ScenarioTotals, SeriesSummary,
 };
 pub use series::{EndedRun, Limits, Strategy, run_series};
 pub use swarm::{Swarm, SwarmEnd};

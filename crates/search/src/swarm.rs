@@ -7,9 +7,10 @@ use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use rashomon_plan::{Plan, TestOptions};
+use rashomon_plan::{Plan, PlanError, TestOptions};
 use rashomon_run::{Capabilities, Keep, Location, RunRequest};
 
+use crate::budget::{Budget, PlanFeatures};
 use crate::kept_files::KeptFiles;
 use crate::scenarios::Scenario;
 use crate::{EndedRun, KnownFindings, RunRecord, RunStatus, SeriesSummary, Strategy, random_plan, scenario_plan};
@@ -29,6 +30,10 @@ pub struct Swarm {
     pub folder: Option<PathBuf>,
     /// A scenario of the caller, which all runs then have.
     pub scenario: Option<Scenario>,
+    /// Whether to skip seeds whose scenario has had its share of the time, and most seeds that would repeat a finding. It is meant for
+    /// endless seeds and a deadline. `false` by default.
+    pub skips_seeds: bool,
+    budget: Budget,
     options: TestOptions,
     seeds: Box<dyn Iterator<Item = u64> + Send>,
     summary: SeriesSummary,
@@ -56,6 +61,8 @@ impl Swarm {
             known: KnownFindings::default(),
             folder: None,
             scenario: None,
+            skips_seeds: false,
+            budget: Budget::default(),
             kept: Arc::new(Mutex::new(KeptFiles::new(&options))),
             options,
             seeds: Box::new(seeds),
@@ -82,11 +89,7 @@ impl Swarm {
         if self.end.is_some() {
             return None;
         }
-        let seed = self.seeds.next()?;
-        let plan = match self.scenario {
-            Some(scenario) => scenario_plan(&self.options, scenario, seed),
-            None => random_plan(&self.options, seed),
-        };
+        let (seed, plan) = self.next_plan()?;
         Some(match plan {
             Ok(mut plan) => {
                 // A long run ends at its first violation, and can't tell whether that is known.
@@ -97,6 +100,23 @@ impl Swarm {
                 Err(Box::new(self.add(RunRecord::of_error(seed, self.options.command(seed), &error.to_string()))))
             }
         })
+    }
+
+    fn next_plan(&mut self) -> Option<(u64, Result<Plan, PlanError>)> {
+        loop {
+            let seed = self.seeds.next()?;
+            let plan = match self.scenario {
+                Some(scenario) => scenario_plan(&self.options, scenario, seed),
+                None => random_plan(&self.options, seed),
+            };
+            if self.skips_seeds
+                && let Ok(plan) = &plan
+                && !self.budget.admit(seed, PlanFeatures::of(plan), &self.summary.needed_faults())
+            {
+                continue;
+            }
+            return Some((seed, plan));
+        }
     }
 
     fn request(&self, seed: u64) -> RunRequest {
@@ -118,6 +138,7 @@ impl Swarm {
         self.summary.set_known(&self.known);
         self.summary.remove_settled_goals(&mut run);
         self.summary.add(&run);
+        self.budget.observe(&run);
         self.consecutive_errors = if run.outcome == RunStatus::Error { self.consecutive_errors + 1 } else { 0 };
         let has_only_errors = self.consecutive_errors == self.summary.runs.finished();
         let max_errors = if has_only_errors { MAX_FIRST_ERRORS } else { MAX_CONSECUTIVE_ERRORS };

@@ -127,12 +127,30 @@ fn print_runs(summary: &CombinationSummary, seconds: f64) {
         return;
     }
     let per_minute = summary.finished_runs() as f64 * 60.0 / seconds;
-    row(
-        "seeds",
-        &format!("from {}, in {} ({per_minute:.1} runs/min)", summary.combination.first_seed, elapsed(seconds)),
-    );
+    let Combination { first_seed, skips_seeds, .. } = summary.combination;
+    let seeds = if skips_seeds { format!("selected from {first_seed} on") } else { format!("from {first_seed}") };
+    row("seeds", &format!("{seeds}, in {} ({per_minute:.1} runs/min)", elapsed(seconds)));
+    print_scenarios(summary);
     for (label, text) in summary.coverage_rows() {
         row(label, &text);
+    }
+}
+
+/// `relay 12 runs (8.10 s, 1 finding), timed 3 (7.52 s)`
+fn print_scenarios(summary: &CombinationSummary) {
+    let mut scenarios = Vec::from_iter(&summary.scenarios);
+    scenarios.sort_by(|(_, a), (_, b)| b.seconds.total_cmp(&a.seconds));
+    let mut parts = Vec::new();
+    for (name, totals) in scenarios {
+        let count = if parts.is_empty() { runs(totals.runs) } else { totals.runs.to_string() };
+        let findings = match totals.findings.len() {
+            0 => String::new(),
+            findings => format!(", {}", counted(findings, "finding")),
+        };
+        parts.push(format!("{name} {count} ({}{findings})", elapsed(totals.seconds)));
+    }
+    if !parts.is_empty() {
+        row("scenarios", &parts.join(", "));
     }
 }
 

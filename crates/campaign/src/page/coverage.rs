@@ -68,6 +68,7 @@ fn rows(summary: &CombinationSummary) -> Markup {
             dt { "checked" } dd { @if summary.checked.is_empty() { "nothing" } @else { (summary.checked.join(", ")) } }
             @for (label, text) in summary.coverage_rows() { dt { (label) } dd { (clip(&text, MAX_ROW_CHARS)) } }
         }
+        (super::scenarios::table(summary))
         (super::properties::table(&summary.properties))
     }
 }

@@ -6,6 +6,7 @@ mod failures;
 mod findings;
 mod name;
 mod properties;
+mod scenarios;
 mod settings;
 mod trends;
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
-use rashomon_plan::TestOptions;
+use rashomon_plan::{Environment, TestOptions};
 use rashomon_run::Systems;
 use rashomon_search::{KnownFindings, random_plan};
 
@@ -119,6 +119,14 @@ impl SwarmSource {
         })
     }
 
+    /// `--count` and regression tests promise particular seeds. Only in virtual time does the seed choose the scenario.
+    fn skips_seeds(&self) -> bool {
+        let is_limited_by_time = self.duration.is_some() && self.count.is_none();
+        is_limited_by_time
+            && self.options.regression_test.is_none()
+            && self.options.environment == Environment::VirtualTime
+    }
+
     fn combination(&self) -> Combination {
         let system = &self.options.system;
         let mut options = Vec::new();
@@ -137,6 +145,7 @@ impl SwarmSource {
             workload: self.options.workload.map(|workload| workload.to_string()),
             count: self.count.unwrap_or(u64::MAX).min(Combination::MAX_COUNT),
             is_timed: self.duration.is_some(),
+            skips_seeds: self.skips_seeds(),
             ..combination
         }
     }

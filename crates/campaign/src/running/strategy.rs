@@ -48,9 +48,10 @@ impl<'a> CampaignStrategy<'a> {
         let mut swarms = Vec::new();
         for combination in &plan.combinations {
             let finished: HashSet<u64> = records.of(combination).map(|run| run.seed).collect();
-            let seeds = combination.seeds().filter(move |seed| !finished.contains(seed));
+            let seeds = combination.remaining_seeds(finished);
             let mut swarm = Swarm::new(campaign.content.options[&combination.id].clone(), seeds);
             swarm.keep_going = campaign.content.keep_going;
+            swarm.skips_seeds = combination.skips_seeds;
             swarm.known = plan.known.for_test(combination.regression_test());
             swarm.folder = Some(files.folder.canonical().join(combination.folder()));
             for run in records.of(combination) {

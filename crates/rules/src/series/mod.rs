@@ -6,10 +6,11 @@ mod known;
 mod occurrences;
 mod properties;
 mod record;
+mod scenarios;
 mod unchecked_faults;
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use rashomon_nemesis::FaultKind;
@@ -24,6 +25,7 @@ pub use occurrences::Occurrences;
 pub use properties::PropertyCounts;
 use properties::{MAX_PROPERTIES, PropertyTable};
 pub use record::{RunRecord, RunStatus};
+pub use scenarios::ScenarioTotals;
 use unchecked_faults::RunsByFault;
 
 /// The sum of many runs. It does not depend on their order, and does not grow with their number.
@@ -41,6 +43,8 @@ pub struct SeriesSummary {
     pub trust_problems: BTreeMap<Untrusted, Occurrences>,
     /// The real time of all runs together.
     pub seconds: f64,
+    /// The runs that had a scenario, by its name.
+    pub scenarios: BTreeMap<String, ScenarioTotals>,
     /// What was checked, with the lowest seed that checked it and its position in that run.
     checked: BTreeMap<String, (u64, usize)>,
     lost_writes: Option<LostWrites>,
@@ -104,6 +108,9 @@ impl SeriesSummary {
     /// Adds a run.
     pub fn add(&mut self, run: &RunRecord) {
         self.seconds += run.seconds;
+        if let Some(scenario) = &run.scenario {
+            self.scenarios.entry(scenario.clone()).or_default().add(run);
+        }
         match run.outcome {
             RunStatus::Valid => self.runs.valid += 1,
             RunStatus::Invalid => self.add_invalid(run),
@@ -229,6 +236,18 @@ impl SeriesSummary {
             ));
         }
         (self.operations.ok == 0).then(|| "no operation succeeded".into())
+    }
+
+    /// The fault kinds whose next runs may decide the verdict: they have yet to take effect, or to be followed by the final checks.
+    #[must_use]
+    pub fn needed_faults(&self) -> BTreeSet<FaultKind> {
+        if self.verdict() == Verdict::Invalid {
+            return BTreeSet::new();
+        }
+        let missed = self.goals.missed().filter(|goal| goal.required != Required::Never);
+        let ineffective = missed.filter_map(|goal| if let GoalId::Fault(kind) = goal.id { Some(kind) } else { None });
+        let unchecked = self.runs_by_fault.without_complete_run().filter_map(|name| name.parse().ok());
+        ineffective.chain(unchecked).collect()
     }
 
     /// A known finding can also name an assertion that is never met.

@@ -18,6 +18,9 @@ const MAX_ERROR_CHARS: usize = 2000;
 pub struct RunRecord {
     /// The value of `--seed` that repeats the run.
     pub seed: u64,
+    /// The name of the scenario that chose its faults and requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scenario: Option<String>,
     /// The verdict, or that there is none.
     pub outcome: RunStatus,
     /// The result in one sentence.
@@ -82,7 +85,7 @@ pub enum RunStatus {
 }
 
 impl RunRecord {
-    /// The record of a run with a verdict, without its time, its settings and its folder.
+    /// The record of a run with a verdict, without its time, its scenario, its settings and its folder.
     #[must_use]
     pub fn of_verdict(seed: u64, verdict: &VerdictFile) -> Self {
         let outcome = match verdict.verdict {

@@ -42,6 +42,27 @@ fn the_verdict_follows_from_the_results_of_the_runs() {
 }
 
 #[test]
+fn each_scenario_has_its_runs_time_and_findings() {
+    let runs = [failing(1, &["a", "b"]), failing(2, &["a"]), run(3, RunStatus::Error)];
+    let runs = runs.map(|run| RunRecord { scenario: Some("relay".into()), seconds: 2.0, ..run });
+    let findings = ["a", "b"].map(Signature::new).into();
+    assert_eq!(sum(&runs).scenarios["relay"], ScenarioTotals { runs: 3, invalid: 2, seconds: 6.0, findings });
+}
+
+#[test]
+fn a_fault_is_needed_until_a_run_with_it_is_complete_or_the_series_is_invalid() {
+    let ineffective = with_faults(run(1, RunStatus::Valid), "power", 0, 1);
+    let complete = with_faults(run(2, RunStatus::Valid), "power", 1, 1);
+    let mut crashed = with_faults(failing(3, &["crash: known"]), "power", 1, 1);
+    crashed.goals.push(Goal::new(GoalId::CompleteRun, Required::Always, 0, 1));
+    for first in [&ineffective, &crashed] {
+        assert_eq!(sum([first]).needed_faults(), BTreeSet::from([FaultKind::Power]));
+        assert!(sum([first, &complete]).needed_faults().is_empty());
+        assert!(sum([first, &failing(4, &["new"])]).needed_faults().is_empty());
+    }
+}
+
+#[test]
 fn a_kind_of_fault_must_take_effect_if_it_was_requested_or_tried_often() {
     let power = |confirmed, runs| sum(&vec![with_faults(run(1, RunStatus::Valid), "power", confirmed, 1); runs]);
     assert_eq!(power(1, 20).verdict(), Verdict::Valid);

@@ -28,6 +28,10 @@ impl RunsByFault {
         }
     }
 
+    pub(super) fn without_complete_run(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter(|(_, runs)| runs.complete == 0).map(|(kind, _)| kind.as_str())
+    }
+
     /// A fault kind that took effect in several runs, none of which was complete.
     pub(super) fn unchecked_kind(&self) -> Option<&str> {
         let (kind, _) = self.0.iter().find(|(_, runs)| runs.all >= SEVERAL_RUNS && runs.complete == 0)?;

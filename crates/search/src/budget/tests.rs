@@ -1,0 +1,110 @@
+use std::collections::VecDeque;
+
+use super::*;
+
+const SEEDS: u64 = 3000;
+
+/// A quarter of the seeds.
+fn is_relay(seed: u64) -> bool {
+    seed.is_multiple_of(4)
+}
+
+fn has_power(seed: u64) -> bool {
+    seed.is_multiple_of(3)
+}
+
+fn has_setting(seed: u64) -> bool {
+    seed.is_multiple_of(5)
+}
+
+fn plan(seed: u64) -> PlanFeatures {
+    PlanFeatures {
+        scenario: Some(if is_relay(seed) { "relay" } else { "timed" }.into()),
+        faults: [if has_power(seed) { FaultKind::Power } else { FaultKind::Kill }].into(),
+        settings: has_setting(seed).then(|| "fsync=no".into()).into_iter().collect(),
+    }
+}
+
+/// Returns the seeds that have run. `result` returns the status and the seconds of a seed.
+fn search(threads: usize, needed: &[FaultKind], result: impl Fn(u64) -> (RunStatus, f64)) -> Vec<u64> {
+    let needed = needed.iter().copied().collect();
+    let mut budget = Budget::default();
+    let mut in_progress = VecDeque::new();
+    let mut admitted = Vec::new();
+    for seed in 0..SEEDS {
+        if budget.admit(seed, plan(seed), &needed) {
+            let (outcome, seconds) = result(seed);
+            in_progress.push_back(RunRecord { seed, outcome, seconds, ..RunRecord::default() });
+            admitted.push(seed);
+        }
+        if in_progress.len() == threads {
+            budget.observe(&in_progress.pop_front().unwrap());
+        }
+    }
+    admitted
+}
+
+fn failing_if(fails: impl Fn(u64) -> bool) -> impl Fn(u64) -> (RunStatus, f64) {
+    move |seed| (if fails(seed) { RunStatus::Invalid } else { RunStatus::Valid }, 1.0)
+}
+
+/// How many of the seeds in a group have run, in percent.
+fn percent_run(admitted: &[u64], is_in_group: impl Fn(u64) -> bool) -> usize {
+    let runs = admitted.iter().filter(|seed| is_in_group(**seed)).count();
+    100 * runs / (0..SEEDS).filter(|seed| is_in_group(*seed)).count()
+}
+
+#[test]
+fn a_scenario_gets_its_share_of_the_time_whatever_its_runs_cost() {
+    for (threads, relay_seconds) in [(1, 20.0), (1, 0.05), (16, 20.0), (16, 0.05)] {
+        let seconds = |seed| if is_relay(seed) { relay_seconds } else { 1.0 };
+        let admitted = search(threads, &[], |seed| (RunStatus::Valid, seconds(seed)));
+        let of_relay: f64 = admitted.iter().copied().filter(|seed| is_relay(*seed)).map(seconds).sum();
+        let share = of_relay / admitted.into_iter().map(seconds).sum::<f64>();
+        assert!((0.23..0.27).contains(&share), "{threads} threads, {relay_seconds} s: {share}");
+    }
+}
+
+#[test]
+fn most_plans_with_a_trigger_are_skipped_but_not_all() {
+    let triggers: [fn(u64) -> bool; 4] =
+        [is_relay, has_power, has_setting, |seed| has_power(seed) && has_setting(seed)];
+    for has_trigger in triggers {
+        let admitted = search(1, &[], failing_if(has_trigger));
+        let with = percent_run(&admitted, has_trigger);
+        let without = percent_run(&admitted, |seed| !has_trigger(seed));
+        assert!((10..30).contains(&with) && without > 80, "{with}% with the trigger, {without}% without");
+    }
+}
+
+#[test]
+fn rare_and_unavoidable_findings_have_no_trigger() {
+    let rare = search(1, &[], failing_if(|seed| has_power(seed) && seed.is_multiple_of(11)));
+    assert!(percent_run(&rare, has_power) > 90);
+    let unavoidable = search(1, &[], failing_if(|_| true));
+    assert!(percent_run(&unavoidable, |_| true) > 90);
+}
+
+#[test]
+fn a_needed_fault_is_never_skipped() {
+    let admitted = search(1, &[FaultKind::Power], failing_if(has_power));
+    assert_eq!(percent_run(&admitted, has_power), 100);
+}
+
+#[test]
+fn quick_errors_do_not_displace_other_runs() {
+    let admitted =
+        search(1, &[], |seed| if is_relay(seed) { (RunStatus::Error, 0.0) } else { (RunStatus::Valid, 1.0) });
+    assert!(percent_run(&admitted, |seed| !is_relay(seed)) > 60);
+}
+
+#[test]
+fn the_search_goes_on_if_the_cheap_scenario_never_comes_again() {
+    let mut budget = Budget::default();
+    for (seed, seconds) in [(0, 0.0), (1, 100.0)] {
+        assert!(budget.admit(seed, plan(seed), &BTreeSet::new()));
+        budget.observe(&RunRecord { seed, seconds, outcome: RunStatus::Valid, ..RunRecord::default() });
+    }
+    let skips = (2..SEEDS).position(|seed| budget.admit(seed, plan(1), &BTreeSet::new()));
+    assert_eq!(skips, Some(MAX_CONSECUTIVE_SKIPS as usize));
+}
