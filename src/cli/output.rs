@@ -5,11 +5,13 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
+use rashomon_plan::PlayedRound;
 use rashomon_report::{TerminalOptions, Verdict, VerdictFile, terminal_summary};
 use serde::Serialize;
 
 use crate::cli::{Failure, exit};
-use rashomon_run::results::RunFolder;
+use rashomon_run::CheckedRun;
+use rashomon_run::results::{RunFolder, read_rounds};
 
 /// The minimum and the maximum width of printed text.
 const COLUMNS: std::ops::RangeInclusive<usize> = 40..=100;
@@ -60,8 +62,13 @@ impl Output {
         &self.folder
     }
 
+    pub(crate) fn print_run(&self, run: &CheckedRun) {
+        let rounds = run.folder.as_ref().map(|folder| read_rounds(folder.path())).unwrap_or_default();
+        self.print(&run.verdict, &rounds, run.folder.as_ref());
+    }
+
     /// Prints the verdict of a run, and the paths of its files.
-    pub(crate) fn print(&self, verdict: &VerdictFile, folder: Option<&RunFolder>) {
+    pub(crate) fn print(&self, verdict: &VerdictFile, rounds: &[PlayedRound], folder: Option<&RunFolder>) {
         if self.json {
             return print_json(verdict);
         }
@@ -76,7 +83,7 @@ impl Output {
         });
         let paths: Vec<(&str, &str)> = paths.iter().flatten().map(|(name, path)| (*name, path.as_str())).collect();
         let options = TerminalOptions { color: has_colors(), columns: columns(), paths: &paths };
-        out!("{}", terminal_summary(verdict, &options));
+        out!("{}", terminal_summary(verdict, rounds, &options));
     }
 
     /// The exit code of a run. A violation takes precedence over incomplete files.

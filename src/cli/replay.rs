@@ -90,7 +90,7 @@ fn repeat_exactly(file: &PlanFile, output: &Output) -> Result<ExitCode, Failure>
     let request = RunRequest { reference, ..RunRequest::saved(Location::Below(output.folder().into())) };
     let run = backend.run(&file.plan, &request).into_result().map_err(|error| Failure::Internal(error.into()))?;
     warn_about_version(file, &run);
-    output.print(&run.verdict, run.folder.as_ref());
+    output.print_run(&run);
     if run.verdict.replay.as_ref().is_some_and(|replay| !replay.is_exact())
         && let Some(difference) = run.folder.as_ref().and_then(|folder| first_different_output(file, folder))
     {

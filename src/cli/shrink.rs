@@ -6,7 +6,7 @@ use clap::Args;
 use rashomon_plan::Environment;
 use rashomon_report::describe::clip;
 use rashomon_report::{TerminalOptions, VerdictFile, printable, terminal_summary};
-use rashomon_run::results::RunFolder;
+use rashomon_run::results::{RunFolder, read_rounds};
 use rashomon_run::{RunOutcome, prepared_backend};
 use rashomon_search::shrink::{
     Confirmation, FINAL_TRIES, SHRUNK_SUFFIX, ShrinkEvent, Shrunk, Size, find_simulated, shrink,
@@ -92,11 +92,12 @@ fn print_result(shrunk: &Shrunk, folder: &RunFolder) {
 }
 
 fn print_verdict(verdict: &VerdictFile, folder: &RunFolder) {
+    let rounds = read_rounds(folder.path());
     let report = folder.report().display().to_string();
     let folder = folder.path().display().to_string();
     let options =
         TerminalOptions { color: has_colors(), columns: columns(), paths: &[("report", &report), ("folder", &folder)] };
-    outln!("{}", terminal_summary(verdict, &options));
+    outln!("{}", terminal_summary(verdict, &rounds, &options));
 }
 
 fn print_sizes(shrunk: &Shrunk, rate_before: Option<Rate>, rate_after: Option<Rate>) {

@@ -17,6 +17,6 @@ pub(crate) fn run(plan: &Plan, output: &Output, before_verdict: impl FnOnce(&Che
         Foreground::Ran(outcome) => outcome.into_result().map_err(|error| Failure::Internal(error.into()))?,
     };
     before_verdict(&run);
-    output.print(&run.verdict, run.folder.as_ref());
+    output.print_run(&run);
     output.exit(run.verdict.verdict, run.file_error.map_or(Ok(()), |reason| Err(anyhow!(reason))))
 }

@@ -14,6 +14,7 @@ pub mod export;
 mod html;
 mod page;
 pub mod palette;
+mod rounds;
 mod terminal;
 
 pub use chart::curve_figure;

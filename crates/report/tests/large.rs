@@ -78,6 +78,7 @@ fn long_runs_have_small_reports() {
         events: None,
         lamport: None,
         lease_ttl: None,
+        rounds: &[],
     });
     let took = started_at.elapsed();
     assert!(page.contains("200,000"));

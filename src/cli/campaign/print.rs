@@ -8,7 +8,7 @@ use rashomon_campaign::{
 use rashomon_plan::quote;
 use rashomon_report::describe::{clip, counted};
 use rashomon_report::{printable, printable_lines, wrap};
-use rashomon_run::results::read_verdict;
+use rashomon_run::results::{read_rounds, read_verdict};
 
 use crate::cli::Output;
 use crate::cli::output::{columns, has_colors, print_json};
@@ -244,7 +244,7 @@ fn print_first_failure(summary: &Summary, folder: &Path, output: &Output) {
         && let Ok(verdict) = read_verdict(&folder.join(relative))
     {
         outln!("\nThe first one, seed {}:\n", run.seed);
-        output.print(&verdict, None);
+        output.print(&verdict, &read_rounds(&folder.join(relative)), None);
     }
 }
 

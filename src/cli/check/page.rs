@@ -63,6 +63,7 @@ pub(super) fn page(
         events: None,
         lamport: None,
         lease_ttl,
+        rounds: &[],
     })
 }
 

@@ -28,13 +28,14 @@ fn main() -> Result<(), Box<dyn Error>> {
             events: None,
             lamport: sample.lamport.as_ref(),
             lease_ttl: sample.lease_ttl,
+            rounds: &[],
         };
         let page = folder.join("report.html");
         std::fs::write(&page, render(&input))?;
         std::fs::write(folder.join("verdict.json"), serde_json::to_vec_pretty(&sample.verdict)?)?;
         let page = page.display().to_string();
         let options = TerminalOptions { color: false, columns: 90, paths: &[("report", &page)] };
-        println!("{}", terminal_summary(&sample.verdict, &options));
+        println!("{}", terminal_summary(&sample.verdict, &[], &options));
     }
     Ok(())
 }

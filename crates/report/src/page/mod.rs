@@ -13,6 +13,7 @@ mod load;
 mod locks;
 mod packed;
 mod performance;
+mod rounds;
 mod timeline;
 
 #[cfg(test)]
@@ -24,6 +25,7 @@ use maud::{Markup, html};
 use rashomon_core::Time;
 use rashomon_events::Events;
 use rashomon_history::{History, Operation};
+use rashomon_plan::PlayedRound;
 use rashomon_verdict::VerdictFile;
 use rashomon_verdict::describe::clip;
 use rashomon_verdict::lamport::Lamport;
@@ -50,6 +52,8 @@ pub struct ReportInput<'a> {
     pub lamport: Option<&'a Lamport>,
     /// The lease duration of a lock service, if it has leases.
     pub lease_ttl: Option<Duration>,
+    /// What happened in the rounds of the scenario, if it has any.
+    pub rounds: &'a [PlayedRound],
 }
 
 /// The input of all sections.
@@ -98,9 +102,9 @@ impl Page<'_> {
                 (self.bisection())
                 // The timeline shows a proof that consists of operations, but not a crash.
                 @if self.input.verdict.witness.is_empty() {
-                    (self.anomalies()) (self.first_trail()) (self.timeline()) (self.events())
+                    (self.anomalies()) (self.first_trail()) (self.timeline()) (self.rounds()) (self.events())
                 } @else {
-                    (self.first_trail()) (self.timeline()) (self.events()) (self.anomalies())
+                    (self.first_trail()) (self.timeline()) (self.rounds()) (self.events()) (self.anomalies())
                 }
                 (self.server_logs())
                 (self.messages())

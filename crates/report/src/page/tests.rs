@@ -28,6 +28,7 @@ pub(super) fn page_of(file: &VerdictFile, history: &History, lease_ttl: Option<D
         events: None,
         lamport: None,
         lease_ttl,
+        rounds: &[],
     })
 }
 
@@ -111,6 +112,7 @@ fn everything_from_a_history_is_escaped() {
         events: None,
         lamport: None,
         lease_ttl: None,
+        rounds: &[],
     });
     let (clean, history) = stale_read();
     let clean = self::page(&clean, &history);
@@ -278,6 +280,7 @@ fn recorded_messages_have_their_own_section() {
         events: None,
         lamport: Some(&lamport),
         lease_ttl: None,
+        rounds: &[],
     };
     let page = render(&input);
     let text = visible(&page);

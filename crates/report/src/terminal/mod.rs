@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use rashomon_core::{NodeEventKind, Time};
 use rashomon_events::Roles;
+use rashomon_plan::PlayedRound;
 use rashomon_verdict::describe::{between, bytes, clip, count, counted, duration, ellipsis, process_of};
 use rashomon_verdict::statistics::{FaultAvailability, Quantiles, Statistics, fault_name};
 use rashomon_verdict::{
@@ -30,13 +31,14 @@ pub struct TerminalOptions<'a> {
 
 /// The verdict with its reason, the operations that prove it, and the main statistics. Ends with a line break.
 #[must_use]
-pub fn terminal_summary(file: &VerdictFile, options: &TerminalOptions<'_>) -> String {
+pub fn terminal_summary(file: &VerdictFile, rounds: &[PlayedRound], options: &TerminalOptions<'_>) -> String {
     let mut summary = Summary::new(options);
     summary.roles.0.extend(file.roles.iter().filter_map(|(node, role)| Some((node.parse().ok()?, role.clone()))));
     summary.headline(file);
     summary.paragraph(&clip(&printable_lines(&summary.roles.add_to(&file.reason)), 1500), "  ");
     summary.remarks(&file.remarks);
     summary.witness(file);
+    summary.rounds(rounds, file);
     if let Some(trail) = file.anomalies.first().and_then(|first| first.trail.as_ref()) {
         summary.line("");
         summary.trail(trail);
@@ -49,7 +51,7 @@ pub fn terminal_summary(file: &VerdictFile, options: &TerminalOptions<'_>) -> St
     for (name, digest) in &file.images {
         summary.labelled("image", &printable(&format!("{name} {digest}")));
     }
-    summary.figures(&file.statistics);
+    summary.figures(&file.statistics, !rounds.is_empty());
     for checker in &file.checkers {
         summary.labelled("checker", &checker_text(checker));
     }
@@ -258,7 +260,7 @@ impl Summary {
         }
     }
 
-    fn figures(&mut self, statistics: &Statistics) {
+    fn figures(&mut self, statistics: &Statistics, has_rounds: bool) {
         let counts = statistics.operations;
         let text = format!(
             "{}: {} ok, {} failed, {} unknown",
@@ -299,7 +301,10 @@ impl Summary {
                 fault.longest_without_ok == Some(window) && fault.next_ok_ns == Some(window.to_ns)
             };
             let during = statistics.availability.iter().filter(outlasted).min_by_key(|fault| fault.ok_after_ns);
-            if let Some(FaultAvailability { fault, kind, ok_after_ns: Some(after_ns), .. }) = during {
+            // Rounds start the next fault before they end one, so the end of a fault starts no recovery.
+            if let Some(FaultAvailability { fault, kind, ok_after_ns: Some(after_ns), .. }) = during
+                && !has_rounds
+            {
                 let fault = fault_name(&printable(kind), *fault);
                 // Writing to a String can't fail.
                 let _ = write!(text, "; recovered {} after {fault} ended", duration(*after_ns));
@@ -400,6 +405,7 @@ fn checker_text(checker: &CheckerReport) -> String {
     printable(&text)
 }
 
+mod rounds;
 #[cfg(test)]
 mod tests;
 pub(crate) mod wrap;

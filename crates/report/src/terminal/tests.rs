@@ -9,7 +9,7 @@ const PLAIN: TerminalOptions<'_> =
 #[test]
 fn an_invalid_run_lists_the_operations_that_prove_it() {
     let (file, _) = stale_read();
-    let text = terminal_summary(&file, &PLAIN);
+    let text = terminal_summary(&file, &[], &PLAIN);
     assert!(text.starts_with("INVALID  1 of 1 reads returned an old value\n"), "{text}");
     assert!(text.contains("stale-read on key x: 2 operations that prove it"), "{text}");
     assert!(text.contains("  1  0.010 s - 0.020 s      process 0 on n1     write x = 2: ok"), "{text}");
@@ -29,7 +29,7 @@ fn no_line_is_wider_than_the_terminal() {
     file.witness[0].text = "write x = ".to_string() + &"y".repeat(5000);
     file.command = "rashomon test".into();
     for columns in [80, 100] {
-        let text = terminal_summary(&file, &TerminalOptions { columns, ..PLAIN });
+        let text = terminal_summary(&file, &[], &TerminalOptions { columns, ..PLAIN });
         let widest = text.lines().map(|line| line.chars().count()).max().unwrap();
         assert!(widest <= columns, "{widest} of {columns}:\n{text}");
     }
@@ -39,7 +39,7 @@ fn no_line_is_wider_than_the_terminal() {
 fn commands_and_paths_have_no_line_breaks() {
     let (mut file, _) = stale_read();
     file.command = format!("rashomon test {}", "--set name=value ".repeat(20)).trim_end().into();
-    let text = terminal_summary(&file, &PLAIN);
+    let text = terminal_summary(&file, &[], &PLAIN);
     assert!(text.lines().any(|line| line.ends_with(&file.command)), "{text}");
 }
 
@@ -49,8 +49,8 @@ fn escapes_are_printed_only_for_colors_and_never_from_the_history() {
     file.witness[0].text = "write x = \x1b[2J".into();
     file.log_lines[0].text = "\x1b[2J\x1b]0;title\x07".into();
     file.reason = "\x1b]0;title\x07".into();
-    assert!(!terminal_summary(&file, &PLAIN).contains('\x1b'));
-    let colored = terminal_summary(&file, &TerminalOptions { color: true, ..PLAIN });
+    assert!(!terminal_summary(&file, &[], &PLAIN).contains('\x1b'));
+    let colored = terminal_summary(&file, &[], &TerminalOptions { color: true, ..PLAIN });
     assert!(colored.starts_with("\x1b[1;31mINVALID\x1b[0m"));
     assert!(!colored.contains("\x1b[2J") && !colored.contains("\x1b]0"));
 }
@@ -59,7 +59,7 @@ fn escapes_are_printed_only_for_colors_and_never_from_the_history() {
 fn remarks_are_printed_between_the_reason_and_the_witness() {
     let (mut file, _) = stale_read();
     file.remarks.push(remark());
-    let text = terminal_summary(&file, &PLAIN);
+    let text = terminal_summary(&file, &[], &PLAIN);
     let position = |part: &str| text.find(part).unwrap_or_else(|| panic!("{part} is missing: {text}"));
     assert!(position("was acknowledged before") < position("  a known limit\n  It never waits.\n  [Skeen 1981]\n"));
     assert!(position("[Skeen 1981]") < position("stale-read on key x"));
@@ -78,7 +78,7 @@ fn a_gap_that_a_failover_has_ended_is_no_recovery_after_the_fault() {
             ok_after_ns: Some(5),
             next_ok_ns,
         }];
-        terminal_summary(&file, &PLAIN)
+        terminal_summary(&file, &[], &PLAIN)
     };
     assert!(summary(Some(Time(50))).contains("recovered"));
     assert!(!summary(Some(Time(90))).contains("recovered"));
@@ -89,6 +89,6 @@ fn missed_goals_are_listed() {
     let (mut file, _) = stale_read();
     file.verdict = Verdict::Unknown;
     file.goals[0].min = 50;
-    let text = terminal_summary(&file, &PLAIN);
+    let text = terminal_summary(&file, &[], &PLAIN);
     assert!(text.contains("missed: there were too few successful operations (3, at least 50 needed)"), "{text}");
 }

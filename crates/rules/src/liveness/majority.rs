@@ -22,5 +22,5 @@ pub(super) fn check(stall: &StalledMajority) -> Option<CheckResult> {
     let findings = vec![(headline, explanation)];
     let result = CheckResult::of_findings(CHECK_NAME, "writes to a connected majority", KnownKind::STALL, findings)?;
     let state = if endless_messages.is_some() { "livelocked" } else { "stalled" };
-    Some(result.with_signatures([Signature::new(format!("{CHECK_NAME}: {state} majority"))]))
+    Some(result.with_times([Some(*until)]).with_signatures([Signature::new(format!("{CHECK_NAME}: {state} majority"))]))
 }

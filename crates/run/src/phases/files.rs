@@ -130,6 +130,7 @@ pub(crate) fn write_verdict_and_report(
         events: events.as_ref(),
         lamport: run.lamport.as_ref(),
         lease_ttl: Some(plan.guarantees().ttl).filter(|ttl| !ttl.is_zero()),
+        rounds: &run.observed.rounds,
     });
     write_file(&folder.report(), &page)
 }

@@ -19,7 +19,7 @@ use anyhow::{Context, Result, bail};
 use jiff::Timestamp;
 use nix::fcntl::OFlag;
 use rashomon_command::{Secrets, masked};
-use rashomon_plan::Plan;
+use rashomon_plan::{Observations, Plan, PlayedRound};
 use rashomon_report::{GENERATOR, VerdictFile};
 use serde::Serialize;
 
@@ -156,6 +156,13 @@ pub fn read_verdict(folder: &Path) -> Result<VerdictFile> {
     let path = folder.join("verdict.json");
     let text = fs::read(&path).with_context(|| format!("reading {}", path.display()))?;
     serde_json::from_slice(&text).with_context(|| format!("{} is not a verdict", path.display()))
+}
+
+/// What happened in the rounds of the run in this folder. Empty if its observations can't be read.
+#[must_use]
+pub fn read_rounds(folder: &Path) -> Vec<PlayedRound> {
+    let text = fs::read(folder.join("observations.json")).unwrap_or_default();
+    serde_json::from_slice::<Observations>(&text).unwrap_or_default().rounds
 }
 
 /// Creates `GROUP/NAME`, or a folder with a similar name if that exists.
