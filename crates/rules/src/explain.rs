@@ -124,6 +124,7 @@ pub fn complete_verdict(run: &FinishedRun, file: &mut VerdictFile) {
     if run.plan.environment != Environment::Simulation {
         file.not_tested = goals::ineffective_faults(&run.plan, &fault_intervals(&run.history));
     }
+    file.not_tested.extend(goals::incomplete_rounds(run));
     let missed = file.goals.iter().filter(|goal| !goal.is_met() && !goal.is_required());
     file.not_tested.extend(goals::not_tested(missed));
     file.remarks = run.plan.system.abilities().guarantees.remarks(run, file);

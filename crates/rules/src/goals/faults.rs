@@ -105,8 +105,9 @@ pub(super) fn of_effects(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Goa
             plan.schedule.entries.len().max(faults.len()),
         ));
     }
-    // The only fault of a regression test may be too short to meet a request. Rounds have a goal of their own.
-    if plan.script.is_none() && plan.rounds.is_empty() && plan.kept_failure.is_none() && !confirmed.is_empty() {
+    // The only fault of a regression test may be too short to meet a request. Rounds choose when they send requests.
+    let is_fixed = plan.script.is_some() || plan.kept_failure.is_some();
+    if !is_fixed && !super::rounds::has_completed_faults(run) && !confirmed.is_empty() {
         goals.push(operations_during(run, &confirmed));
     }
     if plan.runs_test_commands() {
@@ -209,7 +210,9 @@ pub(crate) fn ineffective_faults(plan: &Plan, faults: &[FaultInterval]) -> Vec<S
         if injected.iter().any(|fault| fault.took_effect()) {
             sentences.extend(without_effect(plan, *kind, &injected));
         }
-        sentences.extend(missing_variants(plan, *kind, injected.len()));
+        if plan.rounds.is_empty() {
+            sentences.extend(missing_variants(plan, *kind, injected.len()));
+        }
     }
     sentences
 }

@@ -18,6 +18,7 @@ pub(crate) use faults::ineffective_faults;
 pub(crate) use not_tested::not_tested;
 pub(crate) use regression::kept_check;
 pub use requests::{advice_for_accepted, min_successes};
+pub(crate) use rounds::incomplete_rounds;
 
 /// The goals for what the clients and the faults have done.
 pub(crate) fn of_activity(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Goal> {
