@@ -260,8 +260,14 @@ fn check_rounds(plan: &Plan) -> Result<()> {
     for (number, round) in (1..).zip(&plan.rounds) {
         plan.check_round(round).map_err(anyhow::Error::msg).with_context(|| format!("round {number}"))?;
     }
-    if let Some(kind) = plan.fault_kinds().into_iter().find(|kind| !kind.works_in(plan.environment)) {
-        bail!("the fault {kind} only works in virtual time");
+    let has_description = plan.system.abilities().administration.is_some();
+    for kind in plan.fault_kinds() {
+        ensure!(kind.works_in(plan.environment), "the fault {kind} only works in virtual time");
+        ensure!(
+            has_description || !kind.info().needs_description,
+            "{} does not support the fault {kind}",
+            plan.system.name()
+        );
     }
     if let Some(event) = plan.awaited_events().find(|event| event.needs_virtual_time()) {
         ensure!(plan.environment == Environment::VirtualTime, "the event {event} only works in virtual time");

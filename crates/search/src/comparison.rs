@@ -3,10 +3,11 @@
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 
-use rashomon_plan::{Plan, PlanError, TestOptions};
+use rashomon_plan::{Environment, Plan, PlanError, TestOptions};
 use rashomon_report::Verdict;
 use rashomon_run::{Capabilities, Location, RunRequest};
 
+use crate::scenarios::TIMED;
 use crate::{EndedRun, RunRecord, SeriesSummary, Strategy, random_plan};
 
 /// The default rate of simulated runs, in operations per second. Real servers in virtual time are slow at higher rates.
@@ -47,7 +48,7 @@ impl<F: FnMut(usize) + Send> Strategy for Comparison<F> {
     }
 }
 
-/// The plan of a system in a comparison. Unlike in a swarm, the workload, the settings, the sizes and the kinds of faults are never random: the same
+/// The plan of a system in a comparison. Unlike in a swarm, the workload, the settings, the sizes, the scenario and the kinds of faults are never random: the same
 /// seed would choose others for each system.
 ///
 /// # Errors
@@ -64,6 +65,10 @@ pub fn compared_plan(mut options: TestOptions, seed: u64) -> Result<Plan, PlanEr
         options.clients = Some(defaults.clients);
         options.time_limit_ms = Some(defaults.time_limit_ms);
         options.nemesis = Some(defaults.nemesis);
+        options.has_all_faults = false;
+    }
+    if options.environment == Environment::VirtualTime && options.faults.schedule_file.is_none() {
+        options.scenario.get_or_insert_with(|| TIMED.name.into());
     }
     random_plan(&options, seed)
 }

@@ -29,7 +29,7 @@ pub struct Swarm {
     /// The folder that gets a subfolder for each run whose files are kept. Its path must not contain links. By default no files are kept.
     pub folder: Option<PathBuf>,
     /// A scenario of the caller, which all runs then have.
-    pub scenario: Option<Scenario>,
+    scenario: Option<Scenario>,
     /// Whether to skip seeds whose scenario has had its share of the time, and most seeds that would repeat a finding. It is meant for
     /// endless seeds and a deadline. `false` by default.
     pub skips_seeds: bool,
@@ -72,6 +72,12 @@ impl Swarm {
         }
     }
 
+    /// Gives all runs a scenario of the caller. Only their saved plans can repeat them, so it also sets the [folder](Self::folder).
+    #[must_use]
+    pub fn with_scenario(self, scenario: Scenario, folder: PathBuf) -> Self {
+        Self { scenario: Some(scenario), folder: Some(folder), ..self }
+    }
+
     /// The sum of the runs so far.
     #[must_use]
     pub fn summary(&self) -> &SeriesSummary {
@@ -106,7 +112,9 @@ impl Swarm {
         loop {
             let seed = self.seeds.next()?;
             let plan = match self.scenario {
-                Some(scenario) => scenario_plan(&self.options, scenario, seed),
+                Some(scenario) => {
+                    scenario_plan(&self.options, scenario, seed, &self.folder_of(seed).unwrap_or_default())
+                }
                 None => random_plan(&self.options, seed),
             };
             if self.skips_seeds
@@ -119,9 +127,13 @@ impl Swarm {
         }
     }
 
+    fn folder_of(&self, seed: u64) -> Option<PathBuf> {
+        Some(self.folder.as_ref()?.join(seed.to_string()))
+    }
+
     fn request(&self, seed: u64) -> RunRequest {
-        let Some(folder) = &self.folder else { return RunRequest::default() };
-        let mut request = RunRequest::saved(Location::Replacing(folder.join(seed.to_string())));
+        let Some(folder) = self.folder_of(seed) else { return RunRequest::default() };
+        let mut request = RunRequest::saved(Location::Replacing(folder));
         if Capabilities::of(self.options.environment).repeats_exactly {
             request.earlier_failures = self.summary.findings.iter().map(|finding| finding.signature.clone()).collect();
             let known = self.known.clone();

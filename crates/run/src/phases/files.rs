@@ -46,7 +46,9 @@ pub(super) fn save_real(
 /// The plan without the hours that a violation has saved: `replay` and `shrink` would spend them whenever it does not come back.
 fn plan_to_repeat(run: &FinishedRun) -> Plan {
     let mut plan = run.plan.clone();
-    if let Some(stopped_at) = run.observed.stopped_at {
+    if let Some(stopped_at) = run.observed.stopped_at
+        && plan.rounds.is_empty()
+    {
         let ran_ms = stopped_at.0.saturating_sub(run.observed.clients_started_at.0) / 1_000_000;
         plan.schedule.entries.retain(|entry| entry.at_ms <= ran_ms);
         plan.nemesis.retain(|kind| plan.schedule.entries.iter().any(|entry| entry.fault.kind() == *kind));

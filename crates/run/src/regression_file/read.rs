@@ -137,6 +137,8 @@ fn with_system(saved: SavedPlan, system: SystemRef, overrides: &Overrides) -> Re
         // The certificates of the current checkout may be much newer than the test.
         plan.clock_start = Some(ClockStart::by_default()?);
     }
+    // The faults of rounds depend on the nodes, so those must be checked first.
+    plan_file::check(&plan)?;
     plan.nemesis = plan.fault_kinds().into_iter().collect();
     let triggers = plan.simulation.iter().flat_map(|simulation| &simulation.triggers);
     for kind in Vec::from_iter(triggers.map(|trigger| trigger.kind)) {
@@ -144,7 +146,6 @@ fn with_system(saved: SavedPlan, system: SystemRef, overrides: &Overrides) -> Re
             plan.nemesis.push(kind);
         }
     }
-    plan_file::check(&plan)?;
     Ok(plan)
 }
 

@@ -10,11 +10,13 @@ mod real_servers;
 mod tuning;
 mod variation;
 
+use std::path::Path;
+
 use rashomon_core::Rng;
 use rashomon_nemesis::{FaultKind, Schedule, ScheduleOptions};
 use rashomon_plan::{
     ConsensusSettings, Environment, NetworkOptions, PLAN_VERSION, Plan, PlanError, RandomContext, Simulation,
-    TestOptions,
+    TestOptions, quote,
 };
 
 use crate::scenarios::Scenario;
@@ -52,14 +54,21 @@ pub fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
     }
 }
 
-/// Like [`random_plan`], with a scenario of the caller. The command line does not know it, so only the saved plan repeats the run.
+/// Like [`random_plan`], with a scenario of the caller. The command line does not know it, so the command of the plan replays the
+/// `folder` in which the caller saves the run.
 ///
 /// # Errors
 /// The options conflict with each other or with the scenario.
-pub fn scenario_plan(options: &TestOptions, scenario: Scenario, seed: u64) -> Result<Plan, PlanError> {
+pub fn scenario_plan(options: &TestOptions, scenario: Scenario, seed: u64, folder: &Path) -> Result<Plan, PlanError> {
     let options = TestOptions { scenario: Some(scenario.name.into()), ..options.clone() };
     options.check()?;
-    real_servers::random_plan(&options, Some(scenario), seed)
+    let plan = real_servers::random_plan(&options, Some(scenario), seed)?;
+    Ok(Plan { command: Some(replay_command(folder)), ..plan })
+}
+
+/// The command for a plan that no options can create.
+pub(crate) fn replay_command(folder: &Path) -> String {
+    format!("rashomon replay {}", quote(&folder.to_string_lossy()))
 }
 
 fn simulation_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {

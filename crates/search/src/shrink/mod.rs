@@ -29,11 +29,12 @@ mod witness;
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
-use rashomon_plan::{Plan, quote};
+use rashomon_plan::Plan;
 use rashomon_report::{Signature, VerdictFile};
 use rashomon_run::results::write_json;
 use rashomon_run::{Backend, CheckedRun, Reference, RunOutcome};
 
+use crate::random_plan::replay_command;
 use crate::variation::has_failure;
 use crate::{Rate, Tries, TriesReport, Try, VariationError, VariationOptions};
 use method::Method;
@@ -121,7 +122,7 @@ pub fn shrink(
     repeat_steps(&mut plan, &mut search);
     let is_cut_short = search.is_over();
 
-    plan.command = Some(format!("rashomon replay {}", quote(&options.folder.path().to_string_lossy())));
+    plan.command = Some(replay_command(options.folder.path()));
     if is_cut_short {
         let marker = options.folder.path().join(CUT_SHORT_MARKER);
         std::fs::write(&marker, "").with_context(|| format!("writing {}", marker.display()))?;

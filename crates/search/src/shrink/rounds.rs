@@ -73,11 +73,37 @@ fn is_structural(step: &RoundStep) -> bool {
     }
 }
 
+/// Without such a step, a gate could stay half open. A correct system need not replace a leader that can still send heartbeats.
+fn changes_gate(earlier: &[RoundStep], step: &RoundStep) -> bool {
+    let is_gate = |step: &RoundStep| matches!(step, RoundStep::Gate { .. });
+    is_gate(step) && earlier.iter().any(|other| is_gate(other) && other.node() == step.node())
+}
+
 fn with_steps(round: &Round, kept: &[usize]) -> Round {
-    let steps =
-        round.steps.iter().enumerate().filter(|(position, step)| is_structural(step) || kept.contains(position));
-    let mut steps = Vec::from_iter(steps.map(|(_, step)| step.clone()));
+    let mut steps = Vec::new();
+    for (position, step) in round.steps.iter().enumerate() {
+        if is_structural(step) || kept.contains(&position) || changes_gate(&steps, step) {
+            steps.push(step.clone());
+        }
+    }
     let used = BTreeSet::from_iter(steps.iter().filter_map(RoundStep::node).cloned());
     steps.retain(|step| !matches!(step, RoundStep::Pick { node, .. } if !used.contains(node)));
     Round { seed: round.seed, steps }
+}
+
+#[cfg(test)]
+mod tests {
+    use rashomon_nemesis::rounds::{Gate, NodeChoice};
+
+    use super::*;
+
+    #[test]
+    fn no_gate_stays_half_open() {
+        let mut round = Round::new(1);
+        let node = round.pick("leaving", NodeChoice::Leader);
+        round.gate(&node, Gate::Deaf);
+        round.gate(&node, Gate::Closed);
+        assert_eq!(with_steps(&round, &[1]), round);
+        assert_eq!(with_steps(&round, &[2]).steps.len(), 2);
+    }
 }

@@ -20,6 +20,7 @@ use crate::scenarios::{Draft, Scenario, TIMED};
 use configuration::{shuffled_workloads, with_safe_settings};
 use holds::with_cores;
 use size::random_nodes;
+pub(super) use with_rounds::time_for_rounds_ms;
 
 /// The share of the runs that has each kernel behavior.
 const BEHAVIOR_PERCENT: u32 = 40;

@@ -1,6 +1,7 @@
 //! The plan of a scenario that has rounds.
 
 use rashomon_core::Rng;
+use rashomon_nemesis::FaultKind;
 use rashomon_nemesis::rounds::{Delay, RoundStep};
 use rashomon_plan::{ClientSource, Plan, PlanError, TestOptions};
 
@@ -38,7 +39,11 @@ pub(super) fn plan(scenario: &Scenario, options: &TestOptions, seed: u64, rng: R
     while (1..min_rounds.min(MAX_ROUNDS)).contains(&(draft.rounds.len() as u64)) {
         (scenario.build)(&mut draft);
     }
+    let allows_gates = draft.allows(FaultKind::Partition);
     draft.add_to(&mut plan)?;
+    if !allows_gates && plan.nemesis.contains(&FaultKind::Partition) {
+        return Err(impossible("it closes gates, but partitions are not allowed in this run"));
+    }
     if let Some(first) = plan.rounds.first_mut()
         && options.rate.is_some()
     {
@@ -66,6 +71,11 @@ fn time_limit_ms(plan: &Plan) -> u64 {
     if !plan.has_stateless_clients() {
         return plan.time_limit_ms;
     }
+    time_for_rounds_ms(plan)
+}
+
+/// A time in which a correct system completes all rounds of the plan.
+pub(in crate::random_plan) fn time_for_rounds_ms(plan: &Plan) -> u64 {
     let failover_ms = plan.default_failover_ms();
     let pauses = plan.rounds.iter().flat_map(|round| &round.steps).map(|step| match step {
         RoundStep::Sleep { time } | RoundStep::AwaitEvent { timeout: time, .. } => match *time {

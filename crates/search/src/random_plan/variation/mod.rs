@@ -7,6 +7,7 @@ use rashomon_core::Rng;
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{Plan, RegressionTest, VariationKind};
 
+use super::real_servers::time_for_rounds_ms;
 use crate::shrink::moved;
 
 /// The possible limits for the delay of the whole plan. It changes the phase of the server's timers, as a slower start would.
@@ -31,6 +32,10 @@ pub(crate) fn variation(test: &RegressionTest, kind: VariationKind, seed: u64) -
         VariationKind::FullLoad => shifted(&with_load_of(original, plan), rng),
     };
     holds::vary(&mut varied, kind, rng);
+    if !varied.rounds.is_empty() && !matches!(kind, VariationKind::OriginalRun | VariationKind::Original) {
+        // A pass needs all rounds, although the time limit may have ended the run that failed.
+        varied.time_limit_ms = varied.time_limit_ms.max(time_for_rounds_ms(&varied));
+    }
     varied.seed = seed;
     varied.is_shrunk = true;
     if let Some(script) = &mut varied.script {
