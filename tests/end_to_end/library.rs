@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 use rashomon::search::{Limits, Swarm, run_series};
 use rashomon::{TestOptions, Verdict, VerdictFile, find_system};
 
-use crate::rashomon::{Finish, Run, can_build_sandboxes, can_install};
+use crate::rashomon::{Finish, Run, can_build_sandboxes, can_install, split};
 
 fn short_run(system: &str) -> TestOptions {
     TestOptions {
@@ -100,4 +100,21 @@ fn the_example_of_a_strategy_works() {
     if can_build_sandboxes() && can_install("etcd") {
         example::serializable_reads_of_etcd_are_not_linearizable();
     }
+}
+
+#[test]
+fn the_example_of_a_scenario_has_a_finding_whose_command_works() {
+    #[allow(unnameable_test_items, dead_code, reason = "its search only runs if this machine can run etcd")]
+    #[path = "../../examples/strategy/tests/old_leader.rs"]
+    mod example;
+
+    if !can_build_sandboxes() || !can_install("etcd") {
+        return;
+    }
+    let results = tempfile::tempdir().unwrap();
+    let summary = example::search(results.path());
+    assert_eq!(summary.verdict(), Verdict::Invalid, "{:?}", summary.unknown_reason());
+    let command = split(&summary.findings[0].smallest.command);
+    let replay = crate::rashomon::rashomon(&command[1..]).current_dir(&results).finish();
+    replay.expect_printed(1, &["stale read", "round 1", "cut off n"]);
 }

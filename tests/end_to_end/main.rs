@@ -70,6 +70,7 @@ mod roles;
 mod runs;
 #[cfg(target_arch = "x86_64")]
 mod safe_choices;
+mod scenarios;
 mod seaweedfs;
 mod security;
 mod series;

@@ -9,7 +9,7 @@ use rashomon_run::args::RunArgs;
 use rashomon_search::random_plan;
 
 /// Reads options such as `simulate nemesis=kill`.
-fn read(system: &str, line: &str) -> anyhow::Result<TestOptions> {
+pub(crate) fn read(system: &str, line: &str) -> anyhow::Result<TestOptions> {
     let options = line.split_whitespace().map(|word| match word.split_once('=') {
         Some((name, value)) => (name, Some(value.to_owned())),
         None => (word, None),

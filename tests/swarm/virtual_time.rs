@@ -12,8 +12,10 @@ fn options(system: &str) -> TestOptions {
     TestOptions::new(find_system(system).unwrap()).simulated()
 }
 
+/// The first plans that have a schedule instead of rounds.
 fn plans(options: &TestOptions) -> Vec<Plan> {
-    (0..300).map(|seed| random_plan(options, seed).unwrap()).collect()
+    let all = (0..).map(|seed| random_plan(options, seed).unwrap());
+    all.filter(|plan| plan.rounds.is_empty()).take(300).collect()
 }
 
 fn faults(plans: &[Plan]) -> impl Iterator<Item = &ScheduledFault> {

@@ -250,6 +250,33 @@ def hosts_stop_sending_without_acknowledgements():
     assert server.recv(9) == b"b" and unacknowledged(client) == 0
 
 
+def hosts_get_the_messages_of_a_gate_in_order():
+    (client, server), (other_client, other_server) = remote_connection(), remote_connection()
+    request("close-gate")
+    for sender, message in [(other_client, b"a"), (client, b"b"), (client, b"c"), (client, b"d")]:
+        sender.send(message)
+        assert is_silent(server, 100) and is_silent(other_server, 0)
+    server.send(b"x")
+    assert client.recv(9) == b"x"
+    for receiver, message in [(other_server, b"a"), (server, b"b")]:
+        request("pass-message")
+        assert receiver.recv(9) == message and is_silent(server, 1)
+    request("open-gate")
+    time.sleep(0.1)
+    assert not is_silent(server, 0) and server.recv(1) + server.recv(1) == b"cd"
+
+
+def hosts_lose_their_connection_with_the_messages_of_a_gate():
+    client, server = remote_connection()
+    request("close-gate")
+    client.send(b"a")
+    assert is_silent(server, 1)
+    request("drop-messages")
+    request("open-gate")
+    for end in (client, server):
+        fails(errno.ECONNRESET, end.recv, 1)
+
+
 def hosts_time_out_in_a_partition():
     (idle, forgotten), (impatient, _second), (patient, _third) = [remote_connection() for _ in range(3)]
     keep_alive(idle)

@@ -31,6 +31,10 @@ fn requests() -> impl Iterator<Item = String> {
         ("cut", Request::Cut([(first, second)].into())),
         ("cut-back", Request::Cut([(second, first)].into())),
         ("heal", Request::Cut([].into())),
+        ("close-gate", Request::CloseGates([(first, second)].into())),
+        ("open-gate", Request::CloseGates([].into())),
+        ("pass-message", Request::PassMessage([(first, second)].into())),
+        ("drop-messages", Request::DropMessages([(first, second), (second, first)].into())),
         ("forget", Request::ForgetConnections(HostId(2))),
     ];
     requests.into_iter().map(|(name, request)| {
