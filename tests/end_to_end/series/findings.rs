@@ -80,7 +80,8 @@ fn a_known_finding_that_prevents_all_other_checks_is_no_pass() {
 #[test]
 fn a_known_finding_of_a_campaign_also_sets_its_earlier_violations_aside() {
     let project = Project::new();
-    let runs = "[[runs]]\nsystem = 'raft'\nsimulate = true\nseed = 1\ncount = 12\nbug = 'RD-01'\n";
+    // The bug ends every run with a power loss. With more runs, that would make the campaign unknown.
+    let runs = "[[runs]]\nsystem = 'raft'\nsimulate = true\nseed = 1\ncount = 5\nbug = 'RD-01'\n";
     project.write("nightly.toml", runs);
     project.run("campaign nightly.toml").expect_code(1);
     let mut found = signatures(&project.summary("results")["findings"]);

@@ -393,7 +393,8 @@ impl Monitor {
             stall.requests = StalledRequests::All;
         }
         let slowest = self.working.get(&Service::of_node(request));
-        let may_have_backlog = evidence.backlog >= elapsed(evidence.from, now);
+        // The clients have gone on sending during the proof, so even a longer one may not outlast the backlog.
+        let may_have_backlog = evidence.time_for_proof(self.limit) > self.limit;
         if may_have_backlog || slowest.is_some_and(|slowest| *slowest * 2 >= evidence.longest_wait) {
             stall.excuse = Some(StallExcuse::SlowRequests);
         }

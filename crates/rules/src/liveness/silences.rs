@@ -61,7 +61,7 @@ pub(super) struct Evidence {
 }
 
 impl Evidence {
-    fn time_for_proof(&self, limit: Duration) -> Duration {
+    pub(super) fn time_for_proof(&self, limit: Duration) -> Duration {
         (self.backlog * BACKLOG_MARGIN).clamp(limit, limit * MAX_EXTENSION)
     }
 }

@@ -55,7 +55,8 @@ fn a_slow_server_gets_time_for_its_backlog() {
             assert!(!clients.has_violation());
             clients.send(10, &add("a"), Reply::Timeout, 1000);
         }
-        assert!(clients.has_violation());
+        assert!(clients.monitor.has_ongoing_hang());
+        assert_eq!(clients.has_violation(), latency_ms == 1, "a slow server may still have a backlog");
     }
 }
 
