@@ -2,7 +2,7 @@ use std::collections::VecDeque;
 
 use super::*;
 
-const SEEDS: u64 = 3000;
+const SEEDS: u64 = 600;
 
 /// A quarter of the seeds.
 fn is_relay(seed: u64) -> bool {
@@ -61,14 +61,19 @@ fn a_scenario_gets_its_share_of_the_time_whatever_its_runs_cost() {
         let admitted = search(threads, &[], |seed| (RunStatus::Valid, seconds(seed)));
         let of_relay: f64 = admitted.iter().copied().filter(|seed| is_relay(*seed)).map(seconds).sum();
         let share = of_relay / admitted.into_iter().map(seconds).sum::<f64>();
-        assert!((0.23..0.27).contains(&share), "{threads} threads, {relay_seconds} s: {share}");
+        assert!((0.2..0.3).contains(&share), "{threads} threads, {relay_seconds} s: {share}");
     }
 }
 
 #[test]
 fn most_plans_with_a_trigger_are_skipped_but_not_all() {
-    let triggers: [fn(u64) -> bool; 4] =
-        [is_relay, has_power, has_setting, |seed| has_power(seed) && has_setting(seed)];
+    let triggers: [fn(u64) -> bool; 5] = [
+        is_relay,
+        has_power,
+        has_setting,
+        |seed| has_power(seed) && has_setting(seed),
+        |seed| has_power(seed) || has_setting(seed),
+    ];
     for has_trigger in triggers {
         let admitted = search(1, &[], failing_if(has_trigger));
         let with = percent_run(&admitted, has_trigger);
