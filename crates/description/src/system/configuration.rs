@@ -30,8 +30,11 @@ impl Configuration for DescribedSystem {
                 settings.push(setting);
             }
         }
+        let server_settings = self.server_settings.get_or_init(|| {
+            settings.iter().map(|setting| setting.name.clone()).filter(|name| self.is_server_setting(name)).collect()
+        });
         let with_effect =
-            |setting: Setting| Setting { is_for_servers: self.is_server_setting(&setting.name), ..setting };
+            |setting: Setting| Setting { is_for_servers: server_settings.contains(&setting.name), ..setting };
         settings.into_iter().map(with_effect).collect()
     }
 

@@ -59,6 +59,8 @@ pub struct DescribedSystem {
     built_in_folder: Option<&'static BuiltInFolder>,
     /// The systems that roles run, by the name of the role.
     parts: BTreeMap<String, DescribedSystem>,
+    /// The names of the settings that only servers read. Finding them is slow, and each plan needs them many times.
+    server_settings: OnceLock<Vec<String>>,
     programs: OnceLock<Programs>,
     client_tools: OnceLock<ClientTools>,
     /// The digests of the images by their names, once they are found.
@@ -99,6 +101,7 @@ impl DescribedSystem {
             argument,
             is_built_in,
             built_in_folder: None,
+            server_settings: OnceLock::new(),
             programs,
             client_tools,
             digests,
