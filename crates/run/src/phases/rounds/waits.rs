@@ -86,6 +86,11 @@ impl Player<'_> {
                 break;
             }
         }
+        // Other events come by chance, but a missing log line may have been reworded.
+        if matches!(event, Event::Log(_)) && self.reached_event.is_none() {
+            self.log(format!("the event {event} did not happen"));
+            self.current.is_complete = false;
+        }
         run.watch.poll_on_demand(true);
     }
 }

@@ -14,7 +14,7 @@ use crate::shrink::moved;
 /// How much longer a restart may take after an edit.
 const SPARE_RESTART_MS: u64 = 3_000;
 /// The distances between a fault and the nearest operation.
-const SHORT_GAPS_MS: [u64; 5] = [0, 2, 5, 15, 50];
+pub(super) const SHORT_GAPS_MS: [u64; 5] = [0, 2, 5, 15, 50];
 /// What remains of the gaps between operations.
 const SPACING_PERCENT: [u64; 3] = [0, 10, 100];
 /// How long a crash waits for the response to the operation before it.

@@ -2,6 +2,7 @@
 
 mod gaps;
 mod holds;
+mod pauses;
 
 use rashomon_core::Rng;
 use rashomon_nemesis::FaultKind;
@@ -36,6 +37,7 @@ pub(crate) fn variation(test: &RegressionTest, kind: VariationKind, seed: u64) -
         // A pass needs all rounds, although the time limit may have ended the run that failed.
         varied.time_limit_ms = varied.time_limit_ms.max(time_for_rounds_ms(&varied));
     }
+    varied.rounds.iter_mut().for_each(|round| pauses::vary(round, kind, rng));
     varied.seed = seed;
     varied.is_shrunk = true;
     if let Some(script) = &mut varied.script {
