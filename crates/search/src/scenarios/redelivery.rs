@@ -22,6 +22,7 @@ const OUTAGES_MS: [u32; 5] = [12_000, 35_000, 35_000, 70_000, 130_000];
 /// How long a node may work before the next crash. Nobody knows how long its jobs take.
 const WORK_TIMES_MS: [u32; 4] = [100, 400, 1_000, 2_500];
 const PAUSE_PERCENT: u32 = 20;
+const KILL_PERCENT: u32 = 60;
 
 fn weight(draft: &Draft) -> u32 {
     let plan = &draft.plan;
@@ -59,7 +60,9 @@ fn random_victim(draft: &mut Draft) -> NodeId {
 
 fn build(draft: &mut Draft) {
     let pause = if draft.rng.chance(PAUSE_PERCENT) { draft.fault(&["pause"]) } else { None };
-    let Some(fault) = pause.or(draft.crash()) else { return };
+    // A worker often has no files that a power loss could affect, and finishes its jobs before a clean stop.
+    let kill = if draft.rng.chance(KILL_PERCENT) { draft.fault(&["kill"]) } else { None };
+    let Some(fault) = pause.or(kill).or(draft.crash()) else { return };
     let victim = random_victim(draft);
     let work_ms = draft.rng.pick(&WORK_TIMES_MS);
     let outage_ms = if draft.plan.workload.has_leases() {

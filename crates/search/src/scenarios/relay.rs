@@ -192,7 +192,8 @@ fn interrupt(draft: &mut Draft, round: &mut Round) {
 }
 
 fn work(draft: &mut Draft, round: &mut Round, mix: &Mix) {
-    if draft.rng.chance(mix.read_percent) {
+    // A watch also responds on a node that has no leader.
+    if draft.rng.chance(mix.read_percent) && draft.plan.has_stateless_clients() {
         round.await_successes(Read, 1);
         return;
     }
