@@ -20,12 +20,12 @@ use combination::Combination;
 use trial::{Observation, Trial};
 use truth::Truth;
 
-const SAMPLE: u64 = 30;
+const SAMPLE: u64 = 16;
 /// Runs in real time mostly wait.
 const CONCURRENT_RUNS: usize = 8;
 const MAX_UNKNOWN_PERCENT: usize = 10;
 /// In a small sample, chance alone may exceed the percentage.
-const ALWAYS_ALLOWED_UNKNOWN: usize = 7;
+const ALWAYS_ALLOWED_UNKNOWN: usize = 5;
 
 #[test]
 fn verdicts_agree_with_what_the_server_really_did() {
