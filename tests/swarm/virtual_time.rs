@@ -52,14 +52,19 @@ fn every_kind_and_event_is_in_some_runs_but_no_file_is_damaged() {
 }
 
 #[test]
-fn damage_that_the_user_asks_for_stays_on_one_of_three_nodes() {
-    let plans = plans(&TestOptions { nemesis: Some(vec![FaultKind::Kill, FaultKind::Disk]), ..options("etcd") });
+fn damage_that_the_user_asks_for_stays_on_a_minority() {
+    let plans = plans(&TestOptions {
+        nemesis: Some(vec![FaultKind::Kill, FaultKind::Disk]),
+        scenario: Some("timed".into()),
+        ..options("etcd")
+    });
     assert!(faults(&plans).any(|entry| entry.fault.is_lasting()));
     for plan in plans {
         let lasting = plan.schedule.entries.iter().map(|entry| &entry.fault).filter(|fault| fault.is_lasting());
         assert!(lasting.clone().all(|fault| !fault.wants_leader()), "seed {}", plan.seed);
-        let nodes: BTreeSet<_> = lasting.flat_map(|fault| fault.targets(None, 3).nodes).collect();
-        assert!(nodes.len() <= 1, "seed {}: {nodes:?}", plan.seed);
+        let servers = plan.layout().servers;
+        let nodes: BTreeSet<_> = lasting.flat_map(|fault| fault.targets(None, servers).nodes).collect();
+        assert!(nodes.len() * 2 < servers.into(), "seed {}: {nodes:?}", plan.seed);
     }
 }
 
@@ -67,7 +72,14 @@ fn damage_that_the_user_asks_for_stays_on_one_of_three_nodes() {
 fn random_faults_fit_the_options_of_the_user() {
     let mut options = options("redis");
     options.faults.target = FaultTarget::Clients;
-    assert!(plans(&options).iter().all(|plan| plan.nemesis == [FaultKind::Packet]));
+    for plan in plans(&options) {
+        // A target does not turn off maintenance commands.
+        assert!(
+            matches!(plan.nemesis[..], [FaultKind::Packet] | [FaultKind::Packet, FaultKind::Custom]),
+            "{:?}",
+            plan.nemesis
+        );
+    }
     options.faults.target = FaultTarget::Any;
     options.faults.when = Some("power=after-response".parse().unwrap());
     assert!(plans(&options).iter().all(|plan| plan.nemesis.contains(&FaultKind::Power)));
@@ -97,7 +109,7 @@ fn expect_pattern(plans: &[Plan], is_pair: impl Fn(&ScheduledFault, &ScheduledFa
 }
 
 #[test]
-fn faults_are_aimed_at_maintenance_recoveries_and_lagging_nodes() {
+fn faults_are_aimed_at_maintenance_and_recoveries() {
     let plans = plans(&TestOptions { nodes: Some(3), ..options("etcd") });
     expect_pattern(&plans, |command, crash| {
         let is_at_file = matches!(event(crash), Some(Event::Hold { sites: HoldSites::File, .. }));
@@ -107,15 +119,15 @@ fn faults_are_aimed_at_maintenance_recoveries_and_lagging_nodes() {
         let is_in_recovery = (first.end_ms()..first.end_ms() + 20).contains(&second.at_ms);
         is_crash(first) && is_crash(second) && nodes(first) == nodes(second) && is_in_recovery
     });
+}
+
+#[test]
+fn failovers_have_lagging_nodes_and_links_that_heal_one_by_one() {
+    let plans = plans(&TestOptions { nodes: Some(3), scenario: Some("failovers".into()), ..options("etcd") });
     expect_pattern(&plans, |outage, failover| {
         let is_before_return = (failover.at_ms..failover.at_ms + 20).contains(&outage.end_ms());
         outage.fault.kind() == FaultKind::Pause && failover.fault.wants_leader() && is_before_return
     });
-}
-
-#[test]
-fn links_heal_one_by_one() {
-    let plans = plans(&TestOptions { nodes: Some(3), ..options("etcd") });
     expect_pattern(&plans, |first, second| {
         let are_cuts = [first, second].iter().all(|entry| entry.fault.kind() == FaultKind::Partition);
         are_cuts && first.at_ms == second.at_ms && first.end_ms() < second.end_ms()
