@@ -113,7 +113,7 @@ impl Shared {
     /// Reports or records the end of a process, if it matters. Returns whether it also explains the end of the whole node.
     pub(super) fn check_exit(&self, exit: &Exit, first: Pid, command: &NodeCommand) -> bool {
         let status = ExitStatus::from_raw(exit.status);
-        let is_bug = is_trap(status) || status.signal() == Some(SIGABRT);
+        let is_bug = is_crash(status);
         let is_first = exit.process == first.as_raw();
         // A crash is also a bug while the node shuts down.
         if !is_bug && self.is_exit_expected.load(Ordering::SeqCst) {
@@ -388,4 +388,8 @@ fn is_retired(status: ExitStatus) -> bool {
 
 fn is_trap(status: ExitStatus) -> bool {
     matches!(status.signal(), Some(SIGSEGV | SIGBUS | SIGILL | SIGFPE | SIGSYS | SIGTRAP))
+}
+
+pub(super) fn is_crash(status: ExitStatus) -> bool {
+    is_trap(status) || status.signal() == Some(SIGABRT)
 }

@@ -2,10 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
 use std::time::Instant;
 
+use nix::libc::SIGKILL;
 use nix::unistd::Pid;
 use rashomon_supervisor::{CrashSite, Exit, Origin};
+
+use super::exit::is_crash;
 
 #[derive(Default)]
 pub(super) struct ProcessTable {
@@ -20,6 +25,8 @@ struct Process {
     has_accepted: bool,
     origin: Origin,
     crash_site: CrashSite,
+    /// A signal such as SIGABRT that is about to end it.
+    fatal_signal: Option<i32>,
 }
 
 /// Fields of `/proc/THREAD/status`.
@@ -27,6 +34,8 @@ pub(super) struct ThreadStatus {
     pub(super) name: String,
     pub(super) process: Pid,
     parent: Pid,
+    /// The signals that are caught or ignored. Bit 0 stands for signal 1.
+    handled_signals: u64,
 }
 
 impl ThreadStatus {
@@ -36,7 +45,13 @@ impl ThreadStatus {
         let status = String::from_utf8_lossy(&status);
         let field = |name: &str| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
         let id = |name: &str| field(name)?.parse().ok().map(Pid::from_raw);
-        Some(Self { name: field("Name:")?.to_owned(), process: id("Tgid:")?, parent: id("PPid:")? })
+        let mask = |name: &str| field(name).and_then(|hex| u64::from_str_radix(hex, 16).ok()).unwrap_or(u64::MAX);
+        let handled_signals = mask("SigCgt:") | mask("SigIgn:");
+        Some(Self { name: field("Name:")?.to_owned(), process: id("Tgid:")?, parent: id("PPid:")?, handled_signals })
+    }
+
+    fn handles(&self, signal: i32) -> bool {
+        self.handled_signals & (1 << (signal - 1)) != 0
     }
 }
 
@@ -53,7 +68,13 @@ impl ProcessTable {
             let origin = parent.map(|parent| parent.origin.of_child(parent.has_accepted)).unwrap_or_default();
             self.processes.insert(
                 thread,
-                Process { started_at: Instant::now(), has_accepted: false, origin, crash_site: CrashSite::default() },
+                Process {
+                    started_at: Instant::now(),
+                    has_accepted: false,
+                    origin,
+                    crash_site: CrashSite::default(),
+                    fatal_signal: None,
+                },
             );
         }
     }
@@ -74,6 +95,11 @@ impl ProcessTable {
 
     pub(super) fn note_signal(&mut self, thread: Pid, signal: i32) {
         if let Some(process) = self.threads.get(&thread).and_then(|id| self.processes.get_mut(id)) {
+            if is_crash(ExitStatus::from_raw(signal))
+                && ThreadStatus::read(thread).is_some_and(|status| !status.handles(signal))
+            {
+                process.fatal_signal = Some(signal);
+            }
             process.crash_site.note_signal(thread, signal);
         }
     }
@@ -81,7 +107,10 @@ impl ProcessTable {
     /// Removes a thread that has ended with this status of waitpid(2). Returns an exit if that is the end of its process.
     pub(super) fn remove(&mut self, thread: Pid, status: i32, identity: Option<ThreadStatus>) -> Option<Exit> {
         self.threads.remove(&thread);
-        let Process { started_at, has_accepted, origin, crash_site } = self.processes.remove(&thread)?;
+        let Process { started_at, has_accepted, origin, crash_site, fatal_signal } = self.processes.remove(&thread)?;
+        // The signal waits while we read the stack, so a kill can overtake it.
+        let was_killed = ExitStatus::from_raw(status).signal() == Some(SIGKILL);
+        let status = fatal_signal.filter(|_| was_killed).unwrap_or(status);
         let age = started_at.elapsed();
         let crash_frames = crash_site.frames(status);
         let mut exit =
@@ -94,5 +123,38 @@ impl ProcessTable {
             }
         }
         Some(exit)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read;
+    use std::process::{Command, Stdio};
+
+    use nix::libc::{SIGABRT, SIGTERM};
+
+    use super::*;
+
+    /// The reported status of a shell that is killed while `signal` waits for the tracer.
+    fn status_after_kill(setup: &str, signal: i32) -> i32 {
+        let mut command = Command::new("sh");
+        command.args(["-c", &format!("{setup}; echo; read line")]).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut shell = command.spawn().unwrap();
+        shell.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+
+        let id = Pid::from_raw(shell.id().cast_signed());
+        let mut table = ProcessTable::default();
+        table.add(id);
+        table.note_signal(id, signal);
+        shell.kill().unwrap();
+        table.remove(id, shell.wait().unwrap().into_raw(), None).unwrap().status
+    }
+
+    #[test]
+    fn a_kill_does_not_hide_a_crash_that_the_tracer_has_delayed() {
+        assert_eq!(status_after_kill("true", SIGABRT), SIGABRT);
+        assert_eq!(status_after_kill("trap true ABRT", SIGABRT), SIGKILL);
+        assert_eq!(status_after_kill("trap '' ABRT", SIGABRT), SIGKILL);
+        assert_eq!(status_after_kill("true", SIGTERM), SIGKILL);
     }
 }
