@@ -43,6 +43,7 @@ fn a_kept_failure_tests_the_checkout_that_it_is_in() {
     replace_in(&second.join("shop.py"), "print(BANNER,", "time.sleep(0.3); print(BANNER,");
     let test = format!("test {TEST} --threads 1 --count 6");
     run_in(first, &test).expect_printed(0, &["did not come back", "When the test was saved"]);
+    run_in(first, &format!("test {TEST} --threads 1 --for 1ms")).expect_printed(2, &["increase --for"]);
     run_in(second, &test)
         .expect_printed(1, &["was not charged", &format!("rashomon test {TEST} --clock-start"), "--count 1 --seed"]);
 

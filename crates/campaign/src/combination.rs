@@ -45,6 +45,9 @@ pub struct Combination {
     /// Whether it is complete when its time is up. `count` is then only a maximum.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_timed: bool,
+    /// The runs that must finish before that time. A regression test needs all of its variations.
+    #[serde(default)]
+    pub min_count: u64,
     /// Whether it [skips seeds](rashomon_search::Swarm::skips_seeds) to make better use of its time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skips_seeds: bool,
@@ -154,6 +157,7 @@ impl Combination {
             first_seed: 0,
             count: 1,
             is_timed: false,
+            min_count: 0,
             skips_seeds: false,
             requested_faults: Vec::new(),
             reproduced: None,

@@ -202,7 +202,7 @@ fn series(
     let left = combination.count.saturating_sub(series.runs.finished());
     series.runs.not_run = match stopped {
         _ if !combination.is_timed => left,
-        None | Some(Stopped::TimeBudget) => 0,
+        None | Some(Stopped::TimeBudget) => left.min(combination.min_count.saturating_sub(series.runs.finished())),
         // Nobody knows how many runs would have fitted into the rest of the time.
         Some(_) => left.min(1),
     };
@@ -293,6 +293,12 @@ fn explanation(
 fn explain_missing(combination: &Combination, missing: u64, stopped: Option<Stopped>) -> String {
     let count = combination.count;
     match stopped {
+        None | Some(Stopped::TimeBudget) if combination.is_timed && missing > 0 => {
+            format!(
+                "the time was up, but the test needs {}: increase --for, or leave it out",
+                counted(missing as usize, "more run")
+            )
+        }
         Some(reason) if combination.is_timed => format!("it ended before its time was up: {reason}"),
         Some(Stopped::MissingResults) => format!("the results of {missing} of {count} runs are missing"),
         Some(reason) => format!("{missing} of {count} runs did not finish: {reason}"),

@@ -78,6 +78,7 @@ impl Source<'_> {
             // Its file says more than the name of its system.
             combination.system_name = None;
             combination.is_regression_test = true;
+            combination.min_count = test.runs();
             if let Self::File { .. } = self {
                 combination.count = combination.count.max(test.runs());
                 // Only the test's own seed repeats the run in which its failure was found.
