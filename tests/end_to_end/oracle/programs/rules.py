@@ -1,7 +1,7 @@
 """The model, the client and the generator of the own workloads."""
 
-import http.client
 import json
+import socket
 
 import rashomon
 
@@ -20,23 +20,40 @@ def items(stored, op):
     return stored
 
 
+def connect():
+    host, port = rashomon.address()
+    new = socket.socket()
+    new.settimeout(rashomon.timeout())
+    try:
+        new.connect((host, port))
+    except OSError as error:
+        raise rashomon.Fail(str(error))
+    return new.makefile("rwb")
+
+
 def request(path, value=None):
-    """Keeps the connection, so that the server learns which of its responses have arrived."""
+    """Keeps the connection, so that the server learns which of its responses have arrived.
+
+    Clients restart often, and importing http.client would double the cost of each start.
+    """
     global connection
-    used = connection or http.client.HTTPConnection(*rashomon.address(), timeout=rashomon.timeout())
-    if connection is None:
-        try:
-            used.connect()
-        except OSError as error:
-            raise rashomon.Fail(str(error))
+    used = connection or connect()
     connection = None
-    used.request("POST", path, json.dumps(value))
-    response = used.getresponse()
-    result = json.load(response)
+    body = json.dumps(value)
+    used.write(f"POST {path} HTTP/1.1\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+    used.flush()
+    status_line, length_header, empty_line = (used.readline() for _ in range(3))
+    if not empty_line:
+        raise ConnectionResetError("the connection was closed")
+    status = int(status_line.split()[1])
+    length = int(length_header.split()[1])
+    text = used.read(length)
+    if len(text) < length:
+        raise ConnectionResetError("the response is incomplete")
     connection = used
-    if response.status != 200:
-        raise OSError(f"status {response.status}")
-    return result
+    if status != 200:
+        raise OSError(f"status {status}")
+    return json.loads(text)
 
 
 @rashomon.operation("create")
