@@ -32,7 +32,7 @@ pub use cpuid::{CPUID, find_cpuid};
 pub use index_set::IndexSet;
 pub use infrastructure::{is_c_runtime_file, is_infrastructure_file, is_language_runtime, is_own_function};
 pub use redirect::redirect_to_file;
-pub use source_names::source_names;
+pub use source_names::{has_symbol_table, source_names};
 pub use unreached::UnreachedPart;
 pub use unwind::{Caller, FrameRegisters, UnwindTable};
 

@@ -29,6 +29,12 @@ pub fn source_names(file: &File, offsets: &[u64]) -> BTreeMap<u64, Vec<String>> 
     offsets.iter().map(|offset| (*offset, names_at(text.address_of(*offset)))).collect()
 }
 
+/// False for a stripped file.
+#[must_use]
+pub fn has_symbol_table(file: &File) -> bool {
+    Elf::open(file).is_some_and(|elf| elf.section(".symtab").is_some())
+}
+
 fn debug_sections(elf: &Elf<'_>) -> DwarfSections<Vec<u8>> {
     let size = elf.section(".debug_info").map_or(0, |info| info.addresses.end - info.addresses.start);
     if size > MAX_DEBUG_INFO_BYTES {

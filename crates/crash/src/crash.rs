@@ -18,6 +18,8 @@ pub struct Crash {
     pub has_trace: bool,
     /// Whether the cause ends with the names of functions.
     has_frames: bool,
+    /// Set if the log names only one function, as after `assert` in C.
+    only_function: Option<String>,
     /// The lines of the log from the beginning of this crash on.
     report: Vec<String>,
 }
@@ -34,6 +36,7 @@ impl Crash {
                 cause: trace.to_string(),
                 has_trace: true,
                 has_frames: trace.has_frames(),
+                only_function: trace.only_function().map(Into::into),
                 report: report_from(trace.lines.start),
             };
         }
@@ -44,15 +47,23 @@ impl Crash {
             Some(index) => format!("{exit}: {}", message_of(&lines[index])),
             None => exit.to_string(),
         };
-        Self { cause, has_trace: false, has_frames: false, report: error_line.map(report_from).unwrap_or_default() }
+        let report = error_line.map(report_from).unwrap_or_default();
+        Self { cause, has_trace: false, has_frames: false, only_function: None, report }
     }
 
-    /// Adds the functions that a tracer has found on the stack, the innermost first, unless the log has named some.
+    /// Adds the functions that a tracer has found on the stack, the innermost first, unless the log has a stack trace.
     #[must_use]
     pub fn with_native_frames(mut self, functions: &[String], exit: Exit) -> Self {
         if !self.has_frames && !functions.is_empty() {
             self.cause = format!("{} at {}", self.cause, clean_line(&native_location(functions, exit)));
             self.has_frames = true;
+        } else if let Some(named) = self.only_function.take() {
+            // It may be a helper such as `must`.
+            let mut from_named = functions.iter().skip_while(|function| **function != named);
+            if let Some(caller) = from_named.find(|function| **function != named) {
+                self.cause =
+                    format!("{} < {}", self.cause, clean_line(&native_location(std::slice::from_ref(caller), exit)));
+            }
         }
         self
     }

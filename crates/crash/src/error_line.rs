@@ -26,6 +26,10 @@ static EXIT_NOTICE: LazyLock<Regex> = LazyLock::new(|| {
 /// The message and the error of a line in JSON or logfmt.
 static MESSAGE_FIELD: LazyLock<Regex> =
     LazyLock::new(|| regex(r#"\b(?:msg|message|err|error)(?:": ?|=)"((?:[^"\\]|\\.)*)""#));
+/// Any string value in JSON.
+static STRING_FIELD: LazyLock<Regex> = LazyLock::new(|| regex(r#"": ?"((?:[^"\\]|\\.)*)""#));
+/// Loggers put the level or a component in brackets, as in `[wal]`. Other brackets contain values.
+static LOGGER_TAG: LazyLock<Regex> = LazyLock::new(|| regex(r"(^|\s)\[([A-Za-z][A-Za-z_.-]*)\]"));
 
 /// Whether a line says at most that the process ends, and not why.
 pub(crate) fn is_exit_notice(line: &str) -> bool {
@@ -80,7 +84,11 @@ fn letters(line: &str) -> impl Iterator<Item = char> {
 
 /// The normalized line, without the time and the ids that loggers put before the message.
 pub(crate) fn message_of(line: &str) -> String {
-    let fields: Vec<String> = MESSAGE_FIELD.captures_iter(line).map(|field| field[1].replace("\\\"", "\"")).collect();
-    let message = if fields.is_empty() { normalize(line) } else { normalize(&fields.join(": ")) };
+    // Loggers differ in the names of their fields.
+    let has_other_fields = line.starts_with('{') && !MESSAGE_FIELD.is_match(line);
+    let pattern = if has_other_fields { &STRING_FIELD } else { &MESSAGE_FIELD };
+    let fields: Vec<String> = pattern.captures_iter(line).map(|field| field[1].replace("\\\"", "\"")).collect();
+    let text = if fields.is_empty() { line.into() } else { fields.join(": ") };
+    let message = normalize(&LOGGER_TAG.replace_all(&text, "${1}${2}"));
     message.trim_start_matches(|letter: char| !letter.is_alphabetic()).into()
 }

@@ -7,13 +7,15 @@ use std::process::ExitStatus;
 const SIGABRT: i32 = 6;
 const SIGSEGV: i32 = 11;
 /// The signals that mean a bug, with their numbers on Linux.
-const SIGNALS: [(i32, &str); 7] = [
+const SIGNALS: [(i32, &str); 9] = [
     (4, "SIGILL"),
     (5, "SIGTRAP"),
     (SIGABRT, "SIGABRT"),
     (7, "SIGBUS"),
     (8, "SIGFPE"),
     (SIGSEGV, "SIGSEGV"),
+    (13, "SIGPIPE"),
+    (25, "SIGXFSZ"),
     (31, "SIGSYS"),
 ];
 /// A shell exits with this plus the number of the signal that has killed its child.

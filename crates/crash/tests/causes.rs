@@ -83,12 +83,20 @@ fn a_logged_panic_has_the_cause_of_its_crash() {
 }
 
 #[test]
+fn an_own_trait_on_a_foreign_type_is_an_own_frame() {
+    let log = log("rust-backtrace").replace("kv::add", "<u8 as kv::Codec>::encode");
+    assert!(Crash::find(&log, Code(101)).cause.ends_with(" at <u8 as kv::Codec>::encode < kv::serve"));
+}
+
+#[test]
 fn without_a_trace_the_last_new_error_counts() {
     let cause = |log| Crash::find(log, Code(1)).cause;
     assert_eq!(cause("error: n1 is down\nadd 4\nerror: n2 is down\nadd 5\n"), "exit status 1");
     assert_eq!(cause("ERROR: the replica is not ready\n"), "exit status 1: ERROR: the replica is not ready");
     assert_eq!(cause("10:00:01 [7] FATAL: page 3 is torn\nclosed all files\n"), "exit status 1: FATAL: page _ is torn");
     assert_eq!(cause(r#"{"level":"fatal","ts":1.5,"msg":"no segment 7"}"#), "exit status 1: no segment _");
+    assert_eq!(cause(r#"{"@t":"10:00:01","@l":"fatal","@m":"no segment 7"}"#), "exit status 1: fatal: no segment _");
+    assert_eq!(cause("ERROR [wal] can't flush [1, 2]"), "exit status 1: ERROR wal can't flush [_]");
 }
 
 #[test]

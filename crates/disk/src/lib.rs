@@ -22,4 +22,4 @@ pub use allocation::unsupported_fallocate;
 pub use disk::Disk;
 pub use failures::{Failures, Power};
 pub use outside::OutsideWrites;
-pub use unsupported::{UNSUPPORTED_IOCTLS, unsupported_attribute, unsupported_ioctl};
+pub use unsupported::{UNSUPPORTED_IOCTLS, unsupported_attribute, unsupported_ioctl, unsupported_transfer};

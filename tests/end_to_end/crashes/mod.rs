@@ -77,6 +77,25 @@ fn a_silent_crash_has_the_top_frames_of_the_program() {
 }
 
 #[test]
+fn exits_assertions_and_static_programs_have_own_frames_too() {
+    if !has(&["cc"]) || !can_build_sandboxes() {
+        return;
+    }
+    let program = Program::build("cc -pthread -o crash crash.c");
+    for (bug, expected) in [
+        ("traps", "SIGSEGV at rotate_log < serve"),
+        ("assert", "assertion failed: condition at must < serve"),
+        ("exit", "exit status 1 at load_index < serve"),
+        ("pipe", "SIGPIPE at notify_peer < serve"),
+    ] {
+        assert_eq!(program.crashes(bug, "--simulate"), [expected]);
+    }
+    assert_eq!(program.crashes("exit", ""), ["exit status 1 at load_index < serve"]);
+    let crashes = Program::build("cc -pthread -static -o crash crash.c").crashes("parse", "--simulate");
+    assert!(crashes[0].contains("parse_number"), "{crashes:?}");
+}
+
+#[test]
 fn crashes_of_a_stripped_program_differ_and_are_the_same_in_real_time() {
     if !has(&["cc"]) || !can_build_sandboxes() {
         return;

@@ -53,7 +53,8 @@ fn the_calls_that_the_disk_lacks_are_named() {
     const CALLS: &str = "log = os.open('log', os.O_CREAT | os.O_RDWR)
     libc.fallocate(log, 8, ctypes.c_long(0), ctypes.c_long(4096))
     libc.ioctl(log, 0xc020660b, ctypes.create_string_buffer(32))
-    libc.fgetxattr(log, b'system.posix_acl_access', None, 0)";
+    libc.fgetxattr(log, b'system.posix_acl_access', None, 0)
+    libc.preadv2(log, None, 0, ctypes.c_long(0), os.RWF_NOWAIT)";
     if !has(&["python3"]) || !has_fuse() {
         return;
     }
@@ -61,6 +62,6 @@ fn the_calls_that_the_disk_lacks_are_named() {
         let (_folder, server) = server_with(&crash("", CALLS));
         let slow_syncs = (0.1, 0.1, "disk:slow-sync=10ms", "target = 'all'");
         let run = scheduled(&format!("{server} --clients 2 --time-limit 3s {environment}"), &[slow_syncs]);
-        run.output.expect_printed(2, &["FALLOC_FL_COLLAPSE_RANGE", "FS_IOC_FIEMAP", "ACL"]);
+        run.output.expect_printed(2, &["FALLOC_FL_COLLAPSE_RANGE", "FS_IOC_FIEMAP", "ACL", "RWF_NOWAIT"]);
     }
 }

@@ -20,8 +20,8 @@ use crate::normalize::{normalize, truncated};
 const MAX_FRAMES: usize = 2;
 /// Programs call `abort` through helpers of their own. In Redis, the first two frames are the same for all panics.
 const MAX_ABORT_FRAMES: usize = 4;
-/// In a stripped static program, the first frames may all be those of `abort`.
-const MAX_UNNAMED_FRAMES: usize = 6;
+/// Including those that may belong to the C library of a static program: frames without a name, or with a reserved one.
+const MAX_NATIVE_FRAMES: usize = 6;
 const MAX_NAME_CHARS: usize = 60;
 /// The maximum number of lines between a message and its first frame.
 const MAX_HEADER_LINES: usize = 30;
@@ -109,6 +109,12 @@ impl Trace {
         !self.frames.is_empty()
     }
 
+    /// The function, if the trace names only one.
+    pub(crate) fn only_function(&self) -> Option<&str> {
+        let [frame] = &self.frames[..] else { return None };
+        Some(&frame.function)
+    }
+
     /// The innermost functions of the program itself, or else of its libraries.
     fn top_functions(&self) -> Vec<&str> {
         let has_own_frames = self.frames.iter().any(|frame| !frame.is_library);
@@ -143,12 +149,11 @@ impl fmt::Display for Trace {
 pub(crate) fn native_location(functions: &[String], exit: Exit) -> String {
     let mut functions = Vec::from_iter(functions.iter().map(|function| truncated(function, MAX_NAME_CHARS)));
     functions.dedup();
-    let is_stripped = functions.iter().take(MAX_FRAMES).all(|function| function.contains("+0x"));
-    functions.truncate(match exit {
-        _ if is_stripped => MAX_UNNAMED_FRAMES,
-        Exit::ABORT => MAX_ABORT_FRAMES,
-        _ => MAX_FRAMES,
-    });
+    let wanted = if exit == Exit::ABORT { MAX_ABORT_FRAMES } else { MAX_FRAMES };
+    let may_be_library = |function: &str| function.contains("+0x") || function.starts_with('_');
+    let mut own_positions = (0..functions.len()).filter(|position| !may_be_library(functions[*position]));
+    let length = own_positions.nth(wanted - 1).map_or(functions.len(), |position| position + 1);
+    functions.truncate(length.min(MAX_NATIVE_FRAMES));
     functions.join(" < ")
 }
 

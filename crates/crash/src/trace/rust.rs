@@ -65,8 +65,8 @@ fn frame(line: &str) -> Option<Frame> {
         Some((function, hash)) if u64::from_str_radix(hash, 16).is_ok() => function,
         _ => symbol,
     };
-    // `<usize as core::slice::SliceIndex>::index` has a type without a crate.
-    let owner = before(function.trim_start_matches('<'), " as ");
-    let is_library = starts_with_any(owner, &LIBRARIES) || !owner.contains("::");
+    // In `<u8 as kv::Codec>::encode`, the type has no crate, but the trait belongs to the program.
+    let mut type_and_trait = function.trim_start_matches('<').splitn(2, " as ");
+    let is_library = type_and_trait.all(|path| starts_with_any(path, &LIBRARIES) || !before(path, ">").contains("::"));
     Some(Frame { function: function.replace("::{{closure}}", ""), is_library })
 }

@@ -390,6 +390,6 @@ fn is_trap(status: ExitStatus) -> bool {
     matches!(status.signal(), Some(SIGSEGV | SIGBUS | SIGILL | SIGFPE | SIGSYS | SIGTRAP))
 }
 
-pub(super) fn is_crash(status: ExitStatus) -> bool {
+fn is_crash(status: ExitStatus) -> bool {
     is_trap(status) || status.signal() == Some(SIGABRT)
 }

@@ -10,8 +10,6 @@ use nix::libc::SIGKILL;
 use nix::unistd::Pid;
 use rashomon_supervisor::{CrashSite, Exit, Origin};
 
-use super::exit::is_crash;
-
 #[derive(Default)]
 pub(super) struct ProcessTable {
     /// By thread: its process.
@@ -25,8 +23,6 @@ struct Process {
     has_accepted: bool,
     origin: Origin,
     crash_site: CrashSite,
-    /// A signal such as SIGABRT that is about to end it.
-    fatal_signal: Option<i32>,
 }
 
 /// Fields of `/proc/THREAD/status`.
@@ -34,8 +30,6 @@ pub(super) struct ThreadStatus {
     pub(super) name: String,
     pub(super) process: Pid,
     parent: Pid,
-    /// The signals that are caught or ignored. Bit 0 stands for signal 1.
-    handled_signals: u64,
 }
 
 impl ThreadStatus {
@@ -45,13 +39,7 @@ impl ThreadStatus {
         let status = String::from_utf8_lossy(&status);
         let field = |name: &str| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
         let id = |name: &str| field(name)?.parse().ok().map(Pid::from_raw);
-        let mask = |name: &str| field(name).and_then(|hex| u64::from_str_radix(hex, 16).ok()).unwrap_or(u64::MAX);
-        let handled_signals = mask("SigCgt:") | mask("SigIgn:");
-        Some(Self { name: field("Name:")?.to_owned(), process: id("Tgid:")?, parent: id("PPid:")?, handled_signals })
-    }
-
-    fn handles(&self, signal: i32) -> bool {
-        self.handled_signals & (1 << (signal - 1)) != 0
+        Some(Self { name: field("Name:")?.to_owned(), process: id("Tgid:")?, parent: id("PPid:")? })
     }
 }
 
@@ -68,13 +56,7 @@ impl ProcessTable {
             let origin = parent.map(|parent| parent.origin.of_child(parent.has_accepted)).unwrap_or_default();
             self.processes.insert(
                 thread,
-                Process {
-                    started_at: Instant::now(),
-                    has_accepted: false,
-                    origin,
-                    crash_site: CrashSite::default(),
-                    fatal_signal: None,
-                },
+                Process { started_at: Instant::now(), has_accepted: false, origin, crash_site: CrashSite::default() },
             );
         }
     }
@@ -95,22 +77,25 @@ impl ProcessTable {
 
     pub(super) fn note_signal(&mut self, thread: Pid, signal: i32) {
         if let Some(process) = self.threads.get(&thread).and_then(|id| self.processes.get_mut(id)) {
-            if is_crash(ExitStatus::from_raw(signal))
-                && ThreadStatus::read(thread).is_some_and(|status| !status.handles(signal))
-            {
-                process.fatal_signal = Some(signal);
-            }
             process.crash_site.note_signal(thread, signal);
+        }
+    }
+
+    pub(super) fn note_exit(&mut self, thread: Pid, code: u8) {
+        if let Some(process) = self.threads.get(&thread).and_then(|id| self.processes.get_mut(id))
+            && process.has_accepted
+        {
+            process.crash_site.note_exit(thread, code);
         }
     }
 
     /// Removes a thread that has ended with this status of waitpid(2). Returns an exit if that is the end of its process.
     pub(super) fn remove(&mut self, thread: Pid, status: i32, identity: Option<ThreadStatus>) -> Option<Exit> {
         self.threads.remove(&thread);
-        let Process { started_at, has_accepted, origin, crash_site, fatal_signal } = self.processes.remove(&thread)?;
-        // The signal waits while we read the stack, so a kill can overtake it.
+        let Process { started_at, has_accepted, origin, crash_site } = self.processes.remove(&thread)?;
+        // A signal or an exit waits while we read the stack, so a kill can overtake it.
         let was_killed = ExitStatus::from_raw(status).signal() == Some(SIGKILL);
-        let status = fatal_signal.filter(|_| was_killed).unwrap_or(status);
+        let status = crash_site.pending_status().filter(|_| was_killed).unwrap_or(status);
         let age = started_at.elapsed();
         let crash_frames = crash_site.frames(status);
         let mut exit =

@@ -8,7 +8,7 @@ use nix::libc::{self, c_long};
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 use rashomon_command::{FileAccess, TraceEvent, Tracer, read_memory};
-use rashomon_disk::{unsupported_attribute, unsupported_fallocate, unsupported_ioctl};
+use rashomon_disk::{unsupported_attribute, unsupported_fallocate, unsupported_ioctl, unsupported_transfer};
 use rashomon_supervisor::{Control, Exit};
 
 use super::process_table::{ProcessTable, ThreadStatus};
@@ -49,10 +49,11 @@ pub(super) fn spawn(mut command: Command, wants_trace: bool, has_disk: bool) -> 
         return Ok(Tracer { first: Pid::from_raw(command.spawn()?.id().cast_signed()), is_tracing: true });
     }
     let mut calls = ACCEPT_CALLS.to_vec();
+    calls.push(libc::SYS_exit_group);
     if has_disk {
         calls.extend(SYNC_CALLS);
         calls.extend(ATTRIBUTE_CALLS);
-        calls.extend([libc::SYS_fallocate, libc::SYS_ioctl]);
+        calls.extend([libc::SYS_fallocate, libc::SYS_ioctl, libc::SYS_preadv2, libc::SYS_pwritev2]);
     }
     Tracer::spawn(command, wants_trace, &calls).map(|(tracer, _)| tracer)
 }
@@ -93,8 +94,9 @@ pub(super) fn report_events(tracer: &Tracer, mut report: impl FnMut(Event)) {
         }
         TraceEvent::Calls(number, _) if SYNC_CALLS.contains(&number) => report(Event::SyncsAll),
         TraceEvent::Calls(number, _) if ACCEPT_CALLS.contains(&number) => table.note_accept(thread),
-        TraceEvent::Calls(number, [_, argument, ..]) => {
-            if let Some(call) = unsupported_call(thread, number, argument)
+        TraceEvent::Calls(libc::SYS_exit_group, [code, ..]) => table.note_exit(thread, code as u8),
+        TraceEvent::Calls(number, arguments) => {
+            if let Some(call) = unsupported_call(thread, number, arguments)
                 && let Some(status) = ThreadStatus::read(thread)
             {
                 report(Event::Rejected { process: status.process, program: status.name, call });
@@ -105,14 +107,14 @@ pub(super) fn report_events(tracer: &Tracer, mut report: impl FnMut(Event)) {
     });
 }
 
-/// The name of the call, if our disk does not support it with this second argument.
-fn unsupported_call(thread: Pid, number: c_long, argument: u64) -> Option<&'static str> {
+/// The name of the call, if our disk does not support it with these arguments.
+fn unsupported_call(thread: Pid, number: c_long, arguments: [u64; 6]) -> Option<&'static str> {
+    let [_, second, .., last] = arguments;
     match number {
-        libc::SYS_fallocate => unsupported_fallocate(argument as i32),
-        libc::SYS_ioctl => unsupported_ioctl(argument as u32),
-        _ if ATTRIBUTE_CALLS.contains(&number) => {
-            unsupported_attribute(&read_memory(thread, argument, XATTR_NAME_MAX)?)
-        }
+        libc::SYS_fallocate => unsupported_fallocate(second as i32),
+        libc::SYS_ioctl => unsupported_ioctl(second as u32),
+        libc::SYS_preadv2 | libc::SYS_pwritev2 => unsupported_transfer(last as i32),
+        _ if ATTRIBUTE_CALLS.contains(&number) => unsupported_attribute(&read_memory(thread, second, XATTR_NAME_MAX)?),
         _ => None,
     }
 }

@@ -38,8 +38,12 @@ struct Rule<'a> {
 type Condition = &'static [RangeInclusive<i32>];
 
 const WAITS_FOR_LOCK: Condition = &[only(libc::F_SETLKW), only(libc::F_OFD_SETLKW)];
-const IS_SOCKET_REQUEST: Condition =
-    &[only(libc::TIOCOUTQ as i32), only(libc::FIONREAD as i32), libc::SIOCGIFADDR as i32..=libc::SIOCGIFNETMASK as i32];
+const IS_SOCKET_REQUEST: Condition = &[
+    only(libc::TIOCOUTQ as i32),
+    only(libc::FIONREAD as i32),
+    only(libc::SIOCOUTQNSD as i32),
+    libc::SIOCGIFADDR as i32..=libc::SIOCGIFNETMASK as i32,
+];
 const TIMEOUT_IS_NOT_ZERO: Condition = &[1..=i32::MAX, i32::MIN..=-1];
 
 const RULES: [Rule<'_>; 4] = [

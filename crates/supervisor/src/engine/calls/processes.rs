@@ -59,6 +59,13 @@ impl Supervisor {
         Ok(Action::Pass)
     }
 
+    pub(super) fn exit_group(&mut self, call: &mut Call, code: u64) -> Handled {
+        if let Some(process) = self.processes.get_mut(&call.process).filter(|process| process.has_accepted) {
+            process.crash_site.note_exit(call.thread, code as u8);
+        }
+        Ok(Action::Pass)
+    }
+
     pub(super) fn wait4(
         &mut self,
         call: &mut Call,

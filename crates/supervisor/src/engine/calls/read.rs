@@ -55,7 +55,10 @@ impl Supervisor {
         parts: Ptr<iovec>,
         count: usize,
         offset: u64,
+        _offset_high: u64,
+        flags: i32,
     ) -> Handled {
+        self.check_transfer_flags(call, fd, flags)?;
         let offset = (offset != CURRENT_OFFSET).then_some(offset);
         self.read_any(call, fd, Layout::Vector { parts, count }, offset)
     }

@@ -2,11 +2,13 @@
 
 use std::mem::offset_of;
 use std::ops::RangeInclusive;
+use std::os::fd::RawFd;
 
+use nix::Result;
 use nix::errno::Errno;
-use nix::libc::clone_args;
+use nix::libc::{S_IFREG, clone_args};
 use rashomon_core::RejectedCall;
-use rashomon_disk::unsupported_attribute;
+use rashomon_disk::{unsupported_attribute, unsupported_transfer};
 
 use super::{Action, Call, Handled, Supervisor, name, nr, raw_error};
 use crate::HostId;
@@ -36,6 +38,16 @@ impl Supervisor {
             Some(feature) => self.try_file_feature(call, feature),
             None => Ok(Action::Pass),
         }
+    }
+
+    /// For the flags of `preadv2` and `pwritev2`.
+    pub(super) fn check_transfer_flags(&mut self, call: &mut Call, fd: RawFd, flags: i32) -> Result<()> {
+        if let Some(feature) = unsupported_transfer(flags)
+            && self.original_file(call, fd)?.kind == S_IFREG
+        {
+            self.reject_as(call, feature.into(), Errno::EOPNOTSUPP)?;
+        }
+        Ok(())
     }
 
     /// Lets the kernel make the call, and records it if the file system lacks the feature.

@@ -91,7 +91,17 @@ impl Supervisor {
         }
         let mut value = match computed_value(socket, file.fd.as_fd(), level, name) {
             Some(number) => number.as_bytes().to_vec(),
-            None => socket.options.get(level, name)?,
+            None => match socket.options.get(level, name) {
+                // Linux may have it.
+                Err(Errno::ENOPROTOOPT) => {
+                    return self.reject_as(
+                        call,
+                        format!("getsockopt(level {level}, option {name})"),
+                        Errno::ENOPROTOOPT,
+                    );
+                }
+                value => value?,
+            },
         };
         if (level, name) == (libc::SOL_TCP, libc::TCP_INFO) {
             // The other fields of the struct are 0.
@@ -119,6 +129,7 @@ impl Supervisor {
                 let len = self.network.socket(id).unacknowledged_len();
                 call.memory.write(argument.cast(), len as u32)?;
             }
+            libc::SIOCOUTQNSD => return self.reject_as(call, "ioctl(SIOCOUTQNSD)".into(), Errno::ENOTTY),
             request => {
                 let mut interface = call.memory.read(argument.cast())?;
                 sys::interface_request(self.host(call.host).interfaces.as_fd(), request, &mut interface)?;

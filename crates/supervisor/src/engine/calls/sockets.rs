@@ -25,7 +25,9 @@ impl Supervisor {
         }
         let is_ipv6 = match family {
             // The kernel does not know the simulated sockets. Without this protocol, `ss` reads `/proc/net/tcp`.
-            libc::AF_NETLINK if protocol == libc::NETLINK_SOCK_DIAG => return Err(Errno::EPROTONOSUPPORT),
+            libc::AF_NETLINK if protocol == libc::NETLINK_SOCK_DIAG => {
+                return self.reject_as(call, "socket(NETLINK_SOCK_DIAG)".into(), Errno::EPROTONOSUPPORT);
+            }
             libc::AF_UNIX | libc::AF_NETLINK => return Ok(Action::Pass),
             libc::AF_INET => false,
             libc::AF_INET6 => true,
@@ -37,11 +39,11 @@ impl Supervisor {
         let is_datagram = match (kind_and_flags & !FILE_FLAGS, protocol) {
             (libc::SOCK_STREAM, DEFAULT_PROTOCOL | libc::IPPROTO_TCP) => false,
             (libc::SOCK_DGRAM, DEFAULT_PROTOCOL | libc::IPPROTO_UDP) => true,
-            (kind @ libc::SOCK_RAW, _) | (kind, libc::IPPROTO_SCTP | libc::IPPROTO_ICMP | libc::IPPROTO_ICMPV6) => {
+            // Linux may have it, as it has SCTP and MPTCP.
+            (kind, _) => {
                 let description = format!("socket(type {kind}, protocol {protocol})");
                 return self.reject_as(call, description, Errno::EPROTONOSUPPORT);
             }
-            _ => return Err(Errno::EPROTONOSUPPORT),
         };
         let (fd, doorbell) = self.new_doorbell(call, kind_and_flags)?;
         let id = self.network.add(Socket::new(call.host, is_datagram, is_ipv6));

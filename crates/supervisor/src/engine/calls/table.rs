@@ -119,7 +119,7 @@ table! {
         // priorities.rs
         setpriority 141, getpriority 140, sched_setscheduler 144,
         // processes.rs
-        clone 56, unshare 272, setns 308, exit 60, wait4 61, waitid 247,
+        clone 56, unshare 272, setns 308, exit 60, exit_group 231, wait4 61, waitid 247,
         // machine.rs
         getrandom 318, getrusage 98, times 100, sysinfo 99,
         // cores.rs
@@ -135,7 +135,7 @@ table! {
     }
     // The kernel makes them, but the supervisor must know before that other threads may end, or which file is used.
     watched {
-        execve 59, execveat 322, exit_group 231, openat2 437, access 21, faccessat 269, faccessat2 439, readlink 89,
+        execve 59, execveat 322, openat2 437, access 21, faccessat 269, faccessat2 439, readlink 89,
         readlinkat 267, chdir 80,
     }
     // The kernel makes them, but our file systems may lack the attribute.

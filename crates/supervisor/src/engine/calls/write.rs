@@ -56,6 +56,7 @@ impl Supervisor {
         _offset_high: u64,
         flags: i32,
     ) -> Handled {
+        self.check_transfer_flags(call, fd, flags)?;
         let options = FileOptions { has_offset: offset != CURRENT_OFFSET, flags };
         self.write_any(call, fd, Layout::Vector { parts, count }, options)
     }

@@ -16,8 +16,8 @@ const DEFAULT_SEQUENCES: &str = "60";
 const CONTEXT_LINES: usize = 12;
 
 /// Linux does not have the first. The second would natively flush all disks of the machine, also those of other tests.
-/// `disks.rs` tests both.
-const NOT_COMPARED: [&str; 2] = ["control", "sync"];
+/// `disks.rs` tests both. The third ends each program, and has no result.
+const NOT_COMPARED: [&str; 3] = ["control", "sync", "exit_group"];
 const NEVER_FAIL: [&str; 3] = ["alarm", "exit", "sched_yield"];
 const ALWAYS_FAIL: [&str; 2] = ["pause", "rt_sigsuspend"];
 
