@@ -64,6 +64,8 @@ pub struct Invariant {
     pub every: Option<Duration>,
     /// How long after the final reads it may take to become true. Zero if it must hold at once, as with `every`.
     pub within: Duration,
+    /// Whether the user words the violations, so that different messages may be different bugs. The rows of a query are only data.
+    pub has_own_messages: bool,
     /// Checks it.
     pub probe: Box<dyn InvariantProbe>,
 }

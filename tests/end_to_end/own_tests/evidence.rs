@@ -126,7 +126,7 @@ fn a_late_invariant_names_a_limit_that_is_enough() {
     };
     let Some(project) = project_with("5") else { return };
     let run = project.test(SHORT);
-    assert_eq!(signatures(&run), ["invariant done: late"], "{}", run.output);
+    assert_eq!(signatures(&run), ["invariant done: job: late"], "{}", run.output);
     let verdict = run.verdict().to_string();
     let (_, advice) = verdict.split_once("within_s = ").unwrap();
     project_with(advice.split(' ').next().unwrap()).unwrap().test(SHORT).expect_verdict("valid", 0);
@@ -139,6 +139,12 @@ fn a_check_that_skips_or_aborts_is_no_full_pass() {
         (format!("{GET}; echo 1..2; echo ok"), 2, "fewer tests"),
         (format!("{GET}; echo 1..2; echo ok; echo 'Bail out! lost'"), 1, "Bail out: lost"),
         (format!("{GET}; echo 1..2; echo ok; echo 'ok refund # SKIP'"), 0, "refund"),
+        (format!("{GET}; echo 'Ran 2 tests in 0.1s'; echo 'OK (skipped=2)'"), 2, "skipped all"),
+        ("echo 1..1; echo 'ok 1 - /project/empty.test.js'".into(), 2, "skipped all"),
+        (r#"echo '<testcase name="a" status="notrun"/>' > $RASHOMON_REPORTS/a.xml"#.into(), 2, "skipped all"),
+        (format!("{GET}; (echo '--- FAIL: TestA'; false) | cat"), 2, "pipefail"),
+        (format!("{GET}; echo 'not ok 1 - a'"), 2, "`a` failed"),
+        (format!("{GET}; echo 'io_uring_setup: Function not implemented'; false"), 2, "not implemented"),
     ] {
         let Some(project) = web_project("", 1) else { return };
         project.script("tests/main/finally_a", &check);
@@ -152,8 +158,61 @@ fn a_known_failure_hides_no_other_assertion_or_later_test() {
     project.write("known.toml", "known = [{ signature = 'test: main/finally_a: x.a: _ unsorted', link = 'x' }]");
     let search = format!("test ./app.toml {SHORT} --count 2 --threads 1 --known known.toml");
     for (message, exit_code) in [("unsorted", 0), ("lost", 1), ("unsorted\n!! stopping after 1 failures !!", 2)] {
-        project.script("tests/main/finally_a", &format!("echo \"FAILED x.py::a - $$ {message}\"; false"));
+        let output = format!("FAILED x.py::a - $$ {message}\n1..1\nok b");
+        project.script("tests/main/finally_a", &format!("echo \"{output}\"; false"));
         project.run(&search).expect_code(exit_code);
+    }
+}
+
+#[test]
+fn failures_in_the_same_test_or_with_the_same_name_have_different_signatures() {
+    let Some(project) = web_project("", 1) else { return };
+    let signatures_of = |check: &str| {
+        project.script("tests/main/finally_a", &format!("{GET}; {check}"));
+        let run = project.test(SHORT);
+        Vec::from_iter(signatures(&run).iter().map(|signature| signature.replace("test: main/finally_a: ", "")))
+    };
+    let printing = |output: &str| signatures_of(&format!("cat <<'END'\n\n{output}\nEND\nfalse"));
+
+    let cargo = |message| format!("thread 'a' (7) panicked at src/a.rs:9:5:\n{message}\n\nfailures:\n    a\n");
+    assert_eq!(printing(&cargo("order 7 is lost")), ["a: order _ is lost"]);
+    assert_eq!(printing(&cargo("assertion `left == right` failed")), ["a: assertion `left == right` failed at a.rs:9"]);
+    let go = "--- FAIL: TestA\n    a_test.go:5: lost\n    a_test.go:6: unsorted";
+    assert_eq!(printing(go), ["TestA: _: unsorted (after 1 other message)"]);
+    let unittest =
+        "FAIL: a\n------\nTraceback:\n  File \"a.py\"\n    self.assertEqual(orders, 3)\nAssertionError: 2 != 3";
+    assert_eq!(printing(unittest), ["a: _ != _ at self.assertEqual(orders, _)"]);
+    assert_eq!(printing("1..2\nnot ok a\nnot ok a"), ["a", "a (2)"]);
+    assert_eq!(signatures_of("echo; echo 1..1; echo not ok a; echo lost; exit 3"), ["a", "lost"]);
+
+    let junit = r#"<testcase name="a"><failure message="assert 2 == 3">&gt;   assert orders == 3</failure></testcase>"#;
+    let check = format!("mkdir $RASHOMON_REPORTS/unit; echo '{junit}' > $RASHOMON_REPORTS/unit/a.xml");
+    assert_eq!(signatures_of(&check), ["a: assert _ == _ at assert orders == _"]);
+}
+
+#[test]
+fn each_message_of_an_invariant_is_a_finding() {
+    let invariant = "invariant = [{ name = 'books', program = ['./rule'] }]";
+    let Some(project) = Project::new("", &format!("test = [{{ command = ['sleep', '1'] }}]\n{invariant}")) else {
+        return;
+    };
+    let violations = r#""list 1 is unsorted", "#.repeat(20) + r#""order 7 is lost""#;
+    project.script("rule", &format!(r#"while read -r _; do echo '{{"type": "ok", "result": [{violations}]}}'; done"#));
+    let run = project.test(SHORT);
+    assert_eq!(signatures(&run), ["invariant books: list _ is unsorted", "invariant books: order _ is lost"]);
+}
+
+#[test]
+fn an_assertion_about_a_connection_is_no_io_error() {
+    let Some(project) = web_project("", 1) else { return };
+    project.write("hold.toml", "fault = [{ at = '0s', duration = '3s', name = 'hold', target = 'n1' }]");
+    // Without HTTP, only the message can show whether a response was an error.
+    let connect = "exec 3<> /dev/tcp/n1/8000";
+    for (message, exit_code) in [("connection refused", 0), ("assert 7 in connection.members()", 2), ("7 is lost", 1)] {
+        let failure = format!("echo 'AssertionError: {message}'; exit 1");
+        let driver = format!("bash -c '{connect}'; if mkdir $RASHOMON_SCRATCH/once; then {failure}; fi; sleep 1");
+        project.script("tests/main/serial_driver_a", &driver);
+        project.test("--simulate --schedule hold.toml --clients 1").output.expect_code(exit_code);
     }
 }
 
@@ -188,13 +247,23 @@ fn a_final_check_after_a_killed_driver_can_only_pass() {
 }
 
 #[test]
-fn unittest_must_show_that_it_went_on_after_a_known_failure() {
+fn a_check_must_show_that_it_continued_after_a_known_failure() {
     let Some(project) = web_project("", 1) else { return };
     project.write("known.toml", "known = [{ signature = 'test: main/finally_a: a', link = 'x' }]");
     let search = format!("test ./app.toml {SHORT} --count 2 --threads 1 --known known.toml");
-    let rule = "=".repeat(70);
-    for (progress, exit_code) in [("F.", 0), (r"a ... FAIL\nb ... ok\n", 0), (".F", 2)] {
-        project.script("tests/main/finally_a", &format!(r"printf '{progress}\n{rule}\nFAIL: a\n------\n'; false"));
+    let unittest = |progress| format!("{progress}\n{}\nFAIL: a\n------", "=".repeat(70));
+    for (output, exit_code) in [
+        (unittest("F."), 0),
+        (unittest("a ... FAIL\nb ... ok\n"), 0),
+        (unittest(".F"), 2),
+        ("--- FAIL: a\n--- PASS: b".into(), 0),
+        ("--- PASS: b\n--- FAIL: a".into(), 2),
+        ("1..2\nok b\nnot ok a".into(), 0),
+        ("ok b\nnot ok a\n1..2".into(), 2),
+        // A script without a report, which exits at its first error.
+        ("a".into(), 2),
+    ] {
+        project.script("tests/main/finally_a", &format!("{GET}; printf '\\n%s\\n' '{output}'; false"));
         project.run(&search).expect_code(exit_code);
     }
 }

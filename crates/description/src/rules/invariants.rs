@@ -86,7 +86,8 @@ impl Description {
         let every = rule.every.as_deref().map(parse_duration).transpose()?;
         // A rule with `every` must hold at every moment.
         let within = if rule.within_s.is_some() && every.is_none() { timeout } else { Duration::ZERO };
-        Ok(Some(Invariant { name: rule.name.clone(), method, every, within, probe }))
+        let has_own_messages = rule.query.is_none();
+        Ok(Some(Invariant { name: rule.name.clone(), method, every, within, has_own_messages, probe }))
     }
 
     pub(super) fn check_database(&self, rule: &InvariantRule, protocols: &[NativeProtocol]) -> Result<(), String> {

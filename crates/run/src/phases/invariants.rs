@@ -1,11 +1,13 @@
 //! Checks the invariants of the user: repeatedly while clients run, and after the final reads.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
 use crate::clients::Stop;
 use futures_util::future::join_all;
 use rashomon_core::Time;
+use rashomon_crash::normalize;
 use rashomon_history::{Recorder, shortened};
 use rashomon_plan::{CheckResult, Invariant};
 use rashomon_report::{Goal, GoalId, Required, Signature};
@@ -210,23 +212,35 @@ impl Progress {
 }
 
 impl Violations {
-    fn result(&self, Invariant { name, method, .. }: &Invariant) -> Option<CheckResult> {
+    fn result(&self, invariant: &Invariant) -> Option<CheckResult> {
+        let Invariant { name, method, .. } = invariant;
         let Self { descriptions, when, at, late_s } = self;
         let advice = late_s.map(|seconds| format!("; it was only late, and within_s = {seconds} would be enough"));
-        let finding = |(index, violation): (usize, &String)| {
-            let violation = shortened(violation, MAX_VIOLATION_CHARS);
+        let signatures = Vec::from_iter(descriptions.iter().map(|description| self.signature(invariant, description)));
+        // A frequent message must not push a rare one off the list.
+        let mut listed_signatures = BTreeSet::new();
+        let (mut listed, repeated): (Vec<_>, Vec<_>) =
+            (0..descriptions.len()).partition(|index| listed_signatures.insert(&signatures[*index]));
+        listed.extend(repeated);
+        listed.truncate(MAX_LISTED_VIOLATIONS);
+
+        let finding = |index: &usize| {
+            let violation = shortened(&descriptions[*index], MAX_VIOLATION_CHARS);
             let explanation =
                 format!("Violation {} of {}, found by {method} {when}: {violation}", index + 1, descriptions.len());
             (violation + advice.as_deref().unwrap_or_default(), explanation)
         };
-        let findings = descriptions.iter().enumerate().take(MAX_LISTED_VIOLATIONS).map(finding).collect();
-        let mut result = CheckResult::of_violated_invariant(name, method, findings)?;
+        let result = CheckResult::of_violated_invariant(name, method, listed.iter().map(finding).collect())?;
+        let mut result = result.with_signatures(listed.iter().map(|index| signatures[*index].clone()));
         for failure in &mut result.failures {
             failure.at_ns = Some(*at);
-            if late_s.is_some() {
-                failure.signature = Signature::new(format!("{}{LATE_SUFFIX}", failure.signature));
-            }
         }
         Some(result)
+    }
+
+    fn signature(&self, invariant: &Invariant, description: &str) -> Signature {
+        let message = if invariant.has_own_messages { format!(": {}", normalize(description)) } else { String::new() };
+        let suffix = if self.late_s.is_some() { LATE_SUFFIX } else { "" };
+        Signature::new(format!("invariant {}{message}{suffix}", invariant.name))
     }
 }

@@ -31,8 +31,10 @@ const QUOTED_LINES: usize = 10;
 const CODES_OF_SHELL: [i32; 2] = [126, 127];
 /// pytest was interrupted, had an error of its own, got wrong arguments, or found no tests.
 const CODES_OF_PYTEST: [i32; 4] = [2, 3, 4, 5];
-/// With these options, test runners stop at the first failure, and may not report that.
+/// With these options, a runner starts no test after a failure. Those that run in parallel may still pass after it.
 const FAIL_FAST_OPTIONS: [&str; 5] = ["-failfast", "-test.failfast", "--failfast", "--fail-fast", "--bail"];
+/// The name of the error for an unknown system call, and its text in C and Go.
+const MISSING_CALL_ERRORS: [&str; 3] = ["ENOSYS", "Function not implemented", "function not implemented"];
 const NO_EVIDENCE: &str = "it tested nothing: no connection to a node, test report or assertion was observed";
 
 /// A command that has ended.
@@ -149,12 +151,14 @@ impl Execution {
         self.has_failed() && self.has_evidence() && !self.was_killed() && !self.is_broken(test)
     }
 
-    /// Whether it may have left out tests after a failed one.
-    pub(super) fn has_ended_early(&self, test: &TestCommand) -> bool {
+    /// Whether it may have left out tests after a failed one. Many scripts and runners do so silently.
+    pub(super) fn may_have_ended_early(&self, test: &TestCommand) -> bool {
         // An argument may be a shell command, or `GOFLAGS=-failfast`.
         let mut words = test.argv.iter().flat_map(|argument| argument.split_whitespace());
         let fails_fast = words.any(|word| word.rsplit('=').next().is_some_and(|end| FAIL_FAST_OPTIONS.contains(&end)));
-        self.report.has_ended_early || (fails_fast && self.has_failed())
+        // pytest always reports an early end.
+        let has_continued = (self.report.has_continued && !fails_fast) || is_pytest(test);
+        self.report.has_ended_early || (self.has_failed() && !has_continued)
     }
 
     fn has_evidence(&self) -> bool {
@@ -176,10 +180,18 @@ impl Execution {
 
     /// Whether the program could not be run at all, which says nothing about the system.
     pub(super) fn is_broken(&self, test: &TestCommand) -> bool {
-        let is_pytest = test.argv.iter().any(|word| word.ends_with("pytest"));
         self.ending == Ending::NotStarted
             || self.has_code(&CODES_OF_SHELL)
-            || (is_pytest && self.has_code(&CODES_OF_PYTEST))
+            || self.needs_rejected_call()
+            || (is_pytest(test) && self.has_code(&CODES_OF_PYTEST))
+    }
+
+    /// Virtual time rejects some system calls, such as those of io_uring.
+    fn needs_rejected_call(&self) -> bool {
+        let is_missing_call = |message: &str| MISSING_CALL_ERRORS.iter().any(|error| message.contains(error));
+        let failures = self.failures();
+        let has_only_such_failures = !failures.is_empty() && failures.iter().all(|it| is_missing_call(&it.message));
+        Control::current().is_some() && has_only_such_failures
     }
 
     /// Why it has not succeeded, in one line.
@@ -187,7 +199,7 @@ impl Execution {
         let ending = match (self.ending, &self.report.error) {
             (Ending::Timeout, _) => return "timeout; see --operation-deadline".into(),
             (Ending::NotStarted, _) => "it can't be started".into(),
-            (Ending::Exited(_), Some(error)) => format!("reading its JUnit report failed: {error}"),
+            (Ending::Exited(_), Some(error)) => error.clone(),
             _ if !self.has_failed() && self.report.has_skipped_all() => "it skipped all of its tests".into(),
             _ if !self.has_failed() && self.report.has_ended_early => "it ran fewer tests than it had planned".into(),
             _ if !self.has_failed() => NO_EVIDENCE.into(),
@@ -210,6 +222,10 @@ impl Execution {
     pub(super) fn has_code(&self, codes: &[i32]) -> bool {
         matches!(self.ending, Ending::Exited(status) if status.code().is_some_and(|code| codes.contains(&code)))
     }
+}
+
+fn is_pytest(test: &TestCommand) -> bool {
+    test.argv.iter().any(|word| word.ends_with("pytest"))
 }
 
 fn read_from_start(mut output: &File) -> io::Result<Vec<u8>> {

@@ -49,7 +49,7 @@ struct CommandResult {
     /// Why a fault has left the check without a result.
     doubt: Option<String>,
     /// Whether its last execution may have left out tests.
-    has_ended_early: bool,
+    may_have_ended_early: bool,
     /// The single tests that some execution has skipped, and those that some execution has run.
     skipped_tests: BTreeSet<String>,
     executed_tests: BTreeSet<String>,
@@ -90,7 +90,7 @@ impl TestResults {
         self.killed_drivers += usize::from(test.phase.is_driver() && execution.was_killed());
         let result = self.of(test);
         result.executions += 1;
-        result.has_ended_early = execution.has_ended_early(test);
+        result.may_have_ended_early = execution.may_have_ended_early(test);
         let report = &execution.report;
         result.skipped_tests.extend(report.skipped.iter().cloned());
         result.executed_tests.extend(report.passed.iter().chain(report.failures.keys()).cloned());
@@ -127,6 +127,7 @@ impl TestResults {
     pub(super) fn add_failure_during_holds(&mut self, test: &TestCommand, execution: &Execution) {
         let wrong = execution.wrong_responses();
         if wrong.is_empty() || !execution.is_failed_test(test) || test.phase == TestPhase::Anytime {
+            self.note_ambiguous_failure(test, execution);
             self.add_failure_during_faults(test, execution);
         } else if self.has_interrupted_driver {
             let doubt = "that is a bug, unless a driver that timed out earlier has left data behind";
@@ -143,6 +144,7 @@ impl TestResults {
     pub(super) fn add_failure_between_faults(&mut self, test: &TestCommand, execution: &Execution) {
         if execution.wrong_responses().is_empty() || !execution.is_failed_test(test) || test.phase == TestPhase::Anytime
         {
+            self.note_ambiguous_failure(test, execution);
             self.add_failure_during_faults(test, execution);
         } else {
             let error = execution.describe();
@@ -161,6 +163,7 @@ impl TestResults {
         for failure in execution.failures() {
             match execution.cause_of(&failure) {
                 FailureCause::Unavailable => {}
+                FailureCause::Ambiguous => self.note_ambiguous_failure(test, execution),
                 FailureCause::Unclear if !failure.is_assertion => {
                     let advice = "an `anytime` command must tolerate faults";
                     self.add_problem(test, format!("it failed during the faults: {}; {advice}", execution.describe()));
@@ -172,6 +175,14 @@ impl TestResults {
                     );
                 }
             }
+        }
+    }
+
+    /// Call this if a wrong response would not be excused.
+    fn note_ambiguous_failure(&mut self, test: &TestCommand, execution: &Execution) {
+        if execution.is_failed_test(test) && execution.has_ambiguous_failure() {
+            let doubt = "that is a bug, unless it reports an I/O error; if it does, include the error in the message";
+            self.add_problem(test, format!("an assertion failed: {}; {doubt}", execution.describe()));
         }
     }
 
@@ -361,9 +372,8 @@ impl CommandResult {
 
     /// Some run must get to the end of a check. Otherwise a known failure would hide the tests after it.
     fn completeness(&self, name: &str) -> Option<Goal> {
-        let early_end =
-            self.has_ended_early.then_some("it may have ended early; let it run another test after a failed one");
-        let reason = self.doubt.as_deref().or(early_end);
+        let early_end = "it may have stopped at its failure; let it report a passed test after the failed one";
+        let reason = self.doubt.as_deref().or(self.may_have_ended_early.then_some(early_end));
         let goal = Goal::of_run(GoalId::Check(format!("`{name}`")), Required::InSearch, reason.is_none());
         let was_due = self.is_check && (self.executions > 0 || reason.is_some());
         was_due.then(|| goal.if_missed(reason.unwrap_or_default()))

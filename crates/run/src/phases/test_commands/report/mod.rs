@@ -4,11 +4,12 @@ mod junit;
 mod output;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
+use std::fs::{self, DirEntry};
 use std::io;
 use std::path::Path;
 
 use rashomon_command::masked;
+use rashomon_crash::normalize;
 use rashomon_history::shortened;
 
 use crate::results::no_links;
@@ -20,15 +21,17 @@ pub(super) struct TestReport {
     /// The names of the tests.
     pub(super) passed: BTreeSet<String>,
     pub(super) skipped: BTreeSet<String>,
-    /// Whether the runner may have stopped before its last test.
+    /// Whether the runner reports that it has stopped before its last test.
     pub(super) has_ended_early: bool,
+    /// Whether a failure did not stop the runner: a test has passed after it, or the announced tests have all run.
+    pub(super) has_continued: bool,
     /// The failed tests that would be in `passed` after a fix. Headings only name failures.
     pub(super) listed_failures: BTreeSet<String>,
     /// Whether the runner also reports results from its cache as passed, as Go does.
     may_be_cached: bool,
     /// By the name of the test.
     pub(super) failures: BTreeMap<String, TestFailure>,
-    /// Why a JUnit file could not be read. It may have listed a failure.
+    /// Why the report may lack a failure, such as a JUnit file that could not be read.
     pub(super) error: Option<String>,
 }
 
@@ -38,15 +41,20 @@ pub(super) struct TestFailure {
     pub(super) message: String,
     /// False for other errors, such as a missing module.
     pub(super) is_assertion: bool,
+    /// The statement that has failed, or else its file and line. Empty if it is not known.
+    pub(super) source: String,
+    /// The number of different messages before this one, each of which may be another failure.
+    pub(super) other_messages: usize,
 }
 
 impl TestReport {
     /// `folder` has the JUnit files of one execution.
     pub(super) fn read(folder: &Path, output: &str, has_failed: bool) -> Self {
         let mut report = Self::default();
-        report.error = report.add_files(folder).err().map(|error| error.to_string());
+        report.error = report.add_files(folder).err().map(|error| format!("reading its JUnit report failed: {error}"));
         report.add_tap(output);
         report.add_go_events(output);
+        report.add_skipped_unittests(output);
         report.listed_failures = report.failures.keys().cloned().collect();
         report.add_bail_out(output);
         if has_failed || !report.failures.is_empty() {
@@ -54,7 +62,9 @@ impl TestReport {
         }
         if has_failed {
             report.add_failure_headings(output);
-            report.has_ended_early |= report.failures.len() == 1 && output::ends_with_failed_unittest(output);
+            report.has_continued |= output::shows_pass_after_failure(output);
+        } else if report.failures.is_empty() {
+            report.error = report.error.or_else(|| unreported_failure(output));
         }
         report
     }
@@ -70,18 +80,24 @@ impl TestReport {
         !self.skipped.is_empty() && self.passed.is_empty() && self.failures.is_empty()
     }
 
+    /// Gradle and Maven write their files into subfolders.
     fn add_files(&mut self, folder: &Path) -> io::Result<()> {
-        let mut paths = Vec::from_iter(fs::read_dir(folder)?.flatten().map(|entry| entry.path()));
-        paths.retain(|path| path.extension().is_some_and(|extension| extension == "xml"));
-        paths.sort();
-        for path in paths {
-            let xml = io::read_to_string(no_links::open_file(&path)?)?;
-            self.add_junit(&xml).map_err(io::Error::other)?;
+        let mut entries = Vec::from_iter(fs::read_dir(folder)?.flatten());
+        entries.sort_by_key(DirEntry::file_name);
+        for entry in entries {
+            let path = entry.path();
+            if entry.file_type()?.is_dir() {
+                self.add_files(&path)?;
+            } else if path.extension().is_some_and(|extension| extension == "xml") {
+                let xml = io::read_to_string(no_links::open_file(&path)?)?;
+                self.add_junit(&xml).map_err(io::Error::other)?;
+            }
         }
         Ok(())
     }
 
     fn add_pass(&mut self, name: &str) {
+        self.has_continued |= !self.failures.is_empty();
         self.passed.insert(test_name(name));
     }
 
@@ -89,10 +105,52 @@ impl TestReport {
         self.skipped.insert(test_name(name));
     }
 
-    fn add_failure(&mut self, name: &str, message: &str, is_assertion: bool) {
-        let message = masked(message.lines().next().unwrap_or_default()).into();
-        self.failures.entry(test_name(name)).or_insert(TestFailure { message, is_assertion });
+    /// Several formats may report the same failure. The first one has the better message.
+    fn add_failure(&mut self, name: &str, failure: TestFailure) {
+        self.failures.entry(test_name(name)).or_insert(failure);
     }
+}
+
+impl TestFailure {
+    fn new(message: &str, is_assertion: bool) -> Self {
+        let message = masked(message.lines().next().unwrap_or_default()).into();
+        Self { message, is_assertion, ..Self::default() }
+    }
+
+    fn with_statement(self, statement: &str) -> Self {
+        Self { source: normalize(&masked(statement)), ..self }
+    }
+
+    /// Takes the first word like `src/orders.rs:7:5`. The folder may depend on the machine.
+    fn with_location_in(self, text: &str) -> Self {
+        let location = |word: &str| {
+            let (file, rest) = word.rsplit('/').next()?.split_once(':')?;
+            let line: u32 = rest.split([':', ')']).next()?.parse().ok()?;
+            let (_, extension) = file.rsplit_once('.')?;
+            extension.starts_with(char::is_alphabetic).then(|| test_name(&format!("{file}:{line}")))
+        };
+        Self { source: text.split([' ', '\t', '\n', '(']).find_map(location).unwrap_or_default(), ..self }
+    }
+}
+
+/// Numbers the tests of one report that have the same name, so that the failure of one does not hide that of another.
+#[derive(Default)]
+struct UniqueNames(BTreeMap<String, usize>);
+
+impl UniqueNames {
+    fn next(&mut self, name: &str) -> String {
+        let count = self.0.entry(name.into()).or_default();
+        *count += 1;
+        if *count == 1 { name.into() } else { format!("{name} ({count})") }
+    }
+}
+
+/// A pipe may have lost the exit status. But a runner may also have repeated the test with success.
+fn unreported_failure(output: &str) -> Option<String> {
+    let mut headings = TestReport::default();
+    headings.add_failure_headings(output);
+    let (name, _) = headings.failures.pop_first()?;
+    Some(format!("it exited with 0, but its output shows that `{name}` failed; after a pipe, use `set -o pipefail`"))
 }
 
 fn test_name(text: &str) -> String {

@@ -1,11 +1,17 @@
 //! Reads test results from the output of a command: TAP, `go test -json`, and the headings of failed tests.
 
+use std::collections::BTreeSet;
+
+use rashomon_crash::normalize;
 use serde::Deserialize;
 
-use super::{TestReport, is_other_exception};
+use super::{TestFailure, TestReport, UniqueNames, is_other_exception};
 
 /// The length of the line of `=` above each failure of unittest.
 const UNITTEST_RULE_CHARS: usize = 70;
+
+/// Node.js reports a file without any tests as a passed test.
+const NODE_EXTENSIONS: [&str; 4] = [".js", ".mjs", ".cjs", ".ts"];
 
 /// See `go doc test2json`. The events of whole packages have no test, and don't match.
 #[derive(Deserialize)]
@@ -24,14 +30,18 @@ impl TestReport {
         // Subtests are indented, so neither their plans nor their results count here.
         let Some(planned) = output.lines().filter_map(tap_plan).reduce(usize::saturating_add) else { return };
         self.has_ended_early |= output.lines().filter_map(tap_result).count() < planned;
+        // A plan at the end only counts the tests that have run.
+        let mut before_results = output.lines().take_while(|line| tap_result(line).is_none());
+        self.has_continued |= before_results.any(|line| tap_plan(line).is_some());
+        let mut names = UniqueNames::default();
         let mut lines = output.lines().map(str::trim);
         while let Some(line) = lines.next() {
             let Some((has_passed, rest)) = tap_result(line) else { continue };
             let (title, directive) = rest.split_once(" # ").unwrap_or((rest, ""));
-            // The number changes when a test is added.
-            let name = title.trim_start().trim_start_matches(char::is_numeric).trim_start_matches([' ', '-']);
-            let name = if name.is_empty() { title } else { name };
+            let name = &names.next(tap_name(title));
             if ["SKIP", "TODO"].iter().any(|word| directive.to_uppercase().starts_with(word)) {
+                self.add_skip(name);
+            } else if has_passed && NODE_EXTENSIONS.iter().any(|extension| name.ends_with(extension)) {
                 self.add_skip(name);
             } else if has_passed {
                 self.add_pass(name);
@@ -40,7 +50,8 @@ impl TestReport {
                 // Node.js reports a file that it can't load as a test with an exit code.
                 let is_assertion = yaml_value(&details, "exitCode:").is_none();
                 let message = yaml_value(&details, "error:").unwrap_or_default();
-                self.add_failure(name, message, is_assertion);
+                let stack = yaml_value(&details, "stack:").unwrap_or_default();
+                self.add_failure(name, TestFailure::new(message, is_assertion).with_location_in(stack));
             }
         }
     }
@@ -49,7 +60,7 @@ impl TestReport {
     pub(super) fn add_bail_out(&mut self, output: &str) {
         if let Some(reason) = output.lines().find_map(|line| line.strip_prefix("Bail out!")) {
             self.has_ended_early = true;
-            self.add_failure("Bail out", reason.trim(), false);
+            self.add_failure("Bail out", TestFailure::new(reason.trim(), false));
         }
     }
 
@@ -64,11 +75,22 @@ impl TestReport {
                 "skip" => self.add_skip(&name),
                 "fail" => {
                     let earlier = events[..index].iter().filter(|earlier| earlier.test == event.test);
-                    let message = last_go_message(earlier.map(|earlier| earlier.output.as_str()));
-                    self.add_failure(&name, message, true);
+                    self.add_failure(&name, go_failure(earlier.map(|earlier| earlier.output.as_str())));
                 }
                 _ => {}
             }
+        }
+    }
+
+    /// Reads a summary such as `Ran 2 tests in 0.1s` and `OK (skipped=2)`.
+    pub(super) fn add_skipped_unittests(&mut self, output: &str) {
+        let number_after = |prefix: &str| {
+            let rest = output.lines().rev().find_map(|line| line.strip_prefix(prefix))?;
+            rest.split([' ', ')']).next()?.parse::<usize>().ok()
+        };
+        // A class that is skipped in `setUpClass` counts as skipped, but not as run.
+        if number_after("Ran ").zip(number_after("OK (skipped=")).is_some_and(|(ran, skipped)| skipped >= ran) {
+            self.add_skip("all tests of unittest");
         }
     }
 
@@ -80,15 +102,34 @@ impl TestReport {
                 // Go
                 ["---", "FAIL:", name, ..] => {
                     let log = lines.clone().take_while(|line| line.starts_with(' '));
-                    self.add_failure(name, last_go_message(log), true);
+                    self.add_failure(name, go_failure(log));
                 }
-                // Cargo
-                ["test", name, "...", "FAILED"] => self.add_failure(name, "", true),
+                // Cargo, whose last list of failures has one indented name per line
+                ["failures:"] => {
+                    for name in lines.clone().map_while(|line| line.strip_prefix("    ")) {
+                        self.add_failure(name, cargo_failure(name, output));
+                    }
+                }
+                // There is no such list if a later test ends the process.
+                ["test", name, "...", "FAILED"] => self.add_failure(name, cargo_failure(name, output)),
                 // unittest, which underlines its headings
                 [kind @ ("FAIL:" | "ERROR:"), ..] if lines.clone().take(2).any(|line| line.starts_with("-----")) => {
                     let mut from_frames = lines.clone().skip_while(|line| !line.starts_with(' '));
+                    // The line after the first frame is the statement in the test itself.
+                    let statement = from_frames.clone().nth(1).filter(|line| line.starts_with("    "));
                     let exception = from_frames.find(|line| !line.starts_with(' ')).unwrap_or_default();
-                    self.add_failure(line.trim_start_matches(kind), exception, kind == "FAIL:");
+                    let failure = TestFailure::new(exception, kind == "FAIL:");
+                    self.add_failure(
+                        line.trim_start_matches(kind),
+                        failure.with_statement(statement.unwrap_or_default()),
+                    );
+                }
+                // TAP without a plan
+                ["not", "ok", ..] if !line.contains(" # ") && !output.lines().any(|line| tap_plan(line).is_some()) => {
+                    self.add_failure(
+                        tap_name(line.trim_start().trim_start_matches("not ok")),
+                        TestFailure::new("", true),
+                    );
                 }
                 // pytest, whose names become those of its JUnit file
                 [kind @ ("FAILED" | "ERROR"), id, ..] if id.contains(".py::") => {
@@ -96,7 +137,10 @@ impl TestReport {
                     let id = id.trim_start_matches(kind);
                     let (path, parameters) = id.split_at(id.find('[').unwrap_or(id.len()));
                     let name = path.replace(".py::", ".").replace("::", ".").replace('/', ".") + parameters;
-                    self.add_failure(&name, message, kind == "FAILED" && !is_other_exception(message));
+                    self.add_failure(
+                        &name,
+                        TestFailure::new(message, kind == "FAILED" && !is_other_exception(message)),
+                    );
                 }
                 _ => {}
             }
@@ -111,17 +155,24 @@ pub(super) fn is_abort_notice(line: &str) -> bool {
     line.contains("! stopping after ") || line.starts_with("panic: ")
 }
 
-/// unittest does not report that `failfast` has stopped it. Only a result after the failure shows that it went on.
-pub(super) fn ends_with_failed_unittest(output: &str) -> bool {
+/// For the default output of Cargo and unittest, and that of `go test -v`.
+pub(super) fn shows_pass_after_failure(output: &str) -> bool {
+    let is_failure = |line: &str| line.starts_with("--- FAIL: ") || line.ends_with(" ... FAILED");
+    let is_pass = |line: &str| line.starts_with("--- PASS: ") || line.ends_with(" ... ok");
+    output.lines().skip_while(|line| !is_failure(line)).any(is_pass) || unittest_has_continued(output)
+}
+
+/// unittest prints one result per test, and then the details of the failures. With `failfast`, the last result is a failure.
+fn unittest_has_continued(output: &str) -> bool {
     let rule = "=".repeat(UNITTEST_RULE_CHARS);
-    let split = ["FAIL", "ERROR"].iter().find_map(|kind| output.split_once(&format!("{rule}\n{kind}: ")));
-    let Some((progress, _)) = split else { return false };
-    let last_line = progress.trim_end().lines().next_back().unwrap_or_default();
+    let details = ["FAIL", "ERROR"].iter().filter_map(|kind| output.find(&format!("{rule}\n{kind}: ")));
+    let Some(start) = details.min() else { return false };
+    let last_line = output[..start].trim_end().lines().next_back().unwrap_or_default();
     let result = last_line.rsplit(" ... ").next().unwrap_or_default();
     // Without `-v`, each test prints one character.
     let has_short_result = result.ends_with(['.', 's', 'x']) && result.chars().all(|mark| ".sxFE".contains(mark));
     let has_verbose_result = ["ok", "expected failure"].contains(&result) || result.starts_with("skipped '");
-    !has_short_result && !has_verbose_result
+    has_short_result || has_verbose_result
 }
 
 /// The number of tests in a line such as `1..4`.
@@ -136,6 +187,12 @@ fn tap_result(line: &str) -> Option<(bool, &str)> {
     (rest.is_empty() || rest.starts_with(' ')).then_some((negated.is_none(), rest))
 }
 
+/// Removes the number, which changes when a test is added.
+fn tap_name(title: &str) -> &str {
+    let name = title.trim_start().trim_start_matches(char::is_numeric).trim_start_matches([' ', '-']);
+    if name.is_empty() { title } else { name }
+}
+
 /// The first line of a value in the diagnostics of a TAP test.
 fn yaml_value<'a>(lines: &[&'a str], key: &str) -> Option<&'a str> {
     let mut lines = lines.iter().copied();
@@ -147,6 +204,19 @@ fn unquoted(value: &str) -> &str {
     ['\'', '"'].into_iter().find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote)).unwrap_or(value)
 }
 
-fn last_go_message<'a>(log: impl Iterator<Item = &'a str>) -> &'a str {
-    log.filter(|line| line.contains(".go:")).last().unwrap_or_default().trim()
+/// A test continues after `t.Error`, so it can have several messages. They look like those of `t.Log`.
+fn go_failure<'a>(log: impl Iterator<Item = &'a str>) -> TestFailure {
+    let mut messages = Vec::from_iter(log.filter(|line| line.contains(".go:")).map(str::trim));
+    let last = messages.pop().unwrap_or_default();
+    let failure = TestFailure::new(last, true).with_location_in(last);
+    let earlier = BTreeSet::from_iter(messages.into_iter().map(normalize).filter(|it| *it != normalize(last)));
+    TestFailure { other_messages: earlier.len(), ..failure }
+}
+
+/// The message is in the line after `thread 'NAME' panicked at src/orders.rs:7:5:`.
+fn cargo_failure(name: &str, output: &str) -> TestFailure {
+    let thread = format!("thread '{name}' ");
+    let mut lines = output.lines().skip_while(|line| !line.contains(&thread));
+    let location = lines.next().unwrap_or_default();
+    TestFailure::new(lines.next().unwrap_or_default(), true).with_location_in(location)
 }
