@@ -34,13 +34,13 @@ pub struct RunVerdict {
     pub(crate) properties: Vec<PropertyResult>,
     /// See [`rashomon_verdict::VerdictFile::may_have_earlier_data`].
     pub(crate) may_have_earlier_data: bool,
-    /// For each fault kind, the start of the first fault that took effect.
+    /// For each fault kind, the start of the first fault that may cause failures.
     first_faults: BTreeMap<String, Time>,
 }
 
 fn first_faults(faults: &[FaultInterval]) -> BTreeMap<String, Time> {
     let mut starts = BTreeMap::new();
-    for fault in faults.iter().filter(|fault| fault.confirmed.is_some()) {
+    for fault in faults.iter().filter(|fault| Failure::may_follow_from(&fault.kind, fault.confirmed.is_some())) {
         let start = starts.entry(fault.kind.clone()).or_insert(fault.started_at);
         *start = fault.started_at.min(*start);
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use rashomon_core::Time;
+use rashomon_nemesis::FaultKind;
 use serde::{Deserialize, Serialize};
 
 use crate::statistics::FaultCounts;
@@ -40,8 +41,16 @@ impl Failure {
     /// The fault kinds that may have caused it. `faults` are those of its run.
     #[must_use]
     pub fn earlier_faults(&self, faults: &BTreeMap<String, FaultCounts>) -> BTreeSet<String> {
-        let effective = faults.iter().filter(|(_, counts)| counts.confirmed > 0).map(|(kind, _)| kind);
-        effective.filter(|kind| !self.later_faults.contains(*kind)).cloned().collect()
+        let injected = faults.iter().filter(|(_, counts)| counts.injected > 0);
+        let causes = injected.filter(|(kind, counts)| Self::may_follow_from(kind, counts.confirmed > 0));
+        causes.map(|(kind, _)| kind).filter(|kind| !self.later_faults.contains(*kind)).cloned().collect()
+    }
+
+    /// Whether an injected fault of this kind can cause failures. A failing disk ends with a restart or a power loss, even if
+    /// none of its errors has reached the server.
+    #[must_use]
+    pub fn may_follow_from(kind: &str, has_taken_effect: bool) -> bool {
+        has_taken_effect || matches!(kind.parse(), Ok(FaultKind::Disk))
     }
 
     /// Keeps the first failure with each signature, with the earliest time of that signature.
