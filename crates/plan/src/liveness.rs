@@ -50,6 +50,8 @@ pub enum StalledRequests {
     Writes,
     /// Both.
     All,
+    /// Only those on new connections. The open connections still worked.
+    OnNewConnections,
     /// Executions of a test command.
     Commands,
 }

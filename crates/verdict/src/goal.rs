@@ -73,8 +73,8 @@ pub enum GoalId {
     RecoveryFromDamage,
     /// Runs in which no request that kept timing out was left unresolved.
     ResolvedTimeouts,
-    /// Requests that got a response, of those that no fault can have delayed.
-    Responses,
+    /// Requests of this type that got a response, of those that no fault can have delayed.
+    Responses(String),
     /// Runs in which the check with this name covered the whole history.
     Check(String),
     /// Checks of the invariant with this name while the clients were running.
@@ -115,6 +115,7 @@ pub enum Gap {
     UnknownDequeues,
     UnrepeatedRequests,
     UnexplainedTimeouts,
+    UnexplainedErrors,
     IgnoredSocketOptions,
     UnreadableCode,
     FailedHelpers,
@@ -228,7 +229,7 @@ impl GoalId {
             // A cluster that is down most of the time shows nothing.
             Self::Successes => 5,
             Self::TimelyWrites | Self::ResolvedTimeouts => 50,
-            Self::Responses => 80,
+            Self::Responses(_) => 80,
             _ => 0,
         }
     }
@@ -252,7 +253,7 @@ impl fmt::Display for GoalId {
             Self::KeptCheck => f.write_str("runs with the check that found the kept failure"),
             Self::RecoveryFromDamage => f.write_str("runs in which the nodes with damaged files recovered"),
             Self::ResolvedTimeouts => f.write_str("runs without unresolved timeouts"),
-            Self::Responses => f.write_str("responses while no fault was active"),
+            Self::Responses(call) => write!(f, "responses to {call} while no fault was active"),
             Self::Check(name) => write!(f, "complete checks of {name}"),
             Self::PeriodicCheck(name) => write!(f, "checks of {name:?} during the workload"),
             Self::AnyCheck => f.write_str("checks"),

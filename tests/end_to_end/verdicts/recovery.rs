@@ -185,7 +185,7 @@ fn a_former_leader_must_not_hang_if_other_followers_serve() {
 fn more_time_does_not_help_a_cluster_without_data() {
     if has(&[PYTHON]) {
         let run = run("gone", HTTP, "--workload set");
-        expect_violation(&run, "no read succeeds", &["ready_s"]);
+        expect_violation(&run, "succeeds on no node", &["ready_s"]);
         assert!(run.verdict()["reason"].to_string().contains("it may be lost"), "{}", run.output);
     }
 }

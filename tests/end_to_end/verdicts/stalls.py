@@ -11,6 +11,8 @@ import time
 
 STALL = sys.argv[1]
 WRITES_BEFORE_STALL = 12
+# All clients have connected by then.
+WRITES_BEFORE_DEAD_LISTENER = 40
 is_first_start = not os.path.exists("log")
 log = os.open("log", os.O_RDWR | os.O_CREAT | os.O_APPEND)
 os.fsync(log)
@@ -71,7 +73,8 @@ listener.bind(("", 8000))
 listener.listen(128)
 buffers = {}
 while True:
-    for ready in select.select([listener, *buffers], [], [])[0]:
+    is_accepting = not (STALL == "accepts-nothing" and is_first_start and len(writes) >= WRITES_BEFORE_DEAD_LISTENER)
+    for ready in select.select([listener, *buffers] if is_accepting else [*buffers], [], [])[0]:
         try:
             if ready is listener:
                 buffers[_socket.socket(fileno=listener._accept()[0])] = ""

@@ -131,6 +131,15 @@ fn a_kill_does_not_hide_a_key_that_only_returns_errors() {
 }
 
 #[test]
+fn a_kill_does_not_hide_a_dead_accept_loop() {
+    if can_run() {
+        let project = tempfile::tempdir_in("/var/tmp").unwrap();
+        let run = run(&project, SET, "accepts-nothing", &[("kill", 10, 1)]);
+        assert_eq!(run.verdict()["failures"][0]["signature"], "liveness: stalled new connections", "{}", run.output);
+    }
+}
+
+#[test]
 fn a_backlog_is_no_stall() {
     // The slower server never responds in time.
     for delay in ["sleep=0.1", "sleep=0.3"].into_iter().filter(|_| can_run()) {

@@ -125,6 +125,10 @@ impl KeyProblems {
         self.failing.values().any(|failing| failing.is_isolated() && failing.duration() >= duration)
     }
 
+    pub(super) fn has_failing_read(&self) -> bool {
+        self.failing.values().any(|failing| failing.is_isolated() && failing.call.only_reads())
+    }
+
     /// The key that has failed for the longest time, with the node whose turn it is.
     pub(super) fn failing_request(&self, delay: Duration, now: Time) -> Option<(NodeId, Call)> {
         let due = self.failing.values().filter(|failing| failing.is_isolated() && elapsed(failing.from, now) >= delay);

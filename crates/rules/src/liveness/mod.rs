@@ -132,6 +132,7 @@ fn requests(stall: &Stall) -> &'static str {
         StalledRequests::Reads => "reads",
         StalledRequests::Writes => "writes",
         StalledRequests::All => "requests",
+        StalledRequests::OnNewConnections => "new connections",
         StalledRequests::Commands => "test commands",
     }
 }
@@ -141,7 +142,11 @@ fn headline(stall: &Stall) -> String {
     let symptom = if stall.symptom == Symptom::NoResponse { "got no response" } else { "kept failing" };
     let time = duration(stall.until.0.saturating_sub(stall.from.0));
     let state = if stall.follows_disk_error { "the disk worked again" } else { "no fault was active" };
-    format!("{} like `{example}` {symptom} on {node} for {time}, although {state}", requests(stall))
+    let subject = match stall.requests {
+        StalledRequests::OnNewConnections => "new connections for requests",
+        _ => requests(stall),
+    };
+    format!("{subject} like `{example}` {symptom} on {node} for {time}, although {state}")
 }
 
 fn advice(excuse: StallExcuse) -> &'static str {

@@ -152,9 +152,27 @@ impl Monitor {
 
     /// Records a request. Also returns the time that its client should add to its timeout.
     pub fn send(&mut self, node: NodeId, call: &Call, now: Time) -> (RequestId, Duration) {
+        self.add_request(self.request(node, call, now), now)
+    }
+
+    /// The same for a read on a new connection. The caller repeats it until it gets a response.
+    pub fn connect(&mut self, node: NodeId, read: &Call, now: Time) -> (RequestId, Duration) {
+        self.add_request(Request { tests_connecting: true, ..self.request(node, read, now) }, now)
+    }
+
+    /// Whether the last such read on this node got no response.
+    #[must_use]
+    pub fn has_failed_to_connect(&self, node: NodeId) -> bool {
+        self.silences.keys().any(|class| class.node == node && class.scope == Scope::NewConnections)
+    }
+
+    fn request(&self, node: NodeId, call: &Call, now: Time) -> Request {
         let met_disk_errors = self.disturbance.has_disk_errors_for(node);
         let may_block = may_block(call) && !self.has_nonblocking_queues;
-        let request = Request { node, call: call.clone(), sent_at: now, met_disk_errors, may_block };
+        Request { node, call: call.clone(), sent_at: now, met_disk_errors, may_block, tests_connecting: false }
+    }
+
+    fn add_request(&mut self, request: Request, now: Time) -> (RequestId, Duration) {
         let mut extra_time = Duration::ZERO;
         if !self.silences.is_empty() && !self.has_ongoing_hang() {
             for silence in RequestClass::all_of(&request).iter().filter_map(|class| self.silences.get(class)) {
@@ -170,6 +188,9 @@ impl Monitor {
     /// Records the end of a request. `error` is only quoted.
     pub fn complete(&mut self, id: RequestId, reply: Reply, error: &str, now: Time) {
         let Some(request) = self.pending.remove(&id) else { return };
+        if request.tests_connecting && matches!(reply, Reply::Timeout | Reply::NotSent) {
+            return self.time_out(&request, error, now);
+        }
         self.note_speed(&request, reply, now);
         self.follow_key(&request, reply, error, now);
         // A refused connection is no response either, so a silence goes on.
@@ -211,7 +232,8 @@ impl Monitor {
         };
         self.silences.values().any(|silence| silence.is_suspicious() && is_old(&silence.first))
             || self.pending.values().any(|request| is_old(request) && is_awaited(request))
-            // At the end, the check of the recovery deals with errors.
+            || (is_last && self.keys.has_failing_read())
+            // At the end, the check of the recovery deals with the other errors.
             || (!is_last && (self.suspects_outage(now) || self.keys.has_failed_for(TOLERATED_DELAY)))
     }
 
@@ -222,7 +244,8 @@ impl Monitor {
             return Vec::new();
         }
         let mut due = Vec::from_iter(self.silences.iter());
-        due.retain(|(class, silence)| class.scope != Scope::SomeRequests && elapsed(silence.noticed_at, now) >= delay);
+        due.retain(|(class, _)| !matches!(class.scope, Scope::SomeRequests | Scope::NewConnections));
+        due.retain(|(_, silence)| elapsed(silence.noticed_at, now) >= delay);
         due.sort_by_key(|(_, silence)| silence.first.sent_at);
         let mut requests = Vec::from_iter(due.iter().map(|(class, silence)| (class.node, silence.first.call.clone())));
         requests.extend(self.keys.failing_request(delay, now));
@@ -391,6 +414,10 @@ impl Monitor {
         let mut of_node = self.silences.values().map(|silence| &silence.first).filter(|it| it.node == request.node);
         if of_node.any(|other| other.call.only_reads() != request.call.only_reads()) {
             stall.requests = StalledRequests::All;
+        }
+        if self.silences.values().all(|silence| silence.first.tests_connecting || silence.first.node != request.node) {
+            // The open connections show that the node is not merely slow.
+            return Stall { requests: StalledRequests::OnNewConnections, ..stall };
         }
         let slowest = self.working.get(&Service::of_node(request));
         // The clients have gone on sending during the proof, so even a longer one may not outlast the backlog.

@@ -40,6 +40,8 @@ pub(super) struct Request {
     pub(super) met_disk_errors: bool,
     /// Whether this server may keep it waiting until another client acts.
     pub(super) may_block: bool,
+    /// Whether it only tests that the node still accepts connections.
+    pub(super) tests_connecting: bool,
 }
 
 impl Request {

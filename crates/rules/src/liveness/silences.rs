@@ -30,12 +30,17 @@ pub(super) enum Scope {
     Key(Key),
     /// If one of several workers hangs, other requests still get responses. So only the end of the timeouts ends this silence.
     SomeRequests,
+    /// A server may stop accepting connections, and still serve the open ones.
+    NewConnections,
 }
 
 impl RequestClass {
     pub(super) fn all_of(request: &Request) -> BTreeSet<Self> {
-        let keys = request.keys().into_iter().cloned().map(Scope::Key);
         let class = |scope| Self { node: request.node, type_name: request.call.type_name().into(), scope };
+        if request.tests_connecting {
+            return [class(Scope::NewConnections)].into();
+        }
+        let keys = request.keys().into_iter().cloned().map(Scope::Key);
         keys.chain([Scope::AllKeys, Scope::SomeRequests]).map(class).collect()
     }
 }

@@ -61,6 +61,18 @@ fn a_slow_server_gets_time_for_its_backlog() {
 }
 
 #[test]
+fn the_end_of_the_workload_waits_for_a_key_whose_reads_fail() {
+    let read = |key: &str| Call::Read { key: key.into() };
+    let mut clients = Clients::new();
+    clients.send(1, &read("a"), Reply::Success, 1);
+    for _ in 0..5 {
+        clients.send(1, &read("b"), Reply::Success, 1);
+        clients.send(1, &read("a"), Reply::Error, 1);
+    }
+    assert!(clients.monitor.suspects_stall(Checkpoint::EndOfWorkload, clients.now, clients.now));
+}
+
+#[test]
 fn other_keys_do_not_hide_one_that_fails() {
     let mut clients = Clients::new();
     clients.send(1, &add("a"), Reply::Success, 1);

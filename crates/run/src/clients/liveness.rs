@@ -33,6 +33,14 @@ pub(crate) struct SentRequest {
     pub(crate) timeout: Duration,
 }
 
+impl SentRequest {
+    /// `sent` is the result of the monitor.
+    fn new(sent: Option<(RequestId, Duration)>, timeout: Duration, now: Time) -> Self {
+        let (id, extra_time) = sent.unzip();
+        Self { id, sent_at: now, timeout: timeout + extra_time.unwrap_or_default() }
+    }
+}
+
 impl Liveness {
     pub(super) fn new(plan: &Plan) -> Self {
         let short_timeout = plan.read_timeout_ms.map(Duration::from_millis);
@@ -52,8 +60,12 @@ impl Liveness {
     pub(crate) fn send(&self, node: NodeId, call: &Call, timeout: Duration, now: Time) -> SentRequest {
         let is_ignored = may_be_local(call) || (call.only_reads() && Some(timeout) == self.short_timeout);
         let sent = if is_ignored { None } else { self.with(|monitor| monitor.send(node, call, now)) };
-        let (id, extra_time) = sent.unzip();
-        SentRequest { id, sent_at: now, timeout: timeout + extra_time.unwrap_or_default() }
+        SentRequest::new(sent, timeout, now)
+    }
+
+    /// See [`Monitor::connect`].
+    pub(crate) fn connect(&self, node: NodeId, read: &Call, timeout: Duration, now: Time) -> SentRequest {
+        SentRequest::new(self.with(|monitor| monitor.connect(node, read, now)), timeout, now)
     }
 
     pub(crate) fn complete(&self, request: &SentRequest, outcome: &Outcome, now: Time) {

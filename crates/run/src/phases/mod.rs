@@ -15,6 +15,7 @@ mod followers;
 mod invariants;
 mod log_times;
 mod long;
+mod new_connections;
 mod observations;
 mod old_keys;
 mod overload;

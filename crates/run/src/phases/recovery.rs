@@ -350,10 +350,10 @@ impl<'a> Recovery<'a> {
             });
         }
         if !self.probes.iter().any(|probe| probe.read == Response::Success) {
-            let mut problem = failing("no read succeeds", |probe| &probe.read);
+            let mut problem = failing(&format!("`{}` succeeds on no node", plan.probe()), |probe| &probe.read);
             let has_timeout = self.probes.iter().any(|probe| matches!(probe.read, Response::Timeout(_)));
             if self.needs_write && !has_timeout {
-                problem.details += " The nodes are running, but return none of the acknowledged data: it may be lost.";
+                problem.details += " The nodes are running, but don't return this data: it may be lost.";
             }
             return Some(problem);
         }

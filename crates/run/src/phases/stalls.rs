@@ -14,6 +14,7 @@ use rashomon_sandbox::Node;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::new_connections::ConnectionTests;
 use super::overload::Overload;
 use super::repeated_requests::{Repeater, can_repeat};
 use super::{POLL_INTERVAL, Run};
@@ -86,7 +87,15 @@ impl<'a> StallWatch<'a> {
             }
             anyhow::Ok(())
         };
-        tokio::try_join!(follow, repeat).map(drop)
+        let connect = async {
+            let mut tests = ConnectionTests::new(self.run);
+            while !*ended.borrow() {
+                tests.send_due().await?;
+                pause().await;
+            }
+            anyhow::Ok(())
+        };
+        tokio::try_join!(follow, repeat, connect).map(drop)
     }
 
     /// The recovery only sends some types of requests, so the clients go on until all have a response.
