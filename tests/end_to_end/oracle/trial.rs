@@ -11,6 +11,8 @@ use super::truth::{Truth, truth};
 use crate::rashomon::{CommandOutput, Finish, rashomon, read_json, split};
 
 const EVENTS: &str = "oracle/events";
+/// Enough for each kind of variation.
+const KEPT_TEST_RUNS: u32 = 21;
 
 /// The folder of one combination.
 pub(super) struct Trial {
@@ -73,9 +75,9 @@ impl Trial {
         let known = self.known_option();
         let (kept, _) =
             self.execute(&earlier, "keep results/latest kept.toml --allow-commands --threads 1 --time-budget 10s");
-        // On a busy machine, the budget may end before the test is measured. It is still saved.
+        // On a busy machine, the budget may end before the test is measured. It is still saved, but has over 100 runs.
         assert!(self.folder.join("kept.toml").exists(), "{kept}");
-        self.observe(combination, format!("test kept.toml --threads 1 {known}"))
+        self.observe(combination, format!("test kept.toml --count {KEPT_TEST_RUNS} --threads 1 {known}"))
     }
 
     /// Lists the failures of the last run as known findings.
