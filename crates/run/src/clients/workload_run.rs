@@ -189,10 +189,13 @@ impl WorkloadRun {
 
     /// Sends the final reads to each node. Each read is repeated until it succeeds or `deadline` has passed. Returns
     /// how many reads succeeded, and how many there were.
+    ///
+    /// A drain may take `drain_timeout`. If it timed out, its values would be gone, and no repetition could show them.
     pub(crate) async fn final_reads(
         self: &Arc<Self>,
         clients: Vec<RunClient>,
         deadline: Instant,
+        drain_timeout: Duration,
         is_wanted: impl Fn(&Call) -> bool,
     ) -> Result<(u64, u64)> {
         let mut wanted = 0;
@@ -217,7 +220,9 @@ impl WorkloadRun {
                 let mut deadline = deadline;
                 // Calls with an effect, such as a drain or a poll, keep their position.
                 for calls in reads.chunk_by(|one, next| one.only_reads() && next.only_reads()) {
-                    let count = workload.read_in_any_order(&mut process, &mut client, calls, &mut deadline).await?;
+                    let count = workload
+                        .read_in_any_order(&mut process, &mut client, calls, &mut deadline, drain_timeout)
+                        .await?;
                     completed.fetch_add(count, Ordering::Relaxed);
                 }
                 Ok(())
@@ -235,6 +240,7 @@ impl WorkloadRun {
         client: &mut RunClient,
         calls: &[Call],
         deadline: &mut Instant,
+        drain_timeout: Duration,
     ) -> Result<u64> {
         let timeout = self.operation_deadline;
         let due = Instant::now();
@@ -246,6 +252,9 @@ impl WorkloadRun {
                 sleep_until(read.due).await;
             }
             let start = Instant::now();
+            if matches!(read.call, Call::Drain { .. }) {
+                read.timeout = read.timeout.max(drain_timeout);
+            }
             let outcome = self.operation(process, client, read.call, read.timeout, true).await?;
             if matches!(outcome, Outcome::Ok(_)) {
                 completed += 1;

@@ -35,8 +35,9 @@ impl Run<'_> {
             limit
         };
         let deadline = Instant::now() + if is_settled { limit } else { BROKEN_READS_DEADLINE };
+        let drain_timeout = if is_settled { plan.system.info().ready_deadline } else { Duration::ZERO };
         let (completed, wanted) = workload
-            .final_reads(readers, deadline, |read| {
+            .final_reads(readers, deadline, drain_timeout, |read| {
                 plan.system.abilities().final_reads.supports(read) && !plan.is_read_last(read)
             })
             .await?;
@@ -45,7 +46,7 @@ impl Run<'_> {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
         let (last_completed, last_wanted) =
-            workload.final_reads(self.readers()?, deadline, |read| plan.is_read_last(read)).await?;
+            workload.final_reads(self.readers()?, deadline, drain_timeout, |read| plan.is_read_last(read)).await?;
         Ok((completed + last_completed, wanted + last_wanted))
     }
 
