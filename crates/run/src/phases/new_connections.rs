@@ -8,7 +8,6 @@ use rashomon_core::{NodeId, Time};
 use rashomon_plan::Plan;
 
 use super::Run;
-use super::repeated_requests::can_repeat;
 use crate::clients::RunClient;
 
 /// By then, the clients of the workload have connected.
@@ -80,5 +79,5 @@ impl<'a> ConnectionTests<'a> {
 fn may_hide_stall(plan: &Plan) -> bool {
     let has_time = Duration::from_millis(plan.time_limit_ms) > plan.system.info().ready_deadline;
     let has_faults = !plan.schedule.entries.is_empty();
-    has_time && has_faults && !plan.runs_test_commands() && can_repeat(plan, &plan.probe())
+    has_time && has_faults && !plan.runs_test_commands()
 }
