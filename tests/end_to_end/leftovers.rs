@@ -39,10 +39,10 @@ impl Host {
     }
 }
 
-/// Small disks of tests that run at the same time.
+/// Small disks of tests that run at the same time, and the storage that Podman mounts while it runs.
 fn belongs_to_another_test(mount: &str) -> bool {
     let target = mount.split(' ').nth(1).unwrap_or_default();
-    Path::new(target).starts_with(std::env::temp_dir())
+    Path::new(target).starts_with(std::env::temp_dir()) || target.starts_with("/var/lib/containers/")
 }
 
 /// The processes of this test: the results folder is in their command line, or contains their working directory.

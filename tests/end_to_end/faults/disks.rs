@@ -2,6 +2,8 @@
 
 use std::process::Command;
 
+use regex_lite::Regex;
+
 use super::{SERVER, expect_all_confirmed, expect_valid, scheduled};
 use crate::rashomon::{BINARY, Run, can_install, has, has_fuse};
 
@@ -22,13 +24,13 @@ fn every_way_to_sync_survives_a_power_loss() {
 
 #[test]
 fn a_server_that_never_syncs_or_forgets_the_directory_loses_writes() {
-    for (mode, loss) in
-        [("never", "bytes in 1 file"), ("rename", "and 1 directory change")].into_iter().filter(|_| has_fuse())
-    {
+    // The power loss may also find a new file that was not renamed yet.
+    let losses = [("never", "bytes in 1 file"), ("rename", "and [12] directory change")];
+    for (mode, loss) in losses.into_iter().filter(|_| has_fuse()) {
         let run = power_losses(mode, "power:unsynced");
         run.expect_verdict("invalid", 1);
         run.output.expect_printed(1, &["lost", "n1 lost power"]);
-        assert!(run.history().contains(loss), "{mode}");
+        assert!(Regex::new(loss).unwrap().is_match(&run.history()), "{mode}: {}", run.output);
         assert!(run.folder().join("nodes/n1/data").join(mode).is_file(), "the data is kept as ordinary files");
     }
 }
