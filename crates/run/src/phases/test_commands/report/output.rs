@@ -39,9 +39,9 @@ impl TestReport {
             let Some((has_passed, rest)) = tap_result(line) else { continue };
             let (title, directive) = rest.split_once(" # ").unwrap_or((rest, ""));
             let name = &names.next(tap_name(title));
-            if ["SKIP", "TODO"].iter().any(|word| directive.to_uppercase().starts_with(word)) {
-                self.add_skip(name);
-            } else if has_passed && NODE_EXTENSIONS.iter().any(|extension| name.ends_with(extension)) {
+            let is_skipped = ["SKIP", "TODO"].iter().any(|word| directive.to_uppercase().starts_with(word));
+            let is_empty_file = has_passed && NODE_EXTENSIONS.iter().any(|extension| name.ends_with(extension));
+            if is_skipped || is_empty_file {
                 self.add_skip(name);
             } else if has_passed {
                 self.add_pass(name);
