@@ -1,16 +1,10 @@
-"""A server for queues, and its client. Every second dequeue gets an error. With `serve lossy`, it also loses a value.
-
-With `serve slow`, a drain is slow if there is a backlog.
-"""
+"""A server for queues, and its client. Every second dequeue gets an error. With `serve yes`, it also loses a value."""
 
 import collections
 import itertools
 import json
 import socket
 import sys
-import time
-
-SLOW_DRAIN_S = 3
 
 
 def serve(loses):
@@ -28,7 +22,6 @@ def serve(loses):
                 queues[key].append(value)
             elif name == "drain":
                 result = queues.pop(key, [])
-                time.sleep(SLOW_DRAIN_S if result and "slow" in sys.argv else 0)
             elif next(errors):
                 result = "error"
                 if loses:
@@ -48,7 +41,7 @@ def send(name, call):
 
 
 if "serve" in sys.argv:
-    serve(loses="lossy" in sys.argv)
+    serve(loses="yes" in sys.argv)
 else:
     import rashomon
 
