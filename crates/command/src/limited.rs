@@ -76,9 +76,15 @@ fn compute_in_child<T: Serialize>(compute: impl FnOnce() -> T, mut writer: PipeW
     writer.write_all(&serde_json::to_vec(&compute())?)
 }
 
+/// Adds up the mappings, because in virtual time `/proc/self/status` shows the same size for all processes.
 fn address_space_bytes() -> io::Result<u64> {
-    let status = fs::read_to_string("/proc/self/status")?;
-    let size = status.lines().find_map(|line| line.strip_prefix("VmSize:")?.strip_suffix("kB"));
-    let kib: u64 = size.and_then(|size| size.trim().parse().ok()).ok_or(io::ErrorKind::InvalidData)?;
-    Ok(kib << 10)
+    let maps = fs::read("/proc/self/maps")?;
+    let total: Option<u64> = String::from_utf8_lossy(&maps).lines().map(mapping_bytes).sum();
+    total.ok_or(io::ErrorKind::InvalidData.into())
+}
+
+/// A line begins with `START-END`, in hexadecimal.
+fn mapping_bytes(line: &str) -> Option<u64> {
+    let (start, end) = line.split(' ').next()?.split_once('-')?;
+    u64::from_str_radix(end, 16).ok()?.checked_sub(u64::from_str_radix(start, 16).ok()?)
 }

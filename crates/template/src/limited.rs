@@ -4,6 +4,7 @@
 //! child process with limits. Only those that can't grow run in this process, which keeps requests fast.
 
 use std::io::{self, Write};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::LazyLock;
 
 use minijinja::value::ValueKind;
@@ -39,7 +40,9 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
 /// Fills in a template. The error explains what is wrong with the template.
 pub fn fill(template: &str, values: &Value) -> Result<String, String> {
     if is_simple(template) {
-        return render(template, values);
+        // The library panics at some mistakes, such as `1 is divisibleby 0`.
+        let rendered = catch_unwind(AssertUnwindSafe(|| render(template, values)));
+        return rendered.unwrap_or_else(|_| Err("it can't be evaluated with these values".into()));
     }
     within_limits(|| render(template, values)).map_err(|error| error.to_string())?
 }
@@ -108,6 +111,11 @@ mod tests {
 
     fn filled(template: &str) -> Result<String, String> {
         fill(template, &context! { name => "n1", port => 80, nothing => (), list => ["a", "b"], text => "it's $x" })
+    }
+
+    #[test]
+    fn a_panic_of_the_library_is_an_error() {
+        assert!(filled("{{ 1 is divisibleby 0 }}").is_err());
     }
 
     #[test]

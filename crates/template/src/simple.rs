@@ -4,6 +4,7 @@
 
 const MAX_TAGS: usize = 32;
 const MAX_TAG_BYTES: usize = 80;
+const OPERATORS: &str = " _.,:=!<>+-|";
 const STATEMENTS: [&str; 4] = ["if", "elif", "else", "endif"];
 /// A tag may end with one of these filters. A chain of filters could grow exponentially.
 const FILTERS: [&str; 6] = ["int", "length", "lower", "string", "trim", "upper"];
@@ -18,27 +19,38 @@ pub(super) fn is_simple(template: &str) -> bool {
 
 fn starts_with_simple_tag(text: &str) -> bool {
     match text.split_at(2) {
-        ("{{", rest) => rest.split_once("}}").is_some_and(|(code, _)| is_simple_code(code)),
-        ("{%", rest) => rest.split_once("%}").is_some_and(|(code, _)| {
+        ("{{", rest) => code_until(rest, "}}").is_some_and(has_simple_filter),
+        ("{%", rest) => code_until(rest, "%}").is_some_and(|code| {
             let statement = code.trim_matches('-').split_whitespace().next();
-            statement.is_some_and(|statement| STATEMENTS.contains(&statement)) && is_simple_code(code)
+            statement.is_some_and(|statement| STATEMENTS.contains(&statement)) && has_simple_filter(code)
         }),
         _ => false,
     }
 }
 
-fn is_simple_code(code: &str) -> bool {
-    let (expression, filter) = code.split_once('|').map_or((code, None), |(left, right)| (left, Some(right.trim())));
-    code.len() <= MAX_TAG_BYTES
-        && filter.is_none_or(|filter| FILTERS.contains(&filter))
-        && expression.chars().all(|c| c.is_ascii_alphanumeric() || " _.[]=!<>+-'".contains(c))
-        // An open quote or bracket would hide the end of the tag from the parser.
-        && expression.matches('\'').count().is_multiple_of(2)
-        && expression.split('\'').step_by(2).map(bracket_balance).sum::<isize>() == 0
+/// The code up to the end of its tag; `None` if it is long, or has an operator that may be expensive. As in the parser, a tag does
+/// not end inside a string or a bracket.
+fn code_until<'a>(text: &'a str, end: &str) -> Option<&'a str> {
+    let mut quote = None;
+    let mut depth: usize = 0;
+    for (position, c) in text.char_indices().take_while(|(position, _)| *position <= MAX_TAG_BYTES) {
+        match (quote, c) {
+            (_, '\\') => return None,
+            (Some(open), _) if c == open => quote = None,
+            (Some(_), _) => {}
+            _ if depth == 0 && text[position..].starts_with(end) => return Some(&text[..position]),
+            (None, '\'' | '"') => quote = Some(c),
+            (None, '[' | '{') => depth += 1,
+            (None, ']' | '}') => depth = depth.checked_sub(1)?,
+            _ if c.is_ascii_alphanumeric() || OPERATORS.contains(c) => {}
+            _ => return None,
+        }
+    }
+    None
 }
 
-fn bracket_balance(code: &str) -> isize {
-    code.matches('[').count().cast_signed() - code.matches(']').count().cast_signed()
+fn has_simple_filter(code: &str) -> bool {
+    code.split_once('|').is_none_or(|(_, filter)| FILTERS.contains(&filter.trim()))
 }
 
 #[cfg(test)]
@@ -50,6 +62,7 @@ mod tests {
         let requests = [
             "GET /kv/{{ key | upper }}?primary={{ nodes[0].ip }}:{{ port + 1 }}",
             r#"{"old": {{ from }}, "new": {"value": {{ to }}}}"#,
+            r#"{{ {"value": value, "options": {"ids": [from, to]}} }}"#,
             "{% if from is none %}create{% elif settings.mode == 'a' %}a{% else %}b{%- endif %}",
         ];
         for request in requests {
@@ -65,6 +78,8 @@ mod tests {
             "{{ range(9) }}",
             "{{ '}}' * 99 }}",
             "{{ [ ']' }} * 99 ] }}",
+            r#"{{ "'}}" * 99 }}"#,
+            r"{{ '\'}}' * 99 }}",
             "{{ {'a': {'b': 1}} ~ 'x' * 99 }}",
             "{% for a in nodes %}{% endfor %}",
             "{% set a = name + name %}",
