@@ -24,6 +24,31 @@ pub struct Trigger {
     /// After waiting this long, the fault begins without the event. `None`: it waits until the end of the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout_ms: Option<u64>,
+    /// If set, the fault is *paced*: it first waits up to this long until its targets [serve](Event::Serving), and only then for
+    /// its event.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pacing_ms: Option<u64>,
+}
+
+impl Trigger {
+    /// Waits for the event at the targets of the fault, without a timeout.
+    #[must_use]
+    pub fn new(event: Event) -> Self {
+        Self { event, hits_source: false, is_cancelled: false, timeout_ms: None, pacing_ms: None }
+    }
+
+    /// Only waits until the targets serve.
+    #[must_use]
+    pub fn paced(pacing_ms: u64) -> Self {
+        Self { timeout_ms: Some(0), pacing_ms: Some(pacing_ms), ..Self::new(Event::Serving) }
+    }
+
+    /// `None` if pacing was all that it did.
+    #[must_use]
+    pub fn without_pacing(self) -> Option<Self> {
+        let only_paces = self.pacing_ms.is_some() && self.event == Event::Serving;
+        (!only_paces).then_some(Self { pacing_ms: None, ..self })
+    }
 }
 
 /// Something that happens at one node.
@@ -34,6 +59,8 @@ pub enum Event {
     Log(String),
     /// The node becomes the leader after another one.
     LeaderChange,
+    /// The node has finished its last start, and a request has succeeded since then. That may already be true when the wait begins.
+    Serving,
     /// The node has begun a sync, and waits for it.
     Sync,
     /// The same, and a file has unsynced writes in several pages. A power loss only tears an append at the end of a page.
@@ -61,7 +88,7 @@ pub enum Event {
 /// The text is not an [`Event`].
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
-    "{0:?} is not an event: use log:TEXT, leader-change, sync, large-sync, after-sync, after-burst, after-response, or a variant of the fault hold, such as hold:file"
+    "{0:?} is not an event: use log:TEXT, leader-change, serving, sync, large-sync, after-sync, after-burst, after-response, or a variant of the fault hold, such as hold:file"
 )]
 pub struct UnknownEvent(String);
 
@@ -117,6 +144,7 @@ impl Event {
         match self {
             Self::Log(text) => format!("logged {text:?}"),
             Self::LeaderChange => "became the leader".into(),
+            Self::Serving => "was serving".into(),
             Self::Sync => "waited for a sync".into(),
             Self::LargeSync => "waited for a sync, with several unsynced pages".into(),
             Self::AfterSync => "had just finished a sync".into(),
@@ -141,6 +169,7 @@ impl FromStr for Event {
     fn from_str(text: &str) -> Result<Self, UnknownEvent> {
         match (text, text.strip_prefix("log:")) {
             ("leader-change", _) => Ok(Self::LeaderChange),
+            ("serving", _) => Ok(Self::Serving),
             ("sync", _) => Ok(Self::Sync),
             ("large-sync", _) => Ok(Self::LargeSync),
             ("after-sync", _) => Ok(Self::AfterSync),
@@ -157,6 +186,7 @@ impl fmt::Display for Event {
         match self {
             Self::Log(text) => write!(f, "log:{text}"),
             Self::LeaderChange => f.write_str("leader-change"),
+            Self::Serving => f.write_str("serving"),
             Self::Sync => f.write_str("sync"),
             Self::LargeSync => f.write_str("large-sync"),
             Self::AfterSync => f.write_str("after-sync"),

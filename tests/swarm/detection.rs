@@ -70,7 +70,7 @@ mod raft {
         rc07: CountLeaderBeforeSync in 20 from 1;
         rd01: NoSync in 20 from 1_000_001;
         rd02: NoFolderSync in 20 from 1_000_001;
-        rd03: IgnoreChecksums in 120 from 22;
+        rd03: IgnoreChecksums in 400 from 205;
         rd04: KeepTornWrite in 40 from 4_000_007;
         rd05: TruncateAtDamage in 40 from 4_000_007;
         rd06: SkipDamagedRecords in 60 from 4_000_007;

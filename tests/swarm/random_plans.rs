@@ -78,6 +78,27 @@ fn every_feature_is_on_in_some_runs_and_off_in_others() {
 }
 
 #[test]
+fn the_simulation_has_the_scenarios_without_rounds() {
+    let scenarios = |nodes| {
+        let plans = plans(&TestOptions { nodes: Some(nodes), ..any_raft() });
+        assert!(plans.iter().flat_map(|plan| &plan.schedule.entries).all(|entry| entry.when.is_none()));
+        Vec::from_iter(BTreeSet::from_iter(plans.into_iter().filter_map(|plan| plan.scenario)))
+    };
+    assert_eq!(scenarios(1), ["crash-in-recovery", "quick-crashes", "timed"]);
+    assert_eq!(scenarios(3), ["long-outage", "quick-crashes", "timed"]);
+    let error = random_plan(&TestOptions { scenario: Some("relay".into()), ..any_raft() }, 1).unwrap_err();
+    assert!(error.to_string().contains("leave out --simulate"), "{error}");
+}
+
+#[test]
+fn a_named_scenario_gets_nodes_that_fit() {
+    for (name, is_single) in [("crash-in-recovery", true), ("long-outage", false)] {
+        let plans = plans(&TestOptions { scenario: Some(name.into()), ..any_raft() });
+        assert!(plans.iter().all(|plan| (plan.nodes == 1) == is_single), "{name}");
+    }
+}
+
+#[test]
 fn runs_stay_small() {
     for plan in plans(&any_raft()) {
         assert!((2_000..=12_000).contains(&plan.time_limit_ms));

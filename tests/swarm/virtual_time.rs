@@ -45,6 +45,7 @@ fn every_kind_and_event_is_in_some_runs_but_no_file_is_damaged() {
             "hold:lock",
             "large-sync",
             "leader-change",
+            "serving",
             "sync"
         ]
     );
@@ -122,16 +123,13 @@ fn faults_are_aimed_at_maintenance_and_recoveries() {
 }
 
 #[test]
-fn failovers_have_lagging_nodes_and_links_that_heal_one_by_one() {
-    let plans = plans(&TestOptions { nodes: Some(3), scenario: Some("failovers".into()), ..options("etcd") });
-    expect_pattern(&plans, |outage, failover| {
-        let is_before_return = (failover.at_ms..failover.at_ms + 20).contains(&outage.end_ms());
-        outage.fault.kind() == FaultKind::Pause && failover.fault.wants_leader() && is_before_return
-    });
-    expect_pattern(&plans, |first, second| {
-        let are_cuts = [first, second].iter().all(|entry| entry.fault.kind() == FaultKind::Partition);
-        are_cuts && first.at_ms == second.at_ms && first.end_ms() < second.end_ms()
-    });
+fn a_relay_run_has_only_some_features() {
+    let options = TestOptions { nodes: Some(3), scenario: Some("relay".into()), ..options("etcd") };
+    let plans = Vec::from_iter((0..60).map(|seed| random_plan(&options, seed).unwrap()));
+    for kind in [FaultKind::Kill, FaultKind::Power, FaultKind::Disk, FaultKind::Custom, FaultKind::Membership] {
+        let runs = plans.iter().filter(|plan| plan.nemesis.contains(&kind)).count();
+        assert!((5..45).contains(&runs), "{kind} is in {runs} of 60 runs");
+    }
 }
 
 /// A system need not have the event, and the run must still have its faults.

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 
-use rashomon_plan::{Environment, Plan, PlanError, TestOptions};
+use rashomon_plan::{Plan, PlanError, TestOptions};
 use rashomon_report::Verdict;
 use rashomon_run::{Capabilities, Location, RunRequest};
 
@@ -67,7 +67,7 @@ pub fn compared_plan(mut options: TestOptions, seed: u64) -> Result<Plan, PlanEr
         options.nemesis = Some(defaults.nemesis);
         options.has_all_faults = false;
     }
-    if options.environment == Environment::VirtualTime && options.faults.schedule_file.is_none() {
+    if Capabilities::of(options.environment).repeats_exactly && options.faults.schedule_file.is_none() {
         options.scenario.get_or_insert_with(|| TIMED.name.into());
     }
     random_plan(&options, seed)

@@ -89,6 +89,7 @@ pub struct Nemesis<'c> {
     recorder: Arc<Recorder>,
     current: watch::Sender<String>,
     delay: watch::Sender<Duration>,
+    pending: watch::Sender<usize>,
     /// For each active fault whose commands have succeeded.
     baselines: BTreeMap<u64, Baseline>,
     observer: EffectObserver,
@@ -119,6 +120,7 @@ impl<'c> Nemesis<'c> {
             recorder,
             current: watch::channel(String::new()).0,
             delay: watch::channel(Duration::ZERO).0,
+            pending: watch::channel(0).0,
             baselines: BTreeMap::new(),
             observer: Box::new(|_, _| Effect::Observed(String::new())),
             target_check: Box::new(|_| None),
@@ -157,6 +159,12 @@ impl<'c> Nemesis<'c> {
         self.delay.subscribe()
     }
 
+    /// The number of faults that wait for their event, or have waited for it and are still active.
+    #[must_use]
+    pub fn pending(&self) -> watch::Receiver<usize> {
+        self.pending.subscribe()
+    }
+
     /// Runs the schedule until its end, or until `stop` is ready. Afterwards no fault is active, unless an error is returned.
     ///
     /// `leader` returns the current leader. It is called when a fault that targets the leader begins. If it takes longer than half a
@@ -184,23 +192,25 @@ impl<'c> Nemesis<'c> {
         let mut waiting = VecDeque::new();
         let mut poll = None;
         let mut triggered = None;
+        // The last fault whose pacing is over.
+        let mut paced = None;
         let mut first_error = Ok(());
         while first_error.is_ok() && (self.executor.next_step_ms().is_some() || !waiting.is_empty()) {
-            let is_turn = poll.is_none() && triggered.is_none_or(|number| self.executor.active(number).is_none());
+            let is_triggered_active = triggered.is_some_and(|number| self.executor.active(number).is_some());
+            self.pending.send_replace(waiting.len() + usize::from(is_triggered_active));
+            let is_turn = poll.is_none() && !is_triggered_active;
             if let Some(entry) = waiting.front().filter(|_| is_turn).and_then(|number| self.schedule.entry(*number))
                 && let Some(trigger) = &entry.when
             {
                 let targets = entry.fault.targets(leader_for(&entry.fault, &leader).await, self.nodes);
-                let fast_polls_for = match trigger.event {
-                    Event::LeaderChange | Event::LargeSync | Event::Hold { .. } => Duration::ZERO,
-                    Event::Sync | Event::AfterSync | Event::AfterBurst | Event::AfterResponse => FAST_POLLS_FOR,
-                    Event::Log(_) => Duration::MAX,
-                };
+                let pacing_ms = trigger.pacing_ms.filter(|_| paced != waiting.front().copied());
+                let event = if pacing_ms.is_some() { &Event::Serving } else { &trigger.event };
                 poll = Some(EventWait {
-                    poll: watch(&trigger.event, (!trigger.hits_source).then_some(targets)),
-                    fast_polls_for,
+                    poll: watch(event, (!trigger.hits_source).then_some(targets)),
+                    fast_polls_for: fast_polls_for(event),
                     since: tokio::time::Instant::now(),
-                    timeout: trigger.timeout_ms.map_or(Duration::MAX, Duration::from_millis),
+                    timeout: pacing_ms.or(trigger.timeout_ms).map_or(Duration::MAX, Duration::from_millis),
+                    is_pacing: pacing_ms.is_some(),
                 });
             }
             let next_check = self.next_check();
@@ -226,6 +236,10 @@ impl<'c> Nemesis<'c> {
                     poll = poll.filter(|_| lateness.is_none());
                 }
                 source = next_event(&mut poll) => {
+                    if poll.take_if(|wait| wait.is_pacing).is_some() {
+                        paced = waiting.front().copied();
+                        continue;
+                    }
                     let Some(number) = waiting.pop_front() else { continue };
                     if self.schedule.entry(number).and_then(|entry| entry.when.as_ref()).is_some_and(|when| when.is_cancelled) {
                         poll = None;
@@ -261,7 +275,9 @@ impl<'c> Nemesis<'c> {
             .filter(|(trigger, _)| trigger.hits_source)
             .and_then(|(_, source)| entry.fault.for_nodes(source.node.into(), self.nodes));
         let fault = at_source.as_ref().unwrap_or(&entry.fault);
-        let remark = trigger.map(|(trigger, EventSource { node, place })| {
+        // That a node serves is nothing special.
+        let cause = trigger.filter(|(trigger, _)| trigger.event != Event::Serving);
+        let remark = cause.map(|(trigger, EventSource { node, place })| {
             let place = place.as_ref().map(|place| format!(" {place}")).unwrap_or_default();
             format!(", when {node} {}{place}", trigger.event.describe())
         });
@@ -390,6 +406,16 @@ struct EventWait<'a> {
     fast_polls_for: Duration,
     since: tokio::time::Instant,
     timeout: Duration,
+    /// Whether the wait for the fault's own event still follows.
+    is_pacing: bool,
+}
+
+fn fast_polls_for(event: &Event) -> Duration {
+    match event {
+        Event::LeaderChange | Event::Serving | Event::LargeSync | Event::Hold { .. } => Duration::ZERO,
+        Event::Sync | Event::AfterSync | Event::AfterBurst | Event::AfterResponse => FAST_POLLS_FOR,
+        Event::Log(_) => Duration::MAX,
+    }
 }
 
 /// The node of the event; `None` after the timeout. Never ready without a wait.

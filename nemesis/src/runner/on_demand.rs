@@ -11,7 +11,7 @@ impl Nemesis<'_> {
     /// One of those can't be ended.
     pub async fn inject(&mut self, fault: Fault, cause: Option<(Event, EventSource)>) -> Result<u64, NemesisError> {
         let (event, source) = cause.unzip();
-        let when = event.map(|event| Trigger { event, hits_source: false, is_cancelled: false, timeout_ms: None });
+        let when = event.map(Trigger::new);
         let number = self.schedule.entries.len() as u64;
         self.schedule.entries.push(ScheduledFault { when, ..ScheduledFault::new(0, 0, fault) });
         let has_waited = self.check_for_stall(number, StepKind::Begin, &mut None).await?;

@@ -196,7 +196,7 @@ async fn faults_that_wait_for_an_event_take_turns_and_delay_no_others() {
     for (entry, (hits_source, is_cancelled)) in
         plan.entries.iter_mut().zip([(true, false), (true, true), (false, false)])
     {
-        entry.when = Some(crate::Trigger { event: Event::LeaderChange, hits_source, is_cancelled, timeout_ms: None });
+        entry.when = Some(crate::Trigger { hits_source, is_cancelled, ..crate::Trigger::new(Event::LeaderChange) });
     }
     let outcome = run(plan, RecordingInjector::default(), 60_000).await;
     assert_eq!(outcome.calls, ["cut n1 n2 | n3", "kill n2", "heal all partitions", "start n2", "kill n1", "start n1"]);
@@ -207,12 +207,24 @@ async fn faults_that_wait_for_an_event_take_turns_and_delay_no_others() {
 async fn a_fault_begins_without_its_event_after_the_timeout() {
     for (timeout_ms, expected) in [(Some(50), "kill n1"), (Some(500), "kill n2")] {
         let mut plan = schedule(vec![(10, 50, Fault::Kill(Kill(target(&[1]))))]);
-        let trigger = crate::Trigger { event: Event::Sync, hits_source: true, is_cancelled: false, timeout_ms };
+        let trigger = crate::Trigger { hits_source: true, timeout_ms, ..crate::Trigger::new(Event::Sync) };
         plan.entries[0].when = Some(trigger);
         let outcome = run(plan, RecordingInjector::default(), 60_000).await;
         assert_eq!(outcome.calls[0], expected);
         let names_event = outcome.history.nemesis().any(|event| event.detail.contains("sync"));
         assert_eq!(names_event, expected == "kill n2");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_paced_fault_waits_for_its_event_after_its_target_serves() {
+    // Each of the two waits takes a tenth of a second, unless its own timeout is shorter.
+    for (pacing_ms, stop_after_ms, has_started) in [(500, 180, false), (500, 250, true), (20, 180, true)] {
+        let mut plan = schedule(vec![(10, 50, Fault::Kill(Kill(target(&[1]))))]);
+        let trigger = crate::Trigger { pacing_ms: Some(pacing_ms), ..crate::Trigger::new(Event::Sync) };
+        plan.entries[0].when = Some(trigger);
+        let outcome = run(plan, RecordingInjector::default(), stop_after_ms).await;
+        assert_eq!(!outcome.calls.is_empty(), has_started, "{pacing_ms} ms, stopped after {stop_after_ms} ms");
     }
 }
 

@@ -92,10 +92,8 @@ impl Schedule {
                 return Err(problem(&format!("it targets {node}, but there are {count} nodes")));
             }
             let when = exact.when.as_ref().map(|event| Trigger {
-                event: event.with_choices(&mut rng),
                 hits_source: exact.targets.is_none() && !fault.has_fixed_targets(),
-                is_cancelled: false,
-                timeout_ms: None,
+                ..Trigger::new(event.with_choices(&mut rng))
             });
             entries.push(ScheduledFault { when, ..ScheduledFault::new(exact.at_ms, exact.duration_ms, fault) });
         }

@@ -94,6 +94,12 @@ impl Schedule {
         Ok(Self { entries })
     }
 
+    /// Whether faults wait until their targets serve. Then their times are only the earliest ones, and the last faults may never start.
+    #[must_use]
+    pub fn is_paced(&self) -> bool {
+        self.entries.iter().any(|entry| entry.when.as_ref().is_some_and(|when| when.pacing_ms.is_some()))
+    }
+
     /// The same schedule with other targets. The cluster has `count` nodes.
     ///
     /// # Errors

@@ -1,5 +1,7 @@
 //! Scenarios, and the rounds that react to the cluster.
 
+mod majority;
+mod pacing;
 mod plans;
 mod redelivery;
 mod relay;

@@ -40,6 +40,19 @@ fn an_option_pins_only_what_it_names() {
 }
 
 #[test]
+fn all_faults_leave_the_scenario_open_in_the_simulation() {
+    let options = read("raft", "simulate nemesis=all").unwrap();
+    let scenarios = BTreeSet::from_iter((1..=50).map(|seed| random_plan(&options, seed).unwrap().scenario));
+    assert!(scenarios.len() > 1, "{scenarios:?}");
+}
+
+#[test]
+fn a_scenario_for_a_single_node_gets_one() {
+    let options = etcd("scenario=crash-in-recovery");
+    assert!((1..=8).all(|seed| random_plan(&options, seed).unwrap().nodes == 1));
+}
+
+#[test]
 fn a_scenario_that_cannot_follow_an_option_is_an_error() {
     for (options, expected) in [
         ("scenario=rely", "use one of timed, relay"),

@@ -120,7 +120,7 @@ impl SwarmSource {
         })
     }
 
-    /// `--count` and regression tests promise particular seeds. Only in virtual time does the seed choose the scenario.
+    /// `--count` and regression tests promise particular seeds. Only in virtual time do the costs of the scenarios differ much.
     fn skips_seeds(&self) -> bool {
         let is_limited_by_time = self.duration.is_some() && self.count.is_none();
         is_limited_by_time

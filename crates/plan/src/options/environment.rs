@@ -95,9 +95,6 @@ impl TestOptions {
         for kind in self.nemesis.iter().flatten().filter(|kind| kind.info().needs_virtual_time) {
             needs.push((Need::VirtualTime, format!("the fault {kind}")));
         }
-        if self.scenario.is_some() {
-            needs.push((Need::RealServers, "--scenario".into()));
-        }
         if self.kernel.is_some() {
             needs.push((Need::VirtualTime, "--kernel-behavior".into()));
         }

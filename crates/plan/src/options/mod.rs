@@ -44,7 +44,7 @@ pub struct TestOptions {
     pub workload: Option<WorkloadRef>,
     /// What histories are checked against, if it is not what the system guarantees.
     pub consistency: Option<RequestedConsistency>,
-    /// The name of the scenario. By default the seed chooses one in virtual time, and faults are timed otherwise.
+    /// The name of the scenario. By default the seed chooses one, except in real time, where faults are timed.
     pub scenario: Option<String>,
     /// The kinds of faults.
     pub nemesis: Option<Vec<FaultKind>>,

@@ -171,12 +171,7 @@ fn add_triggers(mut plan: Plan) -> Result<Plan, PlanError> {
     let mut rng = rashomon_core::Rng::stream(plan.seed, "events");
     for entry in waiting {
         let hits_source = plan.faults.target == FaultTarget::Any && !entry.fault.has_fixed_targets();
-        entry.when = Some(Trigger {
-            event: when.event.with_choices(&mut rng),
-            hits_source,
-            is_cancelled: false,
-            timeout_ms: None,
-        });
+        entry.when = Some(Trigger { hits_source, ..Trigger::new(when.event.with_choices(&mut rng)) });
     }
     Ok(plan)
 }

@@ -69,6 +69,10 @@ fn work_after_faults(run: &FinishedRun, faults: &[FaultInterval]) -> Option<Goal
 }
 
 fn waiting_faults(plan: &Plan, faults: &[FaultInterval]) -> Option<Goal> {
+    // In a search, it has more faults than a slow system has time for.
+    if plan.schedule.is_paced() && !plan.is_shrunk {
+        return None;
+    }
     let waiting = plan.schedule.entries.iter().filter(|entry| entry.when.is_some()).count();
     let missing = plan.schedule.entries.len().saturating_sub(faults.len()).min(waiting);
     let text = format!("{missing} of {} still waited for their event at the end", counted(waiting, "fault"));

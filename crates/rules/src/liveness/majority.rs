@@ -14,11 +14,15 @@ pub(super) fn check(stall: &StalledMajority) -> Option<CheckResult> {
     if let Some(messages) = endless_messages {
         headline += &format!(", while it exchanged {messages} messages");
     }
-    let explanation = format!(
+    let mut explanation = format!(
         "This violates the promise `majority_serves`: from {from} to {until}, these nodes were running and could reach each \
          other, but {attempts} requests failed. The last error: {}. If a failover may take longer, increase ready_s.",
         last_error.trim_end_matches('.')
     );
+    if endless_messages.is_some() {
+        explanation += " After the first 2 s of this loop, Rashomon delayed its messages by 20 to 100 ms to save CPU time. So a \
+            catch-up that needs tens of thousands of round trips also needs a larger ready_s.";
+    }
     let findings = vec![(headline, explanation)];
     let result = CheckResult::of_findings(CHECK_NAME, "writes to a connected majority", KnownKind::STALL, findings)?;
     let state = if endless_messages.is_some() { "livelocked" } else { "stalled" };

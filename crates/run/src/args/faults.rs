@@ -37,7 +37,7 @@ pub struct FaultArgs {
     #[cfg_attr(feature = "clap", arg(long, value_name = "DURATION"))]
     #[serde(deserialize_with = "parsed")]
     pub fault_gap: Option<Millis>,
-    /// Event that each fault waits for: log:TEXT, leader-change, sync, and with --simulate large-sync, after-sync, after-burst, after-response or a hold such as hold:file; with FAULT= in front, only that kind of fault waits
+    /// Event that each fault waits for: log:TEXT, leader-change, serving, sync, and with --simulate large-sync, after-sync, after-burst, after-response or a hold such as hold:file; with FAULT= in front, only that kind of fault waits
     #[cfg_attr(feature = "clap", arg(long, value_name = "[FAULT=]EVENT"))]
     #[serde(deserialize_with = "parsed")]
     pub fault_when: Option<FaultTrigger>,
@@ -84,8 +84,8 @@ impl FaultArgs {
         let mut options = TestOptions { faults, kernel: self.kernel_behavior.clone(), ..options };
         options.scenario.clone_from(&self.scenario);
         if let Some(names) = &self.nemesis {
-            let is_virtual = options.environment == Environment::VirtualTime;
-            options.has_all_faults = names.trim() == "all" && is_virtual && self.upgrade_to.is_none();
+            let is_simulated = matches!(options.environment, Environment::VirtualTime | Environment::Simulation);
+            options.has_all_faults = names.trim() == "all" && is_simulated && self.upgrade_to.is_none();
             let selection = select_faults(names, &options)?;
             options.nemesis = Some(selection.kinds);
             options.faults.variants = selection.variants;

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rashomon_core::{Environment, NodeId};
 use rashomon_disk::Disk;
@@ -32,6 +32,16 @@ impl Run<'_> {
                     let leader = self.leader()?;
                     last.replace(leader).is_none_or(|last| last != leader).then_some(leader.into())
                 })
+            }
+            // Only what clients notice is known about the hosts of the user.
+            Event::Serving if self.plan.hosts.is_some() => {
+                let since = Instant::now();
+                let node = nodes.min();
+                Box::new(move || node.filter(|_| self.workload.traffic.last_success() > Some(since)).map(Into::into))
+            }
+            Event::Serving => {
+                let nodes = Vec::from_iter(nodes);
+                Box::new(move || nodes.first().filter(|_| self.are_serving(&nodes)).map(|node| (*node).into()))
             }
             Event::Log(text) => {
                 let open = |node: NodeId| {

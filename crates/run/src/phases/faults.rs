@@ -16,7 +16,6 @@ use tokio::time::Instant;
 use super::rounds::Player;
 use super::stalls::StallWatch;
 use super::test_commands::Tests;
-use super::working_nodes::WorkingNodes;
 use super::{POLL_INTERVAL, Run};
 
 /// How much longer than planned a run may take on a busy machine.
@@ -40,13 +39,12 @@ impl Run<'_> {
         let stalls = &StallWatch::new(self, first_start);
         let injector = cluster.injector(plan, pauses.clone())?;
         let servers = plan.layout().servers;
-        let working = &WorkingNodes::new(self);
         let observed_plan = Plan::clone(plan);
         let observed = Arc::clone(workload);
         let nemesis = Nemesis::new(schedule(plan), servers, injector, workload.recorder()).with_observer(Box::new(
             move |active, since| observed.traffic.effect(&observed_plan, active.fault.kind(), &active.targets, since),
         ));
-        let nemesis = nemesis.with_target_check(|fault| working.objection_to(fault)).with_stall_check(stalls);
+        let nemesis = nemesis.with_target_check(|fault| self.objection_to(fault)).with_stall_check(stalls);
         let mut current = nemesis.current();
         let (healed, last_fault_end) = oneshot::channel();
         // It ends with the nemesis, which first ends all faults.
@@ -64,18 +62,22 @@ impl Run<'_> {
         let only_server = (self.plan.layout().servers == 1).then_some(NodeId(1));
         let leader = || std::future::ready(only_server.or_else(|| self.leader()));
         let delay = nemesis.delay();
+        let pending = nemesis.pending();
         let (end, ended) = watch::channel(false);
         let end_faults = &Stop::default();
         let long_enough = async move {
             tokio::select! {
-                () = self.reach_time_limit(&delay, stalls) => {}
+                () = async {
+                    self.reach_time_limit(&delay, stalls).await;
+                    self.complete_paced_faults(pending).await;
+                } => {}
                 // The last round has ended.
                 () = end_faults.requested() => {}
             }
             end_faults.request();
             let last_fault_end = last_fault_end.await;
-            // A livelock would make each further second expensive, and the recovery is still checked.
-            if self.round_log.borrow().stalled_majority.is_some() {
+            // The verdict is certain, and a livelock would make each further second expensive.
+            if self.is_stalled.get() {
                 return;
             }
             if let Ok(Some(ended_at)) = last_fault_end
@@ -94,7 +96,7 @@ impl Run<'_> {
             let stopped_at = tokio::select! {
                 () = stop.requested() => None,
                 () = self.keep_repairing() => None,
-                never = working.follow_starts() => match never {},
+                never = self.follow_starts() => match never {},
                 () = long_enough => None,
                 () = self.violated.requested(), if plan.is_long() && !plan.long_run.keep_going => Some(workload.recorder().now()),
             };
@@ -149,9 +151,26 @@ impl Run<'_> {
         let started_at = Instant::now();
         let end = || started_at + limit + *delay.borrow();
         // The delay only grows when a wait for responses is over.
-        while Instant::now() < end() || stalls.is_waiting() {
+        while Instant::now() < end() || stalls.is_waiting() || self.round_log.borrow().is_confirming_stall {
             tokio::time::sleep_until(end().max(Instant::now() + POLL_INTERVAL)).await;
         }
+    }
+
+    /// A search leaves out the faults for which a slow system has no time. But a shrunk plan or a regression test needs all of
+    /// them, even if the server starts more slowly than before.
+    async fn complete_paced_faults(&self, mut pending: watch::Receiver<usize>) {
+        let schedule = &self.plan.schedule;
+        if !self.plan.is_shrunk || !schedule.is_paced() {
+            return;
+        }
+        // In an edited test, a fault may wait for its event without a timeout.
+        let max_ms = |entry: &ScheduledFault| {
+            let waits = entry.when.iter().flat_map(|when| [when.pacing_ms, when.timeout_ms]).flatten();
+            waits.fold(entry.duration_ms, u64::saturating_add)
+        };
+        let limit = Duration::from_millis(schedule.entries.iter().map(max_ms).fold(0, u64::saturating_add));
+        // If the nemesis has ended, so have its faults.
+        let _ = tokio::time::timeout(limit + LONGEST_EXTENSION, pending.wait_for(|count| *count == 0)).await;
     }
 
     /// On a busy machine the clients get more time, until enough operations have succeeded.

@@ -15,6 +15,7 @@ mod followers;
 mod invariants;
 mod log_times;
 mod long;
+mod message_loops;
 mod new_connections;
 mod observations;
 mod old_keys;
@@ -57,6 +58,7 @@ use log_times::LogWatch;
 pub use log_times::Logs;
 use long::Monitor;
 pub use long::VerdictSoFar;
+use message_loops::MessageLoops;
 pub(crate) use observations::ObservedRun;
 pub(crate) use observations::UncheckedRun;
 pub use progress::Progress;
@@ -64,6 +66,7 @@ use rounds::RoundLog;
 use server_checks::Inspection;
 use test_commands::Tests;
 use watch_nodes::Watch;
+use working_nodes::Starts;
 
 /// How often a condition is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -78,13 +81,15 @@ struct Run<'a> {
     assertions: AssertionWatch,
     /// The nodes that clients are known to use, also through other nodes.
     used_nodes: RefCell<BTreeSet<NodeId>>,
+    starts: Starts,
     workload: Arc<WorkloadRun>,
     stop: &'a Stop,
     /// Requested as soon as any check has found a violation.
     violated: Stop,
-    /// Whether requests were proven to hang when the workload ended.
+    /// Whether requests were proven to hang, and the end of the faults has not helped.
     is_stalled: Cell<bool>,
     round_log: RefCell<RoundLog>,
+    message_loops: MessageLoops,
     progress: &'a Progress,
 }
 
@@ -152,9 +157,12 @@ pub(crate) async fn observe(
         if let Some(tests) = &tests {
             tests.run_first().await?;
         }
-        let driven = invariants.check_during(run.drive_under_faults(tests.as_ref(), ready_after), &run.violated).await;
+        let faults = run.throttle_message_loops_during(run.drive_under_faults(tests.as_ref(), ready_after));
+        let driven = invariants.check_during(faults, &run.violated).await;
         (stalls, unrepeated_request) = run.workload.liveness.finish().results();
-        run.is_stalled.set(stalls.iter().any(|stall| stall.is_ongoing && stall.is_proven_hang()));
+        if stalls.iter().any(|stall| stall.is_ongoing && stall.is_proven_hang()) {
+            run.is_stalled.set(true);
+        }
         stopped_at = driven?;
 
         inspection.stop();
@@ -222,7 +230,7 @@ pub(crate) async fn observe(
 
     progress.phase("tear down");
     let Run { cluster, used_nodes, watch, log_watch, workload, round_log, .. } = run;
-    let RoundLog { rounds, mut stalled_majority } = round_log.into_inner();
+    let RoundLog { rounds, mut stalled_majority, .. } = round_log.into_inner();
     // What servers log while they are stopped is caused by the teardown, so it is no evidence.
     let logs = log_watch.finish(&workload.recorder());
     let mut violation = None;

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use super::log_times::LogWatch;
 use super::server_checks::job_hint;
 use super::watch_nodes::Watch;
+use super::working_nodes::Starts;
 use super::{POLL_INTERVAL, Progress, Run};
 use crate::assertions::AssertionWatch;
 use crate::environment::RunningCluster;
@@ -62,7 +63,7 @@ impl<'a> Run<'a> {
         let log_watch = LogWatch::start(&folder.nodes(), plan.nodes, &recorder);
         let watch = Watch::start(probes, &recorder, &cluster.excuses());
         let workload = Arc::new(WorkloadRun::new(plan, recorder));
-        let run = Self {
+        let mut run = Self {
             plan,
             cluster,
             nodes,
@@ -70,15 +71,18 @@ impl<'a> Run<'a> {
             log_watch,
             assertions,
             used_nodes,
+            starts: Starts::of_ready_cluster(),
             workload,
             stop,
             violated,
             round_log: Default::default(),
+            message_loops: Default::default(),
             is_stalled: false.into(),
             progress,
         };
         run.get_ready(folder).await.map_err(|error| run.assertions.explain(error))?;
         let ready_after = started_at.elapsed();
+        run.starts = Starts::of_ready_cluster();
         run.reject_earlier_data().await?;
         Ok((run, ready_after))
     }

@@ -138,7 +138,7 @@ impl<'a> StallWatch<'a> {
         let Run { plan, cluster, .. } = self.run;
         let mut disturbance = self.faults.borrow().clone();
         disturbance.may_block |= !self.can_be_healed();
-        disturbance.may_delay |= cluster.excuses().may_hold_threads();
+        disturbance.may_delay |= cluster.excuses().may_hold_threads() || self.run.message_loops.is_throttled.get();
         if self.are_disks_repaired.get() {
             disturbance.may_fail = !disturbance.failing_disks.is_empty();
             disturbance.failing_disks.clear();
@@ -192,11 +192,17 @@ impl<'a> StallWatch<'a> {
 
     /// Ends with a response, or after about `ready_s` with the proof. A fault that could not be ended allows no proof.
     async fn wait_while_suspected(&self, checkpoint: Checkpoint) {
-        let mut interval = POLL_INTERVAL;
-        while self.is_suspected(checkpoint) && self.monitor(|monitor, _| monitor.healed_at().is_some()) {
-            sleep(interval).await;
-            interval = REFRESH_INTERVAL.min(interval * 2);
+        if !self.is_suspected(checkpoint) {
+            return;
         }
+        let wait = async {
+            let mut interval = POLL_INTERVAL;
+            while self.is_suspected(checkpoint) && self.monitor(|monitor, _| monitor.healed_at().is_some()) {
+                sleep(interval).await;
+                interval = REFRESH_INTERVAL.min(interval * 2);
+            }
+        };
+        self.run.message_loops.at_full_speed(wait).await;
     }
 
     fn is_maintenance(&self, fault: &Fault) -> bool {

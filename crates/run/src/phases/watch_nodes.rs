@@ -109,7 +109,7 @@ impl Watch {
         self.observed.lock().unwrap_or_else(PoisonError::into_inner).idle_since = Some(Instant::now());
     }
 
-    /// While it is on, nodes in virtual time are rarely polled, except by [`current_leader`](Self::current_leader).
+    /// While it is on, nodes in virtual time are rarely polled, except by [`poll_now`](Self::poll_now).
     pub(crate) fn poll_on_demand(&self, is_on: bool) {
         self.observed.lock().unwrap_or_else(PoisonError::into_inner).is_on_demand = is_on;
         if !is_on {
@@ -119,6 +119,13 @@ impl Watch {
 
     /// Polls these nodes now, and returns the one that leads.
     pub(crate) async fn current_leader(&self, nodes: &[NodeId]) -> Option<NodeId> {
+        let polled = self.poll_now(nodes).await;
+        let leader = self.leader_among(|index| polled.contains(&index))?;
+        nodes.iter().copied().find(|node| node.index() == leader)
+    }
+
+    /// Returns the indexes of the nodes whose poll has ended in time.
+    pub(crate) async fn poll_now(&self, nodes: &[NodeId]) -> Vec<usize> {
         let now = Instant::now();
         nodes.iter().for_each(|node| self.signals[node.index()].wanted.notify_one());
         let mut polled = Vec::new();
@@ -129,8 +136,7 @@ impl Watch {
                 polled.push(node.index());
             }
         }
-        let leader = self.leader_among(|index| polled.contains(&index))?;
-        nodes.iter().copied().find(|node| node.index() == leader)
+        polled
     }
 
     /// From now on, the node counts as ready.

@@ -16,28 +16,33 @@ const POLL_EVERY: Duration = Duration::from_millis(100);
 /// For this time after a restart, a health probe may still return the status of the process before.
 const MAX_STATUS_AGE: Duration = Duration::from_millis(500);
 
-/// What is known about the nodes of a sandbox while clients run.
-pub(super) struct WorkingNodes<'a> {
-    run: &'a Run<'a>,
+/// What is known about the starts of the nodes.
+pub(super) struct Starts {
     /// The cluster was ready at this time.
-    created_at: Instant,
+    ready_at: Instant,
     /// By node: when the last start began that it has finished.
-    finished_starts: RefCell<BTreeMap<NodeId, Instant>>,
+    finished: RefCell<BTreeMap<NodeId, Instant>>,
 }
 
-impl<'a> WorkingNodes<'a> {
-    pub(super) fn new(run: &'a Run<'a>) -> Self {
-        let nodes = Self { run, created_at: Instant::now(), finished_starts: RefCell::default() };
-        nodes.note_finished_starts();
-        nodes
+impl Starts {
+    pub(super) fn of_ready_cluster() -> Self {
+        Self { ready_at: Instant::now(), finished: RefCell::default() }
     }
+}
 
+impl Run<'_> {
     /// Notes when nodes have finished a start. They may be unavailable later for other reasons.
     pub(super) async fn follow_starts(&self) -> Infallible {
         loop {
-            tokio::time::sleep(POLL_EVERY).await;
             self.note_finished_starts();
+            tokio::time::sleep(POLL_EVERY).await;
         }
+    }
+
+    /// Whether all these nodes have finished their last start.
+    pub(super) fn are_serving(&self, nodes: &[NodeId]) -> bool {
+        self.note_finished_starts();
+        nodes.iter().all(|node| self.has_started(*node))
     }
 
     /// Why a fault that starts now does not count; `None` if it does.
@@ -47,13 +52,13 @@ impl<'a> WorkingNodes<'a> {
         let targets = &fault.targets.nodes;
         let hits_nodes = matches!(kind, Kill | Pause | Stop | Power | Wipe | Disk | Clock | Hold);
         // On the hosts of the user, only what clients notice counts anyway.
-        if !hits_nodes || self.run.plan.hosts.is_some() {
+        if !hits_nodes || self.plan.hosts.is_some() {
             return None;
         }
-        if !targets.is_subset(&self.run.used_nodes.borrow()) {
+        if !targets.is_subset(&self.used_nodes.borrow()) {
             self.find_used_nodes();
         }
-        let used = targets & &*self.run.used_nodes.borrow();
+        let used = targets & &*self.used_nodes.borrow();
         if used.is_empty() {
             let nodes = list_nodes(targets);
             return Some(format!("no client uses {nodes}, directly or through another node: set --fault-target"));
@@ -68,12 +73,12 @@ impl<'a> WorkingNodes<'a> {
     }
 
     fn has_started(&self, id: NodeId) -> bool {
-        let started_at = self.run.cluster.node(id).and_then(|node| node.running_since());
-        started_at.is_some_and(|time| self.finished_starts.borrow().get(&id) == Some(&time))
+        let started_at = self.cluster.node(id).and_then(|node| node.running_since());
+        started_at.is_some_and(|time| self.starts.finished.borrow().get(&id) == Some(&time))
     }
 
     fn note_finished_starts(&self) {
-        let Run { plan, cluster, watch, workload, .. } = self.run;
+        let Run { plan, cluster, watch, workload, .. } = self;
         for id in NodeId::all(plan.nodes).filter(|id| !self.has_started(*id)) {
             let Some(node) = cluster.node(id) else { continue };
             let Some(started_at) = node.running_since() else { continue };
@@ -84,15 +89,15 @@ impl<'a> WorkingNodes<'a> {
             // The requests of test commands are not observed.
             let cluster_works = plan.runs_test_commands() || workload.traffic.last_success() > Some(started_at);
             let is_in_working_cluster = is_ready && cluster_works;
-            if started_at <= self.created_at || has_responded || is_in_working_cluster {
-                self.finished_starts.borrow_mut().insert(id, started_at);
+            if started_at <= self.starts.ready_at || has_responded || is_in_working_cluster {
+                self.starts.finished.borrow_mut().insert(id, started_at);
                 node.set_serving(true);
             }
         }
     }
 
     fn find_used_nodes(&self) {
-        let Run { plan, cluster, workload, .. } = self.run;
+        let Run { plan, cluster, workload, .. } = self;
         let mut links = cluster.connections();
         // A replica or a worker connects to a server, but so does a console. Only the user knows which it is.
         let is_named = plan.faults.schedule_file.is_some() || matches!(plan.faults.target, FaultTarget::Role(_));
@@ -100,7 +105,7 @@ impl<'a> WorkingNodes<'a> {
             let reversed: Links = links.iter().map(|(from, to)| (*to, *from)).collect();
             links.extend(reversed);
         }
-        let mut used = self.run.used_nodes.borrow_mut();
+        let mut used = self.used_nodes.borrow_mut();
         used.extend(NodeId::all(plan.nodes).filter(|id| workload.traffic.of(&id.to_string()).last_success.is_some()));
         while let Some((_, next)) = links.iter().find(|(from, to)| used.contains(from) && !used.contains(to)) {
             used.insert(*next);

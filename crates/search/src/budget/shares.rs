@@ -1,15 +1,24 @@
-//! Gives each scenario the same share of the time as it has of the seeds.
+//! Shares the time between the scenarios, in proportion to their seeds.
 //!
-//! The seeds are counted, because the weight of a scenario depends on the workload and the nodes of each seed.
+//! The seeds are counted, because the weight of a scenario depends on the workload and the nodes of each seed. Small clusters get more
+//! seeds only because they are cheap, so a seed counts once for each of its servers.
 
 use std::collections::BTreeMap;
 
 #[derive(Default)]
-pub(super) struct TimeShares(BTreeMap<String, Usage>);
+pub(super) struct TimeShares(BTreeMap<RunClass, Usage>);
+
+/// Runs that cost about the same, and have a common share.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct RunClass {
+    pub(super) scenario: Option<String>,
+    pub(super) servers: u16,
+}
 
 #[derive(Default)]
 struct Usage {
-    seeds: u64,
+    /// The sum of the servers of all seeds.
+    weight: u64,
     started_runs: u64,
     ended_runs: u64,
     /// Of the runs that have ended.
@@ -17,26 +26,26 @@ struct Usage {
 }
 
 impl TimeShares {
-    pub(super) fn count_seed(&mut self, scenario: &str) {
-        self.usage(scenario).seeds += 1;
+    pub(super) fn count_seed(&mut self, class: &RunClass) {
+        self.usage(class).weight += u64::from(class.servers);
     }
 
-    pub(super) fn start_run(&mut self, scenario: &str) {
-        self.usage(scenario).started_runs += 1;
+    pub(super) fn start_run(&mut self, class: &RunClass) {
+        self.usage(class).started_runs += 1;
     }
 
-    pub(super) fn end_run(&mut self, scenario: &str, seconds: f64) {
-        let usage = self.usage(scenario);
+    pub(super) fn end_run(&mut self, class: &RunClass, seconds: f64) {
+        let usage = self.usage(class);
         usage.ended_runs += 1;
         usage.seconds += seconds;
     }
 
-    /// Whether the scenario has had more than its share of the time.
-    pub(super) fn is_exceeded(&self, scenario: &str) -> bool {
-        let Some(own) = self.0.get(scenario) else { return false };
-        let all_seeds: u64 = self.0.values().map(|usage| usage.seeds).sum();
+    /// Whether the class has had more than its share of the time.
+    pub(super) fn is_exceeded(&self, class: &RunClass) -> bool {
+        let Some(own) = self.0.get(class) else { return false };
+        let total_weight: u64 = self.0.values().map(|usage| usage.weight).sum();
         let all_seconds: f64 = self.0.values().map(|usage| self.expected_seconds(usage)).sum();
-        let share = own.seeds as f64 / all_seeds as f64;
+        let share = own.weight as f64 / total_weight as f64;
         self.expected_seconds(own) > share * all_seconds
     }
 
@@ -53,7 +62,7 @@ impl TimeShares {
         mean * usage.started_runs as f64
     }
 
-    fn usage(&mut self, scenario: &str) -> &mut Usage {
-        self.0.entry(scenario.into()).or_default()
+    fn usage(&mut self, class: &RunClass) -> &mut Usage {
+        self.0.entry(class.clone()).or_default()
     }
 }

@@ -20,6 +20,8 @@ fn has_setting(seed: u64) -> bool {
 fn plan(seed: u64) -> PlanFeatures {
     PlanFeatures {
         scenario: Some(if is_relay(seed) { "relay" } else { "timed" }.into()),
+        servers: 3,
+        burst_requests: 0,
         faults: [if has_power(seed) { FaultKind::Power } else { FaultKind::Kill }].into(),
         settings: has_setting(seed).then(|| "fsync=no".into()).into_iter().collect(),
     }
@@ -83,11 +85,44 @@ fn most_plans_with_a_trigger_are_skipped_but_not_all() {
 }
 
 #[test]
-fn rare_and_unavoidable_findings_have_no_trigger() {
+fn a_rare_finding_has_no_trigger() {
     let rare = search(1, &[], failing_if(|seed| has_power(seed) && seed.is_multiple_of(11)));
     assert!(percent_run(&rare, has_power) > 90);
-    let unavoidable = search(1, &[], failing_if(|_| true));
-    assert!(percent_run(&unavoidable, |_| true) > 90);
+}
+
+#[test]
+fn simple_plans_are_preferred_if_all_runs_fail() {
+    let admitted = search(1, &[], failing_if(|_| true));
+    let with = percent_run(&admitted, has_setting);
+    let without = percent_run(&admitted, |seed| !has_setting(seed));
+    assert!(with > 10 && without * 2 > with * 3, "{with}% with the setting, {without}% without");
+}
+
+#[test]
+fn a_cluster_gets_more_time_for_each_seed_than_a_single_node() {
+    let mut budget = Budget::default();
+    let mut seconds_by_servers = BTreeMap::<u16, f64>::new();
+    for seed in 0..SEEDS {
+        let servers = if seed.is_multiple_of(2) { 1 } else { 3 };
+        if budget.admit(seed, PlanFeatures { servers, ..plan(1) }, &BTreeSet::new()) {
+            budget.observe(&RunRecord { seed, seconds: 1.0, outcome: RunStatus::Valid, ..RunRecord::default() });
+            *seconds_by_servers.entry(servers).or_default() += 1.0;
+        }
+    }
+    let ratio = seconds_by_servers[&3] / seconds_by_servers[&1];
+    assert!((2.5..3.5).contains(&ratio), "{ratio}");
+}
+
+#[test]
+fn a_burst_waits_until_the_search_has_sent_more_requests() {
+    let mut budget = Budget::default();
+    let burst = PlanFeatures { burst_requests: 1_000, ..plan(1) };
+    assert!(!budget.admit(0, burst.clone(), &BTreeSet::new()));
+    assert!(budget.admit(1, plan(1), &BTreeSet::new()));
+    let mut run = RunRecord { seed: 1, outcome: RunStatus::Valid, ..RunRecord::default() };
+    run.operations.total = 2_000;
+    budget.observe(&run);
+    assert!(budget.admit(2, burst, &BTreeSet::new()));
 }
 
 #[test]

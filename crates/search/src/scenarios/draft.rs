@@ -5,15 +5,18 @@ use std::collections::BTreeMap;
 use rashomon_core::{HoldSites, NodeId, Rng};
 use rashomon_nemesis::rounds::{Delay, FaultName, Round, RoundStep};
 use rashomon_nemesis::{
-    Event, ExactFault, ExactTargets, FaultKind, NodeGroup, NodeSelector, Schedule, ScheduleOptions, Selection, Variant,
+    Event, ExactFault, ExactTargets, FaultKind, NodeGroup, NodeSelector, Schedule, ScheduleOptions, ScheduledFault,
+    Selection, Trigger, Variant,
 };
-use rashomon_plan::{Environment, Plan, PlanError, TestOptions, max_value_bytes};
+use rashomon_plan::{Environment, Plan, PlanError, SimulationLimits, TestOptions, max_value_bytes};
 
 pub(crate) const ALL_NODES: ExactTargets = ExactTargets::Group(NodeGroup::All);
 /// However short a run is, it has time for this many failovers.
 pub(crate) const MIN_FAILOVERS: u64 = 5;
-const FAST_PERCENT: u32 = 25;
-const FAST_DIVISOR: u64 = 3;
+/// A node that does not serve after this many failovers may be a standby, so it gets its fault anyway.
+const PACING_FAILOVERS: u64 = 2;
+/// In the in-process simulation, each run has its own election timeout.
+const ELECTIONS_PER_FAILOVER: u64 = 2;
 const LEADER_PERCENT: u32 = 35;
 /// The share of the crashes that wait for a sync, among those that are meant to interrupt some work.
 const AT_SYNC_PERCENT: u32 = 35;
@@ -36,24 +39,32 @@ pub struct Draft {
     pub(crate) time_limit_ms: u64,
     /// The default duration of a fault, which is about that of a failover. All times follow it.
     pub(crate) failover_ms: u64,
-    knows_failover: bool,
+    /// How long a paced fault waits for its targets.
+    pacing_ms: u64,
     pub(crate) knows_leader: bool,
     /// The maintenance commands, with the nodes that can run them.
     pub(crate) maintenance: BTreeMap<String, NodeSelector>,
     /// How servers end in this draft; `None` if they must not.
     pub(crate) crash: Option<&'static str>,
-    /// The last result of [`Self::next_node`].
-    last_node: Option<NodeId>,
     allowed: Vec<FaultKind>,
     /// A kind that has some here is limited to them.
     named_variants: Vec<Variant>,
-    has_named_faults: bool,
-    faults: Vec<ExactFault>,
+    pub(crate) has_named_faults: bool,
+    faults: Vec<(ExactFault, Option<Trigger>)>,
     pub(crate) rounds: Vec<Round>,
 }
 
 impl Draft {
     pub(crate) fn new(options: &TestOptions, plan: &Plan, rng: Rng) -> Result<Self, PlanError> {
+        Self::with_limits(options, plan, &SimulationLimits::default(), rng)
+    }
+
+    pub(crate) fn with_limits(
+        options: &TestOptions,
+        plan: &Plan,
+        limits: &SimulationLimits,
+        rng: Rng,
+    ) -> Result<Self, PlanError> {
         let abilities = plan.system.abilities();
         let servers = plan.layout().servers;
         let sizes = plan.system.sizes(plan.workload, &plan.settings);
@@ -67,7 +78,12 @@ impl Draft {
             allowed.retain(|kind| {
                 all.contains(kind) || *kind == FaultKind::Stop || (*kind == FaultKind::Custom && has_maintenance)
             });
+            allowed.retain(|kind| limits.faults.as_ref().is_none_or(|faults| faults.contains(kind)));
         }
+        let failover_ms = match &plan.simulation {
+            Some(simulation) => simulation.consensus.election_max_us * ELECTIONS_PER_FAILOVER / 1000,
+            None => sizes.failover_ms(),
+        };
         let mut draft = Self {
             rng,
             plan: plan.clone(),
@@ -75,12 +91,11 @@ impl Draft {
             has_fixed_load: options.rate.is_some(),
             servers,
             time_limit_ms: plan.time_limit_ms,
-            failover_ms: sizes.failover_ms().min(plan.time_limit_ms / MIN_FAILOVERS),
-            knows_failover: sizes.fault_duration_ms.is_some(),
+            failover_ms: failover_ms.min(plan.time_limit_ms / MIN_FAILOVERS),
+            pacing_ms: failover_ms.saturating_mul(PACING_FAILOVERS),
             knows_leader: abilities.health.reports_leader(),
             maintenance: plan.maintenance(),
             crash: None,
-            last_node: None,
             allowed,
             named_variants: options.faults.variants.clone(),
             has_named_faults: options.named_faults().is_some(),
@@ -122,6 +137,12 @@ impl Draft {
         self.selection(self.crash?).map(FaultName)
     }
 
+    /// Whether the run has a feature that is only on in this percentage of the runs. With `--nemesis` it always has, because each run
+    /// needs all named faults.
+    pub fn has_feature(&mut self, percent: u32) -> bool {
+        self.rng.chance(percent) || self.has_named_faults
+    }
+
     /// A random time up to this percentage of a failover.
     pub fn part_of_failover(&mut self, max_percent: u16) -> Delay {
         Delay::FailoverPercent(self.rng.between(0, max_percent.into()) as u16)
@@ -133,11 +154,9 @@ impl Draft {
         self.plan.environment == Environment::VirtualTime
     }
 
-    /// Without a default of its own, a system may fail over much faster than we assume.
-    pub(crate) fn vary_speed(&mut self) {
-        if !self.knows_failover && self.rng.chance(FAST_PERCENT) {
-            self.failover_ms /= FAST_DIVISOR;
-        }
+    /// Whether the servers run in the in-process simulation. They start at once, and their faults have neither variants nor events.
+    pub(crate) fn is_in_process(&self) -> bool {
+        self.plan.environment == Environment::Simulation
     }
 
     /// One of these faults, named as in `--nemesis`; `None` if the system allows none.
@@ -147,8 +166,11 @@ impl Draft {
     }
 
     fn selection(&self, name: &str) -> Option<Selection> {
-        let selection =
+        let mut selection =
             Selection::parse(name, &[]).unwrap_or_else(|error| panic!("a scenario has a wrong fault: {error}"));
+        if self.is_in_process() {
+            selection.variants.clear();
+        }
         let is_named = selection.variants.iter().any(|variant| self.named_variants.contains(variant));
         (is_named || selection.kinds.iter().all(|kind| self.allows(*kind))).then_some(selection)
     }
@@ -169,84 +191,84 @@ impl Draft {
         self.rng.pick(&Vec::from_iter(NodeId::all(self.servers)))
     }
 
-    /// The nodes in turn. A node that has just failed is not the leader, so this hits the leader more often than random nodes do.
-    pub(crate) fn next_node(&mut self) -> NodeId {
-        let last = self.last_node.unwrap_or_else(|| self.node());
-        *self.last_node.insert(NodeId(last.0 % self.servers + 1))
-    }
-
     pub(crate) fn node_or_leader(&mut self) -> ExactTargets {
-        if self.rng.chance(LEADER_PERCENT) { self.leader() } else { only(self.node()) }
+        if self.knows_leader && self.servers > 1 && self.rng.chance(LEADER_PERCENT) {
+            return ExactTargets::Group(NodeGroup::Leader);
+        }
+        only(self.node())
     }
 
-    /// A random node if the system does not report its leader.
-    pub(crate) fn leader(&mut self) -> ExactTargets {
-        if self.knows_leader && self.servers > 1 { ExactTargets::Group(NodeGroup::Leader) } else { only(self.node()) }
+    /// Waits for an event, but not for long: a system need not sync, for example. `None` if the environment lacks the event.
+    pub(crate) fn trigger(&mut self, event: Event) -> Option<Trigger> {
+        if self.is_in_process() || (event.needs_virtual_time() && !self.is_in_virtual_time()) {
+            return None;
+        }
+        let timeout_ms = if event == Event::LargeSync { self.failover_ms } else { self.failover_ms / 4 };
+        Some(Trigger { timeout_ms: Some(timeout_ms), ..Trigger::new(event.with_choices(&mut self.rng)) })
     }
 
-    /// Adds a fault, named as in `--nemesis`, unless it is not allowed or would end after the run. Returns the time of its end.
-    pub(crate) fn add(&mut self, name: &str, targets: &ExactTargets, at_ms: u64, duration_ms: u64) -> u64 {
-        self.add_waiting(name, targets, at_ms, duration_ms, None)
+    /// For a crash that should interrupt some work of its nodes.
+    pub(crate) fn crash_trigger(&mut self) -> Option<Trigger> {
+        if self.rng.chance(AT_SYNC_PERCENT) {
+            let event = self.rng.pick(&[&Event::Sync, &Event::AfterSync]);
+            return self.trigger(event.clone());
+        }
+        // At other times, there is rarely anything to tear.
+        if self.crash == Some(TEAR) && self.rng.chance(50) { self.trigger(Event::Sync) } else { None }
     }
 
-    /// Adds a crash that should interrupt some work of the nodes. Returns the earliest time of its end.
-    pub(crate) fn interrupt(&mut self, targets: &ExactTargets, at_ms: u64, duration_ms: u64) -> u64 {
-        let Some(crash) = self.crash else { return at_ms };
-        let event = self.rng.pick(&[&Event::Sync, &Event::AfterSync]);
-        let when = match self.rng.chance(AT_SYNC_PERCENT) {
-            true => Some(event.clone()),
-            // At other times, there is rarely anything to tear.
-            false if crash == TEAR && self.rng.chance(50) => Some(Event::Sync),
-            false => None,
-        };
-        self.add_waiting(crash, targets, at_ms, duration_ms, when)
+    /// For a fault that begins before one of the next file operations. `None` if the system allows no holds.
+    pub(crate) fn file_trigger(&mut self) -> Option<Trigger> {
+        if self.allows(FaultKind::Hold) { self.trigger(Event::any_hold(HoldSites::File)) } else { None }
     }
 
-    /// Adds a fault that begins before one of the next file operations, if the system allows holds. Returns the earliest time of its end.
-    pub(crate) fn add_at_file_operation(
+    /// Lets a fault first wait until its targets serve.
+    pub(crate) fn paced(&self, when: Option<Trigger>) -> Option<Trigger> {
+        if self.is_in_process() {
+            return None;
+        }
+        let paced = Trigger::paced(self.pacing_ms);
+        Some(when.map_or(paced.clone(), |when| Trigger { pacing_ms: paced.pacing_ms, ..when }))
+    }
+
+    /// Adds a fault, named as in `--nemesis`, unless it is not allowed or would end after the run. Returns the earliest time of its end.
+    pub(crate) fn add(
         &mut self,
         name: &str,
         targets: &ExactTargets,
         at_ms: u64,
         duration_ms: u64,
-    ) -> u64 {
-        let event = Event::any_hold(HoldSites::File);
-        let when = self.allows(FaultKind::Hold).then_some(event);
-        self.add_waiting(name, targets, at_ms, duration_ms, when)
-    }
-
-    /// Adds a fault that may wait for an event. Returns the earliest time of its end.
-    pub(crate) fn add_waiting(
-        &mut self,
-        name: &str,
-        targets: &ExactTargets,
-        at_ms: u64,
-        duration_ms: u64,
-        when: Option<Event>,
+        when: Option<Trigger>,
     ) -> u64 {
         let end_ms = at_ms + duration_ms;
         if let Some(selection) = self.selection(name).filter(|_| end_ms <= self.time_limit_ms) {
-            self.faults.push(ExactFault { at_ms, duration_ms, selection, targets: Some(targets.clone()), when });
+            let fault = ExactFault { at_ms, duration_ms, selection, targets: Some(targets.clone()), when: None };
+            self.faults.push((fault, when));
         }
         end_ms
+    }
+
+    /// Adds the [crash](Self::crash) of this run. Returns the earliest time of its end.
+    pub(crate) fn add_crash(&mut self, targets: &ExactTargets, at_ms: u64, down_ms: u64, when: Option<Trigger>) -> u64 {
+        self.crash.map_or(at_ms, |crash| self.add(crash, targets, at_ms, down_ms, when))
     }
 
     /// Adds the faults and the rounds to those of the plan.
     pub(crate) fn add_to(mut self, plan: &mut Plan) -> Result<(), PlanError> {
         let options = ScheduleOptions {
-            is_real: true,
+            is_real: !self.is_in_process(),
             custom: self.maintenance,
             ..ScheduleOptions::new(self.servers, Vec::new(), self.time_limit_ms)
         };
-        let mut entries = Schedule::exact(&self.faults, &options, self.rng.next_u64())?.entries;
-        for trigger in entries.iter_mut().filter_map(|entry| entry.when.as_mut()) {
-            // A system need not sync, or elect another leader.
-            let is_slow = matches!(trigger.event, Event::LeaderChange | Event::LargeSync);
-            trigger.timeout_ms = Some(if is_slow { self.failover_ms } else { self.failover_ms / 4 });
+        // In the order of the schedule.
+        self.faults.sort_by_key(|(fault, _)| fault.at_ms);
+        let (faults, triggers): (Vec<_>, Vec<_>) = self.faults.into_iter().unzip();
+        let entries = Schedule::exact(&faults, &options, self.rng.next_u64())?.entries;
+        for (entry, when) in entries.into_iter().zip(triggers) {
+            plan.schedule.entries.push(ScheduledFault { when, ..entry });
         }
-        plan.schedule.entries.extend(entries);
         plan.schedule.entries.sort_by_key(|entry| entry.at_ms);
-        for fault in self.faults {
+        for fault in faults {
             include(plan, fault.selection);
         }
         for step in self.rounds.iter().flat_map(|round| &round.steps) {

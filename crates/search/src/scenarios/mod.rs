@@ -1,4 +1,4 @@
-//! Scenarios: the ways in which a run of real servers combines faults and requests.
+//! Scenarios: the ways in which a run combines faults and requests.
 //!
 //! To add one, write a file with a [`Scenario`], and list it in [`ALL`]. A program can also pass its own to
 //! [`Swarm::with_scenario`](crate::Swarm::with_scenario).
@@ -7,14 +7,13 @@
 
 mod crashes;
 pub(crate) mod draft;
-mod outages;
+mod long_outage;
 mod redelivery;
 mod relay;
-mod sequences;
 pub(crate) mod timing;
 
 use rashomon_nemesis::FaultKind;
-use rashomon_plan::PlanError;
+use rashomon_plan::{Environment, PlanError};
 
 pub(crate) use crashes::maybe_add_early_crash;
 pub use draft::Draft;
@@ -23,16 +22,14 @@ pub use rashomon_nemesis::rounds::{Delay, FaultName, Gate, NodeChoice, NodeName,
 use timing::Timing;
 
 /// The built-in scenarios.
-pub static ALL: [Scenario; 12] = [
+pub static ALL: [Scenario; 10] = [
     TIMED,
     relay::RELAY,
-    outages::FAILOVERS,
-    outages::LONG_OUTAGE,
-    outages::DEGRADED,
+    long_outage::LONG_OUTAGE,
     crashes::QUICK_CRASHES,
     crashes::HELD_CRASHES,
     crashes::CRASH_IN_RECOVERY,
-    crashes::DISK_ERRORS,
+    crashes::FAILING_DISK,
     crashes::TORN_WRITES,
     RACES,
     redelivery::REDELIVERY,
@@ -42,7 +39,12 @@ pub static ALL: [Scenario; 12] = [
 pub(crate) const TIMED: Scenario = Scenario::new(
     "timed",
     "independent faults at random times, under a steady load",
-    |draft| if draft.servers == 1 { 25 } else { 20 },
+    |draft| match draft.servers {
+        // There it also aims faults at rare events inside the servers.
+        _ if draft.is_in_process() => 90,
+        1 => 25,
+        _ => 15,
+    },
     |_| {},
 )
 .with_timing(Timing { has_independent_faults: true, held_crash_percent: 50, ..Timing::DEFAULT });
@@ -53,7 +55,7 @@ const RACES: Scenario = Scenario::new(
     |draft| match draft.servers {
         _ if !draft.allows(FaultKind::Hold) => 0,
         1 => 21,
-        _ => 5,
+        _ => 4,
     },
     |_| {},
 )
@@ -101,7 +103,9 @@ impl Scenario {
 
     /// A few consecutive seeds already have each scenario about as often as its weight says. Seed 1 has the first one.
     pub(crate) fn of_seed(draft: &Draft, seed: u64) -> Self {
-        let weights = ALL.map(|scenario| u128::from((scenario.weight)(draft)));
+        let weight =
+            |scenario: Self| if scenario.can_run_in(draft.plan.environment) { (scenario.weight)(draft) } else { 0 };
+        let weights = ALL.map(weight).map(u128::from);
         let fraction = seed.wrapping_sub(1).wrapping_mul(GOLDEN_STEP);
         let mut position = (u128::from(fraction) * weights.iter().sum::<u128>()) >> u64::BITS;
         for (scenario, weight) in ALL.into_iter().zip(weights) {
@@ -111,6 +115,11 @@ impl Scenario {
             position -= weight;
         }
         TIMED
+    }
+
+    /// The in-process simulation plays no rounds.
+    pub(crate) fn can_run_in(&self, environment: Environment) -> bool {
+        self.timing.is_some() || environment != Environment::Simulation
     }
 
     pub(crate) fn has_independent_faults(&self) -> bool {

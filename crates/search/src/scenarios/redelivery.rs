@@ -19,9 +19,14 @@ pub(super) const REDELIVERY: Scenario = Scenario::new(
 
 /// Each is a little longer than a common default for a lock, a session or a visibility timeout.
 const OUTAGES_MS: [u32; 5] = [12_000, 35_000, 35_000, 70_000, 130_000];
+const OUTAGE_PERCENTS_OF_LEASE: [u64; 2] = [125, 200];
 /// How long a node may work before the next crash. Nobody knows how long its jobs take.
 const WORK_TIMES_MS: [u32; 4] = [100, 400, 1_000, 2_500];
 const PAUSE_PERCENT: u32 = 20;
+/// Only a node that is paused wakes up with timers that have expired, and acts on them.
+const PAUSE_PERCENT_WITH_LEASES: u32 = 70;
+/// The leader is the node that ends leases.
+const LEADER_PERCENT_WITH_LEASES: u32 = 80;
 const KILL_PERCENT: u32 = 60;
 
 fn weight(draft: &Draft) -> u32 {
@@ -30,9 +35,9 @@ fn weight(draft: &Draft) -> u32 {
     let can_wait = plan.has_stateless_clients() && !draft.has_fixed_load;
     if draft.crash().is_none() || draft.has_fixed_time || !(can_wait || plan.workload.has_leases()) {
         0
-    } else if plan.has_invariants() && !backends(draft).is_empty() {
+    } else if plan.workload.has_leases() || (plan.has_invariants() && !backends(draft).is_empty()) {
         40
-    } else if plan.has_invariants() || plan.workload.has_leases() || [QUEUE, TOTAL_QUEUE].contains(&plan.workload) {
+    } else if plan.has_invariants() || [QUEUE, TOTAL_QUEUE].contains(&plan.workload) {
         8
     } else {
         0
@@ -59,22 +64,27 @@ fn random_victim(draft: &mut Draft) -> NodeId {
 }
 
 fn build(draft: &mut Draft) {
-    let pause = if draft.rng.chance(PAUSE_PERCENT) { draft.fault(&["pause"]) } else { None };
+    let has_leases = draft.plan.workload.has_leases();
+    let pause_percent = if has_leases { PAUSE_PERCENT_WITH_LEASES } else { PAUSE_PERCENT };
+    let pause = if draft.rng.chance(pause_percent) { draft.fault(&["pause"]) } else { None };
     // A worker often has no files that a power loss could affect, and finishes its jobs before a clean stop.
     let kill = if draft.rng.chance(KILL_PERCENT) { draft.fault(&["kill"]) } else { None };
     let Some(fault) = pause.or(kill).or(draft.crash()) else { return };
-    let victim = random_victim(draft);
+    let hits_leader = has_leases && draft.rng.chance(LEADER_PERCENT_WITH_LEASES);
+    let victim = if hits_leader { NodeChoice::Leader } else { NodeChoice::Node(random_victim(draft)) };
     let work_ms = draft.rng.pick(&WORK_TIMES_MS);
-    let outage_ms = if draft.plan.workload.has_leases() {
-        u32::try_from(LockSettings::of(&draft.plan.settings).ttl_ms.saturating_mul(2)).unwrap_or(u32::MAX)
+    let outage_ms = if has_leases {
+        let ttl_ms = LockSettings::of(&draft.plan.settings).ttl_ms;
+        let percent = draft.rng.pick(&OUTAGE_PERCENTS_OF_LEASE);
+        u32::try_from(ttl_ms.saturating_mul(percent) / 100).unwrap_or(u32::MAX)
     } else {
         draft.rng.pick(&OUTAGES_MS)
     };
     for _ in 0..draft.rng.between(3, 6) {
         draft.add_round(|draft, round| {
-            let node = round.pick("victim", NodeChoice::Node(victim));
             round.await_successes(Write, 2);
             round.await_successes(Read, 1);
+            let node = round.pick("victim", victim);
             round.sleep(Delay::Ms(draft.rng.between((work_ms / 2).into(), work_ms.into()) as u32));
             round.inject(&fault, &node);
             round.sleep(Delay::Ms(outage_ms));

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use rashomon_core::{KernelBehaviors, NodeId};
 use rashomon_history::Key;
 use rashomon_nemesis::Schedule;
+use rashomon_report::statistics::fault_intervals;
 
 use crate::shrink::calls::{self, restrict_to_keys, with_steps};
 use crate::shrink::ddmin::ddmin;
@@ -196,6 +197,19 @@ pub(super) fn joined_clients(plan: &mut Plan, search: &mut Search<'_>) {
             None => return,
         }
     }
+}
+
+/// Removes the paced faults for which the run had no time. A shrunk plan would wait for them, and so take longer than the original.
+pub(super) fn unstarted_faults(plan: &mut Plan, search: &mut Search<'_>) {
+    let Some(run) = search.recorded_run() else { return };
+    let started = BTreeSet::from_iter(fault_intervals(&run.history).iter().map(|fault| fault.number));
+    if !plan.schedule.is_paced() || started.len() == plan.schedule.entries.len() {
+        return;
+    }
+    let entries =
+        started.into_iter().filter_map(|number| plan.schedule.entries.get(number as usize)).cloned().collect();
+    let smaller = Plan { schedule: Schedule { entries }, ..plan.clone() };
+    search.replace(plan, smaller);
 }
 
 /// Removes all faults of a plan that has no script yet. A race may need no faults, but their timing. Only a long run with random

@@ -3,11 +3,16 @@
 use anyhow::{Context, Result};
 use rashomon_core::NodeId;
 use rashomon_history::Operation;
+use rashomon_nemesis::{Event, Schedule, ScheduledFault, Trigger};
+use rashomon_report::statistics::fault_intervals;
 
 use crate::VariationError;
 use crate::shrink::search::Search;
 use crate::shrink::smaller_plan;
 use rashomon_plan::{FinalRead, FinishedRun, Plan, Script, ScriptedClient, ScriptedOperation};
+
+/// A fault begins to wait for its event this long before the event has occurred in the original run.
+const EVENT_LEAD_MS: u64 = 20;
 
 /// The plan with every recorded operation instead of the generator.
 ///
@@ -39,7 +44,32 @@ pub(super) fn script_with(run: &FinishedRun, is_kept: impl Fn(&Operation) -> boo
     script.operations.retain(|operation| usize::from(operation.client) < script.clients.len());
     script.final_reads.sort_by_key(|read| read.node);
     let clients = u16::try_from(script.clients.len()).context("counting the clients of a script")?;
-    Ok(Plan { clients, script: Some(script), ..plan.clone() })
+    Ok(Plan { clients, script: Some(script), schedule: schedule_for_script(run), ..plan.clone() })
+}
+
+/// A script has too few requests to show that a node serves. So a paced schedule gets the times that the run has recorded.
+fn schedule_for_script(run: &FinishedRun) -> Schedule {
+    let schedule = &run.plan.schedule;
+    if !schedule.is_paced() {
+        return schedule.clone();
+    }
+    let numbers = Vec::from_iter(0..schedule.entries.len() as u64);
+    recorded_schedule(run, &numbers)
+}
+
+/// The faults with these numbers, at the times at which they have started. Faults that never started are left out.
+pub(super) fn recorded_schedule(run: &FinishedRun, numbers: &[u64]) -> Schedule {
+    let mut entries = Vec::new();
+    for fault in fault_intervals(&run.history).iter().filter(|fault| numbers.contains(&fault.number)) {
+        let Some(planned) = run.plan.schedule.entries.get(fault.number as usize) else { continue };
+        // A fault that has waited for a node to serve needs no lead.
+        let when = planned.when.clone().and_then(Trigger::without_pacing).filter(|when| when.event != Event::Serving);
+        let lead_ms = if when.is_some() { EVENT_LEAD_MS } else { 0 };
+        let started_ms = fault.started_at.micros_since(run.observed.clients_started_at) / 1000;
+        entries.push(ScheduledFault { at_ms: started_ms.saturating_sub(lead_ms), when, ..planned.clone() });
+    }
+    entries.sort_by_key(|entry| entry.at_ms);
+    Schedule { entries }
 }
 
 /// Sets the time of each operation to when it really started, if its client was busy before. Then it does not move when

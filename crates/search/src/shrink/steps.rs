@@ -20,6 +20,7 @@ const ALL: &[Method] = &[Method::Exhaustive, Method::Guided, Method::Statistical
 const STEPS: &[(&[Method], Step)] = &[
     (GUIDED, witness::only_a_trail),
     (GUIDED, leave_out::all_faults),
+    (GUIDED, leave_out::unstarted_faults),
     (GUIDED, holds::one_place),
     (GUIDED, holds::awaited_places),
     // A shorter run makes all later steps cheaper.

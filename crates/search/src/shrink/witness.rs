@@ -7,12 +7,11 @@ use rashomon_history::{Call, Key, Operation};
 use rashomon_nemesis::{Schedule, ScheduledFault};
 use rashomon_plan::{FinishedRun, Plan};
 use rashomon_report::Anomaly;
-use rashomon_report::statistics::fault_intervals;
 use rashomon_trail::writer_of;
 use rashomon_workloads::Interface;
 
 use super::leave_out::without_idle_clients;
-use super::record::script_with;
+use super::record::{recorded_schedule, script_with};
 use super::search::Search;
 use super::size::scripted_calls;
 use super::smaller_plan::until;
@@ -27,8 +26,6 @@ const LATER_FAULTS: usize = 2;
 const AFTER_LAST_OPERATION_MS: u64 = 2;
 /// How many violations of the original run are tried alone.
 const MAX_TRAILS: usize = 3;
-/// A fault begins to wait for its event this long before the event has occurred in the original run.
-const EVENT_LEAD_MS: u64 = 20;
 
 fn latest_anomaly<'a>(search: &'a Search<'_>) -> Option<&'a Anomaly> {
     anomaly(&search.checked_run()?.verdict, &search.signature)
@@ -62,17 +59,9 @@ fn plan_of_trail(run: &FinishedRun, anomaly: &Anomaly) -> Option<Plan> {
     let witness = witness_of(run, anomaly);
     let mut plan = without_idle_clients(&script_of_some(run, |operation| is_among(operation, &witness))?);
     let faults = anomaly.trail.as_ref().map_or_else(|| related_faults(anomaly), |trail| trail.faults.clone());
-    plan.schedule.entries = faults_with_numbers(&run.plan, &faults);
-    plan.kernel = KernelBehaviors::default();
     // Faults that waited for events have delayed later ones, but the times of the operations are those that were recorded.
-    let intervals = fault_intervals(&run.history);
-    let numbers = BTreeSet::from_iter(&faults);
-    for (entry, number) in plan.schedule.entries.iter_mut().zip(numbers) {
-        let started_at = intervals.iter().find(|fault| fault.number == *number)?.started_at;
-        let lead_ms = if entry.when.is_some() { EVENT_LEAD_MS } else { 0 };
-        entry.at_ms = (started_at.micros_since(run.observed.clients_started_at) / 1000).saturating_sub(lead_ms);
-    }
-    plan.schedule.entries.sort_by_key(|entry| entry.at_ms);
+    plan.schedule = recorded_schedule(run, &faults);
+    plan.kernel = KernelBehaviors::default();
 
     let last_operation_ms = plan.script.as_ref()?.operations.last()?.at_us / 1000;
     let fault_ends = plan.schedule.entries.iter().map(ScheduledFault::end_ms);

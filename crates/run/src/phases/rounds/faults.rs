@@ -3,7 +3,7 @@
 use anyhow::Result;
 use rashomon_core::NodeId;
 use rashomon_nemesis::rounds::{Gate, Round, RoundStep};
-use rashomon_nemesis::{Fault, NodeState};
+use rashomon_nemesis::{Fault, FaultKind, NodeState};
 use rashomon_sandbox::{Links, VirtualLinks};
 
 use super::Player;
@@ -27,6 +27,14 @@ impl Player<'_> {
             if !maintenance.get(&custom.name).is_some_and(|allowed| targets.nodes.is_subset(&allowed.nodes)) {
                 return Ok(());
             }
+        }
+        // Whether a fault counts depends on the status of its node, and rounds rarely poll that.
+        if let Some(node) = node
+            && matches!(fault.kind(), FaultKind::Kill | FaultKind::Pause)
+            && reached.is_none()
+            && !self.run.are_serving(&[node])
+        {
+            self.run.watch.poll_now(&[node]).await;
         }
         let description = fault.describe(&targets);
         self.has_lasting_faults |= fault.is_lasting();

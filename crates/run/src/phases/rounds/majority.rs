@@ -1,73 +1,14 @@
 //! A connected majority must serve, if the system promises that. Faults that heal by themselves would hide such a stall.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
-use anyhow::Result;
 use rashomon_core::{NodeId, list_nodes};
 use rashomon_nemesis::{Direction, FaultKind, NodeState};
 use rashomon_plan::{Environment, STATELESS_WORKLOADS, StalledMajority};
-use rashomon_sandbox::{Links, VirtualLinks};
 
 use super::Player;
 use super::requests::Wait;
 use crate::phases::stalls::only_delays;
-
-/// Nodes are in a loop if they exchange more messages than this, plus some for each second and for each operation that a node may
-/// have missed.
-const MAX_MESSAGES: u64 = 1_000;
-const MESSAGES_PER_S: u64 = 200;
-const MESSAGES_PER_OPERATION: u64 = 5;
-/// With this latency, `ready_s` of a loop costs little CPU time, and any cluster still works.
-const THROTTLED_LATENCY: Duration = Duration::from_millis(20);
-
-/// Counts the messages between the connected nodes during one wait. Only virtual time can do that.
-pub(super) struct PeerMessages {
-    network: Option<VirtualLinks>,
-    links: Links,
-    started: tokio::time::Instant,
-    at_start: u64,
-    count: u64,
-    max: u64,
-    is_endless: bool,
-}
-
-impl PeerMessages {
-    pub(super) fn new(nodes: &BTreeSet<NodeId>, operations: u64) -> Result<Self> {
-        let pairs = nodes.iter().flat_map(|from| nodes.iter().map(move |to| (*from, *to)));
-        let links: Links = pairs.filter(|(from, to)| from != to).collect();
-        let network = if links.is_empty() { None } else { VirtualLinks::current() };
-        let at_start = network.map_or(Ok(0), |network| network.delivered_messages(&links))?;
-        let max = MAX_MESSAGES + operations * MESSAGES_PER_OPERATION;
-        Ok(Self { network, links, started: tokio::time::Instant::now(), at_start, count: 0, max, is_endless: false })
-    }
-
-    pub(super) fn count(&self) -> Option<u64> {
-        self.network.map(|_| self.count)
-    }
-
-    /// Returns whether it has just found a loop, and has slowed down the links.
-    pub(super) fn update(&mut self) -> Result<bool> {
-        let Some(network) = self.network else { return Ok(false) };
-        self.count = network.delivered_messages(&self.links)? - self.at_start;
-        if self.is_endless || self.count <= self.max + self.started.elapsed().as_secs() * MESSAGES_PER_S {
-            return Ok(false);
-        }
-        self.is_endless = true;
-        network.throttle(&self.links, THROTTLED_LATENCY)?;
-        Ok(true)
-    }
-
-    /// Without a success the links stay slow, because the loop may go on after the faults.
-    pub(super) fn end_throttling(&self) -> Result<()> {
-        if let Some(network) = self.network
-            && self.is_endless
-        {
-            network.throttle(&self.links, Duration::ZERO)?;
-        }
-        Ok(())
-    }
-}
 
 impl Player<'_> {
     /// Whether only a bug can keep the connected nodes from accepting a write.
@@ -77,7 +18,13 @@ impl Player<'_> {
         let is_promised = plan.system.info().majority_serves
             && plan.environment == Environment::VirtualTime
             && STATELESS_WORKLOADS.contains(&plan.workload);
-        is_promised && self.has_written && !self.has_lasting_faults && !self.is_over() && self.has_clean_majority()
+        // Each proof takes `ready_s`, and one is enough.
+        let needs_proof = is_promised && !self.has_stalled_majority() && !self.is_over();
+        needs_proof && self.has_written && !self.has_lasting_faults && self.has_clean_majority()
+    }
+
+    pub(super) fn has_stalled_majority(&self) -> bool {
+        self.run.round_log.borrow().stalled_majority.is_some()
     }
 
     /// A node that can still send or receive may disturb the others, which few systems promise to survive.
@@ -107,7 +54,8 @@ impl Player<'_> {
             && are_faults_harmless
     }
 
-    /// Ends the rounds, unless something else explains the outage by now.
+    /// Does nothing if something else explains the outage by now. The rounds go on, so that the stall hides no lost writes, unless a
+    /// livelock makes them too expensive.
     pub(super) fn report_stalled_majority(&mut self, wait: Wait) {
         if !self.must_serve() || wait.errors == 0 {
             return;
@@ -120,9 +68,11 @@ impl Player<'_> {
             until: self.now(),
             attempts: wait.errors,
             last_error: wait.last_error,
-            endless_messages: wait.messages.is_endless.then_some(wait.messages.count),
+            endless_messages: wait.messages.filter(|_| wait.has_loop),
         };
         self.run.round_log.borrow_mut().stalled_majority = Some(stall);
-        self.end.request();
+        if wait.has_loop {
+            self.run.is_stalled.set(true);
+        }
     }
 }

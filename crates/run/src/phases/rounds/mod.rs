@@ -25,6 +25,8 @@ use waits::{Failovers, ReachedEvent};
 pub(super) struct RoundLog {
     pub(super) rounds: Vec<PlayedRound>,
     pub(super) stalled_majority: Option<StalledMajority>,
+    /// The time limit waits meanwhile, because the end of the faults would hide the stall.
+    pub(super) is_confirming_stall: bool,
 }
 
 pub(super) struct Player<'a> {
@@ -41,11 +43,14 @@ pub(super) struct Player<'a> {
     injected: BTreeMap<u64, NodeId>,
     /// Whether a fault has destroyed data, so that a running node may be of no use.
     has_lasting_faults: bool,
+    /// The leader, until the next step that does more than pick a node.
+    probed_leader: Option<NodeId>,
     /// The node that served the last awaited request.
     responder: Option<NodeId>,
     /// Whether no fault has started or ended since then.
     is_settled: bool,
     has_written: bool,
+    has_undelivered_requests: bool,
     failovers: Failovers,
     /// Set by the previous step.
     reached_event: Option<ReachedEvent<'a>>,
@@ -65,9 +70,11 @@ impl<'a> Player<'a> {
             gates: BTreeMap::new(),
             injected: BTreeMap::new(),
             has_lasting_faults: false,
+            probed_leader: None,
             responder: None,
             is_settled: false,
             has_written: false,
+            has_undelivered_requests: false,
             failovers: Failovers::new(Duration::from_millis(run.plan.default_failover_ms())),
             reached_event: None,
             checked_at: Instant::now(),
@@ -79,6 +86,7 @@ impl<'a> Player<'a> {
     pub(super) async fn play(mut self) -> Result<()> {
         self.run.watch.poll_on_demand(true);
         let played = self.play_rounds().await;
+        self.deliver_requests().await;
         self.reached_event = None;
         self.run.watch.poll_on_demand(false);
         self.run.workload.dispatcher.set_steady_load(true);
@@ -106,6 +114,13 @@ impl<'a> Player<'a> {
         for step in &round.steps {
             if self.end.is_requested() {
                 break;
+            }
+            // A wait for an event must begin before the requests can cause it.
+            if !matches!(step, RoundStep::AwaitEvent { .. }) {
+                self.deliver_requests().await;
+            }
+            if !matches!(step, RoundStep::Pick { .. }) {
+                self.probed_leader = None;
             }
             // Dropping it lets the node go on.
             let mut reached = self.reached_event.take();

@@ -33,10 +33,15 @@ impl Player<'_> {
     }
 
     async fn leader(&mut self, connected: &[NodeId]) -> Option<NodeId> {
+        // A probe costs as much as a request.
+        if let Some(leader) = self.probed_leader {
+            return Some(leader);
+        }
         if self.run.plan.system.abilities().health.reports_leader()
             && let Some(leader) = self.run.watch.current_leader(connected).await
         {
             self.log(format!("{leader} is the leader"));
+            self.probed_leader = Some(leader);
             return Some(leader);
         }
         // If followers forward requests, the leader still tends to respond first.

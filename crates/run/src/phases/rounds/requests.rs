@@ -1,6 +1,6 @@
 //! The steps that send requests.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::Result;
@@ -10,8 +10,8 @@ use tokio::sync::broadcast;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::Player;
-use super::majority::PeerMessages;
 use crate::clients::{Completion, Order};
+use crate::phases::message_loops::MessageCounter;
 
 /// The time in which a request reaches its node.
 const DELIVERY_TIME: Duration = Duration::from_millis(5);
@@ -33,7 +33,14 @@ pub(super) struct Wait {
     results: broadcast::Receiver<Completion>,
     /// The connected nodes that have clients, each with its last request.
     attempts: BTreeMap<NodeId, Option<Attempt>>,
-    pub(super) messages: PeerMessages,
+    /// The nodes whose next request stays open until the end of the wait.
+    long_request_nodes: BTreeSet<NodeId>,
+    counter: Option<MessageCounter>,
+    /// The messages between the connected nodes during this wait.
+    pub(super) messages: Option<u64>,
+    /// The number of message loops before this wait.
+    earlier_loops: u64,
+    pub(super) has_loop: bool,
     pub(super) errors: u64,
     pub(super) last_error: String,
 }
@@ -106,15 +113,21 @@ impl Player<'_> {
         }
         if sent > 0 {
             self.current.steps.push((started_at, format!("send {} to {node}", counted(sent, request.name()))));
+            self.has_undelivered_requests = true;
+        }
+    }
+
+    /// Lets the requests of the last step reach their node.
+    pub(super) async fn deliver_requests(&mut self) {
+        if std::mem::take(&mut self.has_undelivered_requests) {
             sleep(DELIVERY_TIME).await;
         }
     }
 
     pub(super) async fn await_successes(&mut self, request: Request, count: u16) -> Result<()> {
         for _ in 0..count {
-            let mut wait = self.start_wait(request)?;
-            if !self.serve(&mut wait, self.failovers.assumed * AWAITED_FAILOVERS).await? {
-                return self.handle_outage(wait).await;
+            if !self.await_success(request).await? {
+                return self.handle_outage().await;
             }
         }
         if let Some(node) = self.responder {
@@ -123,17 +136,53 @@ impl Player<'_> {
         Ok(())
     }
 
-    /// The connected nodes have served nothing in the expected time.
-    async fn handle_outage(&mut self, wait: Wait) -> Result<()> {
-        let ready_deadline = self.run.plan.system.info().ready_deadline;
-        if self.must_serve() {
-            let mut wait = if wait.request == Request::Write { wait } else { self.start_wait(Request::Write)? };
-            if self.serve(&mut wait, ready_deadline).await? {
-                self.log("a write succeeded after a long wait".into());
-                return Ok(());
-            }
+    /// Returns whether the request has succeeded.
+    async fn await_success(&mut self, request: Request) -> Result<bool> {
+        let expected_time = self.failovers.assumed * AWAITED_FAILOVERS;
+        let mut wait = self.start_wait(request)?;
+        if self.serve(&mut wait, expected_time).await? {
+            return Ok(true);
+        }
+        if !self.must_serve() {
+            return Ok(false);
+        }
+        if request == Request::Write {
+            return self.await_promised_write(wait).await;
+        }
+        // The promise is only about writes.
+        if !self.await_promised_write(self.start_wait(Request::Write)?).await? {
+            return Ok(false);
+        }
+        self.serve(&mut self.start_wait(request)?, expected_time).await
+    }
+
+    /// Continues a wait for another `ready_s`. Returns whether a write has succeeded, and reports the stall otherwise.
+    async fn await_promised_write(&mut self, mut wait: Wait) -> Result<bool> {
+        let run = self.run;
+        run.round_log.borrow_mut().is_confirming_stall = true;
+        // A single write may take almost all of that time.
+        wait.long_request_nodes = wait.attempts.keys().copied().collect();
+        wait.attempts.values_mut().for_each(|attempt| *attempt = None);
+        let limit = wait.started.elapsed() + run.plan.system.info().ready_deadline;
+        let mut has_succeeded = self.serve(&mut wait, limit).await?;
+        if !has_succeeded {
+            // The last requests may have been lost long before the cluster has recovered. Their clients are free by now.
+            let limit = self.timeout(Duration::ZERO) + self.failovers.assumed;
+            let last_attempt = async { self.serve(&mut self.start_wait(Request::Write)?, limit).await };
+            has_succeeded = run.message_loops.at_full_speed(last_attempt).await?;
+        }
+        run.round_log.borrow_mut().is_confirming_stall = false;
+        if has_succeeded {
+            self.log("a write succeeded after a long wait".into());
+        } else {
             self.report_stalled_majority(wait);
         }
+        Ok(has_succeeded)
+    }
+
+    /// The connected nodes have not served an awaited request.
+    async fn handle_outage(&mut self) -> Result<()> {
+        let ready_deadline = self.run.plan.system.info().ready_deadline;
         self.current.is_complete = false;
         if self.is_over() {
             self.end.request();
@@ -144,7 +193,10 @@ impl Player<'_> {
         self.heal().await?;
         let had_steady_load = self.run.workload.dispatcher.set_steady_load(true);
         let mut wait = self.start_wait(Request::Write)?;
-        if !self.serve(&mut wait, ready_deadline).await? {
+        let is_proven = self.has_stalled_majority();
+        let limit = if is_proven { self.failovers.assumed * AWAITED_FAILOVERS } else { ready_deadline };
+        if !self.serve(&mut wait, limit).await? {
+            self.run.is_stalled.set(is_proven);
             self.end.request();
         }
         self.run.workload.dispatcher.set_steady_load(had_steady_load);
@@ -154,6 +206,7 @@ impl Player<'_> {
     fn start_wait(&self, request: Request) -> Result<Wait> {
         let connected = self.connected();
         let client_nodes = self.run.plan.layout().client_nodes;
+        let counter = MessageCounter::start(&connected)?;
         Ok(Wait {
             request,
             started: Instant::now(),
@@ -164,7 +217,11 @@ impl Player<'_> {
                 .filter(|node| connected.contains(node))
                 .map(|node| (node, None))
                 .collect(),
-            messages: PeerMessages::new(&connected, self.run.workload.counts.read().iter().sum())?,
+            messages: counter.as_ref().map(|_| 0),
+            long_request_nodes: BTreeSet::new(),
+            counter,
+            earlier_loops: self.run.message_loops.count.get(),
+            has_loop: false,
             errors: 0,
             last_error: String::new(),
         })
@@ -175,22 +232,24 @@ impl Player<'_> {
         let failover = self.failovers.median();
         let mut passed_at = Instant::now();
         loop {
-            self.repeat_request(wait);
+            self.repeat_request(wait, limit);
             let pause = failover.max(wait.started.elapsed()) / POLLS_PER_FAILOVER;
             if let Some(node) = wait.next_success(Instant::now() + pause).await {
                 if !self.is_settled {
                     self.failovers.add(wait.started.elapsed());
+                    self.run.message_loops.failover.set(self.failovers.measured_median());
                 }
                 self.responder = Some(node);
                 self.is_settled = true;
                 self.has_written |= wait.request == Request::Write;
-                wait.messages.end_throttling()?;
                 return Ok(true);
             }
             if wait.started.elapsed() >= limit || self.is_over() {
                 return Ok(false);
             }
-            if wait.messages.update()? {
+            wait.messages = wait.counter.as_ref().map(MessageCounter::read).transpose()?;
+            if !wait.has_loop && self.run.message_loops.count.get() > wait.earlier_loops {
+                wait.has_loop = true;
                 self.log("the connected nodes exchange messages without end, so their links are slowed down".into());
             }
             if passed_at.elapsed() >= failover / 2 {
@@ -202,17 +261,21 @@ impl Player<'_> {
         }
     }
 
-    fn repeat_request(&self, wait: &mut Wait) {
+    fn repeat_request(&self, wait: &mut Wait, limit: Duration) {
         let failover = self.failovers.median();
         let is_first = wait.attempts.values().all(Option::is_none) && wait.started.elapsed() < DELIVERY_TIME;
         let only_node = if is_first && self.is_settled { self.responder } else { None };
-        // A slow server must get its chance, so the timeout grows.
-        let order = Order { request: wait.request, timeout: self.timeout(wait.started.elapsed()) };
-        let messages = wait.messages.count();
+        // A slow server must get its chance, so the timeout grows. But the next wait needs the clients again.
+        let elapsed = wait.started.elapsed();
+        let remaining = limit.saturating_sub(elapsed);
+        let messages = wait.messages;
         for (node, attempt) in &mut wait.attempts {
             let is_due = attempt.is_none_or(|attempt| attempt.is_worth_repeating(messages, failover));
             let is_wanted = only_node.is_none_or(|only| only == *node);
+            let timeout = if wait.long_request_nodes.contains(node) { remaining } else { elapsed.min(remaining) };
+            let order = Order { request: wait.request, timeout: self.timeout(timeout) };
             if is_due && is_wanted && self.run.workload.dispatcher.send(*node, order) {
+                wait.long_request_nodes.remove(node);
                 *attempt = Some(Attempt { sent: Instant::now(), messages, is_open: true });
             }
         }

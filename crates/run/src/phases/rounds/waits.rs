@@ -11,6 +11,7 @@ use super::Player;
 
 /// A shorter wait for a success had no election.
 const MIN_FAILOVER: Duration = Duration::from_millis(50);
+const MIN_MEASUREMENTS: usize = 3;
 /// A node stays at its breakpoint for much longer.
 const EVENT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -24,7 +25,7 @@ pub(super) struct Failovers {
 
 impl Failovers {
     pub(super) fn new(assumed: Duration) -> Self {
-        Self { assumed, measured: vec![MIN_FAILOVER.max(assumed / 2)] }
+        Self { assumed, measured: Vec::new() }
     }
 
     pub(super) fn add(&mut self, wait: Duration) {
@@ -34,8 +35,13 @@ impl Failovers {
         }
     }
 
+    /// `None` until there are enough failovers that a single outlier does not count.
+    pub(super) fn measured_median(&self) -> Option<Duration> {
+        (self.measured.len() >= MIN_MEASUREMENTS).then(|| self.measured[self.measured.len() / 2])
+    }
+
     pub(super) fn median(&self) -> Duration {
-        self.measured[(self.measured.len() - 1) / 2]
+        self.measured_median().unwrap_or(MIN_FAILOVER.max(self.assumed / 2))
     }
 
     pub(super) fn duration_of(&self, delay: Delay) -> Duration {
@@ -76,7 +82,9 @@ impl Player<'_> {
     pub(super) async fn await_event(&mut self, event: &Event, node: NodeId, limit: Delay) {
         let deadline = Instant::now() + self.failovers.duration_of(limit);
         let run = self.run;
-        run.watch.poll_on_demand(*event != Event::LeaderChange);
+        // The next step must not wait for them again.
+        self.has_undelivered_requests = false;
+        run.watch.poll_on_demand(!matches!(event, Event::LeaderChange | Event::Serving));
         let mut poll = run.watch_for(event, Some(Targets { nodes: [node].into(), ..Targets::default() }));
         while Instant::now() < deadline && !self.end.is_requested() {
             self.sleep(EVENT_POLL_INTERVAL).await;

@@ -13,6 +13,8 @@ use crate::scenarios::Scenario;
 const FIRST_WORKLOAD_PERCENT: u32 = 20;
 /// The share of the settings that a run changes. Some bugs need several changes at once, and others need none.
 const CHANGED_PERCENTS: [u32; 5] = [0, 30, 60, 60, 90];
+/// The same for rounds. They mostly test elections, and those are in the default configuration, too.
+const CHANGED_PERCENTS_WITH_ROUNDS: [u32; 4] = [0, 0, 30, 60];
 /// The share of the runs in which all thresholds are as small as is safe. Rounds send too few requests to reach larger ones.
 const SMALL_PERCENT: u32 = 10;
 const SMALL_PERCENT_WITH_ROUNDS: u32 = 40;
@@ -46,8 +48,9 @@ pub(super) fn with_safe_settings(
     seed: u64,
 ) -> TestOptions {
     let configuration = options.system.abilities().configuration;
-    let percent = stream(seed, "settings").pick(&CHANGED_PERCENTS);
     let has_rounds = scenario.timing.is_none();
+    let percents = if has_rounds { &CHANGED_PERCENTS_WITH_ROUNDS[..] } else { &CHANGED_PERCENTS };
+    let percent = stream(seed, "settings").pick(percents);
     let are_all_small =
         stream(seed, "thresholds").chance(if has_rounds { SMALL_PERCENT_WITH_ROUNDS } else { SMALL_PERCENT });
     let mut settings = options.settings.clone();

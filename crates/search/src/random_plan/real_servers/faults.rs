@@ -7,7 +7,7 @@ use rashomon_nemesis::{
 };
 use rashomon_plan::{FaultTarget, FaultTrigger, Plan, PlanError, Sizes, TestOptions};
 
-use crate::random_plan::faults::{random_aim, random_subset};
+use crate::random_plan::timed_faults::{random_aim, random_subset};
 
 /// How often faults are chosen again if they conflict with each other or with the options of the user.
 const ATTEMPTS: usize = 500;

@@ -40,10 +40,11 @@ pub(super) fn add_holds_at_crashes(plan: &mut Plan, timing: Timing, rng: &mut Rn
     }
     let sites = if plan.layout().servers == 1 { SITES_AT_CRASHES_OF_ONE_NODE } else { SITES_AT_CRASHES_IN_CLUSTERS };
     for entry in &mut plan.schedule.entries {
-        if matches!(entry.fault.kind(), FaultKind::Kill | FaultKind::Power) && entry.when.is_none() {
+        let has_event = entry.when.clone().and_then(Trigger::without_pacing).is_some();
+        if matches!(entry.fault.kind(), FaultKind::Kill | FaultKind::Power) && !has_event {
             let event = Event::any_hold(rng.pick(sites)).with_choices(rng);
-            entry.when =
-                Some(Trigger { event, hits_source: false, is_cancelled: false, timeout_ms: Some(MAX_WAIT_MS) });
+            let pacing_ms = entry.when.as_ref().and_then(|when| when.pacing_ms);
+            entry.when = Some(Trigger { timeout_ms: Some(MAX_WAIT_MS), pacing_ms, ..Trigger::new(event) });
         }
     }
 }

@@ -38,7 +38,7 @@ pub(super) fn add_maintenance(draft: &mut Draft, allows_companions: bool) {
     while at_ms < draft.time_limit_ms {
         let (name, allowed) = &commands[draft.rng.below(commands.len())];
         let targets = random_target(draft, allowed);
-        let end_ms = draft.add(&format!("custom:{name}"), &targets, at_ms, draft.failover_ms / 2);
+        let end_ms = draft.add(&format!("custom:{name}"), &targets, at_ms, draft.failover_ms / 2, None);
         if let Some(companion) = draft.rng.pick(companions).filter(|_| allows_companions) {
             add_companion(draft, companion, &targets, at_ms);
         }
@@ -58,18 +58,19 @@ fn add_companion(draft: &mut Draft, companion: Companion, targets: &ExactTargets
         Companion::Crash => {
             let at_ms = command_at_ms + draft.delay_ms(MAX_CRASH_DELAY_MS);
             let down_ms = draft.time_ms(1, 15);
-            draft.interrupt(targets, at_ms, down_ms);
+            let when = draft.crash_trigger();
+            draft.add_crash(targets, at_ms, down_ms, when);
         }
         Companion::CrashAtFile => {
-            let Some(crash) = draft.crash else { return };
             let down_ms = draft.time_ms(1, 15);
-            draft.add_at_file_operation(crash, targets, command_at_ms, down_ms);
+            let when = draft.file_trigger();
+            draft.add_crash(targets, command_at_ms, down_ms, when);
         }
         Companion::Obstacle(name) => {
             // If a disk fails much earlier, the server has exited before the command.
             let at_ms = command_at_ms + draft.delay_ms(MAX_CRASH_DELAY_MS / 10);
             let duration_ms = draft.time_ms(10, 60);
-            draft.add(name, targets, at_ms, duration_ms);
+            draft.add(name, targets, at_ms, duration_ms, None);
         }
     }
 }

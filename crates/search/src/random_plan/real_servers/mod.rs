@@ -7,7 +7,6 @@ mod faults;
 mod holds;
 mod load;
 mod maintenance;
-mod pins;
 mod size;
 mod with_rounds;
 mod with_schedule;
@@ -16,6 +15,7 @@ use rashomon_core::{KernelBehavior, KernelBehaviors, Rng};
 use rashomon_plan::{Environment, FaultSettings, Plan, PlanError, Sizes, TestOptions};
 use rashomon_workloads::WorkloadRef;
 
+use super::{pins, scenario_choice, stream};
 use crate::scenarios::{Draft, Scenario, TIMED};
 use configuration::{shuffled_workloads, with_safe_settings};
 use holds::with_cores;
@@ -24,8 +24,6 @@ pub(super) use with_rounds::time_for_rounds_ms;
 
 /// The share of the runs that has each kernel behavior.
 const BEHAVIOR_PERCENT: u32 = 40;
-/// How often a scenario is built again if it lacks a fault that the user has named.
-const ATTEMPTS: u32 = 12;
 
 /// Without a `scenario`, the seed chooses one in virtual time.
 pub(super) fn random_plan(options: &TestOptions, scenario: Option<Scenario>, seed: u64) -> Result<Plan, PlanError> {
@@ -70,61 +68,43 @@ fn plan_of(
     seed: u64,
     configure: impl Fn(&Scenario) -> TestOptions,
 ) -> Result<Plan, PlanError> {
-    let sized = |scenario: &Scenario, varies_nodes: bool| -> Result<TestOptions, PlanError> {
+    let sized = |scenario: &Scenario| -> Result<TestOptions, PlanError> {
         let mut options = configure(scenario);
         options.check()?;
         if options.nodes.is_none() && options.hosts.is_none() {
             let sizes = sizes_of(&options)?;
-            let random = random_nodes(&options, &sizes, &mut stream(seed, "nodes"));
-            options.nodes = Some(if varies_nodes { random } else { size::default_nodes(&sizes) });
+            options.nodes = Some(random_nodes(&options, &sizes, &mut stream(seed, "nodes")));
         }
         Ok(options)
     };
     if let Some(scenario) = chosen {
-        // It may not fit each number of nodes.
-        return build(&scenario, &sized(&scenario, true)?, seed)
-            .or_else(|_| build(&scenario, &sized(&scenario, false)?, seed));
+        return build(&scenario, &sized(&scenario)?, seed).or_else(|error| {
+            let options = configure(&scenario);
+            let mut counts = vec![size::default_nodes(&sizes_of(&options)?)];
+            counts.extend(options.system.abilities().configuration.safe_nodes());
+            scenario_choice::with_other_nodes(&options, &counts, |options| build(&scenario, options, seed)).ok_or(error)
+        });
     }
-    let options = sized(&TIMED, true)?;
+    let options = sized(&TIMED)?;
     // Wrong options must be reported whatever the scenario is.
     let timed = build(&TIMED, &options, seed)?;
-    let scenario = Scenario::of_seed(&Draft::new(&options, &timed, stream(seed, "weights"))?, seed);
-    if scenario.has_independent_faults() {
-        return Ok(timed);
-    }
-    Ok(sized(&scenario, true).and_then(|options| build(&scenario, &options, seed)).unwrap_or(timed))
+    let draft = Draft::new(&options, &timed, stream(seed, "weights"))?;
+    Ok(scenario_choice::plan_of_seed(&draft, timed, |scenario| build(scenario, &sized(scenario)?, seed)))
 }
 
 fn build(scenario: &Scenario, options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
-    let misfit = |reason: &str| PlanError::Impossible(format!("the scenario {} {reason}", scenario.name));
-    if let Some(reason) = pins::conflict(scenario, options) {
-        return Err(misfit(&reason));
-    }
-    let is_universal = scenario.has_independent_faults();
-    if !is_universal {
+    if !scenario.has_independent_faults() {
         let draft = Draft::new(options, &plan_without_faults(options, seed)?, stream(seed, "weights"))?;
-        if (scenario.weight)(&draft) == 0 {
-            return Err(misfit(
-                "does not fit this workload, these nodes or these options: see docs/guides/scenarios.md",
-            ));
-        }
+        scenario_choice::check_fit(scenario, options, &draft)?;
     }
-    for attempt in 0..ATTEMPTS {
-        let rng = stream(seed, &format!("scenario {attempt}"));
-        let mut plan = match scenario.timing {
-            Some(timing) => with_schedule::plan(scenario, timing, options, seed, rng)?,
-            None => with_rounds::plan(scenario, options, seed, rng)?,
-        };
-        if !is_universal && !pins::has_named_faults(&plan, options) {
-            continue;
-        }
-        plan.scenario = Some(scenario.name.into());
-        if options.kernel.is_none() && options.environment == Environment::VirtualTime {
-            plan.kernel = with_cores(random_kernel(&mut stream(seed, "kernel")), &plan);
-        }
-        return Ok(plan);
+    let mut plan = scenario_choice::build(scenario, options, seed, |rng| match scenario.timing {
+        Some(timing) => with_schedule::plan(scenario, timing, options, seed, rng),
+        None => with_rounds::plan(scenario, options, seed, rng),
+    })?;
+    if options.kernel.is_none() && options.environment == Environment::VirtualTime {
+        plan.kernel = with_cores(random_kernel(&mut stream(seed, "kernel")), &plan);
     }
-    Err(misfit("can't be built from exactly these faults: change --nemesis, or leave it out"))
+    Ok(plan)
 }
 
 fn plan_without_faults(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> {
@@ -139,10 +119,6 @@ fn sizes_of(options: &TestOptions) -> Result<Sizes, PlanError> {
     let system = &options.system;
     let workload = options.workload()?.unwrap_or(system.workloads()[0]);
     Ok(system.sizes(workload, &options.settings.complete(system.name(), &system.settings())?))
-}
-
-fn stream(seed: u64, label: &str) -> Rng {
-    Rng::stream(seed, &format!("swarm: {label}"))
 }
 
 /// Each behavior is missing from most runs, because one may hide the effect of another.

@@ -13,8 +13,10 @@ use crate::scenarios::{Draft, Scenario};
 const CLIENTS_PER_NODE: usize = 8;
 /// Unless they are programs, or must keep working.
 const COSTLY_CLIENTS_PER_NODE: usize = 3;
-/// The time limit gives each round this many slow failovers, besides its own pauses.
-const FAILOVERS_PER_ROUND: u64 = 2;
+/// A regression test gives each round this many slow failovers, besides its own pauses.
+const FAILOVERS_PER_KEPT_ROUND: u64 = 2;
+/// In a search, the last rounds are not worth the wait for a cluster that is much slower than it should be.
+const FAILOVERS_PER_ROUND: u64 = 1;
 /// A round takes about this part of a slow failover.
 const ROUNDS_PER_FAILOVER: u64 = 4;
 const MAX_ROUNDS: u64 = 2_000;
@@ -24,8 +26,14 @@ pub(super) fn plan(scenario: &Scenario, options: &TestOptions, seed: u64, rng: R
     let mut plan = plan_without_faults(options, seed)?;
     plan.rate = options.rate.unwrap_or(low_rate(&sizes));
     plan.clients = options.clients.unwrap_or(default_clients(&plan));
-    // A read must be for the key that was just written.
-    plan.max_keys = Some(if plan.workload.has_transactions() { 2 } else { 1 });
+    // A read must be for the key that was just written. With a single lock, most clients would only wait.
+    if !plan.workload.has_leases() {
+        plan.max_keys = Some(if plan.workload.has_transactions() { 2 } else { 1 });
+    }
+    // A client gives up its session or its watch after a timeout, and some of them should stay open across a failover.
+    if !plan.has_stateless_clients() && options.operation_deadline_ms.is_none() && !plan.runs_test_commands() {
+        plan.operation_deadline_ms = plan.operation_deadline_ms.max(sizes.failover_ms());
+    }
     let impossible = |problem: &str| PlanError::Impossible(format!("the scenario {}: {problem}", scenario.name));
     if usize::from(plan.clients) < plan.layout().client_nodes.len() && !plan.runs_test_commands() {
         return Err(impossible("each node needs a client; increase --clients"));
@@ -71,11 +79,15 @@ fn time_limit_ms(plan: &Plan) -> u64 {
     if !plan.has_stateless_clients() {
         return plan.time_limit_ms;
     }
-    time_for_rounds_ms(plan)
+    time_with_failovers_ms(plan, FAILOVERS_PER_ROUND)
 }
 
 /// A time in which a correct system completes all rounds of the plan.
 pub(in crate::random_plan) fn time_for_rounds_ms(plan: &Plan) -> u64 {
+    time_with_failovers_ms(plan, FAILOVERS_PER_KEPT_ROUND)
+}
+
+fn time_with_failovers_ms(plan: &Plan, failovers_per_round: u64) -> u64 {
     let failover_ms = plan.default_failover_ms();
     let pauses = plan.rounds.iter().flat_map(|round| &round.steps).map(|step| match step {
         RoundStep::Sleep { time } | RoundStep::AwaitEvent { timeout: time, .. } => match *time {
@@ -86,5 +98,5 @@ pub(in crate::random_plan) fn time_for_rounds_ms(plan: &Plan) -> u64 {
     });
     // The last round may have to prove a stall.
     let proof_ms = plan.system.info().ready_deadline.as_millis() as u64;
-    pauses.sum::<u64>() + plan.rounds.len() as u64 * FAILOVERS_PER_ROUND * failover_ms + proof_ms
+    pauses.sum::<u64>() + plan.rounds.len() as u64 * failovers_per_round * failover_ms + proof_ms
 }

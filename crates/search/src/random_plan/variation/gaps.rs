@@ -75,7 +75,7 @@ pub(super) fn closed(plan: &Plan) -> Plan {
         let is_crash = |entry: &ScheduledFault| entry.at_ms == at_ms && entry.fault.kind() != FaultKind::Hold;
         let Some(index) = plan.schedule.entries.iter().position(is_crash) else { continue };
         let timeout_ms = Some(MAX_RESPONSE_MS);
-        let when = Trigger { event: Event::AfterResponse, hits_source: false, is_cancelled: false, timeout_ms };
+        let when = Trigger { timeout_ms, ..Trigger::new(Event::AfterResponse) };
         let crash = ScheduledFault { when: Some(when), ..plan.schedule.entries[index].clone() };
         // The wait must not use up the time before the next fault.
         plan = moved(&plan, |ms| if ms > at_ms { ms.saturating_add(MAX_RESPONSE_MS) } else { ms });

@@ -1,7 +1,7 @@
 //! An option pins only what it names. A scenario is used if it can follow all options.
 
 use rashomon_nemesis::{FaultKind, ScheduledFault};
-use rashomon_plan::{Environment, FaultTarget, Plan, TestOptions};
+use rashomon_plan::{FaultTarget, Plan, TestOptions};
 
 use crate::scenarios::Scenario;
 
@@ -26,9 +26,6 @@ pub(super) fn conflict(scenario: &Scenario, options: &TestOptions) -> Option<Str
         return None;
     }
     let has_rounds = scenario.timing.is_none();
-    if !has_rounds && options.environment != Environment::VirtualTime {
-        return Some("only works in virtual time: add --simulate".into());
-    }
     let overlap = (has_rounds && options.faults.overlap.is_some()).then_some("--fault-overlap");
     let option = placement(options).or(overlap)?;
     Some(format!("chooses its own targets and times: leave out {option}"))

@@ -7,6 +7,7 @@ use rashomon_nemesis::faults::partition::{Cut, Partition, Shape};
 use rashomon_nemesis::{Direction, Fault, FaultKind, Grudge, RangeMs, ScheduleOptions, ScheduledFault};
 
 use super::load::Size;
+use crate::random_plan::timed_faults::random_subset;
 use rashomon_plan::{ConsensusSettings, FaultSettings, SimulationLimits, TestOptions, Trigger};
 use rashomon_workloads::WorkloadRef;
 
@@ -25,16 +26,6 @@ pub(super) fn random_kinds(
         .nemesis
         .clone()
         .unwrap_or(kept.into_iter().filter(|kind| kind.min_nodes(options.environment) <= nodes).collect())
-}
-
-/// Few kinds are as likely as many: some bugs need two kinds and no others. `all` must not be empty.
-pub(super) fn random_subset(all: &[FaultKind], rng: &mut Rng) -> Vec<FaultKind> {
-    let percent = rng.pick(&[25, 25, 50, 75]);
-    match rng.below(20) {
-        0 => Vec::new(),
-        1..=3 => vec![rng.pick(all)],
-        _ => all.iter().copied().filter(|_| rng.chance(percent)).collect(),
-    }
 }
 
 /// When faults happen, how long they last, and how severe they are.
@@ -82,15 +73,6 @@ fn with_clocks_for_leases(options: ScheduleOptions, lease_ms: u64, steady_clocks
     let min = options.duration_ms.min.max(lease_ms / 2);
     let max = options.duration_ms.max.max(min);
     ScheduleOptions { lanes: 1, duration_ms: RangeMs { min, max }, ..options }
-}
-
-/// How often faults hit the leader, and how often two of them at once. In some runs the leader is the preferred target.
-pub(super) fn random_aim(options: ScheduleOptions, rng: &mut Rng) -> ScheduleOptions {
-    ScheduleOptions {
-        leader_percent: rng.pick(&[20, 20, 50, 80]),
-        companion_percent: rng.pick(&[0, 0, 30, 80]),
-        ..options
-    }
 }
 
 /// A minority that lags when the faults end.

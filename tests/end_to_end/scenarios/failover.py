@@ -1,0 +1,104 @@
+"""A list store with heartbeats. A folder that all nodes share replaces the replication.
+
+Usage: failover.py MODE HEARTBEAT_SECONDS OWN_ADDRESS ADDRESS...
+
+slow-failover   ignores writes after it has lost a peer, as if it had forwarded them to the old leader
+slow-writes     each write waits for a lost peer, and then succeeds without it
+reads-need-all  rejects reads without all peers
+tight-timeout   rejects writes for a while after it has lost a peer, and while the round trips are slow
+hang            the only bug: the last node soon ignores all writes
+"""
+
+import contextlib
+import json
+import pathlib
+import socket
+import sys
+import threading
+import time
+
+FOLDER = pathlib.Path("../../shared")
+PEER_PORT = 7000
+SLOW_FAILOVER_S = 7
+SLOW_WRITE_S = 7
+FAILOVER_S = 3
+MAX_ROUND_TRIP_S = 0.03
+HANG_AFTER_S = 5
+
+mode, heartbeat, own_address, *addresses = sys.argv[1:]
+heartbeat_s = float(heartbeat)
+lost_after_s = heartbeat_s + MAX_ROUND_TRIP_S
+started_at = time.monotonic()
+last_pong = {peer: started_at for peer in addresses if peer != own_address}
+last_fast_pong = dict(last_pong)
+
+
+def ping(peer):
+    while True:
+        with contextlib.suppress(OSError), socket.create_connection((peer, PEER_PORT), 1) as link:
+            while True:
+                sent_at = time.monotonic()
+                link.sendall(b"x")
+                link.recv(1)
+                last_pong[peer] = time.monotonic()
+                if last_pong[peer] - sent_at < MAX_ROUND_TRIP_S:
+                    last_fast_pong[peer] = last_pong[peer]
+                time.sleep(heartbeat_s)
+        time.sleep(0.2)
+
+
+def pong(link):
+    with contextlib.suppress(OSError), link:
+        while link.recv(1):
+            link.sendall(b"x")
+
+
+def outages():
+    """For how long each lost peer has been silent."""
+    ages = [time.monotonic() - last for last in last_pong.values()]
+    return [age for age in ages if age > lost_after_s]
+
+
+def handle(method, file, body):
+    """Returns a status and a body, or None."""
+    # By then, this node has noticed a lost peer.
+    time.sleep(lost_after_s * 1.2)
+    if method == "GET":
+        if mode == "reads-need-all" and outages():
+            return 503, None
+        return 200, [json.loads(line) for line in file.read_text().split()] if file.exists() else []
+    if mode == "slow-failover" and any(age < SLOW_FAILOVER_S for age in outages()):
+        return None
+    if mode == "hang" and own_address == addresses[-1] and time.monotonic() - started_at > HANG_AFTER_S:
+        return None
+    is_network_slow = time.monotonic() - max(last_fast_pong.values()) > lost_after_s
+    if mode == "tight-timeout" and (is_network_slow or any(age < FAILOVER_S for age in outages())):
+        return 503, None
+    if mode == "slow-writes" and outages():
+        time.sleep(SLOW_WRITE_S)
+    with file.open("a") as lines:
+        print(body, file=lines)
+    return 200, None
+
+
+def serve(client):
+    with contextlib.suppress(OSError), client, client.makefile() as requests:
+        while head := list(iter(lambda: requests.readline().strip(), "")):
+            body = requests.read(sum(int(line.split()[1]) for line in head if line.startswith("content-length")))
+            method, path, _ = head[0].split()
+            if response := handle(method, FOLDER / path[1:], body):
+                text = json.dumps(response[1])
+                client.sendall(f"HTTP/1.1 {response[0]} X\r\nContent-Length: {len(text)}\r\n\r\n{text}".encode())
+
+
+def listen(port, handler):
+    server = socket.create_server(("", port))
+    while True:
+        threading.Thread(target=handler, args=[server.accept()[0]]).start()
+
+
+FOLDER.mkdir(exist_ok=True)
+threading.Thread(target=listen, args=[PEER_PORT, pong]).start()
+for peer in last_pong:
+    threading.Thread(target=ping, args=[peer]).start()
+listen(8000, serve)
