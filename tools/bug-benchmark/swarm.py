@@ -11,7 +11,7 @@ from pathlib import Path
 
 from cases import ROOT
 
-POLL_INTERVAL_S = 0.1
+POLL_INTERVAL_S = 0.3
 STOP_TIMEOUT_S = 20
 # Ends the swarms of all threads.
 INTERRUPTED = threading.Event()
@@ -69,7 +69,9 @@ class Swarm:
             return []
         with path.open("rb") as file:
             file.seek(self.offset)
-            lines = [line for line in file if line.endswith(b"\n")]
+            # Iterating over a file that grows could return the two halves of a line separately.
+            content = file.read()
+        lines = [line for line in content.splitlines(keepends=True) if line.endswith(b"\n")]
         self.offset += sum(map(len, lines))
         return [{**record, "cpu_s": self.cpu_s} for record in map(json.loads, lines) if "seed" in record]
 
