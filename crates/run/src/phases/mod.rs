@@ -157,7 +157,9 @@ pub(crate) async fn observe(
         if let Some(tests) = &tests {
             tests.run_first().await?;
         }
-        let faults = run.throttle_message_loops_during(run.drive_under_faults(tests.as_ref(), ready_after));
+        // A debug build would copy this large future at each call, and overflow the small stack of a test thread.
+        let faults = Box::pin(run.drive_under_faults(tests.as_ref(), ready_after));
+        let faults = run.throttle_message_loops_during(faults);
         let driven = invariants.check_during(faults, &run.violated).await;
         (stalls, unrepeated_request) = run.workload.liveness.finish().results();
         if stalls.iter().any(|stall| stall.is_ongoing && stall.is_proven_hang()) {
