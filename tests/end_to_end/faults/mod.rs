@@ -56,7 +56,7 @@ fn impossible_faults_are_rejected_before_a_run() {
         ("raft --nemesis wipe", "the fault wipe has no effect on raft"),
         ("raft --nemesis kill --fault-target clients", "the fault kill can't have this target"),
         ("raft --nemesis kill --fault-when pause=sync", "the run has no such fault"),
-        ("raft --fault-when later", "use log:TEXT, leader-change, sync, "),
+        ("raft --fault-when later", "use log:TEXT, leader-change, serving, "),
         ("raft --simulate --nemesis disk:full", "only works for real servers: leave out --simulate"),
         ("redis-sentinel --nemesis membership", "needs a table [membership]"),
         ("postgres --nemesis promot", "did you mean \"promote\"?"),
