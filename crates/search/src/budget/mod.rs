@@ -2,26 +2,25 @@
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+mod risks;
 mod shares;
-mod suspects;
-mod triggers;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rashomon_core::Rng;
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::Plan;
 
-use crate::ended_run::settings;
 use crate::{RunRecord, RunStatus};
+use risks::{Feature, Risks};
 use shares::{RunClass, TimeShares};
-use suspects::Suspects;
-use triggers::Triggers;
 
-/// One of this many plans with a trigger still runs. Other bugs and goals may need the same faults.
-const TRIGGER_ODDS: usize = 5;
-/// Each suspect halves the chance that a plan runs, up to this many times.
-const MAX_HALVINGS: u32 = 6;
+/// A plan that is half as likely to pass as another one runs an eighth as often.
+const AVOIDANCE_EXPONENT: i32 = 3;
+/// Even a plan that is sure to fail runs sometimes. Other bugs and goals may need the same faults.
+const MIN_RUN_PER_MILLE: u32 = 30;
+/// A plan is compared with this many earlier ones. So a risk that all plans share, such as an option of the user, skips none.
+const COMPARED_PLANS: usize = 20;
 /// The next seed runs in any case, so the search always makes progress.
 const MAX_CONSECUTIVE_SKIPS: u32 = 100;
 
@@ -34,9 +33,8 @@ pub(crate) struct PlanFeatures {
     scenario: Option<String>,
     servers: u16,
     burst_requests: u64,
-    faults: BTreeSet<FaultKind>,
-    /// As in [`RunRecord::settings`].
-    settings: BTreeSet<String>,
+    /// Everything that may trigger a bug.
+    triggers: BTreeSet<Feature>,
 }
 
 impl PlanFeatures {
@@ -45,26 +43,12 @@ impl PlanFeatures {
             scenario: plan.scenario.clone(),
             servers: plan.layout().servers,
             burst_requests: plan.burst.map_or(0, |burst| burst.requests),
-            faults: plan.fault_kinds(),
-            settings: settings(plan),
+            triggers: risks::features(plan),
         }
     }
 
     fn class(&self) -> RunClass {
         RunClass { scenario: self.scenario.clone(), servers: self.servers }
-    }
-
-    fn keep_common(&mut self, other: &Self) {
-        if self.scenario != other.scenario {
-            self.scenario = None;
-        }
-        self.faults.retain(|kind| other.faults.contains(kind));
-        self.settings.retain(|setting| other.settings.contains(setting));
-    }
-
-    fn includes(&self, part: &Self) -> bool {
-        let has_scenario = part.scenario.is_none() || part.scenario == self.scenario;
-        has_scenario && part.faults.is_subset(&self.faults) && part.settings.is_subset(&self.settings)
     }
 }
 
@@ -72,8 +56,9 @@ impl PlanFeatures {
 #[derive(Default)]
 pub(crate) struct Budget {
     shares: TimeShares,
-    triggers: Triggers,
-    suspects: Suspects,
+    risks: Risks,
+    /// The triggers of the last seeds, whether they have run or not.
+    recent_plans: VecDeque<BTreeSet<Feature>>,
     /// By seed.
     in_progress: BTreeMap<u64, PlanFeatures>,
     consecutive_skips: u32,
@@ -84,8 +69,10 @@ pub(crate) struct Budget {
 impl Budget {
     /// Decides whether this seed runs. A plan with one of the `needed_faults` always does.
     pub(crate) fn admit(&mut self, seed: u64, plan: PlanFeatures, needed_faults: &BTreeSet<FaultKind>) -> bool {
-        self.suspects.add_plan(&plan);
-        let must_run = self.consecutive_skips >= MAX_CONSECUTIVE_SKIPS || !plan.faults.is_disjoint(needed_faults);
+        self.recent_plans.push_front(plan.triggers.clone());
+        self.recent_plans.truncate(COMPARED_PLANS);
+        let is_needed = needed_faults.iter().any(|kind| plan.triggers.contains(&Feature::Fault(*kind)));
+        let must_run = self.consecutive_skips >= MAX_CONSECUTIVE_SKIPS || is_needed;
         let is_too_large = plan.burst_requests * REQUESTS_PER_BURST_REQUEST > self.requests;
         let is_avoided = !must_run && (is_too_large || self.avoids(seed, &plan));
         let class = &plan.class();
@@ -103,12 +90,13 @@ impl Budget {
         true
     }
 
+    /// A shallow bug hides the deeper ones, so a plan that is likely to repeat a finding is worth little.
     fn avoids(&self, seed: u64, plan: &PlanFeatures) -> bool {
-        let mut odds = 1 << self.suspects.count_in(plan).min(MAX_HALVINGS);
-        if self.triggers.matches(plan) {
-            odds = odds.max(TRIGGER_ODDS);
-        }
-        Rng::stream(seed, "swarm: trigger").below(odds) > 0
+        let own_chance = self.risks.chance_to_pass(&plan.triggers);
+        let chances = self.recent_plans.iter().map(|other| self.risks.chance_to_pass(other));
+        let best_chance = chances.fold(own_chance, f64::max);
+        let run_per_mille = (own_chance / best_chance).powi(AVOIDANCE_EXPONENT) * 1000.0;
+        !Rng::stream(seed, "swarm: trigger").per_mille(MIN_RUN_PER_MILLE.max(run_per_mille as u32))
     }
 
     pub(crate) fn observe(&mut self, run: &RunRecord) {
@@ -120,8 +108,7 @@ impl Budget {
             return;
         }
         self.shares.end_run(&plan.class(), run.seconds);
-        self.suspects.add_run(&plan, run.outcome == RunStatus::Invalid);
-        self.triggers.add(plan, run.violations().into_iter().map(|failure| failure.signature).collect());
+        self.risks.add_run(plan.triggers, run.outcome == RunStatus::Invalid);
     }
 }
 

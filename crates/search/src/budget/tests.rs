@@ -1,5 +1,3 @@
-use std::collections::VecDeque;
-
 use super::*;
 
 const SEEDS: u64 = 600;
@@ -18,13 +16,11 @@ fn has_setting(seed: u64) -> bool {
 }
 
 fn plan(seed: u64) -> PlanFeatures {
-    PlanFeatures {
-        scenario: Some(if is_relay(seed) { "relay" } else { "timed" }.into()),
-        servers: 3,
-        burst_requests: 0,
-        faults: [if has_power(seed) { FaultKind::Power } else { FaultKind::Kill }].into(),
-        settings: has_setting(seed).then(|| "fsync=no".into()).into_iter().collect(),
-    }
+    let scenario = if is_relay(seed) { "relay" } else { "timed" };
+    let fault = if has_power(seed) { FaultKind::Power } else { FaultKind::Kill };
+    let mut triggers = BTreeSet::from([Feature::Scenario(scenario.into()), Feature::Fault(fault)]);
+    triggers.extend(has_setting(seed).then(|| Feature::Setting("fsync=no".into())));
+    PlanFeatures { scenario: Some(scenario.into()), servers: 3, burst_requests: 0, triggers }
 }
 
 /// Returns the seeds that have run. `result` returns the status and the seconds of a seed.
@@ -69,25 +65,30 @@ fn a_scenario_gets_its_share_of_the_time_whatever_its_runs_cost() {
 
 #[test]
 fn most_plans_with_a_trigger_are_skipped_but_not_all() {
-    let triggers: [fn(u64) -> bool; 5] = [
-        is_relay,
-        has_power,
-        has_setting,
-        |seed| has_power(seed) && has_setting(seed),
-        |seed| has_power(seed) || has_setting(seed),
-    ];
+    let triggers: [fn(u64) -> bool; 4] =
+        [is_relay, has_power, has_setting, |seed| has_power(seed) || has_setting(seed)];
     for has_trigger in triggers {
         let admitted = search(1, &[], failing_if(has_trigger));
         let with = percent_run(&admitted, has_trigger);
         let without = percent_run(&admitted, |seed| !has_trigger(seed));
-        assert!((10..30).contains(&with) && without > 80, "{with}% with the trigger, {without}% without");
+        assert!((1..10).contains(&with) && without > 80, "{with}% with the trigger, {without}% without");
     }
 }
 
+/// The model has no risks for pairs, so it gives each feature a part of the blame.
 #[test]
-fn a_rare_finding_has_no_trigger() {
+fn a_trigger_that_needs_two_features_is_avoided_less() {
+    let has_trigger = |seed| has_power(seed) && has_setting(seed);
+    let admitted = search(1, &[], failing_if(has_trigger));
+    let with = percent_run(&admitted, has_trigger);
+    let without = percent_run(&admitted, |seed| !has_trigger(seed));
+    assert!(with < 40 && without > 80, "{with}% with the trigger, {without}% without");
+}
+
+#[test]
+fn most_plans_with_the_trigger_of_a_rare_finding_still_run() {
     let rare = search(1, &[], failing_if(|seed| has_power(seed) && seed.is_multiple_of(11)));
-    assert!(percent_run(&rare, has_power) > 90);
+    assert!(percent_run(&rare, has_power) > 60);
 }
 
 #[test]
@@ -96,6 +97,16 @@ fn simple_plans_are_preferred_if_all_runs_fail() {
     let with = percent_run(&admitted, has_setting);
     let without = percent_run(&admitted, |seed| !has_setting(seed));
     assert!(with > 10 && without * 2 > with * 3, "{with}% with the setting, {without}% without");
+}
+
+#[test]
+fn a_short_search_avoids_several_triggers_that_only_fail_mostly() {
+    const RUNS: usize = 20;
+    let has_trigger = |seed| !is_relay(seed) || has_power(seed) || has_setting(seed);
+    let admitted = search(1, &[], failing_if(|seed| has_trigger(seed) && !seed.is_multiple_of(7)));
+    // Without skipped seeds, they would be three.
+    let clean_runs = admitted[..RUNS].iter().filter(|seed| !has_trigger(**seed)).count();
+    assert!(clean_runs >= 8, "{admitted:?}");
 }
 
 #[test]
