@@ -47,6 +47,15 @@ pub struct Disturbance {
     pub kbit_per_s: u32,
 }
 
+/// The messages that have arrived on some links.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct MessageCounts {
+    /// Including the packets that open and close connections.
+    pub total: u64,
+    /// Those whose first 1,024 bytes differ from each recent message of their link.
+    pub distinct: u64,
+}
+
 /// A time at which a host is paused, so that a fault can hit it there.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Breakpoint {
@@ -305,7 +314,7 @@ impl Control {
     }
 
     /// How many messages have ever arrived on these links.
-    pub fn delivered_messages(self, links: BTreeSet<Link>) -> io::Result<u64> {
+    pub fn delivered_messages(self, links: BTreeSet<Link>) -> io::Result<MessageCounts> {
         self.request(&Request::DeliveredMessages(links))
     }
 

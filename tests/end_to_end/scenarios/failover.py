@@ -6,7 +6,9 @@ slow-failover   ignores writes after it has lost a peer, as if it had forwarded 
 slow-writes     each write waits for a lost peer, and then succeeds without it
 reads-need-all  rejects reads without all peers
 tight-timeout   rejects writes for a while after it has lost a peer, and while the round trips are slow
-hang            the only bug: the last node soon ignores all writes
+long-catch-up   rejects writes after it has lost a peer, until it has sent thousands of chunks to the other one
+livelock        a bug: the same, but it never gets past the first chunk
+hang            a bug: the last node soon ignores all writes
 """
 
 import contextlib
@@ -24,6 +26,8 @@ SLOW_WRITE_S = 7
 FAILOVER_S = 3
 MAX_ROUND_TRIP_S = 0.03
 HANG_AFTER_S = 5
+CHUNKS = 1500
+CHUNK_S = 0.004
 
 mode, heartbeat, own_address, *addresses = sys.argv[1:]
 heartbeat_s = float(heartbeat)
@@ -31,6 +35,7 @@ lost_after_s = heartbeat_s + MAX_ROUND_TRIP_S
 started_at = time.monotonic()
 last_pong = {peer: started_at for peer in addresses if peer != own_address}
 last_fast_pong = dict(last_pong)
+needs_catch_up = mode in ["long-catch-up", "livelock"]
 
 
 def ping(peer):
@@ -49,7 +54,7 @@ def ping(peer):
 
 def pong(link):
     with contextlib.suppress(OSError), link:
-        while link.recv(1):
+        while link.recv(16):
             link.sendall(b"x")
 
 
@@ -57,6 +62,22 @@ def outages():
     """For how long each lost peer has been silent."""
     ages = [time.monotonic() - last for last in last_pong.values()]
     return [age for age in ages if age > lost_after_s]
+
+
+def catch_up():
+    global needs_catch_up
+    while not any(age > 1 for age in outages()):
+        time.sleep(heartbeat_s)
+    peer = max(last_pong, key=last_pong.get)
+    with contextlib.suppress(OSError), socket.create_connection((peer, PEER_PORT), 1) as link:
+        chunk = 0
+        while chunk < CHUNKS:
+            next_at = time.monotonic() + CHUNK_S
+            link.sendall(b"%d" % chunk)
+            link.recv(1)
+            chunk += mode != "livelock"
+            time.sleep(max(0, next_at - time.monotonic()))
+    needs_catch_up = False
 
 
 def handle(method, file, body):
@@ -73,6 +94,8 @@ def handle(method, file, body):
         return None
     is_network_slow = time.monotonic() - max(last_fast_pong.values()) > lost_after_s
     if mode == "tight-timeout" and (is_network_slow or any(age < FAILOVER_S for age in outages())):
+        return 503, None
+    if needs_catch_up and outages():
         return 503, None
     if mode == "slow-writes" and outages():
         time.sleep(SLOW_WRITE_S)
@@ -101,4 +124,6 @@ FOLDER.mkdir(exist_ok=True)
 threading.Thread(target=listen, args=[PEER_PORT, pong]).start()
 for peer in last_pong:
     threading.Thread(target=ping, args=[peer]).start()
+if needs_catch_up:
+    threading.Thread(target=catch_up).start()
 listen(8000, serve)

@@ -39,6 +39,18 @@ fn an_outage_that_only_our_slow_links_cause_is_no_livelock() {
 }
 
 #[test]
+fn a_catch_up_that_our_slow_links_delay_is_no_livelock() {
+    let Some(run) = relay("--set mode=long-catch-up") else { return };
+    expect_late_write(&run);
+}
+
+#[test]
+fn a_catch_up_that_repeats_itself_is_a_livelock() {
+    let Some(run) = relay("--set mode=livelock") else { return };
+    run.output.expect_printed(1, &["liveness: livelocked majority"]);
+}
+
+#[test]
 fn frequent_heartbeats_hide_no_hang() {
     let Some(run) = simulate("--nemesis none --rate 20 --time-limit 8s --set mode=hang --set heartbeat_s=0.015") else {
         return;

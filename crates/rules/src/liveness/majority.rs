@@ -20,8 +20,8 @@ pub(super) fn check(stall: &StalledMajority) -> Option<CheckResult> {
         last_error.trim_end_matches('.')
     );
     if endless_messages.is_some() {
-        explanation += " After the first 2 s of this loop, Rashomon delayed its messages by 20 to 100 ms to save CPU time. So a \
-            catch-up that needs tens of thousands of round trips also needs a larger ready_s.";
+        explanation += " Rashomon delayed these messages by 20 to 100 ms to save CPU time. It then waited at full speed, until the \
+            messages only repeated earlier ones or ready_s had passed again.";
     }
     let findings = vec![(headline, explanation)];
     let result = CheckResult::of_findings(CHECK_NAME, "writes to a connected majority", KnownKind::STALL, findings)?;

@@ -12,6 +12,7 @@ use std::time::Duration;
 use anyhow::Result;
 use rashomon_core::NodeId;
 use rashomon_sandbox::{Links, VirtualLinks};
+use rashomon_supervisor::MessageCounts;
 use tokio::time::{Instant, sleep};
 
 use super::Run;
@@ -31,6 +32,8 @@ const THROTTLE_TIME: Duration = Duration::from_secs(10);
 const LATENCIES_PER_FAILOVER: u32 = 20;
 const MIN_LATENCY: Duration = Duration::from_millis(20);
 const MAX_LATENCY: Duration = Duration::from_millis(100);
+/// Each step of a catch-up has a new message. Its other messages, such as acknowledgements, may be the same each time.
+const MAX_MESSAGES_PER_STEP: u64 = 20;
 
 /// What rounds share with the task that looks for loops.
 #[derive(Default)]
@@ -60,7 +63,7 @@ impl MessageLoops {
 pub(super) struct MessageCounter {
     network: VirtualLinks,
     links: Links,
-    at_start: u64,
+    at_start: MessageCounts,
 }
 
 impl MessageCounter {
@@ -74,7 +77,15 @@ impl MessageCounter {
     }
 
     pub(super) fn read(&self) -> Result<u64> {
-        Ok(self.network.delivered_messages(&self.links)? - self.at_start)
+        Ok(self.network.delivered_messages(&self.links)?.total - self.at_start.total)
+    }
+
+    /// A catch-up sends new data or new offsets all the time, while a livelock can repeat itself exactly.
+    pub(super) fn may_show_progress(&self) -> Result<bool> {
+        let now = self.network.delivered_messages(&self.links)?;
+        let total = now.total - self.at_start.total;
+        let distinct = now.distinct - self.at_start.distinct;
+        Ok(distinct * MAX_MESSAGES_PER_STEP >= total)
     }
 }
 

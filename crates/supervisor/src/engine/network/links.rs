@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use rashomon_core::{Rng, Time};
 
-use crate::{Disturbance, Link};
+use super::repetitions::DeliveredMessages;
+use crate::{Disturbance, Link, MessageCounts};
 
 /// The seed chooses one of these networks.
 const MAX_LATENCIES_NS: [u64; 3] = [200_000, 1_000_000, 4_000_000];
@@ -31,7 +32,7 @@ struct LinkState {
     /// When all earlier packets will have passed the limit of the bandwidth.
     busy_until: Time,
     min_latency: Duration,
-    delivered: u64,
+    delivered: DeliveredMessages,
     /// Including the packets that a gate has held.
     dropped: u64,
     disturbed: u64,
@@ -71,8 +72,13 @@ impl Links {
         (dropped, disturbed)
     }
 
-    pub(in crate::engine) fn delivered_messages(&self, links: &BTreeSet<Link>) -> u64 {
-        links.iter().filter_map(|link| self.states.get(link)).map(|state| state.delivered).sum()
+    pub(in crate::engine) fn delivered_messages(&self, links: &BTreeSet<Link>) -> MessageCounts {
+        let mut sum = MessageCounts::default();
+        for state in links.iter().filter_map(|link| self.states.get(link)) {
+            sum.total += state.delivered.counts.total;
+            sum.distinct += state.delivered.counts.distinct;
+        }
+        sum
     }
 
     pub(in crate::engine) fn throttle(&mut self, links: BTreeSet<Link>, latency: Duration) {
@@ -81,8 +87,8 @@ impl Links {
         }
     }
 
-    pub(super) fn count_delivered(&mut self, link: Link) {
-        self.states.entry(link).or_default().delivered += 1;
+    pub(super) fn count_delivered(&mut self, link: Link, message: &[u8]) {
+        self.states.entry(link).or_default().delivered.add(message);
     }
 
     pub(super) fn count_blocked(&mut self, link: Link) {

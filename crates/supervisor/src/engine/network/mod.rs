@@ -20,6 +20,7 @@ mod messages;
 mod option_table;
 mod options;
 mod packets;
+mod repetitions;
 mod socket;
 mod time_wait;
 mod timeouts;
