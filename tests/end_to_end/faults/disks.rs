@@ -158,7 +158,9 @@ fn postgres_keeps_its_commits_only_if_it_waits_for_the_disk() {
     let postgres = "postgres --nodes 1 --workload set --clients 3 --operation-deadline 15s";
     let faults = [(2.0, 0.2, "power:unsynced", "")];
     expect_valid(&scheduled(postgres, &faults));
-    let run = scheduled(&format!("{postgres} --set synchronous_commit=off"), &faults);
+    // The WAL writer syncs every 200 ms, and may have done so after the last commit.
+    let mut runs = (0..5).map(|_| scheduled(&format!("{postgres} --set synchronous_commit=off"), &faults));
+    let run = runs.find(|run| run.output.code != Some(0)).expect("a run that loses commits");
     run.output.expect_printed(1, &["allegedly-committed"]);
 }
 

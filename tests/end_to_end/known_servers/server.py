@@ -151,9 +151,15 @@ if behavior == "leaves-the-network":
     CLONE_NEWNET = 0x40000000
     assert ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0
 if behavior == "resumes-itself":
-    # A timer of the kernel sends SIGCONT ten times per second.
     libc, timer = ctypes.CDLL(None), ctypes.c_void_p()
     libc.timer_create(time.CLOCK_MONOTONIC, (ctypes.c_int * 16)(0, 0, signal.SIGCONT), ctypes.byref(timer))
-    libc.timer_settime(timer, 0, (ctypes.c_long * 4)(0, 10**8, 0, 10**8), None)
+
+    def send_sigcont_when_paused():
+        # A periodic timer would not do: Linux stops it once its signal is ignored or discarded.
+        while True:
+            libc.timer_settime(timer, 0, (ctypes.c_long * 4)(0, 0, 0, 10**8), None)
+            time.sleep(0.02)
+
+    threading.Thread(target=send_sigcont_when_paused, daemon=True).start()
 open("started", "w").close()
 server.serve_forever()

@@ -92,8 +92,9 @@ fn an_infeasible_search_respects_its_time_and_memory_budgets() {
             Verdict::Unknown { reason, proven, help } => {
                 assert!(help.iter().any(|text| text.contains("implements observes()")), "{help:?}");
                 assert!(matches!(reason, UnknownReason::TimeBudget | UnknownReason::MemoryBudget), "{reason:?}");
+                // On a slow machine, the time may be over before anything is proven.
                 let prefix = proven.prefix.as_ref().expect("how far it came");
-                assert!(prefix.operations > 0 && prefix.operations < operations as usize, "{proven:?}");
+                assert!(prefix.operations < operations as usize, "{proven:?}");
             }
             Verdict::Invalid(_) => {}
             Verdict::Valid { .. } => panic!("a stale read is not valid"),
@@ -107,11 +108,10 @@ fn an_infeasible_search_respects_its_time_and_memory_budgets() {
 fn a_memory_budget_is_named_when_it_runs_out() {
     let history = stale(10_000, 20, 7);
     let report = Checker::new(Silent).memory_budget(4 << 20).check(&history).expect("a sound history");
-    assert!(
-        matches!(report.verdict, Verdict::Unknown { reason: UnknownReason::MemoryBudget, .. }),
-        "{:?}",
-        report.verdict
-    );
+    let Verdict::Unknown { reason: UnknownReason::MemoryBudget, proven, .. } = &report.verdict else {
+        panic!("{:?}", report.verdict);
+    };
+    assert!(proven.prefix.as_ref().is_some_and(|prefix| prefix.operations > 0), "{proven:?}");
     assert!(report.statistics.peak_memory_bytes <= 4 << 20, "{:?}", report.statistics);
 }
 
