@@ -11,9 +11,10 @@ TEST_PROGRAMS = curl:curl pip3:python3-pip javac:default-jdk-headless mvn:maven 
 	busybox-static newuidmap:uidmap skopeo:skopeo crun:crun dropbear:dropbear-bin podman:podman ssh:openssh-client tshark:tshark
 INSTALL_PYTHON = python3 -c 'import ensurepip' 2> /dev/null || tools/scripts/packages python3-venv
 TEST_SYSTEMS = etcd zookeeper etcd@3.4 postgres redis redis@7.0
-TEST_ALL_SYSTEMS = nats hdfs rabbitmq galera consul kafka mongodb valkey
+SLOW_TEST_SYSTEMS = nats consul valkey
+LARGE_TEST_SYSTEMS = hdfs rabbitmq galera kafka mongodb
 
-.PHONY: demo install dist test test-unit test-all prepare-tests known-servers oracle test-systems bug-benchmark bench screenshots lint deny docs lint-pipelines fuzz mutants packages build try-readme
+.PHONY: demo install dist test test-unit test-all test-slow test-large prepare-tests known-servers oracle test-systems bug-benchmark bench screenshots lint deny docs lint-pipelines fuzz mutants packages build try-readme
 
 demo: packages
 	$(CARGO) run --profile demo -- test --out results
@@ -91,7 +92,7 @@ INSTALL_SYSTEMS = xargs -n 1 -P 4 target/debug/rashomon install
 
 # Each start through a shim of pyenv costs seconds on a busy machine, and killed nodes would be down for most of a run.
 PYENV_PATH = $(shell prefix=$$(pyenv prefix 2> /dev/null) && [ "$$prefix" != /usr ] && echo "$$prefix/bin:")
-test test-all prepare-tests known-servers oracle bug-benchmark bench: export PATH := $(NEW_GO:%/go=$(CURDIR)/%:)$(PYENV_PATH)$(PATH)
+test test-slow test-large prepare-tests known-servers oracle bug-benchmark bench: export PATH := $(NEW_GO:%/go=$(CURDIR)/%:)$(PYENV_PATH)$(PATH)
 
 # Several tests install tools with pip, and must not create its environment at the same time.
 # Ubuntu lacks the package of the browser. Tests that lack a program are listed as not run.
@@ -111,10 +112,21 @@ test-unit:
 test: prepare-tests
 	tools/scripts/list-not-run $@ '$(CARGO) test --workspace --doc --no-fail-fast' '$(RUN_TESTS)'
 
-# All tests that `make test` leaves out: slow matrices and large systems.
-test-all: prepare-tests
-	-echo $(TEST_ALL_SYSTEMS) | $(INSTALL_SYSTEMS)
-	tools/scripts/list-not-run $@ '$(RUN_TESTS) --profile slow --ignore-default-filter --filterset "not default()"'
+# All tests that `make test` leaves out.
+test-all: test-slow test-large
+
+# Each of these needs the machine for about a minute, mostly to start its servers. They would not fit into the 90 minutes of .ci/run.
+LARGE_TESTS = binary_id(rashomon::end_to_end) & ( \
+	test(/^(hdfs|kafka)::/) | test(/without_faults::(galera|mongodb|rabbitmq)/) | test(parts::orders_are_lost) )
+
+# The matrices, and the further long tests of each feature.
+test-slow: prepare-tests
+	-echo $(SLOW_TEST_SYSTEMS) | $(INSTALL_SYSTEMS)
+	tools/scripts/list-not-run $@ '$(RUN_TESTS) --profile slow --ignore-default-filter --filterset "not default() - ($(LARGE_TESTS))"'
+
+test-large: prepare-tests
+	-echo $(LARGE_TEST_SYSTEMS) | $(INSTALL_SYSTEMS)
+	tools/scripts/list-not-run $@ '$(RUN_TESTS) --profile large --ignore-default-filter --filterset "$(LARGE_TESTS)"'
 
 # Each server with known behavior, with three seeds, as root and as an ordinary user. `make test test-all` runs each once.
 known-servers: packages $(NEXTEST) $(NEW_GO)

@@ -4,6 +4,8 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+  schedule:
+    - cron: "17 2 * * *"
 permissions:
   contents: read
 jobs:
@@ -42,6 +44,11 @@ jobs:
         env:
           # Its data has no public download: see tests/histories/README.md.
           MAY_NOT_RUN: ".*::elles_own_cases_.*"
+      - name: Test the large systems
+        if: github.event_name == 'schedule'
+        run: |
+          make test-large
+          test ! -s target/not-run/test-large.txt
       - name: Keep the results and durations of the tests
         if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v4

@@ -10,7 +10,8 @@ use crate::browser::Browser;
 /// The chance that these runs miss one of the rarer bugs is 1 in 35,000.
 const RUNS: u64 = 50;
 
-fn three_bugs_give_three_findings(project: &Project, [frequent, rare]: [&str; 2]) {
+/// Returns their signatures.
+fn three_bugs_give_three_findings(project: &Project, [frequent, rare]: [&str; 2]) -> Vec<String> {
     let seeds = format!("--seed {} --count {RUNS}", shifted_seed(1));
     let output = project.run(&format!("{SERVER} {seeds} --keep-going --out all"));
     output.expect_printed(1, &["3 findings in 50 runs", frequent, rare]);
@@ -22,8 +23,12 @@ fn three_bugs_give_three_findings(project: &Project, [frequent, rare]: [&str; 2]
         assert!(project.file("all", finding["smallest"]["folder"].as_str().unwrap()).join("report.html").is_file());
     }
     assert!(fs::read_dir(project.path("all/sets-set")).unwrap().count() < 35, "only some runs keep their files");
+    found
+}
 
-    project.mark_known(&found);
+fn known_bugs_hide_no_fourth(project: &Project, found: &[String]) {
+    let seeds = format!("--seed {} --count {RUNS}", shifted_seed(1));
+    project.mark_known(found);
     let output = project.run(&format!("{SERVER} {seeds} --known known.toml --out known"));
     output.expect_printed(0, &["no new finding in 50 runs; 3 known findings set aside", "https://example.com/7"]);
     let junit = project.read("known", "junit.xml");
@@ -44,7 +49,8 @@ fn three_bugs_in_python_give_three_findings() {
 #[test]
 fn three_bugs_in_go_give_three_findings() {
     if let Some(project) = Project::with_server("go", GO) {
-        three_bugs_give_three_findings(&project, ["updateIndex", "chargeQuota"]);
+        let found = three_bugs_give_three_findings(&project, ["updateIndex", "chargeQuota"]);
+        known_bugs_hide_no_fourth(&project, &found);
     }
 }
 

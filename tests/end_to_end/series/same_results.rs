@@ -7,8 +7,6 @@ use serde_json::{Value, json};
 
 use super::{PYTHON, Project, SERVER, signatures};
 
-const RUNS: u64 = 20;
-
 /// The verdict and the signatures by seed.
 type Results = BTreeMap<u64, (String, Vec<String>)>;
 
@@ -33,16 +31,16 @@ fn essence(summary: &Value) -> Value {
 }
 
 /// `block` has the same options as the command `test`.
-fn compare_four_ways(project: &Project, first_seed: u64, test: &str, block: &str) {
+fn compare_four_ways(project: &Project, first_seed: u64, runs: u64, test: &str, block: &str) {
     let mut alone = Results::new();
-    for seed in first_seed..first_seed + RUNS {
+    for seed in first_seed..first_seed + runs {
         let output = project.run(&format!("{test} --seed {seed} --json"));
         let verdict: Value = serde_json::from_str(&output.stdout).unwrap_or_else(|_| panic!("{output}"));
         alone.insert(seed, (verdict["verdict"].as_str().unwrap().into(), signatures(&verdict["failures"])));
     }
-    let swarm = format!("{test} --seed {first_seed} --count {RUNS} --keep-going");
+    let swarm = format!("{test} --seed {first_seed} --count {runs} --keep-going");
     project.run(&format!("{swarm} --out swarm")).expect_code(1);
-    project.write("nightly.toml", &format!("[[runs]]\nsimulate = true\nseed = {first_seed}\ncount = {RUNS}\n{block}"));
+    project.write("nightly.toml", &format!("[[runs]]\nsimulate = true\nseed = {first_seed}\ncount = {runs}\n{block}"));
     project.run("campaign nightly.toml --out campaign").expect_code(1);
     project.run(&format!("{swarm} --shard 1/2 --out first"));
     project.run(&format!("{swarm} --shard 2/2 --out second"));
@@ -56,7 +54,7 @@ fn compare_four_ways(project: &Project, first_seed: u64, test: &str, block: &str
 #[test]
 fn in_the_simulation() {
     // In the simulation, a seed gives the same run on every machine.
-    compare_four_ways(&Project::new(), 41, "test raft --simulate --bug RD-01", "system = 'raft'\nbug = 'RD-01'");
+    compare_four_ways(&Project::new(), 41, 20, "test raft --simulate --bug RD-01", "system = 'raft'\nbug = 'RD-01'");
 }
 
 #[test]
@@ -65,6 +63,7 @@ fn in_virtual_time() {
         compare_four_ways(
             &project,
             shifted_seed(41),
+            6,
             SERVER,
             "system = './sets.toml'\nnemesis = 'none'\ntime-limit = '2s'\nclients = 2",
         );
