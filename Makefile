@@ -200,9 +200,13 @@ lint:
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
 	$(CARGO) clippy --no-default-features -- -D warnings
 	$(CARGO) clippy --no-default-features --features cli -- -D warnings
+	RUSTDOCFLAGS='-D warnings' $(CARGO) doc --workspace --no-deps
+
+# The end-to-end tests include the files of this example. On its own, it needs five more minutes for its dependencies.
+.PHONY: lint-example
+lint-example:
 	cp Cargo.lock examples/strategy/
 	$(CARGO) clippy --manifest-path examples/strategy/Cargo.toml --target-dir $(or $(CARGO_TARGET_DIR),target) --tests -- -D warnings
-	RUSTDOCFLAGS='-D warnings' $(CARGO) doc --workspace --no-deps
 
 # Writes the pages of docs/reference that are made from the help texts and from the schema.
 .PHONY: reference

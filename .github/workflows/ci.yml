@@ -44,10 +44,10 @@ jobs:
         env:
           # Its data has no public download: see tests/histories/README.md.
           MAY_NOT_RUN: ".*::elles_own_cases_.*"
-      - name: Test the large systems
+      - name: Run the nightly checks
         if: github.event_name == 'schedule'
         run: |
-          make test-large
+          make test-large lint-example
           test ! -s target/not-run/test-large.txt
       - name: Keep the results and durations of the tests
         if: ${{ !cancelled() }}
