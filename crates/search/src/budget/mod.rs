@@ -19,7 +19,7 @@ use shares::{RunClass, TimeShares};
 const AVOIDANCE_EXPONENT: i32 = 3;
 /// Even a plan that is sure to fail runs sometimes. Other bugs and goals may need the same faults.
 const MIN_RUN_PER_MILLE: u32 = 30;
-/// A plan is compared with this many earlier ones. So a risk that all plans share, such as an option of the user, skips none.
+/// A plan is compared with this many earlier ones of its scenario. So a risk that they all share, such as an option of the user, skips none.
 const COMPARED_PLANS: usize = 20;
 /// The next seed runs in any case, so the search always makes progress.
 const MAX_CONSECUTIVE_SKIPS: u32 = 100;
@@ -57,8 +57,8 @@ impl PlanFeatures {
 pub(crate) struct Budget {
     shares: TimeShares,
     risks: Risks,
-    /// The triggers of the last seeds, whether they have run or not.
-    recent_plans: VecDeque<BTreeSet<Feature>>,
+    /// By scenario: the triggers of the last seeds, whether they have run or not.
+    recent_plans: BTreeMap<Option<String>, VecDeque<BTreeSet<Feature>>>,
     /// By seed.
     in_progress: BTreeMap<u64, PlanFeatures>,
     consecutive_skips: u32,
@@ -69,18 +69,18 @@ pub(crate) struct Budget {
 impl Budget {
     /// Decides whether this seed runs. A plan with one of the `needed_faults` always does.
     pub(crate) fn admit(&mut self, seed: u64, plan: PlanFeatures, needed_faults: &BTreeSet<FaultKind>) -> bool {
-        self.recent_plans.push_front(plan.triggers.clone());
-        self.recent_plans.truncate(COMPARED_PLANS);
+        let recent_plans = self.recent_plans.entry(plan.scenario.clone()).or_default();
+        recent_plans.push_front(plan.triggers.clone());
+        recent_plans.truncate(COMPARED_PLANS);
         let is_needed = needed_faults.iter().any(|kind| plan.triggers.contains(&Feature::Fault(*kind)));
         let must_run = self.consecutive_skips >= MAX_CONSECUTIVE_SKIPS || is_needed;
         let is_too_large = plan.burst_requests * REQUESTS_PER_BURST_REQUEST > self.requests;
-        let is_avoided = !must_run && (is_too_large || self.avoids(seed, &plan));
         let class = &plan.class();
-        // Avoided seeds earn no time. Otherwise a scenario that always fails would still get its full share.
-        if !is_avoided {
+        // Avoided seeds earn time, too. Otherwise the scenario that finds the most bugs would get the least time.
+        if must_run || !is_too_large {
             self.shares.count_seed(class);
         }
-        if is_avoided || (!must_run && self.shares.is_exceeded(class)) {
+        if !must_run && (is_too_large || self.shares.is_exceeded(class) || self.avoids(seed, &plan)) {
             self.consecutive_skips += 1;
             return false;
         }
@@ -93,7 +93,7 @@ impl Budget {
     /// A shallow bug hides the deeper ones, so a plan that is likely to repeat a finding is worth little.
     fn avoids(&self, seed: u64, plan: &PlanFeatures) -> bool {
         let own_chance = self.risks.chance_to_pass(&plan.triggers);
-        let chances = self.recent_plans.iter().map(|other| self.risks.chance_to_pass(other));
+        let chances = self.recent_plans[&plan.scenario].iter().map(|other| self.risks.chance_to_pass(other));
         let best_chance = chances.fold(own_chance, f64::max);
         let run_per_mille = (own_chance / best_chance).powi(AVOIDANCE_EXPONENT) * 1000.0;
         !Rng::stream(seed, "swarm: trigger").per_mille(MIN_RUN_PER_MILLE.max(run_per_mille as u32))
@@ -108,7 +108,8 @@ impl Budget {
             return;
         }
         self.shares.end_run(&plan.class(), run.seconds);
-        self.risks.add_run(plan.triggers, run.outcome == RunStatus::Invalid);
+        let findings = run.violations().into_iter().map(|failure| failure.signature).collect();
+        self.risks.add_run(plan.triggers, findings);
     }
 }
 

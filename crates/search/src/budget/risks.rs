@@ -1,13 +1,14 @@
 //! Predicts whether a plan will fail, from the features of the runs so far.
 //!
-//! The model is a noisy OR (Pearl, *Probabilistic Reasoning in Intelligent Systems*, 4.3.2): each feature has its own risk of making a
-//! run fail. Expectation maximization fits the risks. It blames a failure mostly on the features that are already risky, so a harmless
+//! The model is a noisy OR (Pearl, *Probabilistic Reasoning in Intelligent Systems*, 4.3.2): each feature has its own risk of causing each
+//! finding. Expectation maximization fits the risks. It blames a failure mostly on the features that are already risky, so a harmless
 //! setting is soon cleared, even if it has only run together with a harmful one.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::Plan;
+use rashomon_report::Signature;
 
 use crate::ended_run::settings;
 
@@ -21,7 +22,6 @@ const ASSUMED_PASSES: f64 = 0.5;
 /// A part of a plan that may trigger a bug.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Feature {
-    Scenario(String),
     Fault(FaultKind),
     /// As in `fsync=no`.
     Setting(String),
@@ -30,8 +30,7 @@ pub(super) enum Feature {
 }
 
 pub(super) fn features(plan: &Plan) -> BTreeSet<Feature> {
-    let mut features = BTreeSet::from_iter(plan.scenario.clone().map(Feature::Scenario));
-    features.extend(plan.fault_kinds().into_iter().map(Feature::Fault));
+    let mut features = BTreeSet::from_iter(plan.fault_kinds().into_iter().map(Feature::Fault));
     features.extend(settings(plan).into_iter().map(Feature::Setting));
     features.extend(plan.changed_settings().into_iter().map(|(name, _)| Feature::ChangedSetting(name)));
     features
@@ -40,53 +39,62 @@ pub(super) fn features(plan: &Plan) -> BTreeSet<Feature> {
 #[derive(Default)]
 pub(super) struct Risks {
     runs: VecDeque<RecentRun>,
-    /// Between 0 and 1. A feature that was in no failed run is missing.
-    by_feature: BTreeMap<Feature, f64>,
+    /// The probability that a feature causes none of the findings. A feature that was in no failed run is missing.
+    chances_to_pass: BTreeMap<Feature, f64>,
 }
 
 struct RecentRun {
     features: BTreeSet<Feature>,
-    has_failed: bool,
+    findings: BTreeSet<Signature>,
 }
 
+type ByFeature<'a> = BTreeMap<&'a Feature, f64>;
+
 impl Risks {
-    /// The probability that a plan with these features has no finding.
+    /// The probability that a plan with these features repeats no finding.
     pub(super) fn chance_to_pass(&self, features: &BTreeSet<Feature>) -> f64 {
-        let risks = features.iter().filter_map(|feature| self.by_feature.get(feature));
-        risks.map(|risk| 1.0 - risk).product()
+        features.iter().filter_map(|feature| self.chances_to_pass.get(feature)).product()
     }
 
-    pub(super) fn add_run(&mut self, features: BTreeSet<Feature>, has_failed: bool) {
+    pub(super) fn add_run(&mut self, features: BTreeSet<Feature>, findings: BTreeSet<Signature>) {
         if self.runs.len() == MAX_RUNS {
             self.runs.pop_front();
         }
-        self.runs.push_back(RecentRun { features, has_failed });
+        self.runs.push_back(RecentRun { features, findings });
 
-        let suspects = self.failed_runs().flat_map(|run| &run.features);
-        self.by_feature = suspects.map(|feature| (feature.clone(), INITIAL_RISK)).collect();
-        for _ in 0..ITERATIONS {
-            self.by_feature = self.refined_risks();
-        }
-    }
-
-    fn failed_runs(&self) -> impl Iterator<Item = &RecentRun> {
-        self.runs.iter().filter(|run| run.has_failed)
-    }
-
-    fn refined_risks(&self) -> BTreeMap<Feature, f64> {
-        // For each feature, the expected number of failures that it has caused.
-        let mut caused = BTreeMap::<&Feature, f64>::new();
-        for run in self.failed_runs() {
-            let chance_to_fail = 1.0 - self.chance_to_pass(&run.features);
+        let mut run_counts = ByFeature::new();
+        let mut runs_by_finding = BTreeMap::<&Signature, Vec<&RecentRun>>::new();
+        for run in &self.runs {
             for feature in &run.features {
-                *caused.entry(feature).or_default() += self.by_feature[feature] / chance_to_fail;
+                *run_counts.entry(feature).or_insert(ASSUMED_PASSES) += 1.0;
+            }
+            for finding in &run.findings {
+                runs_by_finding.entry(finding).or_default().push(run);
             }
         }
-        let mut risks = BTreeMap::new();
-        for (feature, failures) in caused {
-            let runs = self.runs.iter().filter(|run| run.features.contains(feature)).count();
-            risks.insert(feature.clone(), failures / (runs as f64 + ASSUMED_PASSES));
+        self.chances_to_pass.clear();
+        for failed_runs in runs_by_finding.values() {
+            for (feature, risk) in fit_risks(failed_runs, &run_counts) {
+                *self.chances_to_pass.entry(feature.clone()).or_insert(1.0) *= 1.0 - risk;
+            }
         }
-        risks
     }
+}
+
+/// The probability that each feature causes the finding of these runs. `run_counts` includes the runs without that finding.
+fn fit_risks<'a>(failed_runs: &[&'a RecentRun], run_counts: &ByFeature<'_>) -> ByFeature<'a> {
+    let suspects = failed_runs.iter().flat_map(|run| &run.features);
+    let mut risks = ByFeature::from_iter(suspects.map(|feature| (feature, INITIAL_RISK)));
+    for _ in 0..ITERATIONS {
+        let mut refined = ByFeature::new();
+        for run in failed_runs {
+            let chance_to_pass: f64 = run.features.iter().map(|feature| 1.0 - risks[feature]).product();
+            for feature in &run.features {
+                let blame = risks[feature] / (1.0 - chance_to_pass);
+                *refined.entry(feature).or_default() += blame / run_counts[feature];
+            }
+        }
+        risks = refined;
+    }
+    risks
 }

@@ -18,7 +18,7 @@ fn has_setting(seed: u64) -> bool {
 fn plan(seed: u64) -> PlanFeatures {
     let scenario = if is_relay(seed) { "relay" } else { "timed" };
     let fault = if has_power(seed) { FaultKind::Power } else { FaultKind::Kill };
-    let mut triggers = BTreeSet::from([Feature::Scenario(scenario.into()), Feature::Fault(fault)]);
+    let mut triggers = BTreeSet::from([Feature::Fault(fault)]);
     triggers.extend(has_setting(seed).then(|| Feature::Setting("fsync=no".into())));
     PlanFeatures { scenario: Some(scenario.into()), servers: 3, burst_requests: 0, triggers }
 }
@@ -65,13 +65,12 @@ fn a_scenario_gets_its_share_of_the_time_whatever_its_runs_cost() {
 
 #[test]
 fn most_plans_with_a_trigger_are_skipped_but_not_all() {
-    let triggers: [fn(u64) -> bool; 4] =
-        [is_relay, has_power, has_setting, |seed| has_power(seed) || has_setting(seed)];
+    let triggers: [fn(u64) -> bool; 3] = [has_power, has_setting, |seed| has_power(seed) || has_setting(seed)];
     for has_trigger in triggers {
         let admitted = search(1, &[], failing_if(has_trigger));
         let with = percent_run(&admitted, has_trigger);
         let without = percent_run(&admitted, |seed| !has_trigger(seed));
-        assert!((1..10).contains(&with) && without > 80, "{with}% with the trigger, {without}% without");
+        assert!((1..10).contains(&with) && without > 70, "{with}% with the trigger, {without}% without");
     }
 }
 
@@ -83,6 +82,13 @@ fn a_trigger_that_needs_two_features_is_avoided_less() {
     let with = percent_run(&admitted, has_trigger);
     let without = percent_run(&admitted, |seed| !has_trigger(seed));
     assert!(with < 40 && without > 80, "{with}% with the trigger, {without}% without");
+}
+
+#[test]
+fn a_scenario_with_many_findings_keeps_its_share() {
+    let admitted = search(1, &[], failing_if(is_relay));
+    let percent = 100 * admitted.iter().filter(|seed| is_relay(**seed)).count() / admitted.len();
+    assert!((20..30).contains(&percent), "{percent}%");
 }
 
 #[test]
@@ -102,11 +108,11 @@ fn simple_plans_are_preferred_if_all_runs_fail() {
 #[test]
 fn a_short_search_avoids_several_triggers_that_only_fail_mostly() {
     const RUNS: usize = 20;
-    let has_trigger = |seed| !is_relay(seed) || has_power(seed) || has_setting(seed);
+    let has_trigger = |seed| has_power(seed) || has_setting(seed);
     let admitted = search(1, &[], failing_if(|seed| has_trigger(seed) && !seed.is_multiple_of(7)));
-    // Without skipped seeds, they would be three.
+    // Without skipped seeds, they would be ten.
     let clean_runs = admitted[..RUNS].iter().filter(|seed| !has_trigger(**seed)).count();
-    assert!(clean_runs >= 8, "{admitted:?}");
+    assert!(clean_runs >= 14, "{admitted:?}");
 }
 
 #[test]
