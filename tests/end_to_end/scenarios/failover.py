@@ -6,8 +6,9 @@ slow-failover   ignores writes after it has lost a peer, as if it had forwarded 
 slow-writes     each write waits for a lost peer, and then succeeds without it
 reads-need-all  rejects reads without all peers
 tight-timeout   rejects writes for a while after it has lost a peer, and while the round trips are slow
-long-catch-up   rejects writes after it has lost a peer, until it has sent thousands of chunks to the other one
+long-catch-up   rejects writes after it has lost a peer, until it has sent many chunks to the other one, which installs them
 livelock        a bug: the same, but it never gets past the first chunk
+outage          a bug: all nodes reject writes for a while
 hang            a bug: the last node soon ignores all writes
 """
 
@@ -26,7 +27,9 @@ SLOW_WRITE_S = 7
 FAILOVER_S = 3
 MAX_ROUND_TRIP_S = 0.03
 HANG_AFTER_S = 5
-CHUNKS = 1500
+OUTAGE_S = 13
+INSTALL_S = 3
+CHUNKS = 900
 CHUNK_S = 0.004
 
 mode, heartbeat, own_address, *addresses = sys.argv[1:]
@@ -77,6 +80,7 @@ def catch_up():
             link.recv(1)
             chunk += mode != "livelock"
             time.sleep(max(0, next_at - time.monotonic()))
+    time.sleep(INSTALL_S)
     needs_catch_up = False
 
 
@@ -94,6 +98,8 @@ def handle(method, file, body):
         return None
     is_network_slow = time.monotonic() - max(last_fast_pong.values()) > lost_after_s
     if mode == "tight-timeout" and (is_network_slow or any(age < FAILOVER_S for age in outages())):
+        return 503, None
+    if mode == "outage" and 0 < time.monotonic() - started_at - HANG_AFTER_S < OUTAGE_S:
         return 503, None
     if needs_catch_up and outages():
         return 503, None

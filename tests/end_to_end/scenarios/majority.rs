@@ -59,6 +59,13 @@ fn frequent_heartbeats_hide_no_hang() {
 }
 
 #[test]
+fn frequent_heartbeats_hide_no_outage_that_ends_by_itself() {
+    let options = "--nemesis none --rate 20 --time-limit 20s --set mode=outage --set heartbeat_s=0.015";
+    let Some(run) = simulate(options) else { return };
+    run.output.expect_printed(1, &["liveness: failing writes"]);
+}
+
+#[test]
 fn a_write_does_not_complete_a_round_that_waits_for_a_read() {
     let Some(run) = relay("--set mode=reads-need-all") else { return };
     run.output.expect_printed(0, &["rounds were incomplete"]);

@@ -20,8 +20,8 @@ pub(super) fn check(stall: &StalledMajority) -> Option<CheckResult> {
         last_error.trim_end_matches('.')
     );
     if endless_messages.is_some() {
-        explanation += " Rashomon delayed these messages by 20 to 100 ms to save CPU time. It then waited at full speed, until the \
-            messages only repeated earlier ones or ready_s had passed again.";
+        explanation +=
+            " If over 95% of the first 20,000 messages were repetitions, Rashomon delayed the others to save CPU time.";
     }
     let findings = vec![(headline, explanation)];
     let result = CheckResult::of_findings(CHECK_NAME, "writes to a connected majority", KnownKind::STALL, findings)?;

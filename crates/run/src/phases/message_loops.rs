@@ -2,7 +2,7 @@
 //!
 //! Computing takes no virtual time, so such a livelock would use minutes of CPU time for each second of the run. Slow links don't
 //! end the loop. But they also slow down a long catch-up, and very frequent heartbeats look like a loop. So they count as a delay
-//! fault, which ends whenever a stall has to be confirmed.
+//! fault, which ends whenever a stall is suspected.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -34,6 +34,10 @@ const MIN_LATENCY: Duration = Duration::from_millis(20);
 const MAX_LATENCY: Duration = Duration::from_millis(100);
 /// Each step of a catch-up has a new message. Its other messages, such as acknowledgements, may be the same each time.
 const MAX_MESSAGES_PER_STEP: u64 = 20;
+/// Heartbeats repeat themselves, too. So a suspected stall gets this many messages at full speed in any case.
+const MIN_MESSAGES_AT_FULL_SPEED: u64 = 20_000;
+/// The liveness monitor forgets recent errors when the throttle ends. It needs this time to notice the next ones.
+const SYMPTOM_TIME: Duration = Duration::from_secs(5);
 
 /// What rounds share with the task that looks for loops.
 #[derive(Default)]
@@ -42,6 +46,10 @@ pub(super) struct MessageLoops {
     pub(super) count: Cell<u64>,
     pub(super) is_throttled: Cell<bool>,
     needs_full_speed: Cell<bool>,
+    /// When requests last failed or hung, although no fault has been active since.
+    pub(super) symptoms_at: Cell<Option<Instant>>,
+    /// The messages before the stall that is suspected now.
+    counts_before_stall: Cell<Option<MessageCounts>>,
     /// The median failover that the run has measured.
     pub(super) failover: Cell<Option<Duration>>,
 }
@@ -77,15 +85,11 @@ impl MessageCounter {
     }
 
     pub(super) fn read(&self) -> Result<u64> {
-        Ok(self.network.delivered_messages(&self.links)?.total - self.at_start.total)
+        Ok(self.counts()?.total - self.at_start.total)
     }
 
-    /// A catch-up sends new data or new offsets all the time, while a livelock can repeat itself exactly.
-    pub(super) fn may_show_progress(&self) -> Result<bool> {
-        let now = self.network.delivered_messages(&self.links)?;
-        let total = now.total - self.at_start.total;
-        let distinct = now.distinct - self.at_start.distinct;
-        Ok(distinct * MAX_MESSAGES_PER_STEP >= total)
+    fn counts(&self) -> Result<MessageCounts> {
+        Ok(self.network.delivered_messages(&self.links)?)
     }
 }
 
@@ -122,18 +126,41 @@ impl Run<'_> {
             excess = (excess + messages).saturating_sub(expected);
             busy_intervals = if messages > expected { busy_intervals + 1 } else { 0 };
 
+            let may_throttle = self.may_throttle(counter)?;
             let [successes, ..] = self.workload.counts.read();
             if busy_intervals >= MIN_BUSY_INTERVALS && excess > MAX_EXCESS + successes * EXCESS_PER_SUCCESS {
                 self.message_loops.count.update(|count| count + 1);
-                self.throttle(counter).await?;
+                if may_throttle {
+                    self.throttle(counter).await?;
+                }
             }
         }
+    }
+
+    /// Slow links could cause a suspected stall, or excuse it. They only return once the nodes clearly go in circles.
+    fn may_throttle(&self, counter: &MessageCounter) -> Result<bool> {
+        let loops = &self.message_loops;
+        if loops.needs_full_speed.get() {
+            return Ok(false);
+        }
+        let has_symptoms = loops.symptoms_at.get().is_some_and(|time| time.elapsed() < SYMPTOM_TIME);
+        let suspects_stall = has_symptoms || self.round_log.borrow().is_confirming_stall;
+        if !suspects_stall || self.is_stalled.get() {
+            loops.counts_before_stall.set(None);
+            return Ok(true);
+        }
+        let now = counter.counts()?;
+        let before = loops.counts_before_stall.get().unwrap_or(now);
+        loops.counts_before_stall.set(Some(before));
+        let messages = now.total - before.total;
+        let shows_progress = (now.distinct - before.distinct) * MAX_MESSAGES_PER_STEP >= messages;
+        Ok(messages >= MIN_MESSAGES_AT_FULL_SPEED && !shows_progress)
     }
 
     async fn throttle(&self, counter: &MessageCounter) -> Result<()> {
         let until = Instant::now() + THROTTLE_TIME;
         self.set_throttled(counter, true)?;
-        while Instant::now() < until && !self.message_loops.needs_full_speed.get() {
+        while Instant::now() < until && self.may_throttle(counter)? {
             sleep(POLL_INTERVAL).await;
         }
         self.set_throttled(counter, false)

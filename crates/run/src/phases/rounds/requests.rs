@@ -164,10 +164,11 @@ impl Player<'_> {
         wait.long_request_nodes = wait.attempts.keys().copied().collect();
         wait.attempts.values_mut().for_each(|attempt| *attempt = None);
         let limit = wait.started.elapsed() + run.plan.system.info().ready_deadline;
-        let was_throttled = run.message_loops.is_throttled.get();
         let mut has_succeeded = self.serve(&mut wait, limit).await?;
         if !has_succeeded {
-            let last_attempt = self.last_attempt(was_throttled || wait.has_loop);
+            // The last requests may have been lost long before the cluster has recovered. Their clients are free by now.
+            let limit = self.timeout(Duration::ZERO) + self.failovers.assumed;
+            let last_attempt = async { self.serve(&mut self.start_wait(Request::Write)?, limit).await };
             has_succeeded = run.message_loops.at_full_speed(last_attempt).await?;
         }
         run.round_log.borrow_mut().is_confirming_stall = false;
@@ -177,26 +178,6 @@ impl Player<'_> {
             self.report_stalled_majority(wait);
         }
         Ok(has_succeeded)
-    }
-
-    /// The earlier requests may have been lost long before the cluster has recovered. Their clients are free by now.
-    ///
-    /// If our slow links may have delayed a catch-up, it gets all of `ready_s` again, for as long as it makes progress.
-    async fn last_attempt(&mut self, was_throttled: bool) -> Result<bool> {
-        let ready_deadline = self.run.plan.system.info().ready_deadline;
-        let interval = self.timeout(Duration::ZERO) + self.failovers.assumed;
-        let mut wait = self.start_wait(Request::Write)?;
-        loop {
-            let counter = MessageCounter::start(&self.connected())?;
-            let elapsed = wait.started.elapsed();
-            if self.serve(&mut wait, elapsed + interval).await? {
-                return Ok(true);
-            }
-            let has_progress = counter.map_or(Ok(false), |counter| counter.may_show_progress())?;
-            if !was_throttled || !has_progress || elapsed >= ready_deadline || self.is_over() {
-                return Ok(false);
-            }
-        }
     }
 
     /// The connected nodes have not served an awaited request.
@@ -269,7 +250,7 @@ impl Player<'_> {
             wait.messages = wait.counter.as_ref().map(MessageCounter::read).transpose()?;
             if !wait.has_loop && self.run.message_loops.count.get() > wait.earlier_loops {
                 wait.has_loop = true;
-                self.log("the connected nodes exchange messages without end, so their links are slowed down".into());
+                self.log("the connected nodes exchange messages without end".into());
             }
             if passed_at.elapsed() >= failover / 2 {
                 passed_at = Instant::now();
