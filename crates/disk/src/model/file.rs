@@ -66,8 +66,7 @@ impl File {
         let end = offset + data.len() as u64;
         let old_len = self.len;
         let holes = Vec::from_iter(page_offsets(offset..end).filter(|page| !self.blocks.contains(page)));
-        let changes = self.mark_dirty(offset..end);
-        changes.save_old_pages(storage, inode, offset..end)?;
+        let changes = self.prepare_change(storage, inode, offset..end)?;
         changes.written.extend(page_offsets(offset..end));
         storage.write(inode, offset, data)?;
         changes.new_blocks.extend(holes.iter().map(|page| (*page, journal_end)));
@@ -88,9 +87,8 @@ impl File {
         transaction: u64,
     ) -> io::Result<()> {
         let cause = if len < self.len { Cause::Truncation(len) } else { Cause::Extension(len) };
-        // Both ranges are empty if the file grows.
-        let changes = self.mark_dirty(len..self.len);
-        changes.save_old_pages(storage, inode, len..changes.min_len)?;
+        // The range is empty if the file grows.
+        let changes = self.prepare_change(storage, inode, len..self.len)?;
         storage.set_len(inode, len)?;
         changes.min_len = changes.min_len.min(len);
         changes.lengths.push(LengthChange { journal_end: transaction, cause });
@@ -113,7 +111,7 @@ impl File {
         for page in pages {
             let part = range.start.max(page)..range.end.min(page + PAGE_BYTES);
             let part_len = part.end - part.start;
-            self.mark_dirty(part.clone()).save_old_pages(storage, inode, part.clone())?;
+            self.prepare_change(storage, inode, part.clone())?;
             storage.write(inode, part.start, &vec![0; part_len as usize])?;
             if part_len == PAGE_BYTES {
                 self.blocks.remove(&page);
@@ -262,6 +260,15 @@ impl File {
         Ok(lost_bytes)
     }
 
+    /// Returns the undo record for a change of this range, with copies of the old pages.
+    fn prepare_change(&mut self, storage: &impl Storage, inode: Inode, range: Range<u64>) -> io::Result<&mut Changes> {
+        let blocks = self.blocks.range(page_start(range.start)..).take_while(|offset| **offset < range.end);
+        let blocks = BTreeSet::from_iter(blocks.copied());
+        let changes = self.mark_dirty(range.clone());
+        changes.save_old_pages(storage, inode, range, &blocks)?;
+        Ok(changes)
+    }
+
     /// Returns the undo record for a change of this range. The next sync writes dropped pages in the range again.
     fn mark_dirty(&mut self, range: Range<u64>) -> &mut Changes {
         let changes =
@@ -311,8 +318,14 @@ impl Changes {
         }
     }
 
-    /// Copies the pages in this range, before they change for the first time.
-    fn save_old_pages(&mut self, storage: &impl Storage, inode: Inode, range: Range<u64>) -> io::Result<()> {
+    /// Copies the pages in this range, before they change for the first time. Those that are not in `blocks` are holes.
+    fn save_old_pages(
+        &mut self,
+        storage: &impl Storage,
+        inode: Inode,
+        range: Range<u64>,
+        blocks: &BTreeSet<u64>,
+    ) -> io::Result<()> {
         // Later bytes are new, or were saved when they were truncated.
         let end = range.end.min(self.min_len);
         if range.start >= end {
@@ -320,6 +333,11 @@ impl Changes {
         }
         for offset in page_offsets(range.start..end) {
             if self.old_pages.contains_key(&offset) {
+                continue;
+            }
+            // Reading holes would be slow: etcd truncates a sparse log of 64 MB at each start.
+            if !blocks.contains(&offset) {
+                self.old_pages.insert(offset, Vec::new());
                 continue;
             }
             let mut page = vec![0; page_len(offset, self.old_len)];
