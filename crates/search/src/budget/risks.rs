@@ -10,8 +10,6 @@ use rashomon_nemesis::FaultKind;
 use rashomon_plan::Plan;
 use rashomon_report::Signature;
 
-use crate::ended_run::settings;
-
 /// Older runs are forgotten, which bounds the memory and the time per run.
 const MAX_RUNS: usize = 200;
 const ITERATIONS: usize = 10;
@@ -23,6 +21,9 @@ const ASSUMED_PASSES: f64 = 0.5;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Feature {
     Fault(FaultKind),
+    /// It takes the blame for findings that only it can observe, but is never avoided: no other workload could
+    /// find the next bug of the same API.
+    Workload(String),
     /// As in `fsync=no`.
     Setting(String),
     /// The name of a setting that has any value but its default. All small limits of a log tend to show the same bug.
@@ -31,8 +32,12 @@ pub(super) enum Feature {
 
 pub(super) fn features(plan: &Plan) -> BTreeSet<Feature> {
     let mut features = BTreeSet::from_iter(plan.fault_kinds().into_iter().map(Feature::Fault));
-    features.extend(settings(plan).into_iter().map(Feature::Setting));
-    features.extend(plan.changed_settings().into_iter().map(|(name, _)| Feature::ChangedSetting(name)));
+    features.insert(Feature::Workload(plan.workload.to_string()));
+    features.insert(Feature::Setting(format!("nodes={}", plan.nodes)));
+    for (name, value) in plan.changed_settings() {
+        features.insert(Feature::Setting(format!("{name}={value}")));
+        features.insert(Feature::ChangedSetting(name));
+    }
     features
 }
 
@@ -51,9 +56,10 @@ struct RecentRun {
 type ByFeature<'a> = BTreeMap<&'a Feature, f64>;
 
 impl Risks {
-    /// The probability that a plan with these features repeats no finding.
+    /// The probability that the faults and settings among these features repeat no finding.
     pub(super) fn chance_to_pass(&self, features: &BTreeSet<Feature>) -> f64 {
-        features.iter().filter_map(|feature| self.chances_to_pass.get(feature)).product()
+        let avoidable = features.iter().filter(|feature| !matches!(feature, Feature::Workload(_)));
+        avoidable.filter_map(|feature| self.chances_to_pass.get(feature)).product()
     }
 
     pub(super) fn add_run(&mut self, features: BTreeSet<Feature>, findings: BTreeSet<Signature>) {

@@ -74,6 +74,25 @@ fn most_plans_with_a_trigger_are_skipped_but_not_all() {
     }
 }
 
+/// A frequent bug of etcd's watches once left almost no runs for the other ones.
+#[test]
+fn a_workload_with_a_frequent_finding_keeps_its_runs() {
+    let has_watches = |seed: u64| seed % 7 < 3;
+    let mut budget = Budget::default();
+    let mut admitted = Vec::new();
+    for seed in 0..SEEDS {
+        let mut plan = plan(seed);
+        plan.triggers.insert(Feature::Workload(if has_watches(seed) { "watch" } else { "set" }.into()));
+        if budget.admit(seed, plan, &BTreeSet::new()) {
+            let (outcome, seconds) = failing_if(has_watches)(seed);
+            budget.observe(&RunRecord { seed, outcome, seconds, ..RunRecord::default() });
+            admitted.push(seed);
+        }
+    }
+    let with = percent_run(&admitted, has_watches);
+    assert!(with > 70, "{with}%");
+}
+
 /// The model has no risks for pairs, so it gives each feature a part of the blame.
 #[test]
 fn a_trigger_that_needs_two_features_is_avoided_less() {
