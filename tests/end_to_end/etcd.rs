@@ -1,6 +1,6 @@
 //! Tests with the installed etcd.
 
-use crate::rashomon::{Finish, Run, can_install, rashomon};
+use crate::rashomon::{Finish, Run, can_install, has_fuse, rashomon};
 
 /// E-2 of docs/evidence/findings.md.
 #[test]
@@ -85,4 +85,15 @@ fn a_kept_test_passes_if_its_only_write_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("kept.toml"), test).unwrap();
     rashomon(&["test", "kept.toml", "--threads", "1"]).current_dir(&folder).finish().expect_code(0);
+}
+
+/// etcd-15247. Only a client that keeps renewing its session notices it.
+#[test]
+fn an_old_leader_with_a_stalled_disk_revokes_leases_that_were_renewed() {
+    if !cfg!(target_arch = "x86_64") || !can_install("etcd@3.4") || !has_fuse() {
+        return;
+    }
+    let options = "--scenario redelivery --workload lock --nodes 3 --nemesis disk --count 5 --threads 1";
+    let run = Run::in_virtual_time(&format!("etcd@3.4 {options}"));
+    run.output.expect_printed(1, &["expired-early"]);
 }

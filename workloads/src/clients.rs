@@ -12,7 +12,7 @@ pub enum Role {
     Mixed,
     /// Mostly writes.
     Writer,
-    /// Only reads, if the workload allows it.
+    /// Only reads, if the workload allows it. With locks, it only keeps its session alive.
     Reader,
 }
 

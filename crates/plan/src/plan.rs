@@ -269,7 +269,14 @@ impl Plan {
     /// The role of the client with this number.
     #[must_use]
     pub fn role_of(&self, client: usize) -> Role {
-        self.workload.role(client, self.clients.into(), self.layout().client_nodes.len())
+        let clients = usize::from(self.clients);
+        let nodes = self.layout().client_nodes.len();
+        // Some sessions should stay open across the rounds, as long as two clients of each node still compete for the locks.
+        let keeps_sessions = self.workload.has_leases() && !self.rounds.is_empty() && clients >= 3 * nodes;
+        if keeps_sessions && client + nodes >= clients {
+            return Role::Reader;
+        }
+        self.workload.role(client, clients, nodes)
     }
 
     /// How long a client with this role waits for a response.

@@ -4,6 +4,7 @@
 //! Such timers take up to minutes. With few requests, that wait is cheap in virtual time.
 
 use rashomon_core::NodeId;
+use rashomon_nemesis::FaultKind;
 use rashomon_plan::LockSettings;
 use rashomon_workloads::{QUEUE, TOTAL_QUEUE};
 
@@ -23,8 +24,12 @@ const OUTAGE_PERCENTS_OF_LEASE: [u64; 2] = [125, 200];
 /// How long a node may work before the next crash. Nobody knows how long its jobs take.
 const WORK_TIMES_MS: [u32; 4] = [100, 400, 1_000, 2_500];
 const PAUSE_PERCENT: u32 = 20;
-/// Only a node that is paused wakes up with timers that have expired, and acts on them.
-const PAUSE_PERCENT_WITH_LEASES: u32 = 70;
+/// A node that is paused wakes up with timers that have expired, and acts on them.
+const PAUSE_PERCENT_WITH_LEASES: u32 = 60;
+/// While a sync hangs, the timers of the other threads keep running, but what they decide only takes effect afterwards.
+const DISK_STALL_PERCENT: u32 = 50;
+/// The longest delay that the fault allows. It must cover an election and a lease.
+const DISK_STALL: &str = "disk:slow-sync=4s";
 /// The leader is the node that ends leases.
 const LEADER_PERCENT_WITH_LEASES: u32 = 80;
 const KILL_PERCENT: u32 = 60;
@@ -33,7 +38,9 @@ fn weight(draft: &Draft) -> u32 {
     let plan = &draft.plan;
     // The other clients would send requests during the whole wait.
     let can_wait = plan.has_stateless_clients() && !draft.has_fixed_load;
-    if draft.crash().is_none() || draft.has_fixed_time || !(can_wait || plan.workload.has_leases()) {
+    let can_halt = plan.workload.has_leases() && (draft.allows(FaultKind::Pause) || draft.allows(FaultKind::Disk));
+    let can_fail = can_halt || draft.crash().is_some();
+    if !can_fail || draft.has_fixed_time || !(can_wait || plan.workload.has_leases()) {
         0
     } else if plan.workload.has_leases() || (plan.has_invariants() && !backends(draft).is_empty()) {
         40
@@ -69,7 +76,9 @@ fn build(draft: &mut Draft) {
     let pause = if draft.rng.chance(pause_percent) { draft.fault(&["pause"]) } else { None };
     // A worker often has no files that a power loss could affect, and finishes its jobs before a clean stop.
     let kill = if draft.rng.chance(KILL_PERCENT) { draft.fault(&["kill"]) } else { None };
-    let Some(fault) = pause.or(kill).or(draft.crash()) else { return };
+    let has_stall = has_leases && draft.rng.chance(DISK_STALL_PERCENT);
+    let stall = if has_stall { draft.fault(&[DISK_STALL]) } else { None };
+    let Some(fault) = stall.or(pause).or(kill).or(draft.crash()) else { return };
     let hits_leader = has_leases && draft.rng.chance(LEADER_PERCENT_WITH_LEASES);
     let victim = if hits_leader { NodeChoice::Leader } else { NodeChoice::Node(random_victim(draft)) };
     let work_ms = draft.rng.pick(&WORK_TIMES_MS);

@@ -51,8 +51,14 @@ fn protected_by(lock: &Key) -> Key {
 }
 
 impl Generator for LockGenerator {
-    fn next_call(&mut self, client: usize, _role: Role) -> Call {
+    fn next_call(&mut self, client: usize, role: Role) -> Call {
         self.add_clients_up_to(client);
+        // Only recorded renewals show that a session has expired early, and a client that waits for a lock sends none.
+        if let (Role::Reader, State::Free { owner }) = (role, &self.clients[client].state)
+            && self.shared.has_keep_alive
+        {
+            return Call::KeepAlive { owner: owner.clone() };
+        }
         self.clients[client].next_call(&mut self.shared)
     }
 

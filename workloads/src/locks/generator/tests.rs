@@ -86,7 +86,7 @@ fn clients_use_a_set_only_while_they_hold_its_lock() {
         let mut max_locks = 0;
         for number in 0..20_000 {
             let client = number % 3;
-            let call = generator.next_call(client, Role::Reader);
+            let call = generator.next_call(client, Role::Mixed);
             let locks = held.entry(client).or_default();
             match &call {
                 Call::OpenSession { owner } => {
@@ -187,4 +187,18 @@ fn after_an_unknown_write_nothing_more_is_written_under_the_lock() {
             assert!(matches!(after, Call::Release { .. } | Call::OpenSession { .. }), "{after}");
         }
     }
+}
+
+#[test]
+fn a_reader_only_keeps_its_session_alive() {
+    let mut generator = LockGenerator::new(1, lock::WORKLOAD);
+    let mut next = |outcome: Outcome| {
+        let call = generator.next_call(0, Role::Reader);
+        generator.observe(0, &call, &outcome);
+        call
+    };
+    assert!(matches!(next(Outcome::Ok(Returned::Done)), Call::OpenSession { .. }));
+    assert!((0..100).all(|_| matches!(next(Outcome::Ok(Returned::Done)), Call::KeepAlive { .. })));
+    next(Outcome::Info("timeout".into()));
+    assert!(matches!(next(Outcome::Ok(Returned::Done)), Call::OpenSession { .. }));
 }
