@@ -65,6 +65,9 @@ pub enum Event {
     Sync,
     /// The same, and a file has unsynced writes in several pages. A power loss only tears an append at the end of a page.
     LargeSync,
+    /// The node has begun its first sync after it has created, renamed, deleted or resized a file. A power loss can then keep the
+    /// data without that change, or the other way around.
+    MetadataSync,
     /// A sync of the node has just ended.
     AfterSync,
     /// The node has just sent three messages within a millisecond.
@@ -88,7 +91,7 @@ pub enum Event {
 /// The text is not an [`Event`].
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
-    "{0:?} is not an event: use log:TEXT, leader-change, serving, sync, large-sync, after-sync, after-burst, after-response, or a variant of the fault hold, such as hold:file"
+    "{0:?} is not an event: use log:TEXT, leader-change, serving, sync, large-sync, metadata-sync, after-sync, after-burst, after-response, or a variant of the fault hold, such as hold:file"
 )]
 pub struct UnknownEvent(String);
 
@@ -108,7 +111,15 @@ impl Event {
     /// Whether only the supervisor of a run in virtual time sees it.
     #[must_use]
     pub fn needs_virtual_time(&self) -> bool {
-        matches!(self, Self::LargeSync | Self::AfterSync | Self::AfterBurst | Self::AfterResponse | Self::Hold { .. })
+        matches!(
+            self,
+            Self::LargeSync
+                | Self::MetadataSync
+                | Self::AfterSync
+                | Self::AfterBurst
+                | Self::AfterResponse
+                | Self::Hold { .. }
+        )
     }
 
     /// The event for one fault of a schedule, with all its random choices.
@@ -147,6 +158,7 @@ impl Event {
             Self::Serving => "was serving".into(),
             Self::Sync => "waited for a sync".into(),
             Self::LargeSync => "waited for a sync, with several unsynced pages".into(),
+            Self::MetadataSync => "waited for a sync, after a file was created, renamed, deleted or resized".into(),
             Self::AfterSync => "had just finished a sync".into(),
             Self::AfterBurst => "had just sent a burst of messages".into(),
             Self::AfterResponse => "had just responded to a client".into(),
@@ -172,6 +184,7 @@ impl FromStr for Event {
             ("serving", _) => Ok(Self::Serving),
             ("sync", _) => Ok(Self::Sync),
             ("large-sync", _) => Ok(Self::LargeSync),
+            ("metadata-sync", _) => Ok(Self::MetadataSync),
             ("after-sync", _) => Ok(Self::AfterSync),
             ("after-burst", _) => Ok(Self::AfterBurst),
             ("after-response", _) => Ok(Self::AfterResponse),
@@ -189,6 +202,7 @@ impl fmt::Display for Event {
             Self::Serving => f.write_str("serving"),
             Self::Sync => f.write_str("sync"),
             Self::LargeSync => f.write_str("large-sync"),
+            Self::MetadataSync => f.write_str("metadata-sync"),
             Self::AfterSync => f.write_str("after-sync"),
             Self::AfterBurst => f.write_str("after-burst"),
             Self::AfterResponse => f.write_str("after-response"),

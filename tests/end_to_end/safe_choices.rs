@@ -184,6 +184,21 @@ fn a_power_loss_at_a_large_sync_tears_a_small_record() {
 }
 
 #[test]
+fn a_power_loss_at_a_metadata_sync_hits_the_rewrite_of_a_log() {
+    if can_install("redis") && has_fuse() {
+        let load = "--workload register --set value_bytes=0 --set rewrite_size=2kb --rate 100 --time-limit 8s";
+        let times = "--fault-duration 10ms --fault-gap 100ms --fault-overlap 1";
+        let faults = "--nemesis power:unsynced --fault-when metadata-sync";
+        let run = Run::in_virtual_time(&format!("redis {load} {faults} {times}"));
+        expect_valid(&run);
+        // Each write has a sync, too. But only a rewrite creates files.
+        let rewrites = run.read("nodes/n1/node.log").matches("Starting automatic rewriting of AOF").count() as u64;
+        let losses = run.verdict()["statistics"]["faults"]["power"]["confirmed"].as_u64().unwrap();
+        assert!((1..=rewrites).contains(&losses), "{losses} power losses, {rewrites} rewrites");
+    }
+}
+
+#[test]
 fn a_fault_for_the_leader_hits_a_single_server() {
     if has(&["python3"]) {
         let (_folder, server) = server_with("pass");

@@ -25,7 +25,7 @@ fn faults(plans: &[Plan]) -> impl Iterator<Item = &ScheduledFault> {
 #[test]
 fn every_kind_and_event_is_in_some_runs_but_no_file_is_damaged() {
     let plans = plans(&TestOptions { workload: "register".parse().ok(), ..options("etcd") });
-    assert!(plans.iter().all(|plan| (300..=1500).contains(&(u64::from(plan.rate) * plan.time_limit_ms / 1000))));
+    assert!(plans.iter().all(|plan| (200..=1500).contains(&(u64::from(plan.rate) * plan.time_limit_ms / 1000))));
     assert!(plans.iter().all(|plan| !plan.schedule.entries.is_empty()));
     for kind in options("etcd").all_faults().unwrap() {
         let runs = plans.iter().filter(|plan| plan.fault_kinds().contains(&kind)).count();
@@ -45,6 +45,7 @@ fn every_kind_and_event_is_in_some_runs_but_no_file_is_damaged() {
             "hold:lock",
             "large-sync",
             "leader-change",
+            "metadata-sync",
             "serving",
             "sync"
         ]

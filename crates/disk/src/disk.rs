@@ -105,6 +105,11 @@ impl Disk {
         self.shared.lock().files.max_unsynced_pages() > 1
     }
 
+    /// Whether a file was created, renamed, deleted or resized since the last sync began, and that is not durable. Appends don't count.
+    pub fn has_new_metadata(&self) -> bool {
+        self.shared.lock().files.has_new_metadata()
+    }
+
     /// How many writes and changes of directories the disk has ever received.
     pub fn writes(&self) -> u64 {
         self.shared.lock().write_requests

@@ -63,6 +63,8 @@ pub enum Breakpoint {
     BeforeSync,
     /// The same, and a file on the disk of the host has unsynced writes in several pages.
     BeforeLargeSync,
+    /// The first sync after a file on the disk of the host was created, renamed, deleted or resized has begun.
+    BeforeMetadataSync,
     /// A sync has finished, and the host has not sent anything since.
     AfterSync,
     /// The host has sent three messages within a millisecond.

@@ -412,7 +412,9 @@ struct EventWait<'a> {
 
 fn fast_polls_for(event: &Event) -> Duration {
     match event {
-        Event::LeaderChange | Event::Serving | Event::LargeSync | Event::Hold { .. } => Duration::ZERO,
+        Event::LeaderChange | Event::Serving | Event::LargeSync | Event::MetadataSync | Event::Hold { .. } => {
+            Duration::ZERO
+        }
         Event::Sync | Event::AfterSync | Event::AfterBurst | Event::AfterResponse => FAST_POLLS_FOR,
         Event::Log(_) => Duration::MAX,
     }

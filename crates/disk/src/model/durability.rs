@@ -56,6 +56,7 @@ impl<S: Storage> FileSystem<S> {
         if let Ok(file) = file_of(&mut self.nodes, inode) {
             file.begin_sync();
         }
+        self.number_at_last_sync = self.last_number;
         PendingSync { inode, journal_end: self.nodes.get(&inode).map_or(0, |node| node.journal_end) }
     }
 
@@ -75,6 +76,11 @@ impl<S: Storage> FileSystem<S> {
             Content::Directory(_) | Content::Other(_) => None,
         };
         self.dirty.keys().filter_map(pages).max().unwrap_or(0)
+    }
+
+    /// Whether the journal has a change that is newer than the start of the last sync. Appends have no record there.
+    pub(crate) fn has_new_metadata(&self) -> bool {
+        self.journal.back().is_some_and(|transaction| transaction.number > self.number_at_last_sync)
     }
 
     /// Makes durable what the sync covers. Without this call, the next sync covers it.

@@ -59,6 +59,8 @@ pub struct FileSystem<S> {
     now: Time,
     /// Inodes, entries and transactions take their numbers from this one sequence.
     last_number: u64,
+    /// The last of these numbers when the last sync began.
+    number_at_last_sync: u64,
 }
 
 impl<S: Storage> FileSystem<S> {
@@ -73,6 +75,7 @@ impl<S: Storage> FileSystem<S> {
             dirty: BTreeMap::new(),
             now,
             last_number: Inode::ROOT.0,
+            number_at_last_sync: Inode::ROOT.0,
         }
     }
 

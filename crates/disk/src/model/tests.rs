@@ -102,6 +102,22 @@ fn a_sync_covers_only_earlier_writes_and_only_when_it_has_finished() {
 }
 
 #[test]
+fn only_the_first_sync_after_a_new_name_or_size_has_new_metadata() {
+    let mut files = FileSystem::empty();
+    let log = files.put("log", b"a");
+    assert!(files.has_new_metadata());
+    files.sync(log);
+    files.write(log, 1, b"b").unwrap();
+    assert!(!files.has_new_metadata(), "an append does not count");
+    files.set_len(log, 100).unwrap();
+    assert!(files.has_new_metadata());
+    files.sync(log);
+    files.put("lock", b"");
+    files.sync(log);
+    assert!(!files.has_new_metadata(), "a name that is never synced counts only once");
+}
+
+#[test]
 fn old_changes_become_durable_by_themselves() {
     let mut files = FileSystem::empty();
     files.advance(Time(1));

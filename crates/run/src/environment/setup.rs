@@ -35,7 +35,7 @@ pub(super) fn prepare_faults(plan: &Plan, sandbox: &Sandbox) -> Result<()> {
     let waits_for_sync = |event: &Event| match event {
         // In virtual time, the supervisor sees syncs without a disk.
         Event::Sync => plan.environment != Environment::VirtualTime,
-        Event::LargeSync => true,
+        Event::LargeSync | Event::MetadataSync => true,
         _ => false,
     };
     if plan.needs_disk() || plan.awaited_events().any(waits_for_sync) {

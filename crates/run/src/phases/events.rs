@@ -58,6 +58,7 @@ impl Run<'_> {
                 None => Box::new(|| None),
             },
             Event::LargeSync => self.watch_for_breakpoint(Breakpoint::BeforeLargeSync, nodes),
+            Event::MetadataSync => self.watch_for_breakpoint(Breakpoint::BeforeMetadataSync, nodes),
             Event::AfterSync => self.watch_for_breakpoint(Breakpoint::AfterSync, nodes),
             Event::AfterBurst => self.watch_for_breakpoint(Breakpoint::AfterBurst, nodes),
             // The target may be a database behind the node that responds.

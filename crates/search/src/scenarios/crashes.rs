@@ -59,9 +59,18 @@ pub(super) const TORN_WRITES: Scenario = Scenario::new(
     "torn-writes",
     "a single node loses power in the middle of large writes",
     |draft| if draft.servers == 1 && draft.is_in_virtual_time() { 14 } else { 0 },
-    |draft| repeat(draft, torn_write),
+    // With small records, only one sync in dozens has something to tear.
+    |draft| tear_at(draft, &Event::LargeSync),
 )
 .with_timing(Timing::DEFAULT);
+
+pub(super) const TORN_METADATA: Scenario = Scenario::new(
+    "torn-metadata",
+    "a single node loses power just after it has created, renamed or resized a file",
+    |draft| if draft.servers == 1 && draft.is_in_virtual_time() { 14 } else { 0 },
+    |draft| tear_at(draft, &Event::MetadataSync),
+)
+.with_timing(Timing { is_about_young_files: true, ..Timing::DEFAULT });
 
 /// All nodes crash before their first snapshot or periodic sync. The rest of the run works with what was left.
 pub(crate) fn maybe_add_early_crash(draft: &mut Draft) {
@@ -89,7 +98,7 @@ fn quick_crashes(draft: &mut Draft) {
 }
 
 /// Fills the run with faults. `add` gets the earliest time of their start, and returns that of their end.
-fn repeat(draft: &mut Draft, add: fn(&mut Draft, u64) -> u64) {
+fn repeat(draft: &mut Draft, add: impl Fn(&mut Draft, u64) -> u64) {
     // A cluster keeps working while one node restarts, so it needs no long gaps.
     let (min_gap, max_gap) = if draft.servers == 1 { draft.rng.pick(&GAPS) } else { GAPS[0] };
     let mut at_ms = draft.time_ms(min_gap, max_gap);
@@ -127,12 +136,14 @@ fn held_crash(draft: &mut Draft, at_ms: u64) -> u64 {
     draft.add_crash(&node, at_ms, down_ms, draft.paced(None))
 }
 
-/// The power fails when there is something to tear. With small records, that is only true for one sync in dozens.
-fn torn_write(draft: &mut Draft, at_ms: u64) -> u64 {
-    let node = only(draft.node());
-    let down_ms = draft.time_ms(0, 4);
-    let when = draft.trigger(Event::LargeSync);
-    draft.add(TEAR, &node, at_ms, down_ms, draft.paced(when))
+/// The power fails again and again at this event.
+fn tear_at(draft: &mut Draft, event: &Event) {
+    repeat(draft, |draft, at_ms| {
+        let node = only(draft.node());
+        let down_ms = draft.time_ms(0, 4);
+        let when = draft.trigger(event.clone());
+        draft.add(TEAR, &node, at_ms, down_ms, draft.paced(when))
+    });
 }
 
 /// Each place that changes a file has its own code for errors, so the fault waits for a random one.

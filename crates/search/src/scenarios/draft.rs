@@ -203,7 +203,8 @@ impl Draft {
         if self.is_in_process() || (event.needs_virtual_time() && !self.is_in_virtual_time()) {
             return None;
         }
-        let timeout_ms = if event == Event::LargeSync { self.failover_ms } else { self.failover_ms / 4 };
+        let is_rare = matches!(event, Event::LargeSync | Event::MetadataSync);
+        let timeout_ms = if is_rare { self.failover_ms } else { self.failover_ms / 4 };
         Some(Trigger { timeout_ms: Some(timeout_ms), ..Trigger::new(event.with_choices(&mut self.rng)) })
     }
 

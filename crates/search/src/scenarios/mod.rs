@@ -22,7 +22,7 @@ pub use rashomon_nemesis::rounds::{Delay, FaultName, Gate, NodeChoice, NodeName,
 use timing::Timing;
 
 /// The built-in scenarios.
-pub static ALL: [Scenario; 10] = [
+pub static ALL: [Scenario; 11] = [
     TIMED,
     relay::RELAY,
     long_outage::LONG_OUTAGE,
@@ -31,6 +31,7 @@ pub static ALL: [Scenario; 10] = [
     crashes::CRASH_IN_RECOVERY,
     crashes::FAILING_DISK,
     crashes::TORN_WRITES,
+    crashes::TORN_METADATA,
     RACES,
     redelivery::REDELIVERY,
 ];

@@ -15,6 +15,8 @@ const FIRST_WORKLOAD_PERCENT: u32 = 20;
 const CHANGED_PERCENTS: [u32; 5] = [0, 30, 60, 60, 90];
 /// The same for rounds. They mostly test elections, and those are in the default configuration, too.
 const CHANGED_PERCENTS_WITH_ROUNDS: [u32; 4] = [0, 0, 30, 60];
+/// With the default settings, a few hundred requests rarely create or resize a file.
+const CHANGED_PERCENTS_WITH_YOUNG_FILES: [u32; 2] = [60, 90];
 /// The share of the runs in which all thresholds are as small as is safe. Rounds send too few requests to reach larger ones.
 const SMALL_PERCENT: u32 = 10;
 const SMALL_PERCENT_WITH_ROUNDS: u32 = 40;
@@ -49,7 +51,11 @@ pub(super) fn with_safe_settings(
 ) -> TestOptions {
     let configuration = options.system.abilities().configuration;
     let has_rounds = scenario.timing.is_none();
-    let percents = if has_rounds { &CHANGED_PERCENTS_WITH_ROUNDS[..] } else { &CHANGED_PERCENTS };
+    let percents: &[u32] = match scenario.timing {
+        None => &CHANGED_PERCENTS_WITH_ROUNDS,
+        Some(timing) if timing.is_about_young_files => &CHANGED_PERCENTS_WITH_YOUNG_FILES,
+        Some(_) => &CHANGED_PERCENTS,
+    };
     let percent = stream(seed, "settings").pick(percents);
     let are_all_small =
         stream(seed, "thresholds").chance(if has_rounds { SMALL_PERCENT_WITH_ROUNDS } else { SMALL_PERCENT });

@@ -18,7 +18,7 @@ const LOW_RATE: u32 = 20;
 /// Other requests must arrive while a thread is held.
 const RATE_OF_RACES: u32 = 300;
 /// Durations, in percent of the default of the system.
-const TIME_OF_RACES: u64 = 15;
+const SHORT_TIME: u64 = 15;
 const TIMES_OF_ONE_NODE: [u64; 4] = [20, 35, 35, 70];
 const TIMES_OF_CLUSTERS: [u64; 3] = [60, 60, 100];
 const MIN_TIME_MS: u64 = 4_000;
@@ -51,7 +51,7 @@ pub(super) fn random_nodes(options: &TestOptions, sizes: &Sizes, rng: &mut Rng) 
 
 pub(super) fn random_time_limit_ms(sizes: &Sizes, nodes: u16, timing: Timing, rng: &mut Rng) -> u64 {
     let (percent, min_ms) = match nodes {
-        _ if timing.is_about_races => (TIME_OF_RACES, MIN_TIME_MS),
+        _ if timing.is_about_races || timing.is_about_young_files => (SHORT_TIME, MIN_TIME_MS),
         _ if timing.needs_full_time => return sizes.time_limit_ms,
         1 => (rng.pick(&TIMES_OF_ONE_NODE), MIN_TIME_MS),
         _ => (rng.pick(&TIMES_OF_CLUSTERS), sizes.failover_ms() * MIN_FAILOVERS),

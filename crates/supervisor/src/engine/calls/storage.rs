@@ -128,6 +128,9 @@ impl Supervisor {
         if host.disk.as_ref().is_some_and(Disk::has_large_write) {
             host.reach(Breakpoint::BeforeLargeSync, now);
         }
+        if host.disk.as_ref().is_some_and(Disk::has_new_metadata) {
+            host.reach(Breakpoint::BeforeMetadataSync, now);
+        }
         if self.paused_until(call.thread).is_some() {
             return Ok(Action::Wait(Wait::until(now, OnSignal::Continue)));
         }
