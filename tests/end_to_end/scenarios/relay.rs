@@ -113,6 +113,7 @@ fn a_stalled_majority_is_only_a_violation_if_the_system_promises_to_serve() {
         let Some(project) = Project::new(&format!("majority_serves = {promise}\nready_s = 5\n{description}")) else {
             return;
         };
-        project.simulate("--nemesis kill --time-limit 9s").expect_printed(code, &[text]);
+        // A round that kills and restarts all nodes would be complete.
+        project.simulate("--nemesis pause --time-limit 9s").expect_printed(code, &[text]);
     }
 }

@@ -67,7 +67,7 @@ impl Features {
         let has_crash = draft.has_feature(CRASH_PERCENT) || needs_crash;
         let mut slowness = Vec::new();
         for names in [["packet:delay=5ms", "packet:delay=15ms"], ["disk:slow-sync=5ms", "disk:slow-sync=20ms"]] {
-            if draft.rng.chance(SLOW_PERCENT) {
+            if draft.has_feature(SLOW_PERCENT) {
                 slowness.extend(draft.fault(&names));
             }
         }

@@ -28,8 +28,10 @@ const MIN_ROUNDS_PER_LEG: u64 = 3;
 /// Heartbeats cost CPU time, so a system with slow failovers gets fewer rounds: about as many as its failovers fit into this time.
 const LEG_MS: u64 = 30_000;
 const LEADER_PERCENT: u32 = 80;
-/// The share of the legs that begin with a crash of all nodes. In the first leg, no node has a snapshot yet.
-const TOTAL_CRASH_PERCENT: u32 = 20;
+/// The share of the legs that begin with a crash of all nodes.
+const TOTAL_CRASH_PERCENT: u32 = 15;
+/// The same for the first leg. It is the only chance to crash a cluster that has no snapshot yet.
+const FIRST_TOTAL_CRASH_PERCENT: u32 = 50;
 /// The share of the legs that end with a membership change.
 const MEMBERSHIP_PERCENT: u32 = 50;
 /// Held messages have arrived by then.
@@ -44,10 +46,11 @@ fn build(draft: &mut Draft) {
         slow_down(round, &features);
         round.await_successes(Write, 1);
     });
-    for _ in 0..draft.rng.pick(&LEGS) {
+    for leg in 0..draft.rng.pick(&LEGS) {
+        let total_crash_percent = if leg == 0 { FIRST_TOTAL_CRASH_PERCENT } else { TOTAL_CRASH_PERCENT };
         let mix = Mix::random(draft, &features);
         if let Some(crash) = &features.crash
-            && draft.rng.chance(TOTAL_CRASH_PERCENT)
+            && draft.rng.chance(total_crash_percent)
         {
             draft.add_round(|_, round| crash_all(round, crash, &features));
         }
