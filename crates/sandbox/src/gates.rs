@@ -1,9 +1,8 @@
 //! What only virtual time can do to the links between nodes: hold, release, drop and count their messages.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
-use rashomon_supervisor::{Control, Link, MessageCounts};
+use rashomon_supervisor::{Control, Link};
 
 use crate::virtual_time::{cut_links, failed};
 use crate::{Links, Sandbox, SandboxError};
@@ -35,13 +34,13 @@ impl VirtualLinks {
     }
 
     /// The number of messages that have ever arrived on these links.
-    pub fn delivered_messages(self, links: &Links) -> Result<MessageCounts, SandboxError> {
+    pub fn delivered_messages(self, links: &Links) -> Result<u64, SandboxError> {
         self.0.delivered_messages(addresses(links)).map_err(failed)
     }
 
-    /// Sets the minimum latency of these links.
-    pub fn throttle(self, links: &Links, latency: Duration) -> Result<(), SandboxError> {
-        self.0.throttle(addresses(links), latency).map_err(failed)
+    /// Gives all links the longest latencies that a run without faults can have.
+    pub fn use_slowest_network(self) -> Result<(), SandboxError> {
+        self.0.use_slowest_network().map_err(failed)
     }
 }
 

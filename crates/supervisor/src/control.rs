@@ -47,15 +47,6 @@ pub struct Disturbance {
     pub kbit_per_s: u32,
 }
 
-/// The messages that have arrived on some links.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct MessageCounts {
-    /// Including the packets that open and close connections.
-    pub total: u64,
-    /// Those whose first 1,024 bytes differ from each recent message of their link.
-    pub distinct: u64,
-}
-
 /// A time at which a host is paused, so that a fault can hit it there.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Breakpoint {
@@ -193,7 +184,7 @@ pub(crate) enum Request {
     PassMessage(BTreeSet<Link>),
     DropMessages(BTreeSet<Link>),
     DeliveredMessages(BTreeSet<Link>),
-    Throttle(BTreeSet<Link>, Duration),
+    UseSlowestNetwork,
     Disturb(BTreeMap<Link, Disturbance>),
     AffectedPackets(BTreeSet<Link>),
     Connections,
@@ -316,13 +307,13 @@ impl Control {
     }
 
     /// How many messages have ever arrived on these links.
-    pub fn delivered_messages(self, links: BTreeSet<Link>) -> io::Result<MessageCounts> {
+    pub fn delivered_messages(self, links: BTreeSet<Link>) -> io::Result<u64> {
         self.request(&Request::DeliveredMessages(links))
     }
 
-    /// Sets the minimum latency of these links. It does not count as a disturbance.
-    pub fn throttle(self, links: BTreeSet<Link>, latency: Duration) -> io::Result<()> {
-        self.request(&Request::Throttle(links, latency))
+    /// Gives all links the longest latencies that a seed can choose. Other runs have them from the start, so this is no fault.
+    pub fn use_slowest_network(self) -> io::Result<()> {
+        self.request(&Request::UseSlowestNetwork)
     }
 
     /// Disturbs exactly these links.

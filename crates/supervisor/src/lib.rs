@@ -34,9 +34,7 @@ mod sys;
 mod trace;
 mod wall_clock;
 
-pub use control::{
-    Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, MessageCounts, Responses, Traffic,
-};
+pub use control::{Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, Responses, Traffic};
 pub use engine::{CrashSite, supervise};
 pub use isolation::{Core, PrivateFiles};
 pub use machine::Machine;

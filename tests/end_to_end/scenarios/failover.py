@@ -5,15 +5,20 @@ Usage: failover.py MODE HEARTBEAT_SECONDS OWN_ADDRESS ADDRESS...
 slow-failover   ignores writes after it has lost a peer, as if it had forwarded them to the old leader
 slow-writes     each write waits for a lost peer, and then succeeds without it
 reads-need-all  rejects reads without all peers
-tight-timeout   rejects writes for a while after it has lost a peer, and while the round trips are slow
+tight-timeout   exits after a slow round trip
 long-catch-up   rejects writes after it has lost a peer, until it has sent many chunks to the other one, which installs them
+full-queue      a queue that rejects values beyond its capacity
+needs-all       a bug: it ignores writes without all peers
+stale-read      a bug: it returns an empty list without any peer
 livelock        a bug: the same, but it never gets past the first chunk
 outage          a bug: all nodes reject writes for a while
 hang            a bug: the last node soon ignores all writes
 """
 
 import contextlib
+import fcntl
 import json
+import os
 import pathlib
 import socket
 import sys
@@ -24,7 +29,7 @@ FOLDER = pathlib.Path("../../shared")
 PEER_PORT = 7000
 SLOW_FAILOVER_S = 7
 SLOW_WRITE_S = 7
-FAILOVER_S = 3
+QUEUE_CAPACITY = 2
 MAX_ROUND_TRIP_S = 0.03
 HANG_AFTER_S = 5
 OUTAGE_S = 13
@@ -37,7 +42,6 @@ heartbeat_s = float(heartbeat)
 lost_after_s = heartbeat_s + MAX_ROUND_TRIP_S
 started_at = time.monotonic()
 last_pong = {peer: started_at for peer in addresses if peer != own_address}
-last_fast_pong = dict(last_pong)
 needs_catch_up = mode in ["long-catch-up", "livelock"]
 
 
@@ -49,8 +53,8 @@ def ping(peer):
                 link.sendall(b"x")
                 link.recv(1)
                 last_pong[peer] = time.monotonic()
-                if last_pong[peer] - sent_at < MAX_ROUND_TRIP_S:
-                    last_fast_pong[peer] = last_pong[peer]
+                if mode == "tight-timeout" and last_pong[peer] - sent_at > MAX_ROUND_TRIP_S:
+                    os._exit(3)
                 time.sleep(heartbeat_s)
         time.sleep(0.2)
 
@@ -84,11 +88,32 @@ def catch_up():
     needs_catch_up = False
 
 
+def handle_queue(method, file, body):
+    with (FOLDER / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        values = json.loads(file.read_text()) if file.exists() else []
+        result = None
+        if method == "DELETE":
+            result, values = values, []
+        elif method == "PATCH":
+            result = values.pop(0) if values else None
+        elif len(values) < QUEUE_CAPACITY:
+            values.append(json.loads(body))
+        else:
+            return 503, None
+        file.write_text(json.dumps(values))
+        return 200, result
+
+
 def handle(method, file, body):
     """Returns a status and a body, or None."""
     # By then, this node has noticed a lost peer.
     time.sleep(lost_after_s * 1.2)
+    if mode == "full-queue":
+        return handle_queue(method, file, body)
     if method == "GET":
+        if mode == "stale-read" and len(outages()) == len(last_pong):
+            return 200, []
         if mode == "reads-need-all" and outages():
             return 503, None
         return 200, [json.loads(line) for line in file.read_text().split()] if file.exists() else []
@@ -96,9 +121,8 @@ def handle(method, file, body):
         return None
     if mode == "hang" and own_address == addresses[-1] and time.monotonic() - started_at > HANG_AFTER_S:
         return None
-    is_network_slow = time.monotonic() - max(last_fast_pong.values()) > lost_after_s
-    if mode == "tight-timeout" and (is_network_slow or any(age < FAILOVER_S for age in outages())):
-        return 503, None
+    if mode == "needs-all" and outages():
+        return None
     if mode == "outage" and 0 < time.monotonic() - started_at - HANG_AFTER_S < OUTAGE_S:
         return 503, None
     if needs_catch_up and outages():

@@ -4,14 +4,14 @@ use crate::rashomon::{Run, has};
 
 const FAILOVER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/end_to_end/scenarios/failover.toml");
 
-fn simulate(options: &str) -> Option<Run> {
+fn simulate(workload: &str, options: &str) -> Option<Run> {
     let can_run = cfg!(target_arch = "x86_64") && has(&["python3"]);
     let common = "--nodes 3 --kernel-behavior none --fail-on-unknown false";
-    can_run.then(|| Run::in_virtual_time(&format!("{FAILOVER} {common} {options}")))
+    can_run.then(|| Run::in_virtual_time(&format!("{FAILOVER} --workload {workload} {common} {options}")))
 }
 
 fn relay(options: &str) -> Option<Run> {
-    simulate(&format!("--scenario relay --time-limit 20s {options}"))
+    simulate("append", &format!("--scenario relay --nemesis partition --time-limit 20s {options}"))
 }
 
 #[track_caller]
@@ -33,15 +33,37 @@ fn a_single_write_may_take_most_of_the_promised_time() {
 }
 
 #[test]
-fn an_outage_that_only_our_slow_links_cause_is_no_livelock() {
-    let Some(run) = relay("--set mode=tight-timeout --set heartbeat_s=0.005") else { return };
+fn frequent_heartbeats_cause_no_delays_that_a_healthy_network_lacks() {
+    let options = "--nemesis none --rate 20 --time-limit 5s --set mode=tight-timeout --set heartbeat_s=0.005";
+    let Some(run) = simulate("append", options) else { return };
+    run.expect_verdict("valid", 0);
+}
+
+#[test]
+fn a_long_catch_up_is_no_livelock() {
+    let Some(run) = relay("--set mode=long-catch-up") else { return };
     expect_late_write(&run);
 }
 
 #[test]
-fn a_catch_up_that_our_slow_links_delay_is_no_livelock() {
-    let Some(run) = relay("--set mode=long-catch-up") else { return };
+fn a_catch_up_that_a_fault_slows_down_is_no_stall() {
+    let options = "--scenario relay --nemesis partition,packet:delay=15ms --time-limit 10s --set mode=long-catch-up";
+    let Some(run) = simulate("append", options) else { return };
     expect_late_write(&run);
+    assert!(run.read("observations.json").contains("end the packet fault"));
+}
+
+#[test]
+fn a_full_queue_is_no_stall() {
+    let options = "--scenario relay --nemesis partition --time-limit 20s --set mode=full-queue";
+    let Some(run) = simulate("total-queue", options) else { return };
+    run.output.expect_printed(0, &["rounds were incomplete"]);
+}
+
+#[test]
+fn a_stall_is_found_even_if_requests_have_a_long_deadline() {
+    let Some(run) = relay("--set mode=needs-all --operation-deadline 15s") else { return };
+    run.output.expect_printed(1, &["liveness: stalled majority"]);
 }
 
 #[test]
@@ -52,7 +74,9 @@ fn a_catch_up_that_repeats_itself_is_a_livelock() {
 
 #[test]
 fn frequent_heartbeats_hide_no_hang() {
-    let Some(run) = simulate("--nemesis none --rate 20 --time-limit 8s --set mode=hang --set heartbeat_s=0.015") else {
+    let Some(run) =
+        simulate("append", "--nemesis none --rate 20 --time-limit 8s --set mode=hang --set heartbeat_s=0.015")
+    else {
         return;
     };
     run.output.expect_printed(1, &["stalled"]);
@@ -61,7 +85,7 @@ fn frequent_heartbeats_hide_no_hang() {
 #[test]
 fn frequent_heartbeats_hide_no_outage_that_ends_by_itself() {
     let options = "--nemesis none --rate 20 --time-limit 20s --set mode=outage --set heartbeat_s=0.015";
-    let Some(run) = simulate(options) else { return };
+    let Some(run) = simulate("append", options) else { return };
     run.output.expect_printed(1, &["liveness: failing writes"]);
 }
 

@@ -17,7 +17,7 @@ pub(super) fn goal(run: &FinishedRun) -> Option<Goal> {
     } else {
         Goal::new(GoalId::CompleteRounds, Required::Always, complete, planned)
     };
-    Some(goal.if_missed("an awaited success or log line did not come in time"))
+    Some(goal.if_missed("an awaited success or log line did not come in time, or a node was not ready for a request"))
 }
 
 /// Whether a round that took a node out was complete. A warm-up round is complete even if the cluster serves nothing during faults.

@@ -10,19 +10,16 @@ use super::CHECK_NAME;
 pub(super) fn check(stall: &StalledMajority) -> Option<CheckResult> {
     let StalledMajority { nodes, from, until, attempts, last_error, endless_messages } = stall;
     let time = duration(until.0.saturating_sub(from.0));
-    let mut headline = format!("a connected majority ({}) accepted no write for {time}", list_nodes(nodes));
+    let mut headline = format!("a connected majority ({}) accepted no new write for {time}", list_nodes(nodes));
     if let Some(messages) = endless_messages {
         headline += &format!(", while it exchanged {messages} messages");
     }
-    let mut explanation = format!(
+    let explanation = format!(
         "This violates the promise `majority_serves`: from {from} to {until}, these nodes were running and could reach each \
-         other, but {attempts} requests failed. The last error: {}. If a failover may take longer, increase ready_s.",
+         other. No write that was sent in this period succeeded, and {attempts} requests failed. The last error: {}. If a failover \
+         may take longer, increase ready_s.",
         last_error.trim_end_matches('.')
     );
-    if endless_messages.is_some() {
-        explanation +=
-            " If over 95% of the first 20,000 messages were repetitions, Rashomon delayed the others to save CPU time.";
-    }
     let findings = vec![(headline, explanation)];
     let result = CheckResult::of_findings(CHECK_NAME, "writes to a connected majority", KnownKind::STALL, findings)?;
     let state = if endless_messages.is_some() { "livelocked" } else { "stalled" };

@@ -22,6 +22,8 @@ pub(crate) struct Dispatcher {
     has_steady_load: AtomicBool,
     needs_steady_load: bool,
     results: broadcast::Sender<Completion>,
+    /// When clients took [required](Order::is_required) orders that they could not send.
+    unsent_required_orders: Mutex<Vec<Time>>,
 }
 
 struct Slot {
@@ -42,6 +44,8 @@ enum ClientState {
 pub(crate) struct Order {
     pub(crate) request: Request,
     pub(crate) timeout: Duration,
+    /// Whether its round is incomplete if the client can't connect.
+    pub(crate) is_required: bool,
 }
 
 /// The end of any operation.
@@ -71,6 +75,7 @@ impl Dispatcher {
             has_steady_load: AtomicBool::new(needs_steady_load),
             needs_steady_load,
             results: broadcast::Sender::new(MAX_UNREAD_RESULTS),
+            unsent_required_orders: Mutex::default(),
         }
     }
 
@@ -119,6 +124,14 @@ impl Dispatcher {
             Completion { node, sent_at, is_write: call.is_write(), error, was_sent: !outcome.was_not_sent() };
         // The round may have stopped waiting.
         let _ = self.results.send(completion);
+    }
+
+    pub(super) fn add_unsent_required_order(&self, taken_at: Time) {
+        self.unsent_required_orders.lock().unwrap_or_else(PoisonError::into_inner).push(taken_at);
+    }
+
+    pub(crate) fn unsent_required_orders(&self) -> Vec<Time> {
+        self.unsent_required_orders.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Returns when this client has an order, or the steady load has started or stopped.

@@ -439,7 +439,11 @@ impl ClientLoop {
                 calls.find(Call::is_write).unwrap_or_else(|| generator.next_call(self.number, Role::Writer))
             }
         })?;
+        let taken_at = workload.recorder.now();
         let outcome = workload.operation(&mut self.process, &mut self.client, &call, order.timeout, false).await?;
+        if order.is_required && outcome.was_not_sent() {
+            workload.dispatcher.add_unsent_required_order(taken_at);
+        }
         workload.generate(|generator| generator.observe(self.number, &call, &outcome))
     }
 

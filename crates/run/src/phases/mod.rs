@@ -58,7 +58,6 @@ use log_times::LogWatch;
 pub use log_times::Logs;
 use long::Monitor;
 pub use long::VerdictSoFar;
-use message_loops::MessageLoops;
 pub(crate) use observations::ObservedRun;
 pub(crate) use observations::UncheckedRun;
 pub use progress::Progress;
@@ -89,7 +88,8 @@ struct Run<'a> {
     /// Whether requests were proven to hang, and the end of the faults has not helped.
     is_stalled: Cell<bool>,
     round_log: RefCell<RoundLog>,
-    message_loops: MessageLoops,
+    /// How often the nodes were found to exchange messages without end.
+    message_loops: Cell<u64>,
     progress: &'a Progress,
 }
 
@@ -159,7 +159,7 @@ pub(crate) async fn observe(
         }
         // A debug build would copy this large future at each call, and overflow the small stack of a test thread.
         let faults = Box::pin(run.drive_under_faults(tests.as_ref(), ready_after));
-        let faults = run.throttle_message_loops_during(faults);
+        let faults = run.find_message_loops_during(faults);
         let driven = invariants.check_during(faults, &run.violated).await;
         (stalls, unrepeated_request) = run.workload.liveness.finish().results();
         if stalls.iter().any(|stall| stall.is_ongoing && stall.is_proven_hang()) {
@@ -232,7 +232,9 @@ pub(crate) async fn observe(
 
     progress.phase("tear down");
     let Run { cluster, used_nodes, watch, log_watch, workload, round_log, .. } = run;
-    let RoundLog { rounds, mut stalled_majority, .. } = round_log.into_inner();
+    let mut round_log = round_log.into_inner();
+    round_log.mark_incomplete(&workload.dispatcher.unsent_required_orders());
+    let RoundLog { rounds, mut stalled_majority, .. } = round_log;
     // What servers log while they are stopped is caused by the teardown, so it is no evidence.
     let logs = log_watch.finish(&workload.recorder());
     let mut violation = None;

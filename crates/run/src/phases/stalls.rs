@@ -135,7 +135,7 @@ impl<'a> StallWatch<'a> {
 
     /// Brings the monitor up to date with what only the sandbox knows.
     pub(super) fn refresh(&self) {
-        let Run { plan, cluster, message_loops, .. } = self.run;
+        let Run { plan, cluster, .. } = self.run;
         let mut disturbance = self.faults.borrow().clone();
         disturbance.may_block |= !self.can_be_healed();
         disturbance.may_delay |= cluster.excuses().may_hold_threads();
@@ -144,17 +144,10 @@ impl<'a> StallWatch<'a> {
             disturbance.failing_disks.clear();
         }
         disturbance.failing_disks.retain(|node| cluster.node(*node).is_some_and(Node::has_disk_errors));
-        let has_faults = disturbance.may_block || disturbance.may_delay || !disturbance.failing_disks.is_empty();
-        disturbance.may_delay |= message_loops.is_throttled.get();
         let has_symptoms = self.monitor(|monitor, now| {
             monitor.set_disturbance(disturbance, now);
             monitor.drop_abandoned(|call| can_repeat(plan, call), now);
             monitor.stalls_mut().skip(self.examined.get()).for_each(|stall| self.examine(stall));
-            if has_faults {
-                message_loops.symptoms_at.set(None);
-            } else if monitor.has_symptoms() {
-                message_loops.symptoms_at.set(Some(Instant::now()));
-            }
             monitor.has_symptoms() && monitor.healed_at().is_some()
         });
         if has_symptoms {
@@ -199,17 +192,11 @@ impl<'a> StallWatch<'a> {
 
     /// Ends with a response, or after about `ready_s` with the proof. A fault that could not be ended allows no proof.
     async fn wait_while_suspected(&self, checkpoint: Checkpoint) {
-        if !self.is_suspected(checkpoint) {
-            return;
+        let mut interval = POLL_INTERVAL;
+        while self.is_suspected(checkpoint) && self.monitor(|monitor, _| monitor.healed_at().is_some()) {
+            sleep(interval).await;
+            interval = REFRESH_INTERVAL.min(interval * 2);
         }
-        let wait = async {
-            let mut interval = POLL_INTERVAL;
-            while self.is_suspected(checkpoint) && self.monitor(|monitor, _| monitor.healed_at().is_some()) {
-                sleep(interval).await;
-                interval = REFRESH_INTERVAL.min(interval * 2);
-            }
-        };
-        self.run.message_loops.at_full_speed(wait).await;
     }
 
     fn is_maintenance(&self, fault: &Fault) -> bool {

@@ -8,6 +8,7 @@ use rashomon_sandbox::{Links, VirtualLinks};
 
 use super::Player;
 use super::waits::ReachedEvent;
+use crate::phases::stalls::only_delays;
 
 impl Player<'_> {
     /// Without a node, the fault hits all nodes.
@@ -41,13 +42,13 @@ impl Player<'_> {
         self.is_settled = false;
         let cause = reached.as_mut().and_then(|reached| reached.cause.take());
         let number = self.nemesis.inject(fault, cause).await?;
-        self.injected.extend(node.map(|node| (number, node)));
+        self.injected.insert(number, node);
         self.log(description);
         Ok(())
     }
 
     pub(super) async fn restore(&mut self, node: NodeId) -> Result<()> {
-        let numbers = self.injected.iter().filter(|(_, target)| **target == node).map(|(number, _)| *number);
+        let numbers = self.injected.iter().filter(|(_, target)| **target == Some(node)).map(|(number, _)| *number);
         for number in Vec::from_iter(numbers) {
             let Some(fault) = self.nemesis.active_faults().get(number) else { continue };
             let description = match fault.node_state() {
@@ -59,6 +60,17 @@ impl Player<'_> {
             self.is_settled = false;
             self.nemesis.withdraw(number).await?;
             self.log(description);
+        }
+        Ok(())
+    }
+
+    /// Ends slow links and syncs. A correct cluster may need any time for a failover while they last.
+    pub(super) async fn end_delays(&mut self) -> Result<()> {
+        for number in Vec::from_iter(self.injected.keys().copied()) {
+            if let Some(kind) = self.nemesis.active_faults().get(number).filter(|it| only_delays(it)).map(Fault::kind) {
+                self.nemesis.withdraw(number).await?;
+                self.log(format!("end the {kind} fault, because no write succeeds"));
+            }
         }
         Ok(())
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use rashomon_core::{NodeId, list_nodes};
 use rashomon_nemesis::{Direction, FaultKind, NodeState};
 use rashomon_plan::{Environment, STATELESS_WORKLOADS, StalledMajority};
+use rashomon_workloads::{QUEUE, TOTAL_QUEUE};
 
 use super::Player;
 use super::requests::Wait;
@@ -14,10 +15,12 @@ impl Player<'_> {
     /// Whether only a bug can keep the connected nodes from accepting a write.
     pub(super) fn must_serve(&self) -> bool {
         let plan = self.run.plan;
-        // A busy machine may be the reason in real time, and other workloads have writes that may fail by design.
-        let is_promised = plan.system.info().majority_serves
-            && plan.environment == Environment::VirtualTime
-            && STATELESS_WORKLOADS.contains(&plan.workload);
+        // Other workloads have writes that may fail by design. A queue, for example, may be full.
+        let accepts_all_writes =
+            STATELESS_WORKLOADS.contains(&plan.workload) && ![QUEUE, TOTAL_QUEUE].contains(&plan.workload);
+        // A busy machine may be the reason in real time.
+        let is_promised =
+            plan.system.info().majority_serves && plan.environment == Environment::VirtualTime && accepts_all_writes;
         // Each proof takes `ready_s`, and one is enough.
         let needs_proof = is_promised && !self.has_stalled_majority() && !self.is_over();
         needs_proof && self.has_written && !self.has_lasting_faults && self.has_clean_majority()

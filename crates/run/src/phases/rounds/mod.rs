@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::Result;
 use rashomon_core::{NodeId, Time};
 use rashomon_nemesis::Nemesis;
-use rashomon_nemesis::rounds::{Gate, NodeName, Round, RoundStep};
+use rashomon_nemesis::rounds::{Delay, Gate, NodeName, Round, RoundStep};
 use rashomon_plan::{PlayedRound, StalledMajority};
 use tokio::time::Instant;
 
@@ -29,6 +29,17 @@ pub(super) struct RoundLog {
     pub(super) is_confirming_stall: bool,
 }
 
+impl RoundLog {
+    /// Marks the rounds that were in progress at these times.
+    pub(super) fn mark_incomplete(&mut self, times: &[Time]) {
+        for time in times {
+            if let Some(round) = self.rounds.iter_mut().rfind(|round| round.started_at <= *time) {
+                round.is_complete = false;
+            }
+        }
+    }
+}
+
 pub(super) struct Player<'a> {
     run: &'a Run<'a>,
     nemesis: Nemesis<'a>,
@@ -39,8 +50,8 @@ pub(super) struct Player<'a> {
     names: BTreeMap<NodeName, NodeId>,
     /// The last gate of each node, with the number of its fault. The nemesis may have ended that fault to check for a stall.
     gates: BTreeMap<NodeId, (Gate, u64)>,
-    /// By number: the other faults that were injected into a single node.
-    injected: BTreeMap<u64, NodeId>,
+    /// By number: the other faults, each with its node. `None` stands for all nodes.
+    injected: BTreeMap<u64, Option<NodeId>>,
     /// Whether a fault has destroyed data, so that a running node may be of no use.
     has_lasting_faults: bool,
     /// The leader, until the next step that does more than pick a node.
@@ -51,6 +62,8 @@ pub(super) struct Player<'a> {
     is_settled: bool,
     has_written: bool,
     has_undelivered_requests: bool,
+    /// If the next step sleeps for a fixed time: that time. Otherwise zero.
+    next_pause: Duration,
     failovers: Failovers,
     /// Set by the previous step.
     reached_event: Option<ReachedEvent<'a>>,
@@ -75,6 +88,7 @@ impl<'a> Player<'a> {
             is_settled: false,
             has_written: false,
             has_undelivered_requests: false,
+            next_pause: Duration::ZERO,
             failovers: Failovers::new(Duration::from_millis(run.plan.default_failover_ms())),
             reached_event: None,
             checked_at: Instant::now(),
@@ -111,7 +125,7 @@ impl<'a> Player<'a> {
     }
 
     async fn play_round(&mut self, round: &Round) -> Result<()> {
-        for step in &round.steps {
+        for (index, step) in round.steps.iter().enumerate() {
             if self.end.is_requested() {
                 break;
             }
@@ -122,6 +136,10 @@ impl<'a> Player<'a> {
             if !matches!(step, RoundStep::Pick { .. }) {
                 self.probed_leader = None;
             }
+            self.next_pause = match round.steps.get(index + 1) {
+                Some(RoundStep::Sleep { time: Delay::Ms(ms) }) => Duration::from_millis((*ms).into()),
+                _ => Duration::ZERO,
+            };
             // Dropping it lets the node go on.
             let mut reached = self.reached_event.take();
             match step.node().map(|name| self.names.get(name).copied()) {

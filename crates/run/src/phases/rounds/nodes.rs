@@ -58,10 +58,13 @@ impl Player<'_> {
     }
 
     pub(super) fn is_absent(&self, node: NodeId) -> bool {
-        let active = self.nemesis.active_faults();
-        let is_halted =
-            active.iter().any(|(fault, targets)| fault.node_state().is_some() && targets.nodes.contains(&node));
-        is_halted || self.gate_of(node) != Gate::Open
+        self.is_halted(node) || self.gate_of(node) != Gate::Open
+    }
+
+    /// Whether a fault has stopped, paused or removed the node, or may make it exit.
+    pub(super) fn is_halted(&self, node: NodeId) -> bool {
+        let mut active = self.nemesis.active_faults().iter();
+        active.any(|(fault, targets)| fault.node_state().is_some() && targets.nodes.contains(&node))
     }
 
     /// The servers of all roles that are not absent.

@@ -99,15 +99,22 @@ impl Player<'_> {
     pub(super) async fn send(&mut self, request: Request, node: NodeId, count: u16) {
         let dispatcher = &self.run.workload.dispatcher;
         let started_at = self.now();
+        // A regression test needs all its requests, even if the server starts more slowly than before.
+        let is_required = self.run.plan.kept_failure.is_some() && !self.is_halted(node);
         let mut sent = 0;
         for _ in 0..count {
-            let is_short = self.is_absent(node) && dispatcher.idle_clients(node) <= RESERVED_CLIENTS;
-            let timeout = if is_short { SHORT_TIMEOUT } else { self.timeout(self.failovers.median() * OPEN_FAILOVERS) };
-            if self.end.is_requested() || !dispatcher.send(node, Order { request, timeout }) {
+            let is_client_reserved = self.is_absent(node) && dispatcher.idle_clients(node) <= RESERVED_CLIENTS;
+            let timeout = match sent {
+                _ if !is_client_reserved => self.timeout(self.failovers.median() * OPEN_FAILOVERS),
+                // No step needs this client before the pause ends.
+                0 => SHORT_TIMEOUT.max(self.next_pause),
+                _ => SHORT_TIMEOUT,
+            };
+            if self.end.is_requested() || !dispatcher.send(node, Order { request, timeout, is_required }) {
                 break;
             }
             sent += 1;
-            if is_short {
+            if timeout == SHORT_TIMEOUT {
                 sleep(SHORT_TIMEOUT + DELIVERY_TIME).await;
             }
         }
@@ -160,6 +167,7 @@ impl Player<'_> {
     async fn await_promised_write(&mut self, mut wait: Wait) -> Result<bool> {
         let run = self.run;
         run.round_log.borrow_mut().is_confirming_stall = true;
+        self.end_delays().await?;
         // A single write may take almost all of that time.
         wait.long_request_nodes = wait.attempts.keys().copied().collect();
         wait.attempts.values_mut().for_each(|attempt| *attempt = None);
@@ -168,8 +176,9 @@ impl Player<'_> {
         if !has_succeeded {
             // The last requests may have been lost long before the cluster has recovered. Their clients are free by now.
             let limit = self.timeout(Duration::ZERO) + self.failovers.assumed;
-            let last_attempt = async { self.serve(&mut self.start_wait(Request::Write)?, limit).await };
-            has_succeeded = run.message_loops.at_full_speed(last_attempt).await?;
+            has_succeeded = self.serve(&mut self.start_wait(Request::Write)?, limit).await?;
+            // With a long deadline, the earlier requests have only ended now.
+            has_succeeded |= wait.next_success(Instant::now()).await.is_some();
         }
         run.round_log.borrow_mut().is_confirming_stall = false;
         if has_succeeded {
@@ -220,7 +229,7 @@ impl Player<'_> {
             messages: counter.as_ref().map(|_| 0),
             long_request_nodes: BTreeSet::new(),
             counter,
-            earlier_loops: self.run.message_loops.count.get(),
+            earlier_loops: self.run.message_loops.get(),
             has_loop: false,
             errors: 0,
             last_error: String::new(),
@@ -237,7 +246,6 @@ impl Player<'_> {
             if let Some(node) = wait.next_success(Instant::now() + pause).await {
                 if !self.is_settled {
                     self.failovers.add(wait.started.elapsed());
-                    self.run.message_loops.failover.set(self.failovers.measured_median());
                 }
                 self.responder = Some(node);
                 self.is_settled = true;
@@ -248,7 +256,7 @@ impl Player<'_> {
                 return Ok(false);
             }
             wait.messages = wait.counter.as_ref().map(MessageCounter::read).transpose()?;
-            if !wait.has_loop && self.run.message_loops.count.get() > wait.earlier_loops {
+            if !wait.has_loop && self.run.message_loops.get() > wait.earlier_loops {
                 wait.has_loop = true;
                 self.log("the connected nodes exchange messages without end".into());
             }
@@ -273,7 +281,7 @@ impl Player<'_> {
             let is_due = attempt.is_none_or(|attempt| attempt.is_worth_repeating(messages, failover));
             let is_wanted = only_node.is_none_or(|only| only == *node);
             let timeout = if wait.long_request_nodes.contains(node) { remaining } else { elapsed.min(remaining) };
-            let order = Order { request: wait.request, timeout: self.timeout(timeout) };
+            let order = Order { request: wait.request, timeout: self.timeout(timeout), is_required: false };
             if is_due && is_wanted && self.run.workload.dispatcher.send(*node, order) {
                 wait.long_request_nodes.remove(node);
                 *attempt = Some(Attempt { sent: Instant::now(), messages, is_open: true });

@@ -36,7 +36,7 @@ impl Failovers {
     }
 
     /// `None` until there are enough failovers that a single outlier does not count.
-    pub(super) fn measured_median(&self) -> Option<Duration> {
+    fn measured_median(&self) -> Option<Duration> {
         (self.measured.len() >= MIN_MEASUREMENTS).then(|| self.measured[self.measured.len() / 2])
     }
 

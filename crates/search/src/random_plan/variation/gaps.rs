@@ -12,7 +12,7 @@ use rashomon_plan::{Environment, Plan, ScriptedOperation};
 use crate::shrink::moved;
 
 /// How much longer a restart may take after an edit.
-const SPARE_RESTART_MS: u64 = 3_000;
+pub(super) const SPARE_RESTART_MS: u64 = 3_000;
 /// The distances between a fault and the nearest operation.
 pub(super) const SHORT_GAPS_MS: [u64; 5] = [0, 2, 5, 15, 50];
 /// What remains of the gaps between operations.

@@ -33,11 +33,16 @@ pub(crate) fn variation(test: &RegressionTest, kind: VariationKind, seed: u64) -
         VariationKind::FullLoad => shifted(&with_load_of(original, plan), rng),
     };
     holds::vary(&mut varied, kind, rng);
+    for round in &mut varied.rounds {
+        match kind {
+            VariationKind::LongGaps => pauses::lengthen(round, plan.operation_deadline_ms),
+            _ => pauses::shorten(round, kind, rng),
+        }
+    }
     if !varied.rounds.is_empty() && !matches!(kind, VariationKind::OriginalRun | VariationKind::Original) {
         // A pass needs all rounds, although the time limit may have ended the run that failed.
         varied.time_limit_ms = varied.time_limit_ms.max(time_for_rounds_ms(&varied));
     }
-    varied.rounds.iter_mut().for_each(|round| pauses::vary(round, kind, rng));
     varied.seed = seed;
     varied.is_shrunk = true;
     if let Some(script) = &mut varied.script {

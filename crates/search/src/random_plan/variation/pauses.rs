@@ -4,10 +4,28 @@ use rashomon_core::Rng;
 use rashomon_nemesis::rounds::{Delay, Round, RoundStep};
 use rashomon_plan::VariationKind;
 
-use super::gaps::SHORT_GAPS_MS;
+use super::gaps::{SHORT_GAPS_MS, SPARE_RESTART_MS};
+
+/// Adds time for each restart and each response, so that the test still works if the server gets slower.
+pub(super) fn lengthen(round: &mut Round, response_ms: u64) {
+    let mut steps = std::mem::take(&mut round.steps).into_iter().peekable();
+    while let Some(step) = steps.next() {
+        let pause_ms = match (&step, steps.peek()) {
+            // The event may come at once.
+            (_, Some(RoundStep::AwaitEvent { .. })) => None,
+            (RoundStep::Send { .. }, _) => Some(response_ms),
+            (RoundStep::Restore { .. } | RoundStep::Heal, _) => Some(SPARE_RESTART_MS),
+            _ => None,
+        };
+        round.steps.push(step);
+        if let Some(ms) = pause_ms {
+            round.sleep(Delay::Ms(ms.try_into().unwrap_or(u32::MAX)));
+        }
+    }
+}
 
 /// Moves each fault closer to the request before it. The pauses between faults stay, because a correct system may need them.
-pub(super) fn vary(round: &mut Round, kind: VariationKind, rng: &mut Rng) {
+pub(super) fn shorten(round: &mut Round, kind: VariationKind, rng: &mut Rng) {
     use RoundStep::{AwaitSuccesses, Gate, Inject, Send, Sleep};
     for index in 0..round.steps.len() {
         let [AwaitSuccesses { .. } | Send { .. }, Sleep { time }, Inject { .. } | Gate { .. }, ..] =
@@ -43,7 +61,7 @@ mod tests {
     #[test]
     fn only_the_pause_after_a_request_is_closed() {
         let mut varied = round(400);
-        vary(&mut varied, VariationKind::NoGaps, &mut Rng::from_seed(1));
+        shorten(&mut varied, VariationKind::NoGaps, &mut Rng::from_seed(1));
         assert_eq!(varied, round(0));
     }
 }

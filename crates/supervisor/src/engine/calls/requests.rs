@@ -128,8 +128,8 @@ impl Supervisor {
                 response.send(Ok(()))
             }
             Request::DeliveredMessages(links) => response.send(Ok(self.network.links.delivered_messages(&links))),
-            Request::Throttle(links, latency) => {
-                self.network.links.throttle(links, latency);
+            Request::UseSlowestNetwork => {
+                self.network.links.use_slowest_network();
                 response.send(Ok(()))
             }
             Request::Disturb(links) => {

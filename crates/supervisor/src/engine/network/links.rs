@@ -1,15 +1,14 @@
 //! The latency and the faults of each link between two hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use rashomon_core::{Rng, Time};
 
-use super::repetitions::DeliveredMessages;
-use crate::{Disturbance, Link, MessageCounts};
+use crate::{Disturbance, Link};
 
 /// The seed chooses one of these networks.
-const MAX_LATENCIES_NS: [u64; 3] = [200_000, 1_000_000, 4_000_000];
+const MAX_LATENCIES_NS: [u64; 3] = [200_000, 1_000_000, SLOWEST_MAX_LATENCY_NS];
+const SLOWEST_MAX_LATENCY_NS: u64 = 4_000_000;
 /// The headers of IPv4, and of TCP with timestamps.
 const HEADER_BYTES: u64 = 52;
 const US_PER_BYTE_AT_ONE_KBIT: u64 = 8000;
@@ -31,8 +30,7 @@ struct LinkState {
     rng: Option<Rng>,
     /// When all earlier packets will have passed the limit of the bandwidth.
     busy_until: Time,
-    min_latency: Duration,
-    delivered: DeliveredMessages,
+    delivered: u64,
     /// Including the packets that a gate has held.
     dropped: u64,
     disturbed: u64,
@@ -72,23 +70,16 @@ impl Links {
         (dropped, disturbed)
     }
 
-    pub(in crate::engine) fn delivered_messages(&self, links: &BTreeSet<Link>) -> MessageCounts {
-        let mut sum = MessageCounts::default();
-        for state in links.iter().filter_map(|link| self.states.get(link)) {
-            sum.total += state.delivered.counts.total;
-            sum.distinct += state.delivered.counts.distinct;
-        }
-        sum
+    pub(in crate::engine) fn delivered_messages(&self, links: &BTreeSet<Link>) -> u64 {
+        links.iter().filter_map(|link| self.states.get(link)).map(|state| state.delivered).sum()
     }
 
-    pub(in crate::engine) fn throttle(&mut self, links: BTreeSet<Link>, latency: Duration) {
-        for link in links {
-            self.states.entry(link).or_default().min_latency = latency;
-        }
+    pub(in crate::engine) fn use_slowest_network(&mut self) {
+        self.max_latency_ns = SLOWEST_MAX_LATENCY_NS;
     }
 
-    pub(super) fn count_delivered(&mut self, link: Link, message: &[u8]) {
-        self.states.entry(link).or_default().delivered.add(message);
+    pub(super) fn count_delivered(&mut self, link: Link) {
+        self.states.entry(link).or_default().delivered += 1;
     }
 
     pub(super) fn count_blocked(&mut self, link: Link) {
@@ -129,7 +120,7 @@ impl Links {
             let sending_us = (len as u64 + HEADER_BYTES) * US_PER_BYTE_AT_ONE_KBIT / u64::from(kbit_per_s);
             state.busy_until = state.busy_until.max(now).plus_micros(sending_us);
         }
-        Time(state.busy_until.plus_micros(delay_us).0 + latency_ns.max(state.min_latency.as_nanos() as u64))
+        Time(state.busy_until.plus_micros(delay_us).0 + latency_ns)
     }
 
     /// Returns whether the link is cut, and counts a dropped packet if so.

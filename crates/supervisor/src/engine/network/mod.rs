@@ -20,7 +20,6 @@ mod messages;
 mod option_table;
 mod options;
 mod packets;
-mod repetitions;
 mod socket;
 mod time_wait;
 mod timeouts;
