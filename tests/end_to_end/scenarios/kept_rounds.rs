@@ -71,3 +71,35 @@ fn a_request_that_never_reaches_its_restarted_node_makes_the_test_unknown() {
     let Some(output) = run_test("echo", "pings", steps, "start_s=4") else { return };
     output.expect_printed(2, &["was not ready for a request"]);
 }
+
+#[test]
+fn an_event_that_never_comes_makes_the_test_unknown() {
+    let steps = r#"
+        { do = "await-successes", request = "write", count = 1 },
+        { do = "send", node = "a", request = "write", count = 1 },
+        { do = "await-event", node = "a", event = "sync", timeout = { ms = 200 } },
+        { do = "inject", node = "a", fault = "kill" },
+        { do = "await-successes", request = "write", count = 1 },
+        { do = "restore", node = "a" },
+        { do = "await-successes", request = "read", count = 1 },
+    "#;
+    let Some(output) = run_test("echo", "pings", steps, "start_s=0") else { return };
+    output.expect_printed(2, &["event did not come in time"]);
+}
+
+#[test]
+fn a_request_without_a_free_client_makes_the_test_unknown() {
+    // The server ignores these writes, so they occupy all three clients of their node.
+    let steps = r#"
+        { do = "pick", node = "b", choice = { node = 1 } },
+        { do = "await-successes", request = "write", count = 1 },
+        { do = "gate", node = "a", gate = "closed" },
+        { do = "sleep", time = { ms = 1000 } },
+        { do = "send", node = "b", request = "write", count = 3 },
+        { do = "send", node = "b", request = "read", count = 1 },
+        { do = "heal" },
+        { do = "await-successes", request = "write", count = 1 },
+    "#;
+    let Some(output) = run_test("failover", "append", steps, "mode=needs-all") else { return };
+    output.expect_printed(2, &["was not ready for a request"]);
+}

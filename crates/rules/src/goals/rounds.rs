@@ -5,6 +5,9 @@ use rashomon_nemesis::rounds::{Round, RoundStep};
 use rashomon_plan::FinishedRun;
 use rashomon_verdict::{Goal, GoalId, Required};
 
+/// What makes a round incomplete. Its steps in the report show which of these it was.
+const REASONS: &str = "an awaited success or event did not come in time, or a node was not ready for a request";
+
 pub(super) fn goal(run: &FinishedRun) -> Option<Goal> {
     let planned = run.plan.rounds.len();
     if planned == 0 {
@@ -17,7 +20,7 @@ pub(super) fn goal(run: &FinishedRun) -> Option<Goal> {
     } else {
         Goal::new(GoalId::CompleteRounds, Required::Always, complete, planned)
     };
-    Some(goal.if_missed("an awaited success or log line did not come in time, or a node was not ready for a request"))
+    Some(goal.if_missed(REASONS))
 }
 
 /// Whether a round that took a node out was complete. A warm-up round is complete even if the cluster serves nothing during faults.
@@ -41,10 +44,5 @@ pub(crate) fn incomplete_rounds(run: &FinishedRun) -> Option<String> {
     let rounds = &run.observed.rounds;
     let (_, earlier) = rounds.split_last()?;
     let incomplete = earlier.iter().filter(|round| !round.is_complete).count();
-    (incomplete > 0).then(|| {
-        format!(
-            "{incomplete} of {} rounds were incomplete: the connected nodes served no request in time",
-            rounds.len()
-        )
-    })
+    (incomplete > 0).then(|| format!("{incomplete} of {} rounds were incomplete: {REASONS}", rounds.len()))
 }

@@ -97,6 +97,11 @@ impl Dispatcher {
         self.slots.iter().filter(|slot| slot.node == node && matches!(*slot.lock(), ClientState::Idle)).count()
     }
 
+    /// Whether the node has clients, and they send nothing without an order.
+    pub(crate) fn needs_orders(&self, node: NodeId) -> bool {
+        !self.has_steady_load.load(Ordering::SeqCst) && self.slots.iter().any(|slot| slot.node == node)
+    }
+
     /// Returns whether the node had an idle client.
     pub(crate) fn send(&self, node: NodeId, order: Order) -> bool {
         for slot in self.slots.iter().filter(|slot| slot.node == node) {

@@ -121,6 +121,9 @@ impl Player<'_> {
         if sent > 0 {
             self.current.steps.push((started_at, format!("send {} to {node}", counted(sent, request.name()))));
             self.has_undelivered_requests = true;
+        } else if is_required && dispatcher.needs_orders(node) && !self.end.is_requested() {
+            self.log(format!("no {} is sent, because all clients of {node} are busy", request.name()));
+            self.current.is_complete = false;
         }
     }
 

@@ -94,8 +94,9 @@ impl Player<'_> {
                 break;
             }
         }
-        // Other events come by chance, but a missing log line may have been reworded.
-        if matches!(event, Event::Log(_)) && self.reached_event.is_none() {
+        // A search takes its chances with an event, but a regression test depends on it. A log line may have been reworded.
+        let is_required = run.plan.kept_failure.is_some() || matches!(event, Event::Log(_));
+        if is_required && self.reached_event.is_none() {
             self.log(format!("the event {event} did not happen"));
             self.current.is_complete = false;
         }
