@@ -54,7 +54,7 @@ fn a_catch_up_that_a_fault_slows_down_is_no_stall() {
 }
 
 #[test]
-fn a_full_queue_is_no_stall() {
+fn a_full_queue_is_no_stall_and_no_failed_recovery() {
     let options = "--scenario relay --nemesis partition --time-limit 20s --set mode=full-queue";
     let Some(run) = simulate("total-queue", options) else { return };
     run.output.expect_printed(0, &["rounds were incomplete"]);

@@ -246,6 +246,11 @@ impl<'a> Recovery<'a> {
             workload.generate(|generator| generator.observe(0, &call, &outcome))?;
         }
         let response = Response::of(&outcome);
+        if let (Call::Enqueue { key, .. }, Response::Rejected(_)) = (&call, &response) {
+            // A bounded queue may be full, and the consumers have ended. The next write needs space.
+            let dequeue = Call::Dequeue { key: key.clone() };
+            workload.operation(&mut probe.process, &mut probe.client, &dequeue, probe.timeout, false).await?;
+        }
         if response == Response::Success && !self.is_returned {
             self.first_acknowledged_at.get_or_insert_with(Instant::now);
             match written_value(&call) {
