@@ -39,21 +39,59 @@ pub struct Round {
 pub struct NodeName(String);
 
 /// One step of a round.
+///
+/// Requests and waits depend on the cluster, so a run can *miss* them. That never makes its round incomplete if they are `optional`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 #[expect(missing_docs, reason = "the methods of `Round` explain them")]
 pub enum RoundStep {
-    Pick { node: NodeName, choice: NodeChoice },
-    Send { request: Request, node: NodeName, count: u16 },
-    SteadyLoad { on: bool },
-    AwaitSuccesses { request: Request, count: u16 },
-    AwaitEvent { event: Event, node: NodeName, timeout: Delay },
-    Sleep { time: Delay },
-    Inject { fault: FaultName, node: Option<NodeName> },
-    Restore { node: NodeName },
-    Gate { node: NodeName, gate: Gate },
-    PassMessage { node: NodeName },
-    DropMessages { node: NodeName },
+    Pick {
+        node: NodeName,
+        choice: NodeChoice,
+    },
+    Send {
+        request: Request,
+        node: NodeName,
+        count: u16,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        optional: bool,
+    },
+    SteadyLoad {
+        on: bool,
+    },
+    AwaitSuccesses {
+        request: Request,
+        count: u16,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        optional: bool,
+    },
+    AwaitEvent {
+        event: Event,
+        node: NodeName,
+        timeout: Delay,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        optional: bool,
+    },
+    Sleep {
+        time: Delay,
+    },
+    Inject {
+        fault: FaultName,
+        node: Option<NodeName>,
+    },
+    Restore {
+        node: NodeName,
+    },
+    Gate {
+        node: NodeName,
+        gate: Gate,
+    },
+    PassMessage {
+        node: NodeName,
+    },
+    DropMessages {
+        node: NodeName,
+    },
     Heal,
 }
 
@@ -137,7 +175,7 @@ impl Round {
     /// Sends requests to a node, as far as it has idle clients. They stay open during the next steps.
     pub fn send(&mut self, request: Request, node: &NodeName, count: u16) {
         if count > 0 {
-            self.steps.push(RoundStep::Send { request, node: node.clone(), count });
+            self.steps.push(RoundStep::Send { request, node: node.clone(), count, optional: false });
         }
     }
 
@@ -149,13 +187,13 @@ impl Round {
     /// Sends requests to the connected nodes until this many have succeeded. If they serve nothing, all faults end.
     pub fn await_successes(&mut self, request: Request, count: u16) {
         if count > 0 {
-            self.steps.push(RoundStep::AwaitSuccesses { request, count });
+            self.steps.push(RoundStep::AwaitSuccesses { request, count, optional: false });
         }
     }
 
     /// Waits for an event at a node. At a sync or a hold, the node stays there during the next step.
     pub fn await_event(&mut self, event: Event, node: &NodeName, timeout: Delay) {
-        self.steps.push(RoundStep::AwaitEvent { event, node: node.clone(), timeout });
+        self.steps.push(RoundStep::AwaitEvent { event, node: node.clone(), timeout, optional: false });
     }
 
     /// Lets time pass.
@@ -235,6 +273,15 @@ impl RoundStep {
             Self::Inject { node, .. } => node.as_ref(),
             Self::Pick { .. } | Self::SteadyLoad { .. } | Self::AwaitSuccesses { .. } => None,
             Self::Sleep { .. } | Self::Heal => None,
+        }
+    }
+
+    /// Lets a run miss this step. The other steps can't be missed, and stay as they are.
+    pub fn make_optional(&mut self) {
+        if let Self::Send { optional, .. } | Self::AwaitSuccesses { optional, .. } | Self::AwaitEvent { optional, .. } =
+            self
+        {
+            *optional = true;
         }
     }
 }

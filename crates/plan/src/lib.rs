@@ -70,7 +70,7 @@ pub use rashomon_command::quote;
 pub use rashomon_core::Environment;
 pub use rate::Rate;
 pub use regression_test::{RegressionTest, VariationKind};
-pub use rounds::{PlayedRound, STATELESS_WORKLOADS, StalledMajority};
+pub use rounds::{PlayedRound, STATELESS_WORKLOADS, StalledMajority, StepIndex};
 pub use rules::{Invariant, InvariantProbe, KeyUse, Rules};
 pub use script::{FinalRead, Script, ScriptedClient, ScriptedOperation};
 pub use settings::{Setting, SettingError, SettingKind, Settings};

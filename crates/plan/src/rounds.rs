@@ -24,8 +24,32 @@ pub struct PlayedRound {
     pub started_at: Time,
     /// The steps that had an effect, each with its time: `cut off n2`.
     pub steps: Vec<(Time, String)>,
-    /// Whether it reached its last step, and all awaited requests succeeded before their faults had to end.
+    /// The indexes of the steps whose request did not reach its node, or whose wait was in vain.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub missed_steps: BTreeSet<usize>,
+    /// Whether it reached its last step, and missed no [required](Plan::requires) one.
     pub is_complete: bool,
+}
+
+/// The position of a step in [`Plan::rounds`]. Earlier steps are smaller.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
+pub struct StepIndex {
+    /// From 0.
+    pub round: usize,
+    /// In that round, from 0.
+    pub step: usize,
+}
+
+impl StepIndex {
+    /// All steps that these rounds have missed.
+    #[must_use]
+    pub fn missed_in(rounds: &[PlayedRound]) -> Vec<Self> {
+        let mut missed = Vec::new();
+        for (round, played) in rounds.iter().enumerate() {
+            missed.extend(played.missed_steps.iter().map(|step| Self { round, step: *step }));
+        }
+        missed
+    }
 }
 
 /// A connected majority that accepted no write for `ready_s`, although the system promises that.
@@ -71,6 +95,29 @@ impl Plan {
             RoundStep::AwaitEvent { event, .. } => Some(event),
             _ => None,
         }))
+    }
+
+    /// `None` if the plan has no such step.
+    #[must_use]
+    pub fn step(&self, index: StepIndex) -> Option<&RoundStep> {
+        self.rounds.get(index.round)?.steps.get(index.step)
+    }
+
+    /// Whether a round is incomplete if it misses this step.
+    #[must_use]
+    pub fn requires(&self, index: StepIndex) -> bool {
+        match self.step(index) {
+            // A missing log line may have been reworded.
+            Some(
+                RoundStep::AwaitSuccesses { optional, .. }
+                | RoundStep::AwaitEvent { event: Event::Log(_), optional, .. },
+            ) => !optional,
+            // A search takes its chances with these, but the failure of a regression test depends on them.
+            Some(RoundStep::Send { optional, .. } | RoundStep::AwaitEvent { optional, .. }) => {
+                !optional && self.kept_failure.is_some()
+            }
+            _ => false,
+        }
     }
 
     /// Whether real servers need a disk that can fail and lose data.

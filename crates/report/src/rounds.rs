@@ -82,7 +82,12 @@ mod tests {
 
     fn round(start_ms: u64, step_ms: u64) -> PlayedRound {
         let time = |ms: u64| Time(ms * 1_000_000);
-        PlayedRound { started_at: time(start_ms), steps: vec![(time(step_ms), "cut off n2".into())], is_complete: true }
+        PlayedRound {
+            started_at: time(start_ms),
+            steps: vec![(time(step_ms), "cut off n2".into())],
+            is_complete: true,
+            ..PlayedRound::default()
+        }
     }
 
     #[test]

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use rashomon_plan::{ClockStart, FinalRead, Plan, Rate, RegressionTest, VariationKind};
-use rashomon_report::{Failure, KnownKind, Verdict, VerdictFile};
+use rashomon_plan::{ClockStart, FinalRead, Plan, Rate, RegressionTest, StepIndex, VariationKind};
+use rashomon_report::{Failure, GoalId, KnownKind, Verdict, VerdictFile};
 use rashomon_run::regression_file::{KeptFailure, Overrides, parse};
 use rashomon_run::{Backend, RunError, RunOutcome, Systems};
 
@@ -101,10 +101,25 @@ impl Keeper<'_> {
     /// # Errors
     /// The plans don't fit the current description.
     pub fn keep(&self, shrunk: &Plan) -> Result<Kept> {
-        let undated = Plan { clock_start: None, ..self.original.clone() };
-        let original = if self.needs_its_date()? { self.original } else { &undated };
-        let shrunk = Plan { clock_start: original.clock_start, ..shrunk.clone() };
+        let dated = self.with_optional_steps(self.original);
+        let undated = Plan { clock_start: None, ..dated.clone() };
+        let keeper = Keeper { original: &dated, ..*self };
+        let original = if keeper.needs_its_date()? { &dated } else { &undated };
+        let shrunk = Plan { clock_start: original.clock_start, ..self.with_optional_steps(shrunk) };
         Keeper { original, ..*self }.choose_and_measure(&shrunk)
+    }
+
+    /// Repeats the run of a plan with rounds, to learn which steps its failure does not need.
+    fn with_optional_steps(&self, plan: &Plan) -> Plan {
+        let mut plan = plan.clone();
+        if plan.rounds.is_empty() || self.backend.is_stopped() {
+            return plan;
+        }
+        let outcome = self.backend.run(&plan, &self.options.request(plan.seed));
+        if let Some(run) = outcome.checked().filter(|run| has_failure(&run.verdict, &self.failure.signature)) {
+            make_optional(&mut plan, &run.missed_steps);
+        }
+        plan
     }
 
     /// Whether the failure only comes back at the date of its run, like an overflow in 2038. Other tests use the current date,
@@ -202,7 +217,13 @@ impl Keeper<'_> {
         let runs = seeds.map(|seed| (variation(&delayed, VariationKind::SavedGaps, seed), self.options.request(seed)));
         run_sequence(self.backend, runs, limits, |ended| {
             match &ended.outcome {
-                RunOutcome::Finished(run) => candidate.rate.add(self.is_reproduced(&ended.plan, &run.verdict)),
+                RunOutcome::Finished(run) => {
+                    let is_reproduced = self.is_reproduced(&ended.plan, &run.verdict);
+                    candidate.rate.add(is_reproduced);
+                    if is_reproduced {
+                        make_optional(&mut candidate.saved, &run.missed_steps);
+                    }
+                }
                 RunOutcome::Error(error) => {
                     (self.on_event)(KeepEvent::Error(error));
                     candidate.rate.add(false);
@@ -230,7 +251,8 @@ impl Keeper<'_> {
 
     /// If too few operations succeed, or no fault takes effect, the run would still be unknown after the fix.
     fn is_reproduced(&self, plan: &Plan, verdict: &VerdictFile) -> bool {
-        let meets_goals = !verdict.goals.iter().any(|goal| goal.prevents_pass());
+        // The steps that this run has missed become optional.
+        let meets_goals = !verdict.goals.iter().any(|goal| goal.prevents_pass() && goal.id != GoalId::CompleteRounds);
         let has_all_results = verdict.checkers.iter().all(|checker| checker.verdict != Verdict::Unknown);
         // Without the outage, more requests would succeed.
         let mut kinds = verdict.anomalies.iter().filter_map(|anomaly| anomaly.known_kind());
@@ -238,6 +260,15 @@ impl Keeper<'_> {
         let sends_requests = plan.script.as_ref().is_none_or(|script| !script.operations.is_empty());
         let can_pass = sends_requests && (has_outage || (meets_goals && has_all_results));
         can_pass && has_failure(verdict, &self.failure.signature)
+    }
+}
+
+/// A run has had the failure without these steps. If the test required them, it might never pass after the fix.
+fn make_optional(plan: &mut Plan, missed_steps: &[StepIndex]) {
+    for index in missed_steps {
+        if let Some(step) = plan.rounds.get_mut(index.round).and_then(|round| round.steps.get_mut(index.step)) {
+            step.make_optional();
+        }
     }
 }
 

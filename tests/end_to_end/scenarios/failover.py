@@ -1,6 +1,6 @@
 """A list store with heartbeats. A folder that all nodes share replaces the replication.
 
-Usage: failover.py MODE HEARTBEAT_SECONDS OWN_ADDRESS ADDRESS...
+Usage: failover.py MODE START_SECONDS HEARTBEAT_SECONDS OWN_ADDRESS ADDRESS...
 
 slow-failover   ignores writes after it has lost a peer, as if it had forwarded them to the old leader
 slow-writes     each write waits for a lost peer, and then succeeds without it
@@ -10,7 +10,8 @@ long-catch-up   rejects writes after it has lost a peer, until it has sent many 
 full-queue      a queue that rejects values beyond its capacity
 needs-all       a bug: it ignores writes without all peers
 stale-read      a bug: it returns an empty list without any peer
-livelock        a bug: the same, but it never gets past the first chunk
+livelock        a bug: like long-catch-up, but it never gets past the first chunk
+stale-start     a bug: it returns an empty list for a moment after its start
 outage          a bug: all nodes reject writes for a while
 hang            a bug: the last node soon ignores all writes
 """
@@ -31,13 +32,15 @@ SLOW_FAILOVER_S = 7
 SLOW_WRITE_S = 7
 QUEUE_CAPACITY = 2
 MAX_ROUND_TRIP_S = 0.03
+STALE_START_S = 0.6
 HANG_AFTER_S = 5
 OUTAGE_S = 13
 INSTALL_S = 3
 CHUNKS = 900
 CHUNK_S = 0.004
 
-mode, heartbeat, own_address, *addresses = sys.argv[1:]
+mode, start_s, heartbeat, own_address, *addresses = sys.argv[1:]
+time.sleep(float(start_s))
 heartbeat_s = float(heartbeat)
 lost_after_s = heartbeat_s + MAX_ROUND_TRIP_S
 started_at = time.monotonic()
@@ -113,6 +116,8 @@ def handle(method, file, body):
         return handle_queue(method, file, body)
     if method == "GET":
         if mode == "stale-read" and len(outages()) == len(last_pong):
+            return 200, []
+        if mode == "stale-start" and time.monotonic() - started_at < STALE_START_S:
             return 200, []
         if mode == "reads-need-all" and outages():
             return 503, None

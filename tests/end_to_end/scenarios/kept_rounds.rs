@@ -1,14 +1,16 @@
-//! A regression test with rounds must not pass just because the server has become slower.
+//! A regression test with rounds must not pass just because the server has become slower, and must pass after a fix.
 
 use std::fs;
 use std::path::Path;
+
+use tempfile::TempDir;
 
 use crate::rashomon::{CommandOutput, Finish, can_build_sandboxes, has, rashomon};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/end_to_end/scenarios");
 
-/// Runs the saved plan, and then its variation with long gaps.
-fn run_test(server: &str, workload: &str, steps: &str, setting: &str) -> Option<CommandOutput> {
+/// A folder with a server and its `kept.toml`, which has one round. `None` if this machine can't run it.
+fn project_with_test(server: &str, workload: &str, steps: &str) -> Option<TempDir> {
     if !cfg!(target_arch = "x86_64") || !has(&["python3"]) || !can_build_sandboxes() {
         return None;
     }
@@ -40,8 +42,17 @@ fn run_test(server: &str, workload: &str, steps: &str, setting: &str) -> Option<
         "#
     );
     fs::write(project.path().join("kept.toml"), test).unwrap();
-    let arguments = ["test", "kept.toml", "--threads", "1", "--count", "2", "--set", setting];
-    Some(rashomon(&arguments).current_dir(&project).finish())
+    Some(project)
+}
+
+fn run(project: &TempDir, arguments: &str) -> CommandOutput {
+    rashomon(&Vec::from_iter(arguments.split(' '))).current_dir(project).finish()
+}
+
+/// Runs the saved plan, and then its variation with long gaps.
+fn run_test(server: &str, workload: &str, steps: &str, setting: &str) -> Option<CommandOutput> {
+    let project = project_with_test(server, workload, steps)?;
+    Some(run(&project, &format!("test kept.toml --threads 1 --count 2 --set {setting}")))
 }
 
 #[test]
@@ -58,18 +69,18 @@ fn a_slow_response_still_comes_during_its_fault() {
 }
 
 #[test]
-fn a_request_that_never_reaches_its_restarted_node_makes_the_test_unknown() {
+fn a_request_waits_for_a_slower_restart() {
     let steps = r#"
         { do = "await-successes", request = "write", count = 1 },
         { do = "inject", node = "a", fault = "kill" },
         { do = "await-successes", request = "write", count = 1 },
         { do = "restore", node = "a" },
         { do = "send", node = "a", request = "read", count = 1 },
+        { do = "sleep", time = { ms = 2000 } },
     "#;
-    let Some(output) = run_test("echo", "pings", steps, "start_s=1") else { return };
-    output.expect_code(0);
-    let Some(output) = run_test("echo", "pings", steps, "start_s=4") else { return };
-    output.expect_printed(2, &["was not ready for a request"]);
+    let Some(project) = project_with_test("failover", "append", steps) else { return };
+    let output = run(&project, "test kept.toml --threads 1 --count 1 --set mode=stale-start --set start_s=1");
+    output.expect_printed(1, &["stale read"]);
 }
 
 #[test]
@@ -84,7 +95,7 @@ fn an_event_that_never_comes_makes_the_test_unknown() {
         { do = "await-successes", request = "read", count = 1 },
     "#;
     let Some(output) = run_test("echo", "pings", steps, "start_s=0") else { return };
-    output.expect_printed(2, &["event did not come in time"]);
+    output.expect_printed(2, &["the event sync did not happen"]);
 }
 
 #[test]
@@ -101,5 +112,25 @@ fn a_request_without_a_free_client_makes_the_test_unknown() {
         { do = "await-successes", request = "write", count = 1 },
     "#;
     let Some(output) = run_test("failover", "append", steps, "mode=needs-all") else { return };
-    output.expect_printed(2, &["was not ready for a request"]);
+    output.expect_printed(2, &["the node `b` was not ready for a read"]);
+}
+
+#[test]
+fn a_step_that_the_failing_run_has_missed_is_not_required() {
+    // This server never syncs. The wait is still needed, because the node must notice that it is cut off.
+    let steps = r#"
+        { do = "await-successes", request = "write", count = 1 },
+        { do = "gate", node = "a", gate = "closed" },
+        { do = "await-event", node = "a", event = "sync", timeout = { ms = 500 } },
+        { do = "send", node = "a", request = "read", count = 1 },
+        { do = "sleep", time = { ms = 500 } },
+        { do = "heal" },
+    "#;
+    let Some(project) = project_with_test("failover", "append", steps) else { return };
+    run(&project, "test kept.toml --threads 1 --count 1 --set mode=stale-read").expect_code(1);
+    run(&project, "keep results/latest new.toml --allow-commands --threads 1 --time-budget 1s").expect_code(0);
+    let test = fs::read_to_string(project.path().join("new.toml")).unwrap();
+    assert!(test.contains("optional = true"), "{test}");
+    run(&project, "test new.toml --threads 1 --count 2").expect_code(1);
+    run(&project, "test new.toml --threads 1 --count 2 --set mode=reads-need-all").expect_code(0);
 }

@@ -2,11 +2,8 @@
 
 use rashomon_nemesis::FaultKind;
 use rashomon_nemesis::rounds::{Round, RoundStep};
-use rashomon_plan::FinishedRun;
+use rashomon_plan::{FinishedRun, StepIndex};
 use rashomon_verdict::{Goal, GoalId, Required};
-
-/// What makes a round incomplete. Its steps in the report show which of these it was.
-const REASONS: &str = "an awaited success or event did not come in time, or a node was not ready for a request";
 
 pub(super) fn goal(run: &FinishedRun) -> Option<Goal> {
     let planned = run.plan.rounds.len();
@@ -20,7 +17,23 @@ pub(super) fn goal(run: &FinishedRun) -> Option<Goal> {
     } else {
         Goal::new(GoalId::CompleteRounds, Required::Always, complete, planned)
     };
-    Some(goal.if_missed(REASONS))
+    Some(goal.if_missed(first_missed_step(run)))
+}
+
+/// The reason why a round was incomplete.
+fn first_missed_step(run: &FinishedRun) -> String {
+    let mut missed = StepIndex::missed_in(&run.observed.rounds).into_iter();
+    let Some(index) = missed.find(|index| run.plan.requires(*index)) else {
+        return "the run ended before the last step".into();
+    };
+    let reason = match run.plan.step(index) {
+        Some(RoundStep::Send { request, node, .. }) => {
+            format!("the node `{node}` was not ready for a {}", request.name())
+        }
+        Some(RoundStep::AwaitEvent { event, .. }) => format!("the event {event} did not happen in time"),
+        _ => "the connected nodes served no request in time".into(),
+    };
+    format!("in round {}, {reason}", index.round + 1)
 }
 
 /// Whether a round that took a node out was complete. A warm-up round is complete even if the cluster serves nothing during faults.
@@ -44,5 +57,6 @@ pub(crate) fn incomplete_rounds(run: &FinishedRun) -> Option<String> {
     let rounds = &run.observed.rounds;
     let (_, earlier) = rounds.split_last()?;
     let incomplete = earlier.iter().filter(|round| !round.is_complete).count();
-    (incomplete > 0).then(|| format!("{incomplete} of {} rounds were incomplete: {REASONS}", rounds.len()))
+    (incomplete > 0)
+        .then(|| format!("{incomplete} of {} rounds were incomplete: {}", rounds.len(), first_missed_step(run)))
 }

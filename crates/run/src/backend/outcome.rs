@@ -5,7 +5,7 @@ use std::fmt;
 use anyhow::{Result, bail};
 use rashomon_binary::Coverage;
 use rashomon_core::Time;
-use rashomon_plan::{FinishedRun, Plan};
+use rashomon_plan::{FinishedRun, Plan, StepIndex};
 use rashomon_report::{Verdict, VerdictFile};
 use serde::{Deserialize, Serialize};
 
@@ -43,6 +43,8 @@ pub struct CheckedRun {
     /// Its files, if they are kept.
     #[serde(skip)]
     pub folder: Option<RunFolder>,
+    /// The steps of its rounds that it has [missed](rashomon_plan::PlayedRound::missed_steps).
+    pub missed_steps: Vec<StepIndex>,
     /// `None` if it was checked in another process, as runs in real time are.
     #[serde(skip)]
     pub details: Option<RunDetails>,
@@ -133,6 +135,7 @@ impl CheckedRun {
             holds: Vec::new(),
             file_error: None,
             folder: None,
+            missed_steps: Vec::new(),
             details: None,
         }
     }
@@ -140,6 +143,7 @@ impl CheckedRun {
     pub(super) fn new(verdict: VerdictFile, details: RunDetails) -> Self {
         Self {
             clients_started_at: details.run.observed.clients_started_at,
+            missed_steps: StepIndex::missed_in(&details.run.observed.rounds),
             details: Some(details),
             ..Self::of_verdict(verdict)
         }

@@ -7,13 +7,15 @@ use std::time::Duration;
 use rashomon_core::{NodeId, Time};
 use rashomon_history::{Call, Outcome};
 use rashomon_nemesis::rounds::Request;
-use rashomon_plan::Plan;
+use rashomon_plan::{Plan, StepIndex};
 use tokio::sync::{Notify, broadcast};
 
 use super::traffic::may_be_local;
 
 /// A round that falls further behind misses the oldest results, and sends its request again.
 const MAX_UNREAD_RESULTS: usize = 256;
+/// Short, because some bugs only show in the first moments after a start.
+const RECONNECT_PAUSE: Duration = Duration::from_millis(20);
 
 pub(crate) struct Dispatcher {
     /// By the number of the client.
@@ -22,8 +24,10 @@ pub(crate) struct Dispatcher {
     has_steady_load: AtomicBool,
     needs_steady_load: bool,
     results: broadcast::Sender<Completion>,
-    /// When clients took [required](Order::is_required) orders that they could not send.
-    unsent_required_orders: Mutex<Vec<Time>>,
+    /// The steps with a request whose client could not connect.
+    unsent_steps: Mutex<Vec<StepIndex>>,
+    /// The last step that has started or ended a fault.
+    last_fault_step: Mutex<StepIndex>,
 }
 
 struct Slot {
@@ -37,6 +41,8 @@ enum ClientState {
     Idle,
     Ordered(Order),
     Busy,
+    /// It could not connect, and will try again soon.
+    Reconnecting,
 }
 
 /// A request that a client must send now.
@@ -44,8 +50,10 @@ enum ClientState {
 pub(crate) struct Order {
     pub(crate) request: Request,
     pub(crate) timeout: Duration,
-    /// Whether its round is incomplete if the client can't connect.
-    pub(crate) is_required: bool,
+    /// The step that is missed if the client can't connect. `None` if the node is not expected to respond.
+    pub(crate) step: Option<StepIndex>,
+    /// For how long the client then tries again.
+    pub(crate) reconnect_time: Duration,
 }
 
 /// The end of any operation.
@@ -75,7 +83,8 @@ impl Dispatcher {
             has_steady_load: AtomicBool::new(needs_steady_load),
             needs_steady_load,
             results: broadcast::Sender::new(MAX_UNREAD_RESULTS),
-            unsent_required_orders: Mutex::default(),
+            unsent_steps: Mutex::default(),
+            last_fault_step: Mutex::default(),
         }
     }
 
@@ -131,12 +140,28 @@ impl Dispatcher {
         let _ = self.results.send(completion);
     }
 
-    pub(super) fn add_unsent_required_order(&self, taken_at: Time) {
-        self.unsent_required_orders.lock().unwrap_or_else(PoisonError::into_inner).push(taken_at);
+    pub(super) fn add_unsent_step(&self, step: StepIndex) {
+        lock(&self.unsent_steps).push(step);
     }
 
-    pub(crate) fn unsent_required_orders(&self) -> Vec<Time> {
-        self.unsent_required_orders.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub(crate) fn unsent_steps(&self) -> Vec<StepIndex> {
+        lock(&self.unsent_steps).clone()
+    }
+
+    pub(crate) fn set_last_fault_step(&self, step: StepIndex) {
+        *lock(&self.last_fault_step) = step;
+    }
+
+    /// Waits before the client connects again. Returns false if a later fault has overtaken the request of this step.
+    pub(super) async fn await_reconnect(&self, client: usize, step: StepIndex) -> bool {
+        *self.slots[client].lock() = ClientState::Reconnecting;
+        tokio::time::sleep(RECONNECT_PAUSE).await;
+        *self.slots[client].lock() = ClientState::Busy;
+        *lock(&self.last_fault_step) <= step
+    }
+
+    pub(crate) fn has_reconnecting_clients(&self) -> bool {
+        self.slots.iter().any(|slot| matches!(*slot.lock(), ClientState::Reconnecting))
     }
 
     /// Returns when this client has an order, or the steady load has started or stopped.
@@ -148,7 +173,7 @@ impl Dispatcher {
     pub(super) fn take_order(&self, client: usize) -> Option<Order> {
         match std::mem::replace(&mut *self.slots[client].lock(), ClientState::Busy) {
             ClientState::Ordered(order) => Some(order),
-            ClientState::Idle | ClientState::Busy => None,
+            ClientState::Idle | ClientState::Busy | ClientState::Reconnecting => None,
         }
     }
 
@@ -162,6 +187,10 @@ impl Dispatcher {
 
 impl Slot {
     fn lock(&self) -> MutexGuard<'_, ClientState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

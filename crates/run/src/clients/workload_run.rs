@@ -431,7 +431,7 @@ impl ClientLoop {
         }
     }
 
-    async fn send_ordered(&mut self, workload: &WorkloadRun, order: Order) -> Result<()> {
+    async fn send_ordered(&mut self, workload: &WorkloadRun, order: Order, stop: &Stop) -> Result<()> {
         let call = workload.generate(|generator| match order.request {
             Request::Read => generator.next_call(self.number, Role::Reader),
             Request::Write => {
@@ -439,11 +439,16 @@ impl ClientLoop {
                 calls.find(Call::is_write).unwrap_or_else(|| generator.next_call(self.number, Role::Writer))
             }
         })?;
-        let taken_at = workload.recorder.now();
-        let outcome = workload.operation(&mut self.process, &mut self.client, &call, order.timeout, false).await?;
-        if order.is_required && outcome.was_not_sent() {
-            workload.dispatcher.add_unsent_required_order(taken_at);
-        }
+        let reconnect_until = Instant::now() + order.reconnect_time;
+        let outcome = loop {
+            let outcome = workload.operation(&mut self.process, &mut self.client, &call, order.timeout, false).await?;
+            let Some(step) = order.step.filter(|_| outcome.was_not_sent()) else { break outcome };
+            let has_time = Instant::now() < reconnect_until && !stop.is_requested();
+            if !has_time || !workload.dispatcher.await_reconnect(self.number, step).await {
+                workload.dispatcher.add_unsent_step(step);
+                break outcome;
+            }
+        };
         workload.generate(|generator| generator.observe(self.number, &call, &outcome))
     }
 
@@ -479,7 +484,7 @@ impl ClientLoop {
             if let Some(order) = order
                 && workload.has_stateless_clients
             {
-                self.send_ordered(&workload, order).await?;
+                self.send_ordered(&workload, order, &stop).await?;
                 continue;
             }
             let call = match &mut self.calls {

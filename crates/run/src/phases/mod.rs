@@ -233,7 +233,7 @@ pub(crate) async fn observe(
     progress.phase("tear down");
     let Run { cluster, used_nodes, watch, log_watch, workload, round_log, .. } = run;
     let mut round_log = round_log.into_inner();
-    round_log.mark_incomplete(&workload.dispatcher.unsent_required_orders());
+    round_log.add_missed_steps(plan, &workload.dispatcher.unsent_steps());
     let RoundLog { rounds, mut stalled_majority, .. } = round_log;
     // What servers log while they are stopped is caused by the teardown, so it is no evidence.
     let logs = log_watch.finish(&workload.recorder());

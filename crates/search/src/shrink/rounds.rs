@@ -64,26 +64,6 @@ pub(super) fn steps(plan: &mut Plan, search: &mut Search<'_>) {
     }
 }
 
-/// Replaces waits for events by plain pauses. A regression test requires its events, so only those that the failure needs may stay.
-pub(super) fn awaited_events(plan: &mut Plan, search: &mut Search<'_>) {
-    let rounds = plan.rounds.clone();
-    let mut waits = Vec::new();
-    for (index, round) in rounds.iter().enumerate() {
-        for (position, step) in round.steps.iter().enumerate() {
-            if let RoundStep::AwaitEvent { timeout, .. } = step {
-                waits.push((index, position, *timeout));
-            }
-        }
-    }
-    part(plan, search, waits.clone(), |plan, kept| {
-        let mut simpler = rounds.clone();
-        for (index, position, timeout) in waits.iter().filter(|wait| !kept.contains(wait)) {
-            simpler[*index].steps[*position] = RoundStep::Sleep { time: *timeout };
-        }
-        with_rounds(plan, simpler)
-    });
-}
-
 /// Without the steps that end faults, a correct system could never complete the rounds.
 fn is_structural(step: &RoundStep) -> bool {
     use RoundStep::{AwaitSuccesses, Gate, Heal, Pick, Restore};

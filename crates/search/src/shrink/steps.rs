@@ -73,7 +73,6 @@ const SCENARIO_STEPS: &[(&[Method], Step)] = &[
     (GUIDED, leave_out::kernel_behaviors),
     (SLOW, simplify::settings),
     (GUIDED, rounds::steps),
-    (GUIDED, rounds::awaited_events),
 ];
 
 /// The steps of a round with this method.

@@ -13,7 +13,7 @@ use anyhow::Result;
 use rashomon_core::{NodeId, Time};
 use rashomon_nemesis::Nemesis;
 use rashomon_nemesis::rounds::{Delay, Gate, NodeName, Round, RoundStep};
-use rashomon_plan::{PlayedRound, StalledMajority};
+use rashomon_plan::{Plan, PlayedRound, StalledMajority, StepIndex};
 use tokio::time::Instant;
 
 use super::Run;
@@ -30,14 +30,19 @@ pub(super) struct RoundLog {
 }
 
 impl RoundLog {
-    /// Marks the rounds that were in progress at these times.
-    pub(super) fn mark_incomplete(&mut self, times: &[Time]) {
-        for time in times {
-            if let Some(round) = self.rounds.iter_mut().rfind(|round| round.started_at <= *time) {
-                round.is_complete = false;
+    /// Adds the steps whose results have only come after their round.
+    pub(super) fn add_missed_steps(&mut self, plan: &Plan, steps: &[StepIndex]) {
+        for step in steps {
+            if let Some(round) = self.rounds.get_mut(step.round) {
+                miss(plan, round, *step);
             }
         }
     }
+}
+
+fn miss(plan: &Plan, round: &mut PlayedRound, step: StepIndex) {
+    round.missed_steps.insert(step.step);
+    round.is_complete &= !plan.requires(step);
 }
 
 pub(super) struct Player<'a> {
@@ -70,6 +75,7 @@ pub(super) struct Player<'a> {
     /// When the nemesis last looked for the effects of its faults.
     checked_at: Instant,
     current: PlayedRound,
+    current_step: StepIndex,
 }
 
 impl<'a> Player<'a> {
@@ -93,6 +99,7 @@ impl<'a> Player<'a> {
             reached_event: None,
             checked_at: Instant::now(),
             current: PlayedRound::default(),
+            current_step: StepIndex::default(),
         }
     }
 
@@ -110,12 +117,13 @@ impl<'a> Player<'a> {
     }
 
     async fn play_rounds(&mut self) -> Result<()> {
-        for round in &self.run.plan.rounds {
+        for (index, round) in self.run.plan.rounds.iter().enumerate() {
             if self.is_over() {
                 break;
             }
             self.names.clear();
-            self.current = PlayedRound { started_at: self.now(), steps: Vec::new(), is_complete: true };
+            self.current = PlayedRound { started_at: self.now(), is_complete: true, ..PlayedRound::default() };
+            self.current_step.round = index;
             let played = self.play_round(round).await;
             self.current.is_complete &= played.is_ok() && !self.is_over();
             self.run.round_log.borrow_mut().rounds.push(std::mem::take(&mut self.current));
@@ -132,6 +140,13 @@ impl<'a> Player<'a> {
             // A wait for an event must begin before the requests can cause it.
             if !matches!(step, RoundStep::AwaitEvent { .. }) {
                 self.deliver_requests().await;
+            }
+            self.current_step.step = index;
+            if matches!(
+                step,
+                RoundStep::Inject { .. } | RoundStep::Restore { .. } | RoundStep::Gate { .. } | RoundStep::Heal
+            ) {
+                self.run.workload.dispatcher.set_last_fault_step(self.current_step);
             }
             if !matches!(step, RoundStep::Pick { .. }) {
                 self.probed_leader = None;
@@ -161,7 +176,7 @@ impl<'a> Player<'a> {
         match step {
             RoundStep::Pick { node, choice } => self.pick(round, node, *choice).await,
             RoundStep::SteadyLoad { on } => _ = self.run.workload.dispatcher.set_steady_load(*on),
-            RoundStep::AwaitSuccesses { request, count } => self.await_successes(*request, *count).await?,
+            RoundStep::AwaitSuccesses { request, count, .. } => self.await_successes(*request, *count).await?,
             RoundStep::Sleep { time } => self.sleep(self.failovers.duration_of(*time)).await,
             RoundStep::Inject { .. } => self.inject(round, step, None, reached).await?,
             RoundStep::Heal => self.heal().await?,
@@ -192,6 +207,10 @@ impl<'a> Player<'a> {
             _ => unreachable!("the other steps have no node"),
         }
         Ok(())
+    }
+
+    fn miss_current_step(&mut self) {
+        miss(self.run.plan, &mut self.current, self.current_step);
     }
 
     /// After a crash, the verdict is certain.

@@ -99,8 +99,11 @@ impl Player<'_> {
     pub(super) async fn send(&mut self, request: Request, node: NodeId, count: u16) {
         let dispatcher = &self.run.workload.dispatcher;
         let started_at = self.now();
-        // A regression test needs all its requests, even if the server starts more slowly than before.
-        let is_required = self.run.plan.kept_failure.is_some() && !self.is_halted(node);
+        let plan = self.run.plan;
+        let step = (!self.is_halted(node)).then_some(self.current_step);
+        // A regression test needs its requests, even if the server starts more slowly than before.
+        let is_required = plan.requires(self.current_step);
+        let reconnect_time = if is_required { plan.system.info().ready_deadline } else { Duration::ZERO };
         let mut sent = 0;
         for _ in 0..count {
             let is_client_reserved = self.is_absent(node) && dispatcher.idle_clients(node) <= RESERVED_CLIENTS;
@@ -110,7 +113,7 @@ impl Player<'_> {
                 0 => SHORT_TIMEOUT.max(self.next_pause),
                 _ => SHORT_TIMEOUT,
             };
-            if self.end.is_requested() || !dispatcher.send(node, Order { request, timeout, is_required }) {
+            if self.end.is_requested() || !dispatcher.send(node, Order { request, timeout, step, reconnect_time }) {
                 break;
             }
             sent += 1;
@@ -121,15 +124,21 @@ impl Player<'_> {
         if sent > 0 {
             self.current.steps.push((started_at, format!("send {} to {node}", counted(sent, request.name()))));
             self.has_undelivered_requests = true;
-        } else if is_required && dispatcher.needs_orders(node) && !self.end.is_requested() {
-            self.log(format!("no {} is sent, because all clients of {node} are busy", request.name()));
-            self.current.is_complete = false;
+        } else if step.is_some() && dispatcher.needs_orders(node) {
+            self.miss_current_step();
         }
     }
 
     /// Lets the requests of the last step reach their node.
     pub(super) async fn deliver_requests(&mut self) {
         if std::mem::take(&mut self.has_undelivered_requests) {
+            sleep(DELIVERY_TIME).await;
+        }
+        let dispatcher = &self.run.workload.dispatcher;
+        // After the last poll that has seen a client wait, its new request needs the whole time again.
+        let mut was_reconnecting = false;
+        while (was_reconnecting || dispatcher.has_reconnecting_clients()) && !self.end.is_requested() {
+            was_reconnecting = dispatcher.has_reconnecting_clients();
             sleep(DELIVERY_TIME).await;
         }
     }
@@ -195,7 +204,7 @@ impl Player<'_> {
     /// The connected nodes have not served an awaited request.
     async fn handle_outage(&mut self) -> Result<()> {
         let ready_deadline = self.run.plan.system.info().ready_deadline;
-        self.current.is_complete = false;
+        self.miss_current_step();
         if self.is_over() {
             self.end.request();
             return Ok(());
@@ -284,7 +293,12 @@ impl Player<'_> {
             let is_due = attempt.is_none_or(|attempt| attempt.is_worth_repeating(messages, failover));
             let is_wanted = only_node.is_none_or(|only| only == *node);
             let timeout = if wait.long_request_nodes.contains(node) { remaining } else { elapsed.min(remaining) };
-            let order = Order { request: wait.request, timeout: self.timeout(timeout), is_required: false };
+            let order = Order {
+                request: wait.request,
+                timeout: self.timeout(timeout),
+                step: None,
+                reconnect_time: Duration::ZERO,
+            };
             if is_due && is_wanted && self.run.workload.dispatcher.send(*node, order) {
                 wait.long_request_nodes.remove(node);
                 *attempt = Some(Attempt { sent: Instant::now(), messages, is_open: true });

@@ -94,11 +94,11 @@ impl Player<'_> {
                 break;
             }
         }
-        // A search takes its chances with an event, but a regression test depends on it. A log line may have been reworded.
-        let is_required = run.plan.kept_failure.is_some() || matches!(event, Event::Log(_));
-        if is_required && self.reached_event.is_none() {
-            self.log(format!("the event {event} did not happen"));
-            self.current.is_complete = false;
+        if self.reached_event.is_none() {
+            self.miss_current_step();
+            if run.plan.requires(self.current_step) {
+                self.log(format!("the event {event} did not happen"));
+            }
         }
         run.watch.poll_on_demand(true);
     }
