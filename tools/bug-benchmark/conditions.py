@@ -142,8 +142,15 @@ def stream_is_gone(run):
 
 
 def digests_differ_without_disk_errors(run):
-    """Disk errors cause such holes, too: ZOOKEEPER-4882."""
-    return no_disk_errors(run) and run.logged("Digests are not matching")
+    """Disk errors cause such holes, too: ZOOKEEPER-4882. And digests also differ after a snapshot with uncommitted writes."""
+    return no_disk_errors(run) and not loaded_truncated_writes(run) and run.logged("Digests are not matching")
+
+
+def loaded_truncated_writes(run):
+    """A server has truncated its log, and then loaded a snapshot that is newer than the rest of the log."""
+    pattern = r"(?s)Truncating log to get in sync with the leader 0x(\w+).*?Snapshot loaded in \d+ ms, highest zxid is 0x(\w+)"
+    pairs = [pair for log in run.logs for pair in re.findall(pattern, log)]
+    return any(int(snapshot, 16) > int(log_end, 16) for log_end, snapshot in pairs)
 
 
 def truncated_inside_transaction(run):
