@@ -1,25 +1,23 @@
-"""`create ADDRESS REPLICAS COMPRESSION` creates the streams. `leader IP` keeps printing the leader that this node knows.
+"""`create ADDRESS REPLICAS COMPRESSION DELETES` creates the streams.
 `remove NAME ADDRESS` removes a server from JetStream. `step-down ADDRESS` and `meta-step-down ADDRESS` start elections."""
 
 import json
 import sys
 import time
-from urllib.request import ProxyHandler, build_opener
 
+import monitoring
 from connection import Connection
-from jetstream import BUCKET, EVENTS, Rejected, ServerError, request
+from jetstream import BUCKET, EVENTS, Rejected, ServerError, create_stream, request
 
-HTTP = build_opener(ProxyHandler({}))
 ADMIN = {"user": "admin", "pass": "admin"}
 # A server that is not a member for this long counts as removed.
 JOIN_TIMEOUT_S = 30
 
 
-def create(address, replicas, compression):
+def create(address, replicas, compression, deletes):
     connection = Connection(address, time.monotonic() + 5)
-    for name, prefix, config in (EVENTS, BUCKET):
-        common = {"name": name, "subjects": [f"{prefix}.>"], "num_replicas": int(replicas), "allow_direct": True}
-        request(connection, f"$JS.API.STREAM.CREATE.{name}", json.dumps({**common, **config, "compression": compression}))
+    create_stream(connection, EVENTS, num_replicas=int(replicas), compression=compression)
+    create_stream(connection, BUCKET, num_replicas=int(replicas), compression=compression, deny_delete=deletes != "message")
 
 
 def step_down(address):
@@ -32,18 +30,9 @@ def meta_step_down(address):
     request(Connection(address, time.monotonic() + 5, ADMIN), "$JS.API.META.LEADER.STEPDOWN", "")
 
 
-def monitor(ip, path):
-    """A page of the monitoring port; empty if the node does not respond."""
-    try:
-        with HTTP.open(f"http://{ip}:8222/{path}", timeout=2) as response:
-            return json.load(response)
-    except OSError:
-        return {}
-
-
 def members(ip):
     """The names of the servers in the metadata group, as far as this node knows them."""
-    group = monitor(ip, "varz").get("jetstream", {}).get("meta", {})
+    group = monitoring.page(ip, "varz").get("jetstream", {}).get("meta", {})
     return {group.get("leader"), *(replica["name"] for replica in group.get("replicas", []))}
 
 
@@ -81,16 +70,5 @@ def remove(name, address):
             time.sleep(0.25)
 
 
-def leader(ip):
-    """Each stream has its own leader. The one that counts is that of the stream which the workload uses."""
-    while True:
-        accounts = monitor(ip, "jsz?streams=true").get("account_details", [])
-        streams = [stream for account in accounts for stream in account.get("stream_detail", [])]
-        busiest = max(streams, key=lambda stream: (stream["state"]["last_seq"], stream["name"]), default={})
-        server = busiest.get("cluster", {}).get("leader")
-        print(json.dumps(server and server.split("-")[0]), flush=True)
-        time.sleep(0.5)
-
-
-COMMANDS = {"create": create, "leader": leader, "remove": remove, "step-down": step_down, "meta-step-down": meta_step_down}
+COMMANDS = {"create": create, "remove": remove, "step-down": step_down, "meta-step-down": meta_step_down}
 COMMANDS[sys.argv[1]](*sys.argv[2:])

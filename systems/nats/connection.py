@@ -2,9 +2,9 @@
 
 import collections
 import json
+import os
 import socket
 import time
-import uuid
 
 # `status` is a code such as "404" if the message comes from the server itself, and otherwise None.
 Message = collections.namedtuple("Message", "status headers body reply_to")
@@ -15,10 +15,14 @@ class Connection:
 
     def __init__(self, address, deadline, login=None):
         self.deadline = deadline
-        self.socket = socket.create_connection(address.split(":"), self.remaining_s())
+        ip, port = address.split(":")
+        # Unlike create_connection, this does not load the codecs for host names.
+        self.socket = socket.socket()
+        self.socket.settimeout(self.remaining_s())
+        self.socket.connect((ip, int(port)))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.input = self.socket.makefile("rb")
-        self.inbox = f"_INBOX.{uuid.uuid4().hex}"
+        self.inbox = f"_INBOX.{os.urandom(16).hex()}"
         self.requests = 0
         self.read_line()
         options = {"verbose": False, "headers": True, "no_responders": True, **(login or {})}

@@ -6,11 +6,9 @@ import json
 Stream = collections.namedtuple("Stream", "name prefix config")
 EVENTS = Stream("events", "events", {})
 # The name, subjects and options that make a stream a key-value bucket.
-BUCKET = Stream(
-    "KV_registers",
-    "$KV.registers",
-    {"max_msgs_per_subject": 1, "discard": "new", "deny_delete": True, "allow_rollup_hdrs": True},
-)
+BUCKET = Stream("KV_registers", "$KV.registers", {"max_msgs_per_subject": 1, "discard": "new", "allow_rollup_hdrs": True})
+# No option sets the size of blocks. They have 32 kB if max_bytes is below 128 kB, and otherwise at least 4 MB.
+MAX_BYTES_FOR_SMALL_BLOCKS = 120_000
 # The errors of JetStream for a wrong Nats-Expected-Last-Subject-Sequence.
 WRONG_LAST_SEQUENCE = (10071, 10164)
 # The server removes it after 5 s without requests.
@@ -26,6 +24,12 @@ class ServerError(Exception):
     """An error of JetStream after which a message may still be stored."""
 
 
+def own_stream(key, max_value_bytes):
+    """A stream that holds only one register. Its limit leaves room for two values, so it never removes the current one."""
+    max_bytes = max(MAX_BYTES_FOR_SMALL_BLOCKS, 3 * max_value_bytes)
+    return Stream(key, f"streams.{key}", {"max_msgs_per_subject": 1, "max_bytes": max_bytes, "allow_rollup_hdrs": True})
+
+
 def request(connection, subject, body, header=None):
     message = next(connection.request(subject, body, header))
     if message.status == "503":
@@ -34,6 +38,12 @@ def request(connection, subject, body, header=None):
     if error := response.get("error"):
         raise (Rejected if error.get("err_code") in WRONG_LAST_SEQUENCE else ServerError)(error["description"])
     return response
+
+
+def create_stream(connection, stream, **options):
+    """Succeeds if the stream exists with the same options."""
+    config = {"name": stream.name, "subjects": [f"{stream.prefix}.>"], "allow_direct": True, **stream.config, **options}
+    request(connection, f"$JS.API.STREAM.CREATE.{stream.name}", json.dumps(config))
 
 
 def consume(connection, stream, subject, start):

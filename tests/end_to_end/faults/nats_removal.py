@@ -1,7 +1,5 @@
 """Removes a server with the script of NATS. The server joins late, and the response to its removal is lost."""
 
-import io
-import json
 import runpy
 import sys
 from unittest.mock import patch
@@ -11,11 +9,11 @@ polls = 0
 removals = 0
 
 
-def monitor(*_, **__):
+def monitor(_ip, _path):
     global polls
     polls += 1
     replicas = [{"name": "n3-1"}] if polls >= JOINS_AT_POLL and not removals else []
-    return io.StringIO(json.dumps({"jetstream": {"meta": {"leader": "n1-0", "replicas": replicas}}}))
+    return {"jetstream": {"meta": {"leader": "n1-0", "replicas": replicas}}}
 
 
 def request(_connection, subject, _body):
@@ -31,6 +29,6 @@ def request(_connection, subject, _body):
 
 sys.path.insert(0, "systems/nats")
 sys.argv = ["admin.py", "remove", "n3-1", "127.0.0.1:4222"]
-with patch("connection.Connection"), patch("jetstream.request", request), patch("urllib.request.OpenerDirector.open", monitor):
+with patch("connection.Connection"), patch("jetstream.request", request), patch("monitoring.page", monitor):
     runpy.run_path("systems/nats/admin.py")
 assert (polls, removals) == (JOINS_AT_POLL, 2), "the removal must be repeated without another wait"
