@@ -106,5 +106,9 @@ fn find_part(system: &str, built_in: &[Description]) -> Result<Description, Stri
     part.custom_faults.clear();
     part.documented.clear();
     part.membership = None;
+    // An application may run CREATE DATABASE, which needs the template databases of PostgreSQL.
+    if let Some(templates) = part.settings.get_mut("templates") {
+        templates.default = "keep".into();
+    }
     Ok(part)
 }
