@@ -117,7 +117,7 @@ fn a_burst_adds_its_requests() {
 fn the_seed_chooses_among_the_safe_numbers_of_nodes() {
     let servers = |options| BTreeSet::from_iter(plans(&options).iter().map(|plan| plan.layout().servers));
     assert_eq!(servers(options("etcd")), [1, 3, 5].into());
-    assert_eq!(servers(options("consul")), [3].into());
+    assert_eq!(servers(options("consul")), [1, 3].into());
     // One node would make this fault impossible.
     let nemesis = Some(vec!["partition".parse().unwrap()]);
     assert_eq!(servers(TestOptions { nemesis, ..options("etcd") }), [3, 5].into());

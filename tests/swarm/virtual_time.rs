@@ -142,7 +142,7 @@ fn random_faults_wait_for_a_limited_time() {
     assert!(triggers.iter().all(|when| when.timeout_ms.is_some() || when.event == Event::LeaderChange));
 }
 
-/// Redis has four workloads for keys, two for transactions, and one for counters.
+/// Redis has five workloads for keys, two for transactions, and one for counters.
 #[test]
 fn workloads_that_share_an_interface_share_its_runs() {
     let plans = plans(&options("redis"));
