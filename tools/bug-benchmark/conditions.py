@@ -4,6 +4,7 @@ Tests that need no files come first, because a run whose files are gone must be 
 """
 
 import collections
+import itertools
 import re
 
 CRASHES = ("kill", "power")
@@ -96,15 +97,25 @@ def behind_after_crash(run):
     return ahead != behind and bool(crash_times(run, behind, time_s)) and not is_ambiguous
 
 
+def first_member_ahead(run):
+    """The time and the node. A single member has no peer to differ from, but it reaches a revision that no request explains."""
+    if run.setting("nodes") == "1":
+        unexplained = [anomaly for anomaly in run.anomalies if anomaly["kind"] == "unexplained-revision"]
+        return min(((anomaly["operations"][-1]["completed_ns"] / 1e9, "n1") for anomaly in unexplained), default=None)
+    divergence = first_divergence(run)
+    return divergence and (divergence.time_s, divergence.ahead)
+
+
 def ahead_after_crash_at_defragmentation(run):
     """A member that has applied entries twice is ahead. Its crash must come before the next commit of the database."""
-    if not run.had("custom") or not (divergence := first_divergence(run)):
+    if not run.had("custom") or not (first := first_member_ahead(run)):
         return False
+    time_s, ahead = first
     interval = run.setting("batch_interval") or "100ms"
     interval_s = float(interval.rstrip("ms")) / (1000 if interval.endswith("ms") else 1)
     return any(
-        divergence.ahead in crash.nodes and fault.begin_s <= crash.begin_s <= min(fault.result_s + interval_s, divergence.time_s)
-        for fault in defragmentations(run, divergence.ahead)
+        ahead in crash.nodes and fault.begin_s <= crash.begin_s <= min(fault.result_s + interval_s, time_s)
+        for fault in defragmentations(run, ahead)
         for crash in run.faults(*CRASHES)
     )
 
@@ -139,6 +150,26 @@ def stream_is_gone(run):
     if not crashed(run) or run.logged(r"_meta_\] Snapshot corrupt"):
         return False
     return len({stream.name for stream in run.folder.glob("nodes/*/data/jetstream/$G/streams/[!.]*")}) < 2
+
+
+def compressed_block_is_unreadable(run):
+    return run.setting("compression") == "s2" and crashed(run) and run.logged("error reading compression reader")
+
+
+def power_loss_undid_purge(run):
+    """Other bugs also bring back deleted values: after a purge with a filter, or after one that a crash has interrupted."""
+    purges_whole_streams = run.setting("registers") in (None, "streams") and run.setting("deletes") in (None, "purge")
+    if run.setting("nodes") != "1" or not purges_whole_streams or no_power_loss(run):
+        return False
+    # Failing syncs end with a power loss.
+    losses = run.faults("power") + [fault for fault in run.faults("disk") if re.search("syncs? fail", fault.detail)]
+    for anomaly in run.anomalies:
+        operations = anomaly["operations"]
+        purges = [operation for operation in operations if re.fullmatch(r"delete \S+: ok", operation["text"])]
+        for purge, loss in itertools.product(purges, losses):
+            if purge["completed_ns"] <= loss.begin_s * 1e9 <= operations[-1]["invoked_ns"]:
+                return True
+    return False
 
 
 def digests_differ_without_disk_errors(run):
