@@ -34,6 +34,7 @@ mod histories;
 mod holds;
 mod hosts;
 mod images;
+mod initial_data;
 mod install;
 mod kafka;
 mod kernel_behavior;

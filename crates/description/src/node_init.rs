@@ -15,6 +15,8 @@ use serde::{Deserialize, Serialize};
 use crate::description::Restart;
 use crate::template::Command;
 
+/// The file beside the data folder of a node that has had its first start.
+pub const STARTED_MARKER: &str = "processes.started";
 /// A process that exits at once must not use a whole processor.
 const RESTART_PAUSE: Duration = Duration::from_millis(500);
 /// How much of the end of the log is searched for the reason of an exit.
@@ -72,7 +74,7 @@ impl NodeInit {
     fn run_until_one_ends(&mut self, file: &Path) -> io::Result<String> {
         let text = fs::read(file).map_err(|error| io::Error::other(format!("reading {}: {error}", file.display())))?;
         let processes: Vec<NodeProcess> = serde_json::from_slice(&text)?;
-        let is_first_start = File::create_new(file.with_extension("started")).is_ok();
+        let is_first_start = File::create_new(file.with_file_name(STARTED_MARKER)).is_ok();
         for NodeProcess { first, later, .. } in &processes {
             self.running.push(start(if is_first_start { first } else { later })?);
         }

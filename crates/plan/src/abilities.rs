@@ -15,9 +15,9 @@ use rashomon_workloads::{Parameters, WorkloadRef};
 use serde_json::Value;
 
 use crate::{
-    CheckResult, ClientConfig, Cluster, Environment, FinishedRun, Future, HealthProbe, Host, Layout, Membership,
-    NodeRole, NodeStatus, Plan, Rules, Setting, Settings, SetupCommand, Simulator, Sizes, StartTask, SystemError,
-    SystemRef, TestCommands, Violation,
+    CheckResult, ClientConfig, Cluster, DataReuse, Environment, FinishedRun, Future, HealthProbe, Host, Layout,
+    Membership, NodeRole, NodeStatus, Plan, Rules, Setting, Settings, SetupCommand, Simulator, Sizes, StartTask,
+    SystemError, SystemRef, TestCommands, Violation,
 };
 
 /// The abilities of a system. A system names those that it implements:
@@ -307,6 +307,11 @@ pub trait Setup {
     /// # Errors
     /// Why the commands can't be determined.
     fn commands(&self, cluster: &Cluster<'_>) -> Result<Vec<SetupCommand>, SystemError>;
+
+    /// Whether nodes can skip these commands, and start from the data folders of an earlier run. By default they can't.
+    fn data_reuse(&self) -> DataReuse {
+        DataReuse::Never
+    }
 
     /// An address of the network, and the nodes with a fixed address in it. `None` if the sandbox chooses both.
     fn fixed_addresses(&self, _plan: &Plan) -> Option<(Ipv4Addr, BTreeMap<NodeId, Ipv4Addr>)> {

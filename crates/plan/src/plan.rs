@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Burst, ClockStart, Environment, FaultSettings, Hosts, Installation, Layout, LongRun, Script, Setting, Settings,
-    Simulation, SystemError, SystemRef, TestOptions,
+    Burst, ClockStart, Environment, FaultSettings, Hosts, InitialData, Installation, Layout, LongRun, Script, Setting,
+    Settings, Simulation, SystemError, SystemRef, TestOptions,
 };
 
 /// The version of the format of `plan.json`. It increases if older versions would misunderstand a plan.
@@ -90,6 +90,9 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     /// What the wall clock shows at the start; only in virtual time. Without it, that is 2027-01-15 08:00 UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_start: Option<ClockStart>,
+    /// What the data folders contain when the clients start; only in virtual time.
+    #[serde(default, skip_serializing_if = "InitialData::is_empty")]
+    pub initial_data: InitialData,
     /// The instructions at which threads that wait in a loop let others run. A run in virtual time adds those that it needs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub spin_loops: Vec<String>,
@@ -160,6 +163,7 @@ impl SavedPlan {
             simulation,
             kernel: self.kernel,
             clock_start: self.clock_start,
+            initial_data: self.initial_data,
             spin_loops: self.spin_loops,
             max_keys,
             max_calls_per_key: self.max_calls_per_key,
@@ -205,6 +209,7 @@ impl Plan {
             faults: self.faults.clone(),
             kernel: (self.environment == Environment::VirtualTime).then(|| self.kernel.clone()),
             clock_start: self.clock_start,
+            initial_data: Some(self.initial_data).filter(|data| !data.is_empty()),
             nodes: self.hosts.is_none().then(|| self.nodes - extra_nodes),
             clients: Some(self.clients),
             rate: Some(self.rate),
@@ -408,6 +413,9 @@ impl Plan {
             rows.extend(self.lockstep.then(|| ("lockstep", "all clients send at the same times".into())));
         }
         rows.extend(self.read_timeout_ms.map(|ms| ("read timeout", format!("{ms} ms for every third read"))));
+        if !self.initial_data.is_empty() {
+            rows.push(("initial data", self.initial_data.to_string()));
+        }
         if !self.kernel.is_empty() {
             rows.push(("kernel behavior", self.kernel.to_string()));
         }

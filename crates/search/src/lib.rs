@@ -34,7 +34,7 @@ mod variation;
 
 pub use bisect::{Bisected, bisect};
 pub use comparison::{Comparison, compared_plan, comparison_verdict};
-pub use random_plan::{random_plan, scenario_plan};
+pub use random_plan::{SEEDS_PER_BLOCK, random_plan, scenario_plan};
 pub use rashomon_plan::Rate;
 pub use rashomon_rules::{
     FaultSets, Finding, KnownFinding, KnownFindings, Occurrences, PropertyCounts, RunCounts, RunRecord, RunStatus,

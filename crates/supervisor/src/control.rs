@@ -168,6 +168,7 @@ impl DiskRequest {
 pub(crate) enum Request {
     Hello,
     StartClock,
+    Steps,
     AddHost(String),
     SetSubnet(Subnet),
     AssignAddress(HostId, Ipv4Addr),
@@ -217,6 +218,11 @@ impl Control {
     /// Makes now the time zero of the options and of the report. Without a connection it is the start of the run.
     pub fn start_clock(self) -> io::Result<()> {
         self.request(&Request::StartClock)
+    }
+
+    /// The number of steps so far, up to about four million. Unlike processor time, this measure of work is the same in each repetition.
+    pub fn steps(self) -> io::Result<usize> {
+        self.request(&Request::Steps)
     }
 
     /// Returns the host, and the path of its network namespace for `setns`. The name is for messages.

@@ -22,10 +22,11 @@ const PREVIEWED_PLANS: u64 = 50;
 /// Random seeds are below this number, so that they are short enough to type.
 const SEED_LIMIT: i128 = 1_000_000_007;
 
-/// A seed that differs from one call to the next.
+/// A seed that differs from one call to the next. It is the first of its block, so a search starts with runs that need no aged data.
 #[must_use]
 pub fn random_seed() -> u64 {
-    u64::try_from(Timestamp::now().as_nanosecond().rem_euclid(SEED_LIMIT)).unwrap_or(1)
+    let seed = u64::try_from(Timestamp::now().as_nanosecond().rem_euclid(SEED_LIMIT)).unwrap_or(1);
+    seed.next_multiple_of(rashomon_search::SEEDS_PER_BLOCK)
 }
 
 impl Campaign {

@@ -221,6 +221,10 @@ pub struct Description {
     /// Commands that run on a node before its first start, one after the other.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub init: Vec<Step>,
+    /// Promises that nodes can start from the data folders of a cluster that was stopped right after its first start, also with another
+    /// workload and other `safe` settings. `--simulate` then skips `[[init]]` and `[[setup]]` in most runs, and writes each `[[file]]` again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cache_first_start: bool,
     /// How a member is removed and added.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub membership: Option<Membership>,

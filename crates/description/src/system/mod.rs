@@ -26,9 +26,9 @@ use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
 use rashomon_history::Call;
 use rashomon_plan::{
-    Abilities, Client, ClientConfig, ClientSource, Cluster, Configuration, Definition, FinalReads, FinishedRun,
-    Guarantees, Health, HealthProbe, Host, LockSettings, Plan, Setup, SetupCommand, StartTask, System, SystemError,
-    SystemInfo, parse_duration, quote,
+    Abilities, Client, ClientConfig, ClientSource, Cluster, Configuration, DataReuse, Definition, FinalReads,
+    FinishedRun, Guarantees, Health, HealthProbe, Host, LockSettings, Plan, Setup, SetupCommand, StartTask, System,
+    SystemError, SystemInfo, parse_duration, quote,
 };
 use rashomon_verdict::{Remark, VerdictFile};
 use rashomon_workloads::{DISCOVERY, Parameters, WorkloadRef};
@@ -349,6 +349,13 @@ impl Setup for DescribedSystem {
             }
         }
         Ok(commands)
+    }
+
+    fn data_reuse(&self) -> DataReuse {
+        if self.description.has_images() || self.description.composed.is_some() {
+            return DataReuse::Never;
+        }
+        if self.description.cache_first_start { DataReuse::Promised } else { DataReuse::IfSelfContained }
     }
 
     fn fixed_addresses(&self, plan: &Plan) -> Option<(Ipv4Addr, BTreeMap<NodeId, Ipv4Addr>)> {

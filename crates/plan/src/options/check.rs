@@ -236,6 +236,9 @@ pub(super) fn check_plan(plan: Plan) -> Result<Plan, PlanError> {
     if plan.faults.cuts_clients && !plan.nemesis.contains(&FaultKind::Partition) {
         return impossible("--partition-clients needs partitions: use --nemesis partition");
     }
+    if let Some(obstacle) = plan.obstacle_to_initial_data() {
+        return impossible(format!("--initial-data {} is not possible: {obstacle}", plan.initial_data));
+    }
     let events = || plan.schedule.entries.iter().filter_map(|entry| Some(&entry.when.as_ref()?.event));
     let names_leader =
         plan.faults.schedule_file.is_some() && plan.schedule.entries.iter().any(|entry| entry.fault.wants_leader());

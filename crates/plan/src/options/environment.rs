@@ -101,6 +101,9 @@ impl TestOptions {
         if self.clock_start.is_some() {
             needs.push((Need::VirtualTime, "--clock-start".into()));
         }
+        if self.initial_data.is_some() {
+            needs.push((Need::VirtualTime, "--initial-data".into()));
+        }
         let scheduled = self.exact_faults.iter().filter_map(|fault| fault.when.as_ref());
         for event in faults.when.iter().map(|when| &when.event).chain(scheduled) {
             let need = match event {

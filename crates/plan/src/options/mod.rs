@@ -15,7 +15,8 @@ use rashomon_nemesis::{FaultKind, Schedule, ScheduleOptions};
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
 use crate::{
-    ClockStart, Environment, FaultSettings, Hosts, LongRun, PLAN_VERSION, Plan, RegressionTest, Settings, SystemRef,
+    ClockStart, Environment, FaultSettings, Hosts, InitialData, LongRun, PLAN_VERSION, Plan, RegressionTest, Settings,
+    SystemRef,
 };
 pub use check::PlanError;
 use check::impossible;
@@ -58,6 +59,8 @@ pub struct TestOptions {
     pub kernel: Option<KernelBehaviors>,
     /// What the wall clock shows at the start of a run in virtual time.
     pub clock_start: Option<ClockStart>,
+    /// What the data folders contain at the start of a run in virtual time.
+    pub initial_data: Option<InitialData>,
     /// The number of servers.
     pub nodes: Option<u16>,
     /// The number of concurrent clients.
@@ -94,6 +97,7 @@ impl TestOptions {
             exact_faults: Vec::new(),
             kernel: None,
             clock_start: None,
+            initial_data: None,
             nodes: None,
             clients: None,
             rate: None,
@@ -236,6 +240,7 @@ impl TestOptions {
             simulation: None,
             kernel: self.kernel.clone().unwrap_or_default(),
             clock_start: self.effective_clock_start()?,
+            initial_data: self.initial_data.unwrap_or_default(),
             spin_loops: Vec::new(),
             max_keys: None,
             max_calls_per_key: None,

@@ -12,7 +12,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use rashomon_plan::{ClockStart, Environment, LongRun, RegressionTest, Settings, SystemRef, TestOptions, similar};
+use rashomon_plan::{
+    ClockStart, Environment, InitialData, LongRun, RegressionTest, Settings, SystemRef, TestOptions, similar,
+};
 use rashomon_workloads::WorkloadRef;
 use serde::Deserialize;
 
@@ -77,6 +79,12 @@ pub struct RunArgs {
     #[cfg_attr(feature = "clap", arg(long, help_heading = "System", value_name = "TIME"))]
     #[serde(deserialize_with = "parsed")]
     pub clock_start: Option<ClockStart>,
+    /// Data with which the nodes start with --simulate: empty, cached, aged, or aged:WRITES [default: chosen by the seed]
+    ///
+    /// `cached` skips the first start of the cluster. `aged` is what up to 30,000 writes, overwrites and deletes have left.
+    #[cfg_attr(feature = "clap", arg(long, help_heading = "System", value_name = "KIND"))]
+    #[serde(deserialize_with = "parsed")]
+    pub initial_data: Option<InitialData>,
     /// Continue after the first violation
     ///
     /// This applies to the next runs of --count and --for, and within a run of more than a minute.
@@ -171,6 +179,7 @@ impl RunArgs {
             workload: self.workload.as_ref().map(|name| find_workload(name, &system)).transpose()?,
             consistency: self.consistency.map(|Level(level)| level),
             clock_start: self.clock_start,
+            initial_data: self.initial_data,
             nodes: self.nodes,
             clients: self.clients.map(|UpTo(clients)| clients),
             rate: self.rate,

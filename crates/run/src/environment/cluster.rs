@@ -16,9 +16,10 @@ use rashomon_plan::{ClientSource, Cluster, Host, MissedFiles, Plan, SharedState}
 use rashomon_sandbox::{Excuses, Inside, NetNamespace, Node, Sandbox, UnexpectedExit, last_lines};
 
 use super::administrator::Administrator;
+use super::data_archive::DataArchive;
 use super::exits::Exits;
 use super::hosts::{HostDrivers, HostsInjector, access, connect};
-use super::injector::SandboxInjector;
+use super::injector::{SandboxInjector, terminate};
 use super::setup::{CHECK_EVERY, prepare_faults, read_version, run_setup, start_nodes};
 use super::shared_files::share_files;
 
@@ -44,7 +45,13 @@ pub(crate) struct WrongPort {
 impl RunningCluster {
     /// Starts all nodes, or connects to nodes that already run. Logs and data are stored in `folder`.
     /// `inside` is the sandbox that this process has entered; a plan for hosts needs none.
-    pub(crate) async fn start(plan: &Plan, folder: &Path, inside: Option<&Inside>, stop: &Stop) -> Result<Self> {
+    pub(crate) async fn start(
+        plan: &Plan,
+        folder: &Path,
+        archive: Option<&DataArchive>,
+        inside: Option<&Inside>,
+        stop: &Stop,
+    ) -> Result<Self> {
         if let Some(hosts) = &plan.hosts {
             let addresses = connect(hosts)?;
             let access = Arc::new(access(hosts, &addresses)?);
@@ -82,7 +89,7 @@ impl RunningCluster {
         };
         tokio::select! {
             biased;
-            started = start_nodes(&cluster, &sandbox) => started?,
+            started = start_nodes(&cluster, &sandbox, archive) => started?,
             () = given_up => {}
         }
         let address = |host: &Host| SocketAddr::new(host.ip, plan.system.port(plan, host.node));
@@ -267,6 +274,14 @@ impl RunningCluster {
             Some(format!("\nend of {}:{lines}", log.display()))
         };
         sandbox.nodes().filter_map(end).collect()
+    }
+
+    /// Ends all nodes that were started with SIGTERM, so that they can close their files.
+    pub(crate) fn terminate(&self) -> Result<()> {
+        let Servers::Started { sandbox, .. } = &self.servers else { return Ok(()) };
+        // A server may exit when it loses another node.
+        sandbox.nodes().filter_map(|node| self.node(node)).for_each(Node::expect_exit);
+        Ok(sandbox.at_once(sandbox.nodes(), terminate).map(drop)?)
     }
 
     /// Stops all nodes that were started.

@@ -3,13 +3,16 @@
 mod administrator;
 mod cluster;
 mod damage;
+mod data_archive;
 mod exits;
 mod hosts;
 mod injector;
 mod private_files;
+mod restore;
 mod setup;
 mod shared_files;
 
 pub(crate) use cluster::RunningCluster;
+pub(crate) use data_archive::{AgedKeys, DataArchive};
 pub use injector::SandboxInjector;
 pub(crate) use private_files::private_files_remark;

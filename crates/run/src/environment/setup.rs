@@ -21,6 +21,11 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
+use super::data_archive::DataArchive;
+use super::restore::restore_nodes;
+
+/// The file beside the log of a node with the output of its `[[init]]` steps.
+pub(super) const INIT_LOG: &str = "init.log";
 /// How often a condition is checked.
 pub(super) const CHECK_EVERY: Duration = Duration::from_millis(10);
 /// The pause before a command or a connection is tried again.
@@ -55,13 +60,16 @@ pub(super) fn prepare_faults(plan: &Plan, sandbox: &Sandbox) -> Result<()> {
 }
 
 /// Starts each node as soon as its own steps are done.
-pub(super) async fn start_nodes(cluster: &Cluster<'_>, sandbox: &Sandbox) -> Result<()> {
+pub(super) async fn start_nodes(cluster: &Cluster<'_>, sandbox: &Sandbox, archive: Option<&DataArchive>) -> Result<()> {
     let setup = cluster.plan.system.abilities().setup;
     let url = setup.map_or(Ok(None), |setup| setup.first_node_url(cluster)).map_err(|error| system_error(&error))?;
     let tasks =
         setup.map_or(Ok(Vec::new()), |setup| setup.start_tasks(cluster)).map_err(|error| system_error(&error))?;
     let names = setup.map(|setup| setup.host_names(cluster.plan)).unwrap_or_default();
     Sandbox::add_host_names(&names, cluster.folder)?;
+    if let Some(archive) = archive {
+        return restore_nodes(cluster, sandbox, archive).await;
+    }
     let mut hosts =
         cluster.hosts.iter().filter(|host| tasks.iter().all(|task| task.action != StartAction::Node(host.node)));
     if let Some((url, first)) = url.and_then(|url| Some((url, hosts.next()?))) {
@@ -97,12 +105,16 @@ async fn start_node(cluster: &Cluster<'_>, host: &Host, sandbox: &Sandbox) -> Re
 /// Fills an empty data folder, and returns the command of the node. The output of the steps goes to `init.log` beside its log.
 pub(super) async fn prepare_node(cluster: &Cluster<'_>, host: &Host, sandbox: &Sandbox) -> Result<NodeCommand> {
     let command = node_command(cluster, host)?;
-    let steps = cluster.plan.system.abilities().setup.map(|setup| setup.init_commands(cluster, host)).transpose();
-    let steps = steps.map_err(|error| system_error(&error)).with_context(|| format!("preparing {}", host.node))?;
-    for step in &steps.unwrap_or_default() {
-        run_step(step, sandbox, "init.log").await.with_context(|| format!("initializing {}", host.node))?;
+    for step in &init_steps(cluster, host)? {
+        run_step(step, sandbox, INIT_LOG).await.with_context(|| format!("initializing {}", host.node))?;
     }
     Ok(command)
+}
+
+pub(super) fn init_steps(cluster: &Cluster<'_>, host: &Host) -> Result<Vec<SetupCommand>> {
+    let Some(setup) = cluster.plan.system.abilities().setup else { return Ok(Vec::new()) };
+    let steps = setup.init_commands(cluster, host).map_err(|error| system_error(&error));
+    steps.with_context(|| format!("preparing {}", host.node))
 }
 
 pub(super) fn node_command(cluster: &Cluster<'_>, host: &Host) -> Result<NodeCommand> {

@@ -19,7 +19,7 @@ pub use content::FileContent;
 pub use lookups::LookupResult;
 pub(crate) use lookups::is_python_cache;
 pub use names::FileNames;
-pub(crate) use select::loaded_by;
+pub(crate) use select::{JVM_COUNTERS, loaded_by};
 
 /// How many names a message lists.
 const MAX_LISTED_NAMES: usize = 5;

@@ -35,7 +35,7 @@ const MACHINE_STATE: [&str; 14] = [
     "/etc/timezone",
 ];
 /// Each JVM looks at the counters of all others.
-const JVM_COUNTERS: &str = "/tmp/hsperfdata_";
+pub(crate) const JVM_COUNTERS: &str = "/tmp/hsperfdata_";
 /// Folders of the cache: images have digests, built clients a hash of their sources, and the Python package is part of Rashomon.
 const COVERED_IN_CACHE: [&str; 3] = ["images", "clients", "python"];
 

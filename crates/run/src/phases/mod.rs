@@ -12,6 +12,7 @@ mod faults;
 mod files;
 mod final_reads;
 mod followers;
+mod initial_data;
 mod invariants;
 mod log_times;
 mod long;
@@ -49,10 +50,11 @@ use rashomon_plan::{CheckResult, DamagedNode, FinalState, Observations, Plan, St
 use rashomon_sandbox::Inside;
 
 use crate::assertions::AssertionWatch;
-use crate::environment::RunningCluster;
+use crate::environment::{DataArchive, RunningCluster};
 use crate::results::{RunFolder, write_json};
 pub use faults::NEVER_MS;
 pub(crate) use files::{save_simulated, write_verdict_and_report};
+pub(crate) use initial_data::{BuildOutcome, build_data};
 use invariants::Invariants;
 use log_times::LogWatch;
 pub use log_times::Logs;
@@ -133,10 +135,15 @@ pub(crate) async fn observe(
     progress: &Progress,
 ) -> Result<UncheckedRun> {
     progress.phase("set up");
-    let (run, ready_after) = Run::set_up(plan, folder, inside, stop, progress).await?;
+    let archive = DataArchive::take(folder.path()).context("reading the initial data")?;
+    let (run, ready_after) = Run::set_up(plan, folder, archive.as_ref(), inside, stop, progress).await?;
     let system_version = run.read_version(folder).await?;
     let tests = Tests::prepare(&run).await.map_err(|error| run.assertions.explain(error))?;
     run.assertions.mark_start();
+    let aged_keys = match archive {
+        Some(archive) => archive.into_aged_keys(),
+        None => run.age_in_run().await?,
+    };
 
     let recorder = run.workload.recorder();
     let history_path = folder.history();
@@ -147,6 +154,7 @@ pub(crate) async fn observe(
     let mut not_recovered = None;
     let mut unrecovered_survivors = Vec::new();
     let mut final_reads = (0, 0);
+    let mut aged_check = None;
     let mut final_state = FinalState::default();
     let mut stopped_at = None;
     let mut stalls = Vec::new();
@@ -204,6 +212,10 @@ pub(crate) async fn observe(
         if recovered_after_ms.is_some() {
             run.compare_replicas(&mut final_state).await?;
             run.watch.slow_down();
+            let aged_reads = run.check_aged_keys(&aged_keys, &final_state.rejecting_followers).await?;
+            final_reads.0 += aged_reads.completed;
+            final_reads.1 += aged_reads.wanted;
+            aged_check = aged_reads.result;
             invariants.check_at_end().await;
             not_recovered = run.write_old_keys(&mut final_state).await?;
         } else if !run.cluster.unexpected_exits().is_empty() {
@@ -270,6 +282,7 @@ pub(crate) async fn observe(
         log_check,
         violation.as_ref().map(CheckResult::of_violation),
         server_checks::check_stored_data(plan, folder, &statuses, &damaged),
+        aged_check,
     ];
     let observed = Observations {
         clients: workload.clients(),

@@ -18,7 +18,7 @@ use super::watch_nodes::Watch;
 use super::working_nodes::Starts;
 use super::{POLL_INTERVAL, Progress, Run};
 use crate::assertions::AssertionWatch;
-use crate::environment::RunningCluster;
+use crate::environment::{DataArchive, RunningCluster};
 use crate::results::RunFolder;
 
 /// How long servers may take to open their ports before they are first listed, and between two polls.
@@ -32,6 +32,7 @@ impl<'a> Run<'a> {
     pub(super) async fn set_up(
         plan: &'a Plan,
         folder: &RunFolder,
+        archive: Option<&DataArchive>,
         inside: Option<&Inside>,
         stop: &'a Stop,
         progress: &'a Progress,
@@ -46,7 +47,7 @@ impl<'a> Run<'a> {
         if plan.is_shrunk {
             assertions.mark_start();
         }
-        let cluster = RunningCluster::start(plan, &folder.nodes(), inside, stop).await;
+        let cluster = RunningCluster::start(plan, &folder.nodes(), archive, inside, stop).await;
         let cluster = cluster.context("setting up the cluster").map_err(|error| assertions.explain(error))?;
         let started_at = Instant::now();
         let nodes = cluster.nodes();
@@ -80,7 +81,7 @@ impl<'a> Run<'a> {
             is_stalled: false.into(),
             progress,
         };
-        run.get_ready(folder).await.map_err(|error| run.assertions.explain(error))?;
+        run.get_ready(folder, archive.is_none()).await.map_err(|error| run.assertions.explain(error))?;
         let ready_after = started_at.elapsed();
         run.starts = Starts::of_ready_cluster();
         run.reject_earlier_data().await?;
@@ -89,12 +90,14 @@ impl<'a> Run<'a> {
 
     /// Waits until all servers respond, joins them to a cluster if they don't do that themselves, and waits until it is
     /// ready.
-    async fn get_ready(&self, folder: &RunFolder) -> Result<()> {
+    async fn get_ready(&self, folder: &RunFolder, is_first_start: bool) -> Result<()> {
         self.wait_until(Watch::all_respond).await?;
         let nodes = folder.nodes();
-        tokio::select! {
-            joined = self.cluster.set_up(self.plan, &nodes) => joined.context("running a [[setup]] step")?,
-            () = self.stop.requested() => bail!("stopped before the cluster was ready"),
+        if is_first_start {
+            tokio::select! {
+                joined = self.cluster.set_up(self.plan, &nodes) => joined.context("running a [[setup]] step")?,
+                () = self.stop.requested() => bail!("stopped before the cluster was ready"),
+            }
         }
         self.wait_until(Watch::is_settled).await?;
         // A generator that fails has no call to try. The next phase reports its error.

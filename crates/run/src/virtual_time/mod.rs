@@ -11,6 +11,7 @@ mod controller;
 mod events;
 mod handover;
 mod holds;
+mod initial_data;
 mod machine;
 mod messages;
 mod probes;
@@ -38,10 +39,12 @@ use crate::process::{ChildRuns, input_file, program_command};
 use crate::results::{RunFolder, no_links, write_bytes};
 pub use controller::control;
 pub(crate) use controller::control_plan;
+use handover::ControllerOutput;
+use initial_data::DataSource;
 pub(crate) use probes::simulate_and_rule_out_probes;
 pub use replay::Reference;
-use supervisor::Job;
 pub use supervisor::supervise;
+use supervisor::{Job, Task};
 
 /// The folder of the run, as its processes see it.
 const RUN_FOLDER: &str = "/tmp/.rashomon/run";
@@ -105,13 +108,21 @@ pub(crate) fn simulate(
     options: &RunOptions,
     folder: &RunFolder,
 ) -> Result<VirtualRun> {
+    simulate_from(&DataSource::of(children, plan)?, children, plan, options, folder)
+}
+
+fn simulate_from(
+    data: &DataSource,
+    children: &ChildRuns,
+    plan: &Plan,
+    options: &RunOptions,
+    folder: &RunFolder,
+) -> Result<VirtualRun> {
     let started_at = Timestamp::now();
-    let job = input_file(&serde_json::to_vec(&supervisor_job(children, plan, options, folder)?)?)?;
-    let status =
-        children.run(program_command(&["supervise"])?.stdin(job.try_clone()?)).context("starting the supervisor")?;
+    let job = supervisor_job(children, &data.effective_plan(plan), Task::Test, options, folder)?;
+    let ended = run_job(children, &Job { archive: data.archive().map(Into::into), ..job });
     folder.mask_secrets(usize::MAX);
-    ensure!(!children.is_stopped() || status.success(), "the run was stopped");
-    let Some((output, report)) = handover::receive(job) else { bail!("the supervisor failed ({status})") };
+    let (output, report) = ended?;
     // Messages must name the files that the user has.
     let real_folder = folder.path().to_string_lossy().replace(['"', '\\'], "?");
     let observations = output.observations.replace(RUN_FOLDER, &real_folder);
@@ -123,13 +134,19 @@ pub(crate) fn simulate(
         Ending::Exited { status: 0 } => {
             serde_json::from_str(&observations).context("reading the results of the controller")?
         }
+        // The copy may be to blame, for example with a stale PID file. A bug in the restart also shows after a kill.
+        Ending::Exited { .. } if data.archive().is_some() => {
+            remove_run_files(folder);
+            let data = DataSource::AfterFailedRestore(controller_error(&log));
+            return simulate_from(&data, children, plan, options, folder);
+        }
         Ending::Exited { .. } if !log.is_empty() => failed_start(plan, &log, &rejected)?,
         Ending::Exited { .. } => bail!("{ending}"),
         Ending::NewSpinLoop { site, .. } if plan.spin_loops.len() < MAX_SPIN_LOOPS => {
             let mut plan = plan.clone();
             plan.spin_loops.push(site.to_string());
             remove_run_files(folder);
-            return simulate(children, &plan, options, folder);
+            return simulate_from(data, children, &plan, options, folder);
         }
         _ => UncheckedRun::of_aborted(format!("{ending}; leave out --simulate")),
     };
@@ -154,7 +171,10 @@ pub(crate) fn simulate(
     checked.events = events::prepared(events, &holds);
     checked.rows.push(("virtual time".into(), ended_at.to_string()));
     checked.rows.extend(rejected_names.map(|calls| ("rejected system calls".into(), calls)));
-    checked.add_opened_files(&all_opened(opened), Path::new(RUN_FOLDER), started_at);
+    // Models are programs, too.
+    let opened = with_supervised_files(OpenedFiles::of_children(), opened);
+    checked.add_opened_files(&opened, Path::new(RUN_FOLDER), started_at);
+    checked.verdict.remarks.extend(data.remark(plan));
     if !holds.is_empty() {
         checked.verdict.remarks.extend(holds::remark(&holds, &checked.verdict));
         // On a full disk, the verdict still counts.
@@ -179,9 +199,21 @@ pub(crate) fn simulate(
     })
 }
 
+fn run_job(children: &ChildRuns, job: &Job) -> Result<(ControllerOutput, Report)> {
+    let file = input_file(&serde_json::to_vec(job)?)?;
+    let status =
+        children.run(program_command(&["supervise"])?.stdin(file.try_clone()?)).context("starting the supervisor")?;
+    ensure!(!children.is_stopped() || status.success(), "the run was stopped");
+    handover::receive(file).with_context(|| format!("the supervisor failed ({status})"))
+}
+
+fn controller_error(log: &str) -> String {
+    log.trim().trim_start_matches("rashomon: ").to_owned()
+}
+
 /// A failed start is an error, unless a call that the supervisor has rejected may be its cause. Then the run is unknown.
 fn failed_start(plan: &Plan, log: &str, rejected: &[RejectedCall]) -> Result<UncheckedRun> {
-    let mut error = log.trim().trim_start_matches("rashomon: ").to_owned();
+    let mut error = controller_error(log);
     if let Some(start) = plan.clock_start {
         // Certificates, tokens and licenses are only valid for some time.
         error += &format!("\nthe virtual clock started at {start} (see --clock-start)");
@@ -228,14 +260,13 @@ fn add_logs(coverage: &mut Coverage, plan: &Plan, folder: &RunFolder) {
     }
 }
 
-/// The files that were opened below the supervisor, with the paths that they have here, and those of the models.
-fn all_opened(supervised: OpenedFiles) -> OpenedFiles {
+/// Adds the files that were opened below the supervisor to `all`, with the paths that they have here.
+fn with_supervised_files(mut all: OpenedFiles, supervised: OpenedFiles) -> OpenedFiles {
     let moved = supervisor::moved_folders();
     let outside = |file: OpenedPath| {
         let real = moved.iter().find_map(|(real, inside)| Some(real.join(file.path.strip_prefix(inside).ok()?)));
         OpenedPath { path: real.unwrap_or(file.path), ..file }
     };
-    let mut all = OpenedFiles::of_children();
     all.read.extend(supervised.read.into_iter().map(outside));
     all.listed_by_python.extend(supervised.listed_by_python.into_iter().map(outside));
     all.written.extend(supervised.written.into_iter().map(outside));
@@ -246,7 +277,13 @@ fn all_opened(supervised: OpenedFiles) -> OpenedFiles {
     all
 }
 
-fn supervisor_job(children: &ChildRuns, plan: &Plan, options: &RunOptions, folder: &RunFolder) -> Result<Job> {
+fn supervisor_job(
+    children: &ChildRuns,
+    plan: &Plan,
+    task: Task,
+    options: &RunOptions,
+    folder: &RunFolder,
+) -> Result<Job> {
     // This writes the package to the cache, which is read-only for the run.
     rashomon_description::provide_python_package(&mut Command::new("python3"));
     let spin_loops: Result<_, String> = plan.spin_loops.iter().map(|site| site.parse()).collect();
@@ -255,7 +292,7 @@ fn supervisor_job(children: &ChildRuns, plan: &Plan, options: &RunOptions, folde
     Ok(Job {
         plan: match &children.restart {
             Some(restart) => serde_json::to_string(&(plan, OsStr::new(RUN_FOLDER), &restart.state))?,
-            None => serde_json::to_string(&(plan, ()))?,
+            None => serde_json::to_string(&(plan, task))?,
         },
         restart: children.restart.clone(),
         options: Options {
@@ -276,5 +313,6 @@ fn supervisor_job(children: &ChildRuns, plan: &Plan, options: &RunOptions, folde
         has_images: !plan.images().is_empty(),
         keeps_data: options.keeps_details,
         folder: folder.path().into(),
+        archive: None,
     })
 }

@@ -1,6 +1,7 @@
 //! The process that supervises a run. It gives the run the same paths and variables for each user and each output folder.
 
 use std::env;
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::os::fd::AsRawFd;
@@ -16,6 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use super::handover::{self, ControllerOutput};
 use super::{CONTROLLER_LOG, OBSERVATIONS_FILE, RUN_FOLDER, code_cache};
+use crate::environment::DataArchive;
 use crate::process::{Restart, command_with_input, receive, with_input};
 
 /// Where the run sees the home folder and the cache of the user.
@@ -35,6 +37,14 @@ pub(super) const FIXED_VARIABLES: [(&str, &str); 6] = [
 /// Without these, programs use the fixed locale, and the folders of their node. The plan has the start of the clock.
 pub(super) const REMOVED_VARIABLES: [&str; 5] = ["TMPDIR", "LANGUAGE", "LC_ALL", "LC_CTYPE", ClockStart::VARIABLE];
 
+/// What the controller does with its plan.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) enum Task {
+    Test,
+    /// It leaves a [`DataArchive`] instead of a history.
+    BuildData,
+}
+
 /// What the supervisor gets on standard input.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Job {
@@ -46,7 +56,9 @@ pub(super) struct Job {
     pub(super) has_images: bool,
     pub(super) keeps_data: bool,
     /// Not a `PathBuf`: that can only be serialized if it is UTF-8.
-    pub(super) folder: std::ffi::OsString,
+    pub(super) folder: OsString,
+    /// The path of the [`DataArchive`] from which the nodes start.
+    pub(super) archive: Option<OsString>,
 }
 
 /// Runs the job, and leaves the files of the run in its folder.
@@ -56,6 +68,7 @@ pub fn supervise() -> Result<ExitCode> {
     // These stay reachable when the mounts change.
     let folder = File::open(&job.folder).context("opening the run's folder")?;
     let processes = File::open("/proc")?;
+    let archive = job.archive.as_ref().map(File::open).transpose().context("opening the initial data")?;
     let cache = code_cache().0.and_then(|cache| fs::create_dir_all(&cache).and_then(|()| File::open(&cache)).ok());
     job.options.code_cache.0 = cache.as_ref().map(path_of);
     if let Entered::Finished(code) = enter_for_supervisor(job.has_images).context("creating a sandbox")? {
@@ -67,6 +80,10 @@ pub fn supervise() -> Result<ExitCode> {
     fs::create_dir_all(HOME).context("creating a home folder")?;
     nix::unistd::sethostname("controller").context("setting the host name")?;
     let log = fs::create_dir_all(RUN_FOLDER).and_then(|()| File::create(Path::new(RUN_FOLDER).join(CONTROLLER_LOG)))?;
+    if let Some(mut archive) = archive {
+        let mut copy = File::create(Path::new(RUN_FOLDER).join(DataArchive::FILE))?;
+        io::copy(&mut archive, &mut copy).context("copying the initial data")?;
+    }
     let mut command = match &job.restart {
         Some(restart) => with_input(restart.command(), job.plan.as_bytes())?,
         None => command_with_input(&["run-supervised"], job.plan.as_bytes())?,

@@ -17,6 +17,7 @@ use rashomon_core::Rng;
 use rashomon_plan::{Environment, Plan, PlanError, TestOptions, quote};
 
 use crate::scenarios::Scenario;
+pub use real_servers::SEEDS_PER_BLOCK;
 pub(crate) use variation::{variation, with_load_of};
 
 /// Chooses the plan of a seed. The same seed and options give the same plan. An option that the user sets changes only the

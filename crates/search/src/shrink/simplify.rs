@@ -3,7 +3,7 @@
 use rashomon_simulation::world::{DiskOptions, NetworkOptions};
 
 use crate::shrink::search::Search;
-use rashomon_plan::{ConsensusSettings, Plan, Simulation, Traffic};
+use rashomon_plan::{ConsensusSettings, InitialData, Plan, Simulation, Traffic};
 
 /// One in twenty messages.
 const OFTEN_PPM: u32 = 50_000;
@@ -49,6 +49,13 @@ pub(super) fn settings(plan: &mut Plan, search: &mut Search<'_>) {
             let settings = plan.settings.clone().with(&setting.name, &setting.default);
             search.replace(plan, Plan { settings, ..plan.clone() });
         }
+    }
+}
+
+/// Tries empty data folders instead of aged data, which each change of the nodes or the settings would have to build again.
+pub(super) fn aged_data(plan: &mut Plan, search: &mut Search<'_>) {
+    if plan.initial_data.max_writes().is_some() {
+        search.replace(plan, Plan { initial_data: InitialData::Empty, ..plan.clone() });
     }
 }
 

@@ -19,6 +19,7 @@ const ALL: &[Method] = &[Method::Exhaustive, Method::Guided, Method::Statistical
 /// The steps of a round, each with the methods that use it. A step does nothing if the plan lacks the part that it shrinks.
 const STEPS: &[(&[Method], Step)] = &[
     (GUIDED, witness::only_a_trail),
+    (GUIDED, simplify::aged_data),
     (GUIDED, leave_out::all_faults),
     (GUIDED, leave_out::unstarted_faults),
     (GUIDED, holds::one_place),
@@ -68,6 +69,7 @@ const STEPS: &[(&[Method], Step)] = &[
 
 /// The same for a plan with the rounds of a scenario, which has no times and no single operations.
 const SCENARIO_STEPS: &[(&[Method], Step)] = &[
+    (GUIDED, simplify::aged_data),
     (GUIDED, rounds::later_rounds),
     (SLOW, rounds::other_rounds),
     (GUIDED, leave_out::kernel_behaviors),

@@ -25,6 +25,14 @@ use maintenance::Maintenance;
 /// How long a node may take to shut down before it is killed, as with `docker stop`.
 const STOP_DEADLINE: Duration = Duration::from_secs(10);
 
+/// Sends SIGTERM to all processes of a node, like systemd: a wrapper may not pass it on. Returns the node if it had to be killed.
+pub(super) fn terminate(node: &Node) -> Result<Option<NodeId>, SandboxError> {
+    node.expect_exit();
+    // A paused process handles SIGTERM only when it runs again.
+    node.signal(|processes| processes.signal(Signal::SIGTERM).and_then(|()| processes.resume()))?;
+    if node.wait_for_exit(STOP_DEADLINE) { Ok(None) } else { node.kill().map(|_| Some(node.id())) }
+}
+
 /// Uses the signals, packet filters, clocks and disks of the sandbox, the API of the cluster, and the commands of its description.
 pub struct SandboxInjector {
     sandbox: Arc<Sandbox>,
@@ -195,15 +203,9 @@ impl Faults {
         Ok(format!("{} {} dead ({processes} process{plural})", list_nodes(nodes), are(nodes)))
     }
 
-    /// Like systemd, it signals all processes of a node: a wrapper may not pass the signal on.
     fn stop(&mut self, nodes: &BTreeSet<NodeId>) -> Result<String, InjectError> {
         self.down.extend(nodes);
-        let killed = self.on_running(nodes, |node| {
-            node.expect_exit();
-            // A paused process handles SIGTERM only when it runs again.
-            node.signal(|processes| processes.signal(Signal::SIGTERM).and_then(|()| processes.resume()))?;
-            if node.wait_for_exit(STOP_DEADLINE) { Ok(None) } else { node.kill().map(|_| Some(node.id())) }
-        })?;
+        let killed = self.on_running(nodes, terminate)?;
         if let Some(node) = killed.into_iter().flatten().next() {
             let seconds = STOP_DEADLINE.as_secs();
             if self.administrator.as_ref().is_some_and(Administrator::forces_stops) {

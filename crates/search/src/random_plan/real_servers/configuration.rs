@@ -7,7 +7,7 @@ use rashomon_plan::{PlanError, Setting, TestOptions, VALUE_BYTES, parse_duration
 use rashomon_workloads::WorkloadRef;
 
 use super::stream;
-use crate::scenarios::Scenario;
+use crate::scenarios::{Scenario, TIMED};
 
 /// In this share of the runs, the first safe workload stays first. Its author considers it the most important one.
 const FIRST_WORKLOAD_PERCENT: u32 = 20;
@@ -76,6 +76,25 @@ pub(super) fn with_safe_settings(
         }
     }
     TestOptions { workload: Some(workload), settings, ..options.clone() }
+}
+
+/// The same with a value for each setting, so that no seed changes one. All thresholds are as small as is safe.
+pub(super) fn with_fixed_small_settings(options: &TestOptions, workload: WorkloadRef, variant: u64) -> TestOptions {
+    let configuration = options.system.abilities().configuration;
+    let mut fixed = with_safe_settings(options, workload, &TIMED, variant);
+    for setting in configuration.settings() {
+        let name = &setting.name;
+        let is_open = options.settings.get(name).is_none() && configuration.uses_setting(name, workload);
+        if is_open
+            && name != VALUE_BYTES
+            && let Some(smallest) = smallest_value(&setting)
+        {
+            fixed.settings.set(name, smallest);
+        } else if fixed.settings.get(name).is_none() {
+            fixed.settings.set(name, &setting.default);
+        }
+    }
+    fixed
 }
 
 /// `None` unless the setting is a number or a duration, and has a safe value below its default.

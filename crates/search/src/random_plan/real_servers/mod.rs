@@ -5,6 +5,7 @@
 mod configuration;
 mod faults;
 mod holds;
+mod initial_data;
 mod load;
 mod maintenance;
 mod size;
@@ -13,12 +14,13 @@ mod with_schedule;
 
 use rashomon_core::{KernelBehavior, KernelBehaviors, Rng};
 use rashomon_plan::{Environment, FaultSettings, Plan, PlanError, Sizes, TestOptions};
-use rashomon_workloads::WorkloadRef;
 
 use super::{pins, scenario_choice, stream};
 use crate::scenarios::{Draft, Scenario, TIMED};
 use configuration::{shuffled_workloads, with_safe_settings};
 use holds::with_cores;
+pub use initial_data::SEEDS_PER_BLOCK;
+use initial_data::plan_with_initial_data;
 use size::random_nodes;
 pub(super) use with_rounds::time_for_rounds_ms;
 
@@ -41,7 +43,7 @@ pub(super) fn random_plan(options: &TestOptions, scenario: Option<Scenario>, see
         // A schedule is written for one workload and its settings.
         plan_of(scenario, seed, |_| TestOptions { workload: Some(default_workload), ..options.clone() })?
     } else {
-        plan_with_random_configuration(options, scenario, seed, default_workload)?
+        plan_with_initial_data(options, seed, |options| plan_with_random_configuration(options, scenario, seed))?
     };
     Ok(Plan { command: Some(options.command(seed)), ..plan })
 }
@@ -51,8 +53,8 @@ fn plan_with_random_configuration(
     options: &TestOptions,
     scenario: Option<Scenario>,
     seed: u64,
-    default: WorkloadRef,
 ) -> Result<Plan, PlanError> {
+    let default = options.workload()?.unwrap_or(options.system.workloads()[0]);
     let plan_for = |workload| plan_of(scenario, seed, |scenario| with_safe_settings(options, workload, scenario, seed));
     if options.workload.is_some() {
         return plan_for(default);

@@ -32,9 +32,22 @@ pub(super) fn default_nodes(sizes: &Sizes) -> u16 {
 
 pub(super) fn random_nodes(options: &TestOptions, sizes: &Sizes, rng: &mut Rng) -> u16 {
     let default = default_nodes(sizes);
+    // Most code and most bugs need the default, so it counts several times.
+    let counts = other_nodes(options, default).into_iter().chain([default; 4]);
+    let weighted = counts.flat_map(|nodes| std::iter::repeat_n(nodes, NODE_WEIGHT.div_ceil(nodes.into())));
+    rng.pick(&Vec::from_iter(weighted))
+}
+
+pub(super) fn fewest_nodes(options: &TestOptions, sizes: &Sizes) -> u16 {
+    let default = default_nodes(sizes);
+    other_nodes(options, default).into_iter().fold(default, u16::min)
+}
+
+/// The numbers of nodes that a run may have instead of the default.
+fn other_nodes(options: &TestOptions, default: u16) -> Vec<u16> {
     // Targets and times are meant for one size of the cluster.
     if options.environment != Environment::VirtualTime || pins::placement(options).is_some() {
-        return default;
+        return Vec::new();
     }
     let mut safe = options.system.abilities().configuration.safe_nodes().to_vec();
     // A disk fault may damage files, and then another node must have the data.
@@ -43,10 +56,7 @@ pub(super) fn random_nodes(options: &TestOptions, sizes: &Sizes, rng: &mut Rng) 
     if options.faults.cuts_clients || options.nemesis.iter().flatten().any(needs_peers) {
         safe.retain(|nodes| *nodes >= default);
     }
-    // Most code and most bugs need the default, so it counts several times.
-    let counts = safe.iter().copied().chain([default; 4]);
-    let weighted = counts.flat_map(|nodes| std::iter::repeat_n(nodes, NODE_WEIGHT.div_ceil(nodes.into())));
-    rng.pick(&Vec::from_iter(weighted))
+    safe
 }
 
 pub(super) fn random_time_limit_ms(sizes: &Sizes, nodes: u16, timing: Timing, rng: &mut Rng) -> u64 {

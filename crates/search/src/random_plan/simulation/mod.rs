@@ -148,6 +148,7 @@ fn timed_plan(options: &TestOptions, seed: u64) -> Result<(Plan, SimulationLimit
         simulation: Some(Simulation { network, disk, consensus, traffic, worst_majority, tuning, triggers, batch_us }),
         kernel: rashomon_core::KernelBehaviors::default(),
         clock_start: None,
+        initial_data: rashomon_plan::InitialData::Empty,
         spin_loops: Vec::new(),
         max_keys: None,
         max_calls_per_key: None,

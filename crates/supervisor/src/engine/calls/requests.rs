@@ -77,6 +77,7 @@ impl Supervisor {
                 self.network.recorder.is_setting_up = false;
                 response.send(Ok(()))
             }
+            Request::Steps => response.send(Ok(self.trace.step_count())),
             Request::AddHost(name) => response.send(self.add_host(name)),
             Request::SetSubnet(subnet) => {
                 self.network.subnet = subnet;

@@ -1,0 +1,44 @@
+//! Starts nodes from the data folders of an earlier run, instead of empty ones. To the servers, that is a restart.
+
+use std::fs;
+
+use anyhow::{Context, Result};
+use futures_util::future::try_join_all;
+use rashomon_command::NodeCommand;
+use rashomon_description::STARTED_MARKER;
+use rashomon_plan::{Cluster, Host, InitialData};
+use rashomon_sandbox::Sandbox;
+
+use super::data_archive::{DataArchive, ExistingFiles};
+use super::setup::{INIT_LOG, init_steps, node_command, run_step};
+
+pub(super) async fn restore_nodes(cluster: &Cluster<'_>, sandbox: &Sandbox, archive: &DataArchive) -> Result<()> {
+    let mut launches = Vec::new();
+    // No node should wait for its peers while their files are written.
+    for host in cluster.hosts {
+        let command = restore_node(cluster, host, sandbox, archive);
+        let command = command.with_context(|| format!("restoring the data of {}", host.node))?;
+        launches.push(launch(cluster, host, sandbox, command));
+    }
+    try_join_all(launches).await.map(drop)
+}
+
+fn restore_node(cluster: &Cluster<'_>, host: &Host, sandbox: &Sandbox, archive: &DataArchive) -> Result<NodeCommand> {
+    // This writes each `[[file]]` with the settings of this run. Aged data has the same ones, and the server may have edited them.
+    let command = node_command(cluster, host)?;
+    let has_other_settings = cluster.plan.initial_data == InitialData::Cached;
+    let existing = if has_other_settings { ExistingFiles::Keep } else { ExistingFiles::Replace };
+    archive.unpack(host.node, &host.data, existing)?;
+    fs::write(host.data.with_file_name(STARTED_MARKER), "")?;
+    // The files are old, so no power loss can take them.
+    sandbox.node(host.node)?.sync_all();
+    Ok(command)
+}
+
+async fn launch(cluster: &Cluster<'_>, host: &Host, sandbox: &Sandbox, command: NodeCommand) -> Result<()> {
+    // An application still waits for its database.
+    for wait in init_steps(cluster, host)?.iter().filter(|step| step.command.is_none()) {
+        run_step(wait, sandbox, INIT_LOG).await.with_context(|| format!("initializing {}", host.node))?;
+    }
+    sandbox.launch(host.node, command).with_context(|| format!("starting {}", host.node))
+}

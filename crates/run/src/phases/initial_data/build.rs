@@ -1,0 +1,64 @@
+//! The phases of the run that builds initial data for other runs: set up, age the data, stop the nodes, pack their folders.
+
+use std::fs;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use rashomon_core::NodeId;
+use rashomon_plan::{DataReuse, Plan};
+use rashomon_sandbox::Inside;
+use serde::{Deserialize, Serialize};
+
+use crate::clients::Stop;
+use crate::environment::DataArchive;
+use crate::phases::{POLL_INTERVAL, Progress, Run, server_checks};
+use crate::results::RunFolder;
+
+/// Asynchronous replicas get this time to catch up. After the restart, any of them may become the leader.
+const SETTLE_TIME: Duration = Duration::from_secs(5);
+/// The list of opened files has nothing below `/dev`.
+const SHARED_MEMORY: &str = "/dev/shm";
+
+/// How the run has ended that builds initial data.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum BuildOutcome {
+    /// Its folder has the [`DataArchive`].
+    Packed,
+    /// A server has crashed, stopped responding, or reported a bug.
+    ServerFailed,
+}
+
+pub(crate) async fn build_data(plan: &Plan, folder: &RunFolder, inside: &Inside) -> Result<BuildOutcome> {
+    let stop = Stop::default();
+    let progress = Progress::quiet();
+    let (run, _) = Run::set_up(plan, folder, None, Some(inside), &stop, &progress).await?;
+    run.assertions.mark_start();
+    run.watch.slow_down();
+    let (aged_keys, failed_write) = run.age_data().await?;
+    tokio::time::sleep(SETTLE_TIME).await;
+
+    let Run { cluster, watch, log_watch, workload, violated, .. } = run;
+    let logs = log_watch.finish(&workload.recorder());
+    // A server may wait for the connections of the health probes before it exits.
+    drop(watch);
+    tokio::time::sleep(POLL_INTERVAL).await;
+    cluster.terminate()?;
+    let exits = cluster.unexpected_exits();
+    let has_error_in_log = server_checks::check_logs(plan, folder, &logs, &cluster, &exits).is_some();
+    let hangs = failed_write.as_ref().is_some_and(|failed| failed.is_timeout);
+    if !exits.is_empty() || has_error_in_log || hangs || violated.is_requested() {
+        return Ok(BuildOutcome::ServerFailed);
+    }
+    if let Some(failed) = failed_write {
+        return Err(failed.into());
+    }
+
+    let has_shared_memory = fs::read_dir(SHARED_MEMORY).is_ok_and(|mut files| files.next().is_some());
+    let is_promised = plan.data_reuse() == DataReuse::Promised;
+    ensure!(is_promised || !has_shared_memory, "the nodes have left files in {SHARED_MEMORY}");
+    let data_folder = |node: NodeId| folder.nodes().join(node.to_string()).join("data");
+    let folders = Vec::from_iter(NodeId::all(plan.nodes).map(data_folder));
+    let archive = DataArchive::pack(&folders, aged_keys)?;
+    archive.save(folder.path()).context("saving the data folders")?;
+    Ok(BuildOutcome::Packed)
+}
